@@ -5,13 +5,16 @@
 //! stormglass::main(stormglass::builtin_registry())
 //! ```
 //!
-//! `stormglass new protocol NAME` generates such a program, with a small protocol, a scenario and a test.
+//! `stormglass new protocol NAME` generates such a program, with a small protocol, a scenario and a
+//! test.
 //!
-//! Each protocol family is a module and a Cargo feature of the same name. It has the family's ports, properties and
-//! protocols. The feature `external` runs programs in other languages as nodes. All of these are enabled by default.
+//! Each protocol family is a module and a Cargo feature of the same name. It has the family's
+//! ports, properties and protocols. The feature `external` runs programs in other languages as
+//! nodes. All of these are enabled by default.
 //!
-//! To test code that was not written for Stormglass, host it with [`adapter`] and search it with [`testing::Check`]. The
-//! optional feature `determinism` provides the module of that name, which virtualizes entropy and clocks.
+//! To test code that was not written for Stormglass, host it with [`adapter`] and search it with
+//! [`testing::Check`]. The optional feature `determinism` provides the module of that name, which
+//! virtualizes entropy and clocks.
 
 #![forbid(unsafe_code)]
 
@@ -107,7 +110,8 @@ pub mod external {
     pub use builtin::external_registry as registry;
 }
 
-/// Support for `cargo test`: unit tests of one node, snapshots of traces, tests that control a run, and searches for failures.
+/// Support for `cargo test`: unit tests of one node, snapshots of traces, tests that control a run,
+/// and searches for failures.
 ///
 /// ```no_run
 /// use std::time::Duration;
@@ -133,7 +137,8 @@ pub mod testing {
     };
 }
 
-/// Formats a value as one line of RON, such as `Give(3)`. This is the default `Display` of a [`payload`].
+/// Formats a value as one line of RON, such as `Give(3)`. This is the default `Display` of a
+/// [`payload`].
 ///
 /// # Errors
 /// Fails if the value cannot be serialized or the formatter fails.

@@ -15,12 +15,12 @@ static BUILD_ID: OnceLock<String> = OnceLock::new();
 /// Read buffer size, in bytes.
 const BUFFER_SIZE: usize = 1 << 18;
 
-/// Returns a hash of the running executable. Call this function before the runs start, because the executable may be
-/// rebuilt while they are in progress. If the executable is unreadable, prints a warning and returns a value that
-/// matches no stored result.
+/// Returns a hash of the running executable. Call this function before the runs start, because the
+/// executable may be rebuilt while they are in progress. If the executable is unreadable, prints a
+/// warning and returns a value that matches no stored result.
 ///
-/// `STORMGLASS_TEST_BUILD_ID` replaces the hash. The tests set it, because hashing an unoptimized executable takes ten
-/// times as long as a short run.
+/// `STORMGLASS_TEST_BUILD_ID` replaces the hash. The tests set it, because hashing an unoptimized
+/// executable takes ten times as long as a short run.
 pub fn build_id(out: Console) -> &'static str {
     BUILD_ID.get_or_init(|| match hash_executable() {
         Ok(build) => build,

@@ -95,7 +95,8 @@ const COMMAND_GROUPS: [(&str, &[&str]); 4] = [
     ("Other commands", &["list", "validate", "lsp", "completions"]),
 ];
 
-/// Returns the command line with grouped subcommands in its help. clap itself can list them only under one heading.
+/// Returns the command line with grouped subcommands in its help. clap itself can list them only
+/// under one heading.
 fn command() -> clap::Command {
     let command = Cli::command();
     let heading = command.get_styles().get_header();
@@ -315,7 +316,8 @@ fn invoked_command() -> clap::Command {
     command
 }
 
-/// Returns whether clap suggests a name that is almost the unknown one. It also suggests unrelated names.
+/// Returns whether clap suggests a name that is almost the unknown one. It also suggests unrelated
+/// names.
 fn is_typo(error: &clap::Error) -> bool {
     let text = |kinds: [ContextKind; 2]| {
         let value = kinds.into_iter().find_map(|kind| error.get(kind))?;
@@ -341,7 +343,8 @@ fn exit_with_message(message: &str) -> ! {
     exit(out.report(Error::usage(message)).code())
 }
 
-/// Returns the program version and the model version. Builds with the same model version produce identical runs.
+/// Returns the program version and the model version. Builds with the same model version produce
+/// identical runs.
 pub fn version() -> &'static str {
     static VERSION: LazyLock<String> =
         LazyLock::new(|| format!("{} (model version {MODEL_VERSION})", env!("CARGO_PKG_VERSION")));
@@ -441,7 +444,8 @@ pub fn parse_and_run(registry: &Registry) -> ! {
     exit(code.code())
 }
 
-/// Writes the documents of `--json` and `--junit` if the command ended without them, for example after an error.
+/// Writes the documents of `--json` and `--junit` if the command ended without them, for example
+/// after an error.
 fn write_missing_documents(
     out: Console,
     command: &Command,
@@ -488,7 +492,8 @@ fn stored_runs(command: &Command) -> Vec<(&Path, &str)> {
     runs.into_iter().map(|run| (root, run)).collect()
 }
 
-/// Runs the scenarios that a command names in place of results, and replaces each name with the directory of its results.
+/// Runs the scenarios that a command names in place of results, and replaces each name with the
+/// directory of its results.
 fn run_named_scenarios(
     out: Console,
     registry: &Registry,

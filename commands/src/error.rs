@@ -8,7 +8,8 @@ use crate::exit::Exit;
 
 const LABEL: &str = "error: ";
 
-/// The reason why a command could not finish. A verdict, such as a violated assertion, is not an error.
+/// The reason why a command could not finish. A verdict, such as a violated assertion, is not an
+/// error.
 #[derive(Debug)]
 pub struct Error {
     /// The text for standard error, including its label.

@@ -3,7 +3,8 @@
 use run::Verdict;
 use serde::{Deserialize, Serialize};
 
-/// The exit status of the program. In JSON, the statuses of verdicts have the names of those verdicts.
+/// The exit status of the program. In JSON, the statuses of verdicts have the names of those
+/// verdicts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Exit {
@@ -53,7 +54,8 @@ impl Exit {
         }
     }
 
-    /// Returns the more severe status. An I/O error outranks any verdict, because some results were not written.
+    /// Returns the more severe status. An I/O error outranks any verdict, because some results were
+    /// not written.
     pub fn worst(self, other: Exit) -> Exit {
         const ORDER: [Exit; 11] = [
             Exit::Success,

@@ -166,7 +166,8 @@ pub fn nothing_to_check(paths: &[PathBuf]) -> Error {
     Error::new(Exit::NothingToRun, message)
 }
 
-/// Returns the entries of a directory, sorted by name because directory order depends on the file system.
+/// Returns the entries of a directory, sorted by name because directory order depends on the file
+/// system.
 pub fn sorted_entries(dir: &Path) -> Result<Vec<PathBuf>, Error> {
     let paths: io::Result<Vec<PathBuf>> =
         fs::read_dir(dir).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
@@ -190,14 +191,14 @@ fn collect_scenario_files(
         || entries.iter().any(|it| is_result_file(it));
     let trust = if is_output { received } else { trust };
     for path in entries {
-        // Skip symbolic links, which can form cycles, and the resolved scenarios in run directories, which are
-        // outputs.
+        // Skip symbolic links, which can form cycles, and the resolved scenarios in run
+        // directories, which are outputs.
         let is_resolved_scenario = path.file_name().is_some_and(|name| name == RESOLVED);
         if path.is_symlink() || is_resolved_scenario {
             continue;
         } else if path.is_dir() {
-            // Skip saved failures unless their directory is given explicitly. `check` runs them together with their
-            // scenario.
+            // Skip saved failures unless their directory is given explicitly. `check` runs them
+            // together with their scenario.
             if path.extension().is_some_and(|extension| extension == FAILURES_EXTENSION) {
                 continue;
             }
@@ -222,8 +223,8 @@ pub fn is_sweep_shard(path: &Path) -> bool {
     name.starts_with("part-") && name.ends_with(".jsonl")
 }
 
-/// Reads a scenario from `path`, or from standard input if `path` is `-`. Falls back to a built-in scenario if the file
-/// does not exist.
+/// Reads a scenario from `path`, or from standard input if `path` is `-`. Falls back to a built-in
+/// scenario if the file does not exist.
 ///
 /// # Errors
 /// Returns a usage error for a missing or invalid file, and an I/O error if reading fails.

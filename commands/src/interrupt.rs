@@ -16,7 +16,8 @@ use signal_hook::flag;
 use crate::exit::Exit;
 use crate::output::console::{ColorChoice, Console};
 
-/// Interval at which the signal flag is polled. Windows has no way to block until `signal-hook` receives a signal.
+/// Interval at which the signal flag is polled. Windows has no way to block until `signal-hook`
+/// receives a signal.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 static INSTALL_ONCE: Once = Once::new();
@@ -24,8 +25,8 @@ static SIGNAL_RECEIVED: LazyLock<StopFlag> = LazyLock::new(Arc::default);
 static SIGTERM_RECEIVED: LazyLock<Arc<AtomicBool>> = LazyLock::new(Arc::default);
 static STOP_REQUESTED: AtomicBool = AtomicBool::new(false);
 
-/// Installs the Ctrl-C handler for simulations, which lets the current run finish. If `exit_immediately` is true,
-/// the first Ctrl-C exits.
+/// Installs the Ctrl-C handler for simulations, which lets the current run finish. If
+/// `exit_immediately` is true, the first Ctrl-C exits.
 pub fn install_handler(exit_immediately: bool) {
     INSTALL_ONCE.call_once(|| {
         // Without a handler, Ctrl-C keeps its default behavior.
@@ -35,7 +36,8 @@ pub fn install_handler(exit_immediately: bool) {
     });
 }
 
-/// Installs the Ctrl-C and SIGTERM handlers for UDP runs. Returns the flag that starts a graceful shutdown.
+/// Installs the Ctrl-C and SIGTERM handlers for UDP runs. Returns the flag that starts a graceful
+/// shutdown.
 pub fn install_shutdown_handler() -> &'static StopFlag {
     // If registration fails, the signal keeps its default behavior.
     let _ = flag::register(SIGTERM, SIGTERM_RECEIVED.clone());
@@ -45,8 +47,8 @@ pub fn install_shutdown_handler() -> &'static StopFlag {
 }
 
 fn register(signal: c_int) -> io::Result<()> {
-    // Handlers run in order of registration. The shutdown handler runs before the one that sets the flag, so it exits
-    // only on the second signal.
+    // Handlers run in order of registration. The shutdown handler runs before the one that sets the
+    // flag, so it exits only on the second signal.
     flag::register_conditional_shutdown(signal, 128 + signal, SIGNAL_RECEIVED.clone())?;
     flag::register(signal, SIGNAL_RECEIVED.clone()).map(drop)
 }

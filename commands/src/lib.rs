@@ -1,5 +1,5 @@
-//! The commands of `stormglass`, as a function of a registry. This crate depends on no protocol family, so it is not
-//! rebuilt when a protocol changes.
+//! The commands of `stormglass`, as a function of a registry. This crate depends on no protocol
+//! family, so it is not rebuilt when a protocol changes.
 
 mod args;
 mod build_id;

@@ -1,4 +1,5 @@
-//! Panic handling. A protocol's panic is reported with its run, and any other panic is an internal error.
+//! Panic handling. A protocol's panic is reported with its run, and any other panic is an internal
+//! error.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, set_hook};
 

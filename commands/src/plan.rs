@@ -22,10 +22,11 @@ pub struct PlannedRun {
     pub scenario: Scenario,
     pub file: String,
     pub variant: Option<String>,
-    /// The command that reproduces the run. If `None`, the command is derived from the command-line arguments.
+    /// The command that reproduces the run. If `None`, the command is derived from the command-line
+    /// arguments.
     pub reproduce_command: Option<String>,
-    /// The unpacked bundle that contains the scenario. `None` if there is no bundle or if overrides changed the
-    /// scenario.
+    /// The unpacked bundle that contains the scenario. `None` if there is no bundle or if overrides
+    /// changed the scenario.
     pub bundle_dir: Option<PathBuf>,
     /// The scenario's source file.
     source: SourceId,
@@ -195,7 +196,8 @@ pub fn plan_runs_in_ci(
     Ok((sources, planned))
 }
 
-/// Fails unless `program` is an executable file relative to `directory`, or the name of one on the `PATH`.
+/// Fails unless `program` is an executable file relative to `directory`, or the name of one on the
+/// `PATH`.
 pub fn check_executable(program: &str, directory: &Path) -> Result<(), Error> {
     let find = |name: &str| which::which_in(name, std::env::var_os("PATH"), directory);
     let problem = match find(program) {
@@ -240,8 +242,9 @@ pub fn consent_required(scenario: impl std::fmt::Display) -> Error {
     ))
 }
 
-/// Fails if the scenario has a program that it may not or cannot start. The program would not start without this check
-/// either, but the run would be inconclusive or look like a failure of the protocol.
+/// Fails if the scenario has a program that it may not or cannot start. The program would not start
+/// without this check either, but the run would be inconclusive or look like a failure of the
+/// protocol.
 pub fn require_program(scenario: &Scenario) -> Result<(), Error> {
     if scenario.protocol.forbidden_program().is_some() {
         let mut error = consent_required(&scenario.name);
@@ -284,7 +287,8 @@ pub fn diagnostic_style(out: Console) -> DiagnosticStyle {
     if out.colors_errors() { DiagnosticStyle::Colored } else { DiagnosticStyle::Plain }
 }
 
-/// Registers each command-line override as a source, so that its errors are shown like those in a file.
+/// Registers each command-line override as a source, so that its errors are shown like those in a
+/// file.
 pub fn register_overrides(sources: &mut Sources, args: &OverrideArgs) -> Overrides {
     let mut add = |name: &str, text: &str| -> SourceId { sources.add(name, text) };
     let mut sets: Vec<SourceId> = args.set.iter().map(|text| add("--set", text)).collect();

@@ -4,8 +4,8 @@ use std::env;
 use std::path::PathBuf;
 use std::sync::LazyLock;
 
-/// Returns the command that starts this program: `stormglass`, `cargo run --` if Cargo started a user's crate, or else
-/// the path that the user typed.
+/// Returns the command that starts this program: `stormglass`, `cargo run --` if Cargo started a
+/// user's crate, or else the path that the user typed.
 pub fn program_name() -> &'static str {
     static PROGRAM: LazyLock<String> = LazyLock::new(|| {
         let path = PathBuf::from(env::args_os().next().unwrap_or("stormglass".into()));

@@ -9,7 +9,8 @@ use tempfile::TempDir;
 
 use crate::paxos::AsyncPaxos;
 
-/// Returns a directory with a copy of the scenario, in which `AsyncPaxos` is replaced with `protocol`.
+/// Returns a directory with a copy of the scenario, in which `AsyncPaxos` is replaced with
+/// `protocol`.
 fn project(protocol: &str) -> TempDir {
     let directory = tempfile::tempdir().unwrap();
     write_scenario(&directory, protocol);

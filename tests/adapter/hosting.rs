@@ -1,4 +1,5 @@
-//! Timers, tasks, storage and messages of hosted nodes. Each case reports its observations as decisions.
+//! Timers, tasks, storage and messages of hosted nodes. Each case reports its observations as
+//! decisions.
 
 use std::future::{pending, poll_fn};
 use std::io::Write;

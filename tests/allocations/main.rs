@@ -1,5 +1,6 @@
-//! Checks that the hot loop does not allocate per delivered message when tracing is off, and that writing a trace to
-//! disk uses constant memory. This is a separate binary because it counts allocations.
+//! Checks that the hot loop does not allocate per delivered message when tracing is off, and that
+//! writing a trace to disk uses constant memory. This is a separate binary because it counts
+//! allocations.
 
 use std::alloc::System;
 use std::io::{self, Read, Seek, Write};
@@ -185,7 +186,8 @@ fn trace_memory_is_independent_of_length() {
     let _guard = MEASUREMENT_LOCK.lock();
     let short = peak_memory(200_000);
     let long = peak_memory(400_000);
-    // The longer trace needs slightly more memory, because the numbers in its strings have one more digit.
+    // The longer trace needs slightly more memory, because the numbers in its strings have one more
+    // digit.
     let is_similar = |short: isize, long: isize| long <= short + short / 10;
     assert!(
         is_similar(short[0], long[0]) && is_similar(short[1], long[1]),

@@ -1,4 +1,5 @@
-//! Small scenarios whose verdicts can be derived by hand. The first line of each scenario file describes its case.
+//! Small scenarios whose verdicts can be derived by hand. The first line of each scenario file
+//! describes its case.
 
 use std::path::Path;
 
@@ -11,7 +12,8 @@ fn small_cases_have_expected_verdicts() {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../cases");
     let results = runs(builtin_registry(), directory);
     assert!(results.len() >= 12, "expected at least 12 runs, found {}", results.len());
-    // A protocol change can keep a fault from firing. The case then passes without testing anything.
+    // A protocol change can keep a fault from firing. The case then passes without testing
+    // anything.
     let vacuous: Vec<&str> = results
         .iter()
         .filter(|result| result.run().faults.iter().any(FaultReport::is_vacuous))
@@ -31,7 +33,8 @@ fn an_exemption_is_reported_only_if_the_verdict_depends_on_it() {
         summaries("cases/omission-exemption.ron"),
         [r#"2 of 2 correct nodes delivered "x"; exempt after omitting messages: node 2"#]
     );
-    // In this scenario the sender with the omission fault also delivers the message, so it needs no exemption.
+    // In this scenario the sender with the omission fault also delivers the message, so it needs no
+    // exemption.
     let relayed = summaries("../scenarios/library/processes/send-omission.ron");
     assert!(!relayed.concat().contains("exempt"), "{relayed:?}");
 }

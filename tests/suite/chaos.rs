@@ -1,4 +1,5 @@
-//! Checks that the search finds planted bugs and shrinks each failure to nearly the size of a hand-minimized one.
+//! Checks that the search finds planted bugs and shrinks each failure to nearly the size of a
+//! hand-minimized one.
 
 use std::ops::ControlFlow;
 
@@ -10,8 +11,8 @@ use crate::golden::{library_dir, run_unexplained};
 use crate::library::with_seed;
 use crate::search::{never_cancel, scenario_loader};
 
-/// Searches up to `runs` runs for a failure that `filter` accepts. Returns the scenario of the first such run and its
-/// failure.
+/// Searches up to `runs` runs for a failure that `filter` accepts. Returns the scenario of the
+/// first such run and its failure.
 fn first_failure(
     loader: ScenarioLoader<'_>,
     scenario: &Scenario,
@@ -34,8 +35,8 @@ fn first_failure(
     })
 }
 
-/// Shrinks the first violation of `property` in a variant of `consensus-bugs.ron`, and returns the number of remaining
-/// messages.
+/// Shrinks the first violation of `property` in a variant of `consensus-bugs.ron`, and returns the
+/// number of remaining messages.
 fn minimized_message_count(bug: &str, property: &str) -> u64 {
     let sources = Sources::new();
     let loader = scenario_loader(&sources, builtin_registry().entries());
@@ -49,8 +50,8 @@ fn minimized_message_count(bug: &str, property: &str) -> u64 {
     shrink(loader, &failing_scenario, &failure, ShrinkOptions::default(), &never_cancel).deliveries
 }
 
-/// Asserts that each shrunk failure has at most 25% more messages than the hand-minimized one. Each pair holds a bug
-/// and the matching variant of `minimal-counterexamples.ron`.
+/// Asserts that each shrunk failure has at most 25% more messages than the hand-minimized one. Each
+/// pair holds a bug and the matching variant of `minimal-counterexamples.ron`.
 fn assert_near_minimal(pairs: &[(&str, &str)]) {
     for (bug, hand_minimized) in pairs {
         let hand_minimized = with_seed(
@@ -95,7 +96,7 @@ fn rare_bugs_shrink_to_near_minimal_size() {
         ("vote-in-memory", "vote-in-memory"),
         ("skips-first-entry-check", "skips-first-entry-check"),
     ]);
-    // Before shrinking, this failing run delivers more than a thousand messages, each of which depends on the earlier
-    // ones.
+    // Before shrinking, this failing run delivers more than a thousand messages, each of which
+    // depends on the earlier ones.
     assert!(minimized_message_count("skips-read-index", "linearizability") <= 30);
 }

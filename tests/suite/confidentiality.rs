@@ -5,7 +5,8 @@ use engine::trace::TraceEventKind;
 use format::{Overrides, Sources, read};
 use run::{AssertionStatus, Run, RunOptions, run};
 
-/// Runs three nodes that each multicast every 10 ms, and checks `confidentiality` and then `agreement`.
+/// Runs three nodes that each multicast every 10 ms, and checks `confidentiality` and then
+/// `agreement`.
 fn multicast(fields: &str, record: bool) -> Run {
     let text = format!(
         r#"(name: "test", nodes: 3, protocol: EagerMulticast, {fields},
@@ -40,7 +41,8 @@ fn the_verdict_depends_on_the_links_and_on_what_was_captured() {
     }
 }
 
-/// Compares the captures with a naive scan of the trace. The run without a trace uses the engine's fast paths.
+/// Compares the captures with a naive scan of the trace. The run without a trace uses the engine's
+/// fast paths.
 #[test]
 fn an_eavesdropper_captures_exactly_its_links_during_its_interval() {
     let fields =

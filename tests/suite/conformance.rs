@@ -165,11 +165,13 @@ fn simultaneous_events_run_in_scheduling_order() {
     }
     let delivered: Vec<String> =
         run_and_trace_lines(&mut sim).into_iter().filter(|line| line.contains("deliver")).collect();
-    // Node 0 receives its own message immediately. The messages from the other nodes arrive after 1 ms, in send order.
+    // Node 0 receives its own message immediately. The messages from the other nodes arrive after 1
+    // ms, in send order.
     assert_eq!(delivered, ["1.000 n0 deliver 6", "2.000 n0 deliver 5", "2.000 n0 deliver 7"]);
 }
 
-/// A crash after k sends interrupts a multicast. In-flight messages survive the crash, but timers do not.
+/// A crash after k sends interrupts a multicast. In-flight messages survive the crash, but timers
+/// do not.
 #[test]
 fn crash_executes_only_a_prefix_of_the_effects() {
     for copies in 0..=3 {
@@ -193,8 +195,8 @@ fn crash_executes_only_a_prefix_of_the_effects() {
             (count("send"), count("recv"), count("crash"), count("timer")),
             (copies, copies, 1, 0)
         );
-        // Node 0 never indicates 1, because it crashes during the send that precedes that effect. The other nodes
-        // indicate the message that they received.
+        // Node 0 never indicates 1, because it crashes during the send that precedes that effect.
+        // The other nodes indicate the message that they received.
         assert_eq!(count("deliver"), copies);
         assert_eq!(outcome.counters.messages, copies);
     }
@@ -258,7 +260,8 @@ fn observer_does_not_affect_run() {
     assert_eq!(run(true), run(false));
 }
 
-/// Each limit (time, events and memory) stops a nonterminating protocol, and the stop reason identifies the limit.
+/// Each limit (time, events and memory) stops a nonterminating protocol, and the stop reason
+/// identifies the limit.
 #[test]
 fn budgets_stop_nonterminating_run() {
     #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -311,8 +314,8 @@ fn budgets_stop_nonterminating_run() {
     assert_eq!(Sim::new(setup, |_| BusyLoop).run().stop_reason, StopReason::Events);
 }
 
-/// A periodic job issues a request at its start and after each period, but not at its end time. Request numbers are
-/// unique.
+/// A periodic job issues a request at its start and after each period, but not at its end time.
+/// Request numbers are unique.
 #[test]
 fn periodic_job_end_is_exclusive() {
     let mut sim = scripted_sim(Setup::new(2, 0));
@@ -343,8 +346,8 @@ fn periodic_job_end_is_exclusive() {
     );
 }
 
-/// Each process has its own interarrival times, which other jobs and crashes do not change. A request that is skipped
-/// because the process is down still uses up its request number.
+/// Each process has its own interarrival times, which other jobs and crashes do not change. A
+/// request that is skipped because the process is down still uses up its request number.
 #[test]
 fn inter_arrival_times_are_independent() {
     let sampler: Sampler = Delay::Exponential {

@@ -1,4 +1,5 @@
-//! Checks exact message counts against the published formulas, for every registered protocol that states its cost.
+//! Checks exact message counts against the published formulas, for every registered protocol that
+//! states its cost.
 
 use builtin::builtin_registry;
 use engine::sim::Counters;
@@ -7,8 +8,8 @@ use kernel::protocol_spec::{MessageComplexity, MessageCost};
 use registry::{LinkGuarantee, RegistryEntry};
 use run::{AssertionStatus, Run, RunOptions};
 
-/// Delay distributions of every kind, used in turn. All delays are below 200 ms, so no failure detector suspects a
-/// node.
+/// Delay distributions of every kind, used in turn. All delays are below 200 ms, so no failure
+/// detector suspects a node.
 const DELAYS: [&str; 6] = [
     "Fixed(\"7ms\")",
     "Uniform(min: \"0ms\", max: \"150ms\")",
@@ -53,14 +54,15 @@ impl ProtocolVariant {
         }
     }
 
-    /// Returns whether the protocol guarantees delivery. Gossip reaches all nodes only with some probability.
+    /// Returns whether the protocol guarantees delivery. Gossip reaches all nodes only with some
+    /// probability.
     fn guarantees_delivery(&self) -> bool {
         let properties = self.entry.properties.clone();
         !properties.iter().any(|info| info.number.starts_with("PB"))
     }
 
-    /// Returns a scenario with one failure-free multicast, proposal or critical section entry among `n` nodes. The
-    /// initiator is not node 0, which has a special role in some protocols.
+    /// Returns a scenario with one failure-free multicast, proposal or critical section entry among
+    /// `n` nodes. The initiator is not node 0, which has a special role in some protocols.
     fn scenario(&self, n: u64, seed: u64) -> Scenario {
         let delay = DELAYS[usize::try_from(seed % 6).expect("the index should fit in a usize")];
         let links = match self.entry.required_links {
@@ -118,9 +120,9 @@ impl ProtocolVariant {
     }
 }
 
-/// Failure-free costs match the published formulas. The message counts, with and without self-sends, are checked for
-/// all delay distributions. The number of communication steps until the last delivery is checked only for constant
-/// delays.
+/// Failure-free costs match the published formulas. The message counts, with and without
+/// self-sends, are checked for all delay distributions. The number of communication steps until the
+/// last delivery is checked only for constant delays.
 fn operation_cost_matches_formula(max_nodes: u64) {
     let variants = protocol_variants();
     assert!(variants.len() >= 3, "at least three protocols should declare an exact cost");
@@ -161,7 +163,8 @@ fn scenario(text: String) -> Scenario {
     parsed.scenario.unwrap_or_else(|| panic!("{errors:?}"))
 }
 
-/// Returns the runs for the given number of seeds. The scenario is parsed once per delay distribution.
+/// Returns the runs for the given number of seeds. The scenario is parsed once per delay
+/// distribution.
 fn runs<'s>(
     seeds: u64,
     scenario: &'s dyn Fn(u64) -> Scenario,
@@ -175,8 +178,8 @@ fn runs<'s>(
     })
 }
 
-/// Runs a scenario once per seed and returns the counters. `fields` contains the protocol, the workload and any other
-/// scenario fields.
+/// Runs a scenario once per seed and returns the counters. `fields` contains the protocol, the
+/// workload and any other scenario fields.
 fn counters_per_seed(n: u64, seeds: u64, fields: &str) -> Vec<(u64, Counters)> {
     let scenario = |seed| {
         let delay = DELAYS[usize::try_from(seed % 6).expect("the index should fit in a usize")];
@@ -189,8 +192,8 @@ fn counters_per_seed(n: u64, seeds: u64, fields: &str) -> Vec<(u64, Counters)> {
     runs(seeds, &scenario).map(|(seed, run)| (seed, run.metrics.counters)).collect()
 }
 
-/// Push gossip sends `fanout` messages per reached node. Round-limited gossip multiplies the message count by `fanout`
-/// in each round.
+/// Push gossip sends `fanout` messages per reached node. Round-limited gossip multiplies the
+/// message count by `fanout` in each round.
 #[test]
 fn gossip_cost_matches_fanout() {
     let workload = "workload: [(at: \"1ms\", node: 0, do: Multicast(\"hello\"))]";
@@ -206,7 +209,8 @@ fn gossip_cost_matches_fanout() {
     }
 }
 
-/// Agreement and messaging costs match theory for any delays, if all processes propose the same value and none fails.
+/// Agreement and messaging costs match theory for any delays, if all processes propose the same
+/// value and none fails.
 fn agreement_cost_matches_formula(max_nodes: u64) {
     // The session timeout is long enough that the consumer sends no other messages during the run.
     const LOG: &str = "PartitionedLog(session: \"1h\")";
@@ -220,8 +224,8 @@ fn agreement_cost_matches_formula(max_nodes: u64) {
     let appends = "(at: \"1ms\", node: 0, do: Append(\"hello\"))".to_owned();
     let publish = "(at: \"1ms\", node: 2, do: Publish)".to_owned();
     let publish_all = format!("({all}, do: Publish)");
-    // Each entry holds a protocol, a workload, the message count, and the number of communication steps until the last
-    // node has its result. A step count of 0 is not checked.
+    // Each entry holds a protocol, a workload, the message count, and the number of communication
+    // steps until the last node has its result. A step count of 0 is not checked.
     let costs = [
         ("Pbft(timeout: \"5s\")", &appends, "2*n*(n-1)", 3),
         ("BenOr", &ben_or, "2*n*(n-1)", 2),
@@ -256,8 +260,8 @@ fn agreement_cost_matches_formula(max_nodes: u64) {
                     (measured - expected).abs() < 0.5,
                     "{protocol}, n={n}, seed={seed}: {measured} messages, not {expected}"
                 );
-                // With up to three nodes, PBFT tolerates no Byzantine node and uses smaller quorums, so the step count
-                // is not checked.
+                // With up to three nodes, PBFT tolerates no Byzantine node and uses smaller
+                // quorums, so the step count is not checked.
                 let tolerates_no_faults = protocol.starts_with("Pbft") && n <= 3;
                 if steps > 0 && seed % 6 == 0 && !tolerates_no_faults {
                     assert_eq!(counters.depth, steps, "{protocol}, n={n}: steps");
@@ -300,7 +304,8 @@ fn messaging_cost_matches_formula() {
     }
 }
 
-/// Elections cost as many messages as in Coulouris et al. 2011, §15.3, and a coordinator adds two to each send.
+/// Elections cost as many messages as in Coulouris et al. 2011, §15.3, and a coordinator adds two
+/// to each send.
 #[test]
 fn group_cost_matches_formula() {
     for n in 3..=8 {
@@ -334,11 +339,13 @@ fn group_cost_matches_formula() {
     }
 }
 
-/// In IVY, a page fault takes four messages, and a write fault two more for each read copy that it invalidates.
+/// In IVY, a page fault takes four messages, and a write fault two more for each read copy that it
+/// invalidates.
 #[test]
 fn page_fault_cost_matches_formula() {
     for readers in 1..=5 {
-        // Node 0 manages the page, node 1 acquires it from node 0 in three messages, and node 2 writes last.
+        // Node 0 manages the page, node 1 acquires it from node 0 in three messages, and node 2
+        // writes last.
         let fields = format!(
             "protocol: Ivy, links: Assumed(Reliable), workload: [\
              (at: \"1ms\", node: 1, do: Write(address: 0, value: 1)), \
@@ -353,8 +360,8 @@ fn page_fault_cost_matches_formula() {
     }
 }
 
-/// With Maekawa's algorithm, a node sends requests to its row and column. In a token ring, the token circulates even if
-/// no node needs it.
+/// With Maekawa's algorithm, a node sends requests to its row and column. In a token ring, the
+/// token circulates even if no node needs it.
 #[test]
 fn mutex_entry_cost_matches_formula() {
     let entry = "workload: [(at: \"1ms\", node: 1, do: Enter)]";
@@ -374,8 +381,8 @@ fn mutex_entry_cost_matches_formula() {
         let ring = "protocol: TokenRing(idle_time: \"3ms\"), links: Assumed(Reliable), stop: (at: \
             \"1s\", when: Never)";
         let (seed, ring) = &counters_per_seed(n, 1, ring)[0];
-        // One message every 10 ms, starting at 3 ms: the token is in flight for 7 ms, and the next node holds it for 3
-        // ms.
+        // One message every 10 ms, starting at 3 ms: the token is in flight for 7 ms, and the next
+        // node holds it for 3 ms.
         assert_eq!((*seed, ring.messages), (0, 100), "n={n}");
     }
 }
@@ -392,8 +399,8 @@ fn leader_based_log_cost_matches_formula() {
             let workload = format!("workload: [{commands}]");
             let stop = "stop: (at: \"6s\", when: Never)";
             let mut runs = counters_per_seed(n, 7, &format!("{RAFT}, {drift}, {workload}, {stop}"));
-            // Keep only the runs with constant delays. With variable delays, a heartbeat may arrive before an earlier
-            // command, which is then retransmitted.
+            // Keep only the runs with constant delays. With variable delays, a heartbeat may arrive
+            // before an earlier command, which is then retransmitted.
             runs.retain(|(seed, _)| seed % 6 == 0);
             runs
         };
@@ -425,7 +432,8 @@ fn leader_based_log_cost_matches_formula() {
     }
 }
 
-/// Failure detectors and SWIM have a constant cost per period, so ten more periods add ten times that cost.
+/// Failure detectors and SWIM have a constant cost per period, so ten more periods add ten times
+/// that cost.
 fn detector_period_cost_matches_formula(max_nodes: u64) {
     let detectors = [
         ("PerfectDetector(every: \"1s\")", "Assumed(Reliable)", "2*n*(n-1)"),

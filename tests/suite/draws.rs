@@ -1,5 +1,5 @@
-//! Checks that keyed draws are stable: the delay and loss of a message depend only on its sender, sequence number and
-//! receiver.
+//! Checks that keyed draws are stable: the delay and loss of a message depend only on its sender,
+//! sequence number and receiver.
 
 use std::collections::BTreeMap;
 
@@ -56,8 +56,8 @@ fn message_outcomes(
     for event in &trace.events {
         match &event.kind {
             TraceEventKind::Send { msg, to, text } => {
-                // The copies of a multicast have consecutive message numbers. A new multicast begins at a gap in the
-                // numbers, or when the receiver IDs start over.
+                // The copies of a multicast have consecutive message numbers. A new multicast
+                // begins at a gap in the numbers, or when the receiver IDs start over.
                 let (ordinal, last) = ordinals.entry(event.node).or_insert((0, 0));
                 if *msg != *last + 1 || to.0 == 0 {
                     *ordinal += 1;
@@ -73,7 +73,8 @@ fn message_outcomes(
             TraceEventKind::Drop { msg, reason: DropReason::Lost(_), .. } => {
                 outcomes.entry(sent[msg].0).or_default().0.lost = true;
             }
-            // A message that is dropped because its receiver is down still arrived, so its delay counts too.
+            // A message that is dropped because its receiver is down still arrived, so its delay
+            // counts too.
             TraceEventKind::Recv { msg, .. } | TraceEventKind::Drop { msg, .. } => {
                 let (key, sent_at) = sent[msg];
                 outcomes.entry(key).or_default().0.delays.push(event.at.since(sent_at).as_nanos());
@@ -84,7 +85,8 @@ fn message_outcomes(
     outcomes
 }
 
-/// Removing a fault does not change the loss, duplication or delay of any message that is sent in both runs.
+/// Removing a fault does not change the loss, duplication or delay of any message that is sent in
+/// both runs.
 #[test]
 fn removing_a_fault_changes_no_other_draw() {
     let mut compared = 0;

@@ -1,4 +1,5 @@
-//! An edit of a scenario changes no event before the time at which it takes effect. A new spelling changes no event.
+//! An edit of a scenario changes no event before the time at which it takes effect. A new spelling
+//! changes no event.
 
 use builtin::builtin_registry;
 use format::{NodeSet, Overrides, RequestSchedule, Scenario, Sources, read};
@@ -15,7 +16,8 @@ fn edited(tested: &LibraryRun, scenario: &Scenario, sets: &[String]) -> Option<S
     read(&sources, file, &overrides, builtin_registry().entries()).scenario
 }
 
-/// Returns the time and a description of each event, without the indices of faults and workload entries.
+/// Returns the time and a description of each event, without the indices of faults and workload
+/// entries.
 fn events(scenario: &Scenario) -> Vec<(u64, String)> {
     let options = RunOptions { record: true, record_all: true, ..RunOptions::default() };
     let trace = evaluate(scenario, options).trace.expect("the run should have a trace");
@@ -26,7 +28,8 @@ fn events(scenario: &Scenario) -> Vec<(u64, String)> {
     events.collect()
 }
 
-/// Returns a `--set` argument that puts entries before and after those of the list `workload` or `faults`.
+/// Returns a `--set` argument that puts entries before and after those of the list `workload` or
+/// `faults`.
 fn surround(scenario: &Scenario, list: &str, before: &str, after: &str) -> String {
     let entries: Vec<&String> = match list {
         "workload" => scenario.workload.iter().map(|it| &it.text).collect(),
@@ -41,7 +44,8 @@ fn operation(scenario: &Scenario) -> Option<String> {
     Some(format!("do: {},", scenario.workload.first()?.text.split_once("do: ")?.1))
 }
 
-/// Adds entries that make every kind of random draw and end at `t`, because few library scenarios have any.
+/// Adds entries that make every kind of random draw and end at `t`, because few library scenarios
+/// have any.
 fn with_random_entries(tested: &LibraryRun, t: u64) -> Option<Scenario> {
     let scenario = &tested.scenario;
     let half = t / 2;

@@ -1,4 +1,5 @@
-//! Checks that the documented examples run and that the scenario library covers every feature of the format.
+//! Checks that the documented examples run and that the scenario library covers every feature of
+//! the format.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -80,7 +81,8 @@ fn guide_scenarios_parse() {
     assert!(count >= 5, "expected at least 5 scenarios in the guide, found {count}");
 }
 
-/// Returns the keywords that `scenario` uses in each field. The library must cover all options of these fields.
+/// Returns the keywords that `scenario` uses in each field. The library must cover all options of
+/// these fields.
 fn keywords_by_field(scenario: &Scenario) -> [(&'static str, BTreeSet<String>); 10] {
     let keywords = |value: &dyn std::fmt::Debug| -> BTreeSet<String> {
         let text = format!("{value:?}");
@@ -148,7 +150,8 @@ fn library_covers_every_format_feature() {
     for (path, keywords) in &used {
         let field =
             docs.iter().find(|doc| doc.path == *path).expect("the field should be documented");
-        // Skip numeric options: the default loss model is written as a plain number and has no keyword.
+        // Skip numeric options: the default loss model is written as a plain number and has no
+        // keyword.
         let named_options = field.options.iter().filter(|option| option.parse::<f64>().is_err());
         missing.extend(
             named_options

@@ -31,8 +31,8 @@ thread_local! {
     static FORBIDDEN: Cell<u64> = const { Cell::new(0) };
 }
 
-/// A protocol whose reaction to each event is a pseudorandom function of `seed`. A message or request is a number of
-/// remaining hops, which keeps the executions finite.
+/// A protocol whose reaction to each event is a pseudorandom function of `seed`. A message or
+/// request is a number of remaining hops, which keeps the executions finite.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Generated {
     seed: u64,

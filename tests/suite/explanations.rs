@@ -6,8 +6,8 @@ use run::{Cause, Minimality, Occurrence, Run, RunOptions, evaluate, run, run_wit
 
 use crate::golden::library_runs;
 
-/// Runs a scenario with the given `fields` and returns the explanation of its first violation, one step per line. If a
-/// fault caused a step, the fault follows in brackets.
+/// Runs a scenario with the given `fields` and returns the explanation of its first violation, one
+/// step per line. If a fault caused a step, the fault follows in brackets.
 fn explain(fields: &str) -> Vec<String> {
     let text = format!("Scenario(name: \"story\", {fields})");
     let scenario = run::testing::parse(builtin_registry(), &text);
@@ -161,8 +161,8 @@ fn explains_late_probe() {
     );
 }
 
-/// The explanation mentions the dropped acknowledgment that the broker was waiting for, even though the last timer to
-/// fire is a processing timer rather than a timeout.
+/// The explanation mentions the dropped acknowledgment that the broker was waiting for, even though
+/// the last timer to fire is a processing timer rather than a timeout.
 #[test]
 fn explains_dropped_ack() {
     insta::assert_snapshot!(explain(
@@ -229,8 +229,9 @@ fn explains_slow_run_by_its_last_event() {
         expect: ["virtual_time < 100ms"]"#).join("\n"));
 }
 
-/// An early violation is explained even if the run is too long to record in full. If the violation occurs after the
-/// recording has reached the memory limit, the report states that no explanation is available.
+/// An early violation is explained even if the run is too long to record in full. If the violation
+/// occurs after the recording has reached the memory limit, the report states that no explanation
+/// is available.
 #[test]
 fn explains_early_violation_in_long_run() {
     let fields = |memory: &str, expect: &str| {
@@ -365,7 +366,8 @@ fn cited_causes_are_sufficient_and_not_redundant(max_events: u64) {
             let kind = |run: &Run| {
                 run.assertions[index].violation.as_ref().map(|it| (it.kind, it.subject.clone()))
             };
-            // If possible, delete the faults from the scenario, which shares no code with the search for causes.
+            // If possible, delete the faults from the scenario, which shares no code with the
+            // search for causes.
             let can_edit = explained.faults.len() == scenario.faults.len()
                 && causes.list.iter().all(|it| it.occurrence == Occurrence::All);
             let fails_with = |causes: &[Cause]| {
@@ -533,7 +535,8 @@ fn only_the_doubled_bottleneck_meets_the_bound() {
     }
 }
 
-/// Every message that is received has a row that sends it, wherever a crash interrupts the multicast.
+/// Every message that is received has a row that sends it, wherever a crash interrupts the
+/// multicast.
 #[test]
 fn an_interrupted_step_shows_the_messages_that_it_sent() {
     for (links, sends) in ["Assumed(Reliable)", "Reliable", "Fifo", "Logged"]

@@ -1,4 +1,5 @@
-//! The registry of the families' tests. They are compiled into this binary, which is linked only once.
+//! The registry of the families' tests. They are compiled into this binary, which is linked only
+//! once.
 
 use crate::reference::Reference;
 

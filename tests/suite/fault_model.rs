@@ -1,4 +1,5 @@
-//! The faults of a search follow the claimed fault model, and never the behavior of the code under test.
+//! The faults of a search follow the claimed fault model, and never the behavior of the code under
+//! test.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,5 @@
-//! Golden files: a table with the fingerprint of every library scenario, and one trace per protocol.
+//! Golden files: a table with the fingerprint of every library scenario, and one trace per
+//! protocol.
 //!
 //! `.ci/release` checks the same fingerprints against a release build.
 
@@ -30,8 +31,8 @@ pub fn library_dir() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scenarios/library")
 }
 
-/// Returns the library's scenario files, sorted by path. Large scenarios belong to the slow tier and are excluded.
-/// The list is computed once for all tests.
+/// Returns the library's scenario files, sorted by path. Large scenarios belong to the slow tier
+/// and are excluded. The list is computed once for all tests.
 pub fn files() -> &'static [PathBuf] {
     static FILES: LazyLock<Vec<PathBuf>> = LazyLock::new(|| {
         let mut files = all_files();
@@ -96,13 +97,15 @@ fn run_library(max_events: u64) -> Vec<LibraryRun> {
     })
 }
 
-/// Returns the runs of [`files`] and their variants. Long runs are cut short. The runs are computed once for all tests.
+/// Returns the runs of [`files`] and their variants. Long runs are cut short. The runs are computed
+/// once for all tests.
 pub fn run_prefixes() -> &'static [LibraryRun] {
     static RUNS: LazyLock<Vec<LibraryRun>> = LazyLock::new(|| run_library(REGULAR_EVENTS));
     &RUNS
 }
 
-/// Returns the complete runs that have at most `max_events` events. A limit above 10,000 is for the slow tier.
+/// Returns the complete runs that have at most `max_events` events. A limit above 10,000 is for the
+/// slow tier.
 pub fn library_runs(max_events: u64) -> impl Iterator<Item = &'static LibraryRun> {
     static COMPLETE: LazyLock<Vec<LibraryRun>> = LazyLock::new(|| run_library(u64::MAX));
     let runs = if max_events <= REGULAR_EVENTS { run_prefixes() } else { &COMPLETE };
@@ -142,7 +145,8 @@ fn fingerprint_table<'a>(runs: impl IntoIterator<Item = &'a LibraryRun>) -> Stri
     table
 }
 
-/// Snapshots a table with one fingerprint per run. A changed fingerprint means that some event of that run changed.
+/// Snapshots a table with one fingerprint per run. A changed fingerprint means that some event of
+/// that run changed.
 #[test]
 fn fingerprints() {
     assert_golden("fingerprints", &fingerprint_table(run_prefixes()));
@@ -157,7 +161,8 @@ fn fingerprints_of_long_runs() {
     assert_golden("fingerprints_of_long_runs", &fingerprint_table(long));
 }
 
-/// Snapshots the shortest nontrivial trace of each protocol. Base scenarios are preferred over variants.
+/// Snapshots the shortest nontrivial trace of each protocol. Base scenarios are preferred over
+/// variants.
 #[test]
 fn one_trace_per_protocol() {
     let mut by_protocol: BTreeMap<_, Vec<_>> = BTreeMap::new();

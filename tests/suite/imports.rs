@@ -64,7 +64,8 @@ fn dependencies(directory: &str) -> Vec<String> {
     lines.filter_map(|it| Some(it.split_once(['.', ' '])?.0.to_owned())).collect()
 }
 
-/// Each crate depends only on the workspace crates in the layers below it. Only `builtin` depends on an optional family.
+/// Each crate depends only on the workspace crates in the layers below it. Only `builtin` depends
+/// on an optional family.
 #[test]
 fn crates_depend_only_on_lower_layers() {
     let workspace = manifest("");
@@ -190,7 +191,8 @@ fn only_the_cli_prints() {
     // The stable storage tests communicate with a child process.
     for (path, text) in rust_sources(&root().join("udp/runtime/src")) {
         let is_test = path.file_name().is_some_and(|name| name == "tests.rs");
-        // The only allowed environment variable is the one that disables the Linux-only optimizations.
+        // The only allowed environment variable is the one that disables the Linux-only
+        // optimizations.
         let is_checked = |line: &&str| !is_test && !line.contains("STORMGLASS_PORTABLE");
         for line in code_lines(&text).filter(is_checked) {
             let violation = patterns.iter().find(|pattern| line.contains(**pattern));

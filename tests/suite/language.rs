@@ -1,4 +1,5 @@
-//! Checks the rules of the scenario language against its declarations, so that a new constructor cannot break them.
+//! Checks the rules of the scenario language against its declarations, so that a new constructor
+//! cannot break them.
 
 use std::collections::BTreeMap;
 
@@ -82,7 +83,8 @@ fn faults_and_workload_entries_share_their_timing_fields() {
     for path in paths.chain(["scenario.workload".to_owned()]) {
         let fields = children(&all, &path);
         let has = |name| fields.contains(&name);
-        // A drift and a Byzantine behavior describe a node for the whole run, and `Chaos` configures a search.
+        // A drift and a Byzantine behavior describe a node for the whole run, and `Chaos`
+        // configures a search.
         let is_permanent = ["Drift", "Byzantine", "Chaos"].iter().any(|it| path.ends_with(it));
         assert!(has("at") || is_permanent, "{path} cannot start");
         assert!(has("until") || !has("for"), "{path} has `for` without `until`");
@@ -193,7 +195,8 @@ fn no_spelling_of_a_payload_matches_the_echo_of_a_request() {
     }
 }
 
-/// Returns the verdict of a multicast to node 2. `fault` lacks its timing fields and its closing parenthesis.
+/// Returns the verdict of a multicast to node 2. `fault` lacks its timing fields and its closing
+/// parenthesis.
 fn verdict_with(fault: &str, timings: &[&str], latency: &str, stop: u32) -> Verdict {
     let faults = Vec::from_iter(timings.iter().map(|it| format!("{fault}, {it})"))).join(", ");
     let fields = format!(
@@ -294,7 +297,8 @@ fn the_cost_of_a_request_excludes_background_traffic() {
         run(&raft("Crash(All, at: 3s)"), "messages_per_request <= 20").verdict,
         Verdict::Pass
     );
-    // Without the request, this fault does not fire, so the difference between the runs means nothing.
+    // Without the request, this fault does not fire, so the difference between the runs means
+    // nothing.
     assert_eq!(
         run(&raft("Crash(0, when: AfterWrites(4))"), "background_sends >= 0").metrics.background,
         None

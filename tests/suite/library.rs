@@ -27,12 +27,13 @@ fn every_scenario_has_description_and_look_at_line() {
     }
 }
 
-/// The resolved scenario, with every default written out, is the same scenario and gives the same run.
+/// The resolved scenario, with every default written out, is the same scenario and gives the same
+/// run.
 fn the_resolved_scenario_gives_the_same_run(max_events: u64) {
     for tested in library_runs(max_events) {
         let mut sources = Sources::new();
-        // Place the resolved scenario in the original's directory, because scenarios refer to other files by
-        // relative path.
+        // Place the resolved scenario in the original's directory, because scenarios refer to other
+        // files by relative path.
         let resolved_path = tested.file.with_file_name("resolved.ron").display().to_string();
         let resolved = sources.add(resolved_path, tested.scenario.resolved_text());
         let parsed = read(&sources, resolved, &Overrides::default(), builtin_registry().entries());
@@ -52,7 +53,8 @@ fn the_resolved_scenario_gives_the_same_run(max_events: u64) {
 
 in_both_tiers!(the_resolved_scenario_gives_the_same_run, 500, u64::MAX);
 
-/// Assertions can name every kind of message that is sent. The kinds are derived from the message types.
+/// Assertions can name every kind of message that is sent. The kinds are derived from the message
+/// types.
 #[test]
 fn every_sent_message_kind_is_declared() {
     for tested in run_prefixes() {
@@ -83,12 +85,13 @@ pub fn with_seed(file: &Path, variant: Option<&str>, seed: u64) -> Scenario {
     scenario.unwrap_or_else(|| panic!("{}: {:?}", file.display(), parsed.diagnostics))
 }
 
-/// Scenarios and variants that fail only for rare seeds. The first two demonstrate the search. In the third, a random burst of
-/// requests overloads the server again in about 4 of 1,000 seeds.
+/// Scenarios and variants that fail only for rare seeds. The first two demonstrate the search. In
+/// the third, a random burst of requests overloads the server again in about 4 of 1,000 seeds.
 const SEED_DEPENDENT_SCENARIOS: [&str; 3] =
     ["volatile-deduplication", "consensus-bugs", "brown-out/budget"];
 
-/// A scenario's assertions must not depend on its seed. Short runs get 100 seeds, and longer ones fewer.
+/// A scenario's assertions must not depend on its seed. Short runs get 100 seeds, and longer ones
+/// fewer.
 #[test]
 #[ignore = "slow: thousands of runs"]
 fn every_scenario_holds_for_many_seeds() {

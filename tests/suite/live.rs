@@ -10,8 +10,8 @@ use run::{AssertionStatus, PartRun, Run, SharedHistory, evaluate_outcome, real_t
 
 use crate::golden::library_runs;
 
-/// Runs one engine instance per entry of `parts` in lockstep, and routes messages between the instances. Returns the
-/// combined outcome.
+/// Runs one engine instance per entry of `parts` in lockstep, and routes messages between the
+/// instances. Returns the combined outcome.
 fn run_parts(scenario: &Scenario, parts: Vec<InstanceConfig>) -> SimOutcome {
     let node_sets: Vec<BTreeSet<NodeId>> =
         parts.iter().map(|part| part.local_nodes.clone()).collect();
@@ -65,11 +65,12 @@ fn run_parts(scenario: &Scenario, parts: Vec<InstanceConfig>) -> SimOutcome {
     run::DistributedRun { parts, stop_reason, idle_since }.merge(scenario)
 }
 
-/// The suffix of the message from `real_time_limitations` for an invariant that cannot be checked across OS processes.
+/// The suffix of the message from `real_time_limitations` for an invariant that cannot be checked
+/// across OS processes.
 const UNOBSERVABLE_INVARIANT: &str = "cannot be checked across processes";
 
-/// Repeats each run of at most `max_events` events in real-time mode, with the engine instances that `parts` returns. Returns the differences
-/// from the simulation.
+/// Repeats each run of at most `max_events` events in real-time mode, with the engine instances
+/// that `parts` returns. Returns the differences from the simulation.
 fn differences(
     max_events: u64,
     is_split: bool,
@@ -87,12 +88,13 @@ fn differences(
         let is_irrelevant = |limitations: &String| {
             limitations.starts_with("links") || limitations.ends_with(UNOBSERVABLE_INVARIANT)
         };
-        // Skip scenarios whose result depends on the order of simultaneous arrivals from several nodes.
+        // Skip scenarios whose result depends on the order of simultaneous arrivals from several
+        // nodes.
         let has_ties = is_split
             && (title.starts_with("membership-change")
                 || title == "consensus-bugs/changes-too-soon");
-        // Skip large split clusters. They are slow because every instance is polled at every instant, and the many
-        // small runs give the same coverage.
+        // Skip large split clusters. They are slow because every instance is polled at every
+        // instant, and the many small runs give the same coverage.
         let is_long = is_split && scenario.nodes > 12;
         if has_ties || is_long || !limitations.iter().all(is_irrelevant) {
             continue;
@@ -101,11 +103,13 @@ fn differences(
         let run = evaluate_outcome(scenario, outcome, None, simulated.metrics.steps);
         let mut real_counters = run.metrics.counters.clone();
         let mut simulated_counters = simulated.metrics.counters.clone();
-        // Ignore `peak_pending`, because in real-time mode the engine does not hold the messages in flight.
+        // Ignore `peak_pending`, because in real-time mode the engine does not hold the messages in
+        // flight.
         real_counters.peak_pending = 0;
         simulated_counters.peak_pending = 0;
         if is_split && run.stop_reason == StopReason::Time {
-            // Ignore `to_crashed`, because messages to a crashed process may still be in flight and not counted yet.
+            // Ignore `to_crashed`, because messages to a crashed process may still be in flight and
+            // not counted yet.
             real_counters.to_crashed = 0;
             simulated_counters.to_crashed = 0;
         }

@@ -1,6 +1,7 @@
 //! Stormglass integration tests, with one module per topic.
 
-/// Defines the tests `NAME::regular` and `NAME::slow`. They call the function `NAME` with a small and a large size.
+/// Defines the tests `NAME::regular` and `NAME::slow`. They call the function `NAME` with a small
+/// and a large size.
 macro_rules! in_both_tiers {
     ($name:ident, $regular:expr, $slow:expr) => {
         mod $name {

@@ -1,4 +1,5 @@
-//! Malformed scenario files either parse or produce a diagnostic with a source location, and never cause a panic.
+//! Malformed scenario files either parse or produce a diagnostic with a source location, and never
+//! cause a panic.
 
 use builtin::builtin_registry;
 use format::{
@@ -39,8 +40,8 @@ fn check_parse(text: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Truncates every library scenario at intervals of `stride` bytes. Together, the truncations cover every construct of the
-/// format.
+/// Truncates every library scenario at intervals of `stride` bytes. Together, the truncations cover
+/// every construct of the format.
 fn truncations_never_panic(stride: usize) {
     for (number, file) in files().iter().enumerate() {
         let text = std::fs::read_to_string(file).expect("the scenario file should be readable");
@@ -67,7 +68,8 @@ proptest! {
             let location = location.index(bytes.len());
             bytes[location] ^= 1 << bit;
         }
-        // The CLI rejects invalid UTF-8 before parsing, so replace invalid bytes to let the input reach the parser.
+        // The CLI rejects invalid UTF-8 before parsing, so replace invalid bytes to let the input
+        // reach the parser.
         let text = String::from_utf8_lossy(&bytes);
         prop_assert_eq!(check_parse(&text), Ok(()));
     }

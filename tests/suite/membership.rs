@@ -7,7 +7,8 @@ use kernel::id::NodeId;
 use kernel::time::{SimDuration, SimTime};
 use run::{AssertionStatus, RunOptions};
 
-/// Parses a scenario with the given `fields`. If it is invalid, returns the title and label of each diagnostic.
+/// Parses a scenario with the given `fields`. If it is invalid, returns the title and label of each
+/// diagnostic.
 fn scenario(fields: &str) -> Result<Scenario, Vec<String>> {
     let text = format!("Scenario(name: \"members\", {fields})");
     let mut sources = Sources::new();
@@ -71,8 +72,8 @@ fn joining_node_is_exempt_from_earlier_requests() {
     }
 }
 
-/// Node 1 misses its deadline. This is still a violation, even though the late joiner delivers later, at 11 s. The
-/// joiner itself must deliver the messages that are multicast after it joins.
+/// Node 1 misses its deadline. This is still a violation, even though the late joiner delivers
+/// later, at 11 s. The joiner itself must deliver the messages that are multicast after it joins.
 #[test]
 fn members_keep_their_obligations() {
     let slow = run_with_late_joiner(
@@ -92,8 +93,8 @@ fn members_keep_their_obligations() {
     assert!(lossy[0].1.contains("node 2 never delivered"), "{lossy:?}");
 }
 
-/// A violation that involves two nodes cannot be attributed to one of them, so `for 90% of nodes` is rejected for such
-/// properties.
+/// A violation that involves two nodes cannot be attributed to one of them, so `for 90% of nodes`
+/// is rejected for such properties.
 #[test]
 fn node_fraction_applies_only_to_per_node_properties() {
     let with_assertion = |assertion: &str| {
@@ -127,7 +128,8 @@ fn report_names_exempt_nodes() {
     assert_eq!(results, [(AssertionStatus::Held, description.to_owned())]);
 }
 
-/// Node 2 crashes at 1 s for 3 s, and churn stops at 2 s. After restarting, node 2 must deliver the earlier multicasts.
+/// Node 2 crashes at 1 s for 3 s, and churn stops at 2 s. After restarting, node 2 must deliver the
+/// earlier multicasts.
 #[test]
 fn last_churn_restart_counts_as_repair() {
     let churn = |until: &str| {
@@ -167,8 +169,8 @@ fn too_frequent_fault_is_rejected() {
     assert!(with_fault(bounded_churn).is_ok());
 }
 
-/// When each node runs in its own OS process, churn continues after a restart, even though the fault is already listed
-/// in `injected_faults`.
+/// When each node runs in its own OS process, churn continues after a restart, even though the
+/// fault is already listed in `injected_faults`.
 #[test]
 fn churn_continues_in_later_incarnation() {
     let scenario = scenario(

@@ -1,4 +1,5 @@
-//! Metamorphic tests. Each test changes the library scenarios in a way that has a known effect on the verdict.
+//! Metamorphic tests. Each test changes the library scenarios in a way that has a known effect on
+//! the verdict.
 
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -66,8 +67,8 @@ fn assert_unfired_faults_change_no_verdict(max_events: u64) {
             let run = run_unexplained(&scenario);
             if times_fired(&scenario, &run) == 0 {
                 compared += 1;
-                // Ignore metric assertions, because metrics such as `events` and `virtual_time` include the fault's
-                // own events.
+                // Ignore metric assertions, because metrics such as `events` and `virtual_time`
+                // include the fault's own events.
                 let title = format!("{} with {fault}", tested.scenario.name);
                 failures.extend(differences(&title, &tested.run, &run, |assertion| {
                     assertion.class != AssertionClass::Metric
@@ -103,8 +104,8 @@ fn assert_omissions_match_one_way_partitions(max_events: u64) {
         let fired = times_fired(&omission, &omitted);
         if fired > 0 && fired == times_fired(&partition, &dropped) {
             compared += 1;
-            // Skip `agreement` and `total_order`. They apply only to correct nodes, and a node with an omission fault
-            // is not correct, whereas a partitioned node is.
+            // Skip `agreement` and `total_order`. They apply only to correct nodes, and a node with
+            // an omission fault is not correct, whereas a partitioned node is.
             let covers_all_nodes = |assertion: &AssertionResult| {
                 assertion.class == AssertionClass::Always
                     && !matches!(&*assertion.subject, "agreement" | "total_order")
@@ -188,8 +189,9 @@ fn equal_payloads_hide_no_violation(max_events: u64) {
             let hidden = pairs.filter(|(before, after)| {
                 before.is_violation() && after.status == AssertionStatus::Held
             });
-            // Swapping equal messages gives the same sequence of deliveries, which satisfies any order. Likewise,
-            // regularity is defined on values, and a stale value that equals the last one satisfies it.
+            // Swapping equal messages gives the same sequence of deliveries, which satisfies any
+            // order. Likewise, regularity is defined on values, and a stale value that equals the
+            // last one satisfies it.
             let hidden = hidden.filter(|(it, _)| {
                 !matches!(
                     &*it.subject,

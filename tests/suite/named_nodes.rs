@@ -1,4 +1,5 @@
-//! Tests of `services`, names, request rates, labeled metrics and `set`, using a small protocol that can be run.
+//! Tests of `services`, names, request rates, labeled metrics and `set`, using a small protocol
+//! that can be run.
 
 use std::ops::ControlFlow;
 
@@ -206,7 +207,8 @@ impl Fixture {
     }
 }
 
-/// Returns a scenario with the services `api` (nodes 0 to 2) and `db` (node 3), and further `fields`.
+/// Returns a scenario with the services `api` (nodes 0 to 2) and `db` (node 3), and further
+/// `fields`.
 fn fixture(fields: &str) -> Fixture {
     let api = r#"(replicas: 3, on: {"get": [Cached(in: "c", miss: [Cached("d")]), Pool(10)], "nop": []})"#;
     Fixture::new(&format!(r#"(name: "s", services: {{"api": {api}, "db": ()}}, {fields})"#))

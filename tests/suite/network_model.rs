@@ -1,4 +1,5 @@
-//! Crashes, routing and limited nodes, compared with naive reference calculations on generated inputs.
+//! Crashes, routing and limited nodes, compared with naive reference calculations on generated
+//! inputs.
 
 use std::collections::BTreeMap;
 
@@ -30,7 +31,8 @@ fn simulate(fields: &str) -> Run {
     run(&scenario(fields), RunOptions { record: true, ..RunOptions::default() })
 }
 
-/// Returns the receiver and the time in nanoseconds of each message between two nodes, in the order of arrival.
+/// Returns the receiver and the time in nanoseconds of each message between two nodes, in the order
+/// of arrival.
 fn arrivals(run: &Run) -> Vec<(u32, u64)> {
     let events = run.trace.as_ref().expect("the run should have a trace").events.iter();
     events
@@ -188,7 +190,8 @@ fn gossip_sends_only_to_neighbors() {
             let counters = simulate(&format!("{base}, protocol: {protocol}")).metrics.counters;
             assert!(counters.no_channel == 0 && counters.messages > 0, "{protocol} on {topology}");
         }
-        // With an unlimited fanout, each node of a connected graph forwards once on each of its edges.
+        // With an unlimited fanout, each node of a connected graph forwards once on each of its
+        // edges.
         let fields = format!("{base}, protocol: PushGossip(fanout: 15)");
         let arcs = 2 * scenario(&fields).overlay.edges().count() as u64;
         assert_eq!(simulate(&fields).metrics.counters.messages, arcs, "{topology}");
@@ -339,7 +342,8 @@ fn retransmissions_stop_on_a_lossless_path_of_any_length() {
     }
 }
 
-/// Runs `count` multicasts with a payload of `size` bytes from node 0 to node 1, without retransmissions.
+/// Runs `count` multicasts with a payload of `size` bytes from node 0 to node 1, without
+/// retransmissions.
 fn send_large(size: u32, count: u32, fields: &str) -> Run {
     simulate(&format!(
         r#"nodes: 2, protocol: BestEffortMulticast, links: Weaker(FairLoss), {fields},
@@ -347,7 +351,8 @@ fn send_large(size: u32, count: u32, fields: &str) -> Run {
     ))
 }
 
-/// The reference is the encoder of the UDP runtime, which determines the datagrams that a real network can lose.
+/// The reference is the encoder of the UDP runtime, which determines the datagrams that a real
+/// network can lose.
 #[test]
 fn loss_applies_to_each_datagram_that_the_udp_runtime_sends() {
     use udp::wire::{Cluster, Encoder, Message, Recipients, WireLimits};
@@ -419,8 +424,8 @@ fn sizes_without_an_effect_are_rejected() {
     }
 }
 
-/// Karn's algorithm bounds the spurious retransmissions by the doublings until the first acknowledgment, for each message that
-/// is sent until then.
+/// Karn's algorithm bounds the spurious retransmissions by the doublings until the first
+/// acknowledgment, for each message that is sent until then.
 #[test]
 fn the_timeout_adapts_to_a_long_or_growing_round_trip() {
     for seconds in [1, 2, 5, 12] {
@@ -432,14 +437,16 @@ fn the_timeout_adapts_to_a_long_or_growing_round_trip() {
                 r#"nodes: 2, protocol: ReliableLink, {delay}, stop: (at: "200s"),
                 workload: [(every: "1s", count: 100, node: 0, do: Send(1, "m"))]"#
             ));
-            // The timeout doubles from 10 ms at most 12 times, and each later message is retransmitted about once.
+            // The timeout doubles from 10 ms at most 12 times, and each later message is
+            // retransmitted about once.
             let retransmissions = run.metrics.counters.messages / 2 - 100;
             assert!(retransmissions <= 12 + 2 * 2 * seconds, "{delay}: {retransmissions}");
         }
     }
 }
 
-/// A payload of any size crosses a limited uplink with the default queue, in about the time that its bytes take.
+/// A payload of any size crosses a limited uplink with the default queue, in about the time that
+/// its bytes take.
 #[test]
 fn a_large_payload_takes_its_transmission_time() {
     for (links, size) in [

@@ -183,8 +183,8 @@ fn crashed_process_matters_only_for_uniform_agreement() {
     }
 }
 
-/// A process is correct unless it crashes permanently. A recovered process has the usual obligations, and its
-/// deliveries create obligations for the others.
+/// A process is correct unless it crashes permanently. A recovered process has the usual
+/// obligations, and its deliveries create obligations for the others.
 #[test]
 fn a_process_that_recovers_is_correct_again() {
     let mut recovered_receiver = Harness::<Reliable>::for_property("agreement");
@@ -205,7 +205,8 @@ fn a_process_that_recovers_is_correct_again() {
     assert_eq!(recovered_sender.result_at(50, true, true), "violated");
 }
 
-/// A Byzantine process never becomes correct again, and even uniform agreement ignores its deliveries.
+/// A Byzantine process never becomes correct again, and even uniform agreement ignores its
+/// deliveries.
 #[test]
 fn byzantine_process_has_and_creates_no_obligations() {
     for name in ["agreement", "uniform_agreement"] {
@@ -221,7 +222,8 @@ fn byzantine_process_has_and_creates_no_obligations() {
     assert_eq!(validity.result_at(50, true, true), "not exercised");
 }
 
-/// A delivery counts as log replay only if it occurs at the instant of recovery and repeats an earlier delivery.
+/// A delivery counts as log replay only if it occurs at the instant of recovery and repeats an
+/// earlier delivery.
 #[test]
 fn log_replay_is_not_duplicate_delivery() {
     let recovered = || {
@@ -266,8 +268,8 @@ fn no_creation_exempts_byzantine_process() {
     );
 }
 
-/// BCB4: the number of distinct payloads delivered from a sender, across all processes, must not exceed the number of
-/// multicasts by that sender.
+/// BCB4: the number of distinct payloads delivered from a sender, across all processes, must not
+/// exceed the number of multicasts by that sender.
 #[test]
 fn consistency_counts_payloads_and_multicasts() {
     let harness = || Harness::<Reliable>::for_property("consistency");

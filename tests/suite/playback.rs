@@ -9,7 +9,8 @@ use kernel::id::NodeId;
 use run::testing::parse;
 use run::{AssertionStatus, Playback, RunOptions, inspect, playback, run};
 
-/// Returns the playback of a run in which the sender crashes after sending to node 1, and node 1 does not relay.
+/// Returns the playback of a run in which the sender crashes after sending to node 1, and node 1
+/// does not relay.
 fn example_playback() -> Playback {
     let text = r#"Scenario(
         name: "playback", nodes: 3, protocol: EagerMulticast(relay: false), links: Assumed(Reliable),

@@ -1,8 +1,10 @@
-//! Keeps the exports of the `stormglass` crate in a snapshot, so that adding or removing one is a deliberate change.
+//! Keeps the exports of the `stormglass` crate in a snapshot, so that adding or removing one is a
+//! deliberate change.
 
 use std::fmt::Write;
 
-/// Lists the names that the crate root exports, by module. It relies on rustfmt's layout of the file.
+/// Lists the names that the crate root exports, by module. It relies on rustfmt's layout of the
+/// file.
 #[test]
 fn exports() {
     let mut list = String::new();

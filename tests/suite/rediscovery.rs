@@ -1,4 +1,5 @@
-//! Checks that random fault injection rediscovers the violations that library scenarios cause with scripted faults.
+//! Checks that random fault injection rediscovers the violations that library scenarios cause with
+//! scripted faults.
 
 use std::ops::ControlFlow;
 
@@ -8,7 +9,8 @@ use search::{Chaos, FaultFamily, ScenarioLoader, Search, SearchSeeds};
 
 use crate::golden::all_files;
 
-/// Maximum number of runs per search. The limit doubles for faults beyond the protocol's fault model.
+/// Maximum number of runs per search. The limit doubles for faults beyond the protocol's fault
+/// model.
 const RUNS: u64 = 2_000;
 
 /// A scenario or variant, and its expected violations.
@@ -19,7 +21,8 @@ pub struct SearchTarget {
     assertions: Vec<String>,
 }
 
-/// Returns a target for each scenario or variant in the file that expects a violation. The scripted faults are removed.
+/// Returns a target for each scenario or variant in the file that expects a violation. The scripted
+/// faults are removed.
 pub fn search_targets(sources: &mut Sources, path: &str, text: String) -> Vec<SearchTarget> {
     let file = sources.add(path, text);
     let entries = builtin_registry().entries();
@@ -62,7 +65,8 @@ pub fn search_targets(sources: &mut Sources, path: &str, text: String) -> Vec<Se
 }
 
 impl SearchTarget {
-    /// Searches for an expected violation. Returns the seed of the first run that has one, or `None` if no run does.
+    /// Searches for an expected violation. Returns the seed of the first run that has one, or
+    /// `None` if no run does.
     pub fn run(&self, loader: ScenarioLoader<'_>, faulty: Option<u32>, runs: u64) -> Option<u64> {
         let families = FaultFamily::ALL.map(|(_, family)| family);
         let chaos = Chaos::for_families(&self.scenario, &families, faulty);
@@ -86,8 +90,8 @@ impl SearchTarget {
     }
 }
 
-/// Prints the run in which each violation is found. If a violation is not found, searches again with faults beyond the
-/// protocol's fault model.
+/// Prints the run in which each violation is found. If a violation is not found, searches again
+/// with faults beyond the protocol's fault model.
 #[test]
 #[expect(clippy::print_stdout, reason = "the printed list is the result of this test")]
 #[ignore = "slow: thousands of runs"]

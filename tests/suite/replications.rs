@@ -24,8 +24,8 @@ fn scenario(path: &Path, variant: Option<&str>) -> Option<Scenario> {
     Some(scenario)
 }
 
-/// Checks that a reused engine and a new engine produce the same run. Skips library runs with more than `max_events`
-/// events.
+/// Checks that a reused engine and a new engine produce the same run. Skips library runs with more
+/// than `max_events` events.
 fn check_engine_reuse(max_events: u64) {
     let mut compared = 0;
     for library_run in library_runs(max_events) {

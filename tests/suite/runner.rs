@@ -226,8 +226,8 @@ fn nondeterminism_is_detected_and_reported() {
     );
 }
 
-/// If a run exhausts its time, event or memory budget, pending obligations are inconclusive. Violations that have
-/// already occurred still fail the run.
+/// If a run exhausts its time, event or memory budget, pending obligations are inconclusive.
+/// Violations that have already occurred still fail the run.
 #[test]
 fn budgets_make_liveness_inconclusive() {
     for stop in ["(at: \"20ms\")", "(events: 40)", "(memory: \"200B\")"] {
@@ -275,9 +275,9 @@ fn run_eager_multicast(extra_fields: &str) -> Run {
 
 const ONE_MULTICAST: &str = "workload: [(at: \"1ms\", node: 0, do: Multicast(\"hello\"))]";
 
-/// If a run exhausts its event budget, properties that have held so far are inconclusive, and so are expected
-/// violations that have not occurred yet. If the run reaches the scenario's time limit instead, properties that have
-/// held so far pass.
+/// If a run exhausts its event budget, properties that have held so far are inconclusive, and so
+/// are expected violations that have not occurred yet. If the run reaches the scenario's time limit
+/// instead, properties that have held so far pass.
 #[test]
 fn budget_makes_properties_inconclusive() {
     let extra_fields = "expect: [\"always no_duplication\"]";
@@ -286,8 +286,8 @@ fn budget_makes_properties_inconclusive() {
         let run = run_eager_multicast(&format!("{ONE_MULTICAST}, stop: ({stop}), {extra_fields}"));
         assert_eq!(run.verdict, verdict, "{stop}: {:?}", run.assertions);
     }
-    // The message count can only grow. An assertion therefore fails if the count has already exceeded its limit, and
-    // is inconclusive if more messages could change the result.
+    // The message count can only grow. An assertion therefore fails if the count has already
+    // exceeded its limit, and is inconclusive if more messages could change the result.
     for (assertion, verdict) in [
         ("messages >= 300", Verdict::Inconclusive),
         ("messages == 380", Verdict::Inconclusive),
@@ -308,7 +308,8 @@ fn budget_makes_properties_inconclusive() {
     assert_eq!(run.verdict, Verdict::Inconclusive);
 }
 
-/// Runs best-effort multicast on 20 nodes. The latency is 70 ms to node 1 and 10 ms to all other nodes.
+/// Runs best-effort multicast on 20 nodes. The latency is 70 ms to node 1 and 10 ms to all other
+/// nodes.
 fn run_with_slow_node(extra_fields: &str) -> Run {
     run_builtin(&format!(
         "Scenario(name: \"late\", nodes: 20, protocol: BestEffortMulticast, links: \
@@ -352,8 +353,8 @@ fn latencies_are_measured_only_if_used() {
     assert_eq!(sample_counts(&run), [("delivery_latency_ns".to_owned(), 0)]);
 }
 
-/// Had a truncated run continued, its maximum could only have grown and its minimum could only have shrunk. Other
-/// statistics could have changed in either direction.
+/// Had a truncated run continued, its maximum could only have grown and its minimum could only have
+/// shrunk. Other statistics could have changed in either direction.
 #[test]
 fn budget_makes_statistics_inconclusive() {
     for (assertion, verdict) in [
@@ -374,8 +375,9 @@ fn budget_makes_statistics_inconclusive() {
     }
 }
 
-/// A partitioned node may meet its obligations after the partition heals. If the run exhausts its budget before then,
-/// the obligations are inconclusive. If the partition is permanent, they are violated.
+/// A partitioned node may meet its obligations after the partition heals. If the run exhausts its
+/// budget before then, the obligations are inconclusive. If the partition is permanent, they are
+/// violated.
 #[test]
 fn budget_during_fault_makes_properties_inconclusive() {
     for (heal, verdict) in [(", until: \"60s\"", Verdict::Inconclusive), ("", Verdict::Fail)] {
@@ -388,7 +390,8 @@ fn budget_during_fault_makes_properties_inconclusive() {
     }
 }
 
-/// A run does not pass if a false `where` condition prevents an expected violation from being checked.
+/// A run does not pass if a false `where` condition prevents an expected violation from being
+/// checked.
 #[test]
 fn unchecked_expected_violation_does_not_pass() {
     let extra_fields = "expect: [\"eventually agreement within 1s where n > 99\", \"sometimes \
@@ -437,8 +440,8 @@ fn fault_draws_do_not_depend_on_list_position() {
     assert!(duplicated_fault.len() > 3, "{duplicated_fault:?}");
 }
 
-/// A periodic job multicasts the same payload repeatedly. The checkers must count each multicast as a separate message,
-/// although they keep only a bounded history.
+/// A periodic job multicasts the same payload repeatedly. The checkers must count each multicast as
+/// a separate message, although they keep only a bounded history.
 #[test]
 fn repeated_multicasts_are_distinct_messages() {
     let run = run_eager_multicast(
@@ -450,8 +453,8 @@ fn repeated_multicasts_are_distinct_messages() {
     assert!(run.assertions[0].detail.starts_with("5 messages"), "{}", run.assertions[0].detail);
 }
 
-/// Runs a scenario. If it warns about too many faulty nodes, returns how many nodes were faulty and how many the
-/// protocol tolerates.
+/// Runs a scenario. If it warns about too many faulty nodes, returns how many nodes were faulty and
+/// how many the protocol tolerates.
 fn fault_tolerance_warning(
     protocol: &str,
     nodes: u32,
@@ -470,8 +473,8 @@ fn fault_tolerance_warning(
     Some((warning.faulty, warning.tolerance.max_faulty))
 }
 
-/// A protocol guarantees nothing if more nodes fail than it tolerates. The runner warns about this unless the scenario
-/// expects a violation.
+/// A protocol guarantees nothing if more nodes fail than it tolerates. The runner warns about this
+/// unless the scenario expects a violation.
 #[test]
 fn exceeding_fault_tolerance_is_reported() {
     let byzantine = "Byzantine(node: [2, 3], behavior: [Silent()])";

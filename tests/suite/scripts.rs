@@ -23,7 +23,8 @@ use crate::runner::{Drifts, Panics};
 
 const FAILOVER: &str = "../tour/failover.ron";
 
-/// Each kind of fault that a script can inject, and whether the script can end it. `N` and `M` are two nodes.
+/// Each kind of fault that a script can inject, and whether the script can end it. `N` and `M` are
+/// two nodes.
 const FAULTS: &[(&str, bool)] = &[
     ("Crash(node: N)", true),
     ("Crash(node: [N, M], disk: Lost)", true),
@@ -50,7 +51,8 @@ const FAULTS: &[(&str, bool)] = &[
     (r#"Isolate(node: N, for: "3ms", every: "10ms")"#, true),
 ];
 
-/// Protocols with their own entries, one that becomes idle, and latencies with which many events coincide.
+/// Protocols with their own entries, one that becomes idle, and latencies with which many events
+/// coincide.
 const SCENARIOS: &[(&str, &str)] = &[
     (
         r#"protocol: Raft, network: (latency: "1ms", loss: 0.01), stop: (at: "3s", when: Never),
@@ -79,7 +81,8 @@ const fn ms(count: u64) -> SimDuration {
     SimDuration::from_millis(count)
 }
 
-/// Acts after whole milliseconds or right after events. Returns the kinds of fault that it has injected.
+/// Acts after whole milliseconds or right after events. Returns the kinds of fault that it has
+/// injected.
 fn act_at_random(
     session: &mut Session,
     seed: u64,
@@ -121,7 +124,8 @@ fn act_at_random(
             _ => drop(session.request(NodeId(node), operation)?),
         }
     }
-    // A rejected action can process the flaps of an idle system, which a plain run reaches only if an entry follows.
+    // A rejected action can process the flaps of an idle system, which a plain run reaches only if
+    // an entry follows.
     session.request(NodeId(0), operation)?;
     Ok(injected)
 }

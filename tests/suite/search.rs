@@ -32,8 +32,8 @@ pub const fn never_cancel() -> ControlFlow<()> {
     ControlFlow::Continue(())
 }
 
-/// Searches a scenario with two multicasts under random faults. Returns the first failure and the number of failed
-/// runs.
+/// Searches a scenario with two multicasts under random faults. Returns the first failure and the
+/// number of failed runs.
 fn search_multicast(
     protocol: &str,
     families: &[FaultFamily],
@@ -64,7 +64,8 @@ fn search_multicast(
     (first, failure_count)
 }
 
-/// Best-effort multicast guarantees nothing if the sender crashes, but eager reliable multicast does (CGR 3.2, 3.3).
+/// Best-effort multicast guarantees nothing if the sender crashes, but eager reliable multicast
+/// does (CGR 3.2, 3.3).
 #[test]
 fn crashes_violate_agreement_only_in_best_effort_multicast() {
     let (first_failure, failure_count) =
@@ -81,7 +82,8 @@ fn crashes_violate_agreement_only_in_best_effort_multicast() {
     assert_eq!(search_multicast("EagerMulticast", &all_families, 2), (None, 0));
 }
 
-/// Returns how many of 300 runs fail under faults from `family`. `faulty` overrides the maximum number of faulty nodes.
+/// Returns how many of 300 runs fail under faults from `family`. `faulty` overrides the maximum
+/// number of faulty nodes.
 fn count_failures(text: &str, family: FaultFamily, faulty: Option<u32>) -> usize {
     let sources = Sources::new();
     let scenario = scenario(text);
@@ -100,7 +102,8 @@ fn count_failures(text: &str, family: FaultFamily, faulty: Option<u32>) -> usize
     failure_count
 }
 
-/// Two of five nodes may crash (Ben-Or 1983). The scenario scripts one crash, so the search may add only one more.
+/// Two of five nodes may crash (Ben-Or 1983). The scenario scripts one crash, so the search may add
+/// only one more.
 #[test]
 fn scripted_crash_counts_toward_fault_limit() {
     let text = "(name: \"s\", nodes: 5, protocol: BenOr, links: Assumed(Reliable), faults: [Crash(node: 4, at: \"10ms\")],
@@ -118,8 +121,8 @@ fn disks_lose_writes_only_beyond_fault_model() {
     assert!(count_failures(text, FaultFamily::Disks, Some(1)) > 0);
 }
 
-/// With n = 3f and a quorum of n - f, two Byzantine nodes can make correct nodes deliver different messages, but only
-/// if they collude.
+/// With n = 3f and a quorum of n - f, two Byzantine nodes can make correct nodes deliver different
+/// messages, but only if they collude.
 #[test]
 fn byzantine_nodes_collude() {
     let text = "(name: \"s\", nodes: 6, protocol: Bracha(f: 2, quorum: 4), links: Assumed(Authenticated),
@@ -127,8 +130,8 @@ fn byzantine_nodes_collude() {
     assert!(count_failures(text, FaultFamily::Byzantine, Some(2)) > 0);
 }
 
-/// A node that replies late is considered crashed (CGR 2.6.2), so a perfect detector is accurate only without timing
-/// faults.
+/// A node that replies late is considered crashed (CGR 2.6.2), so a perfect detector is accurate
+/// only without timing faults.
 #[test]
 fn fault_free_only_property_is_checked_on_request() {
     let sources = Sources::new();
@@ -155,8 +158,8 @@ fn fault_free_only_property_is_checked_on_request() {
     assert!(failure_count(&["always strong_accuracy".to_owned()]) > 0);
 }
 
-/// A reply is delivered before the message that caused it. Shrinking keeps only the few messages needed for this
-/// violation.
+/// A reply is delivered before the message that caused it. Shrinking keeps only the few messages
+/// needed for this violation.
 #[test]
 fn shrinking_keeps_only_necessary_messages() {
     let sources = Sources::new();
@@ -178,8 +181,8 @@ fn shrinking_keeps_only_necessary_messages() {
     assert!(failure.occurs_in(&rerun), "{}", shrunk.text());
 }
 
-/// Forty messages arrive, and most of them only reset an election timer. Once shrinking has scripted the times at which
-/// the timers fire, it can remove those messages.
+/// Forty messages arrive, and most of them only reset an election timer. Once shrinking has
+/// scripted the times at which the timers fire, it can remove those messages.
 #[test]
 fn shrinking_removes_messages_that_only_reset_timers() {
     let sources = Sources::new();
@@ -210,8 +213,8 @@ fn shrink_first_failure(text: &str) -> Scenario {
     scenario(&shrink(loader, &original, failure, ShrinkOptions::default(), &never_cancel).text())
 }
 
-/// Correct Raft loses a vote if a disk is wiped. The scenario has no planted bug and no slow node, but Raft's safety does
-/// not depend on timing, so the shrinker may script the timers.
+/// Correct Raft loses a vote if a disk is wiped. The scenario has no planted bug and no slow node,
+/// but Raft's safety does not depend on timing, so the shrinker may script the timers.
 #[test]
 fn shrinking_scripts_timers_without_planted_bug() {
     let minimized = shrink_first_failure(
@@ -222,7 +225,8 @@ fn shrinking_scripts_timers_without_planted_bug() {
     assert!(matches!(minimized.timing, Timing::Scripted { .. }), "{}", minimized.resolved_text());
 }
 
-/// With the default latency of 1 ms, correct Maekawa also misses this deadline, but it does not deadlock.
+/// With the default latency of 1 ms, correct Maekawa also misses this deadline, but it does not
+/// deadlock.
 #[test]
 fn shrinking_does_not_turn_a_deadlock_into_a_missed_deadline() {
     let minimized = shrink_first_failure(
@@ -237,7 +241,8 @@ fn shrinking_does_not_turn_a_deadlock_into_a_missed_deadline() {
     assert_eq!(failures, [], "{text}");
 }
 
-/// Dropping heartbeats would also make a perfect detector suspect a correct node, but only outside its fault model.
+/// Dropping heartbeats would also make a perfect detector suspect a correct node, but only outside
+/// its fault model.
 #[test]
 fn shrinking_adds_no_faults_for_fault_free_only_property() {
     let minimized = shrink_first_failure(
@@ -250,7 +255,8 @@ fn shrinking_adds_no_faults_for_fault_free_only_property() {
     assert_eq!(minimized.timing, Timing::Asynchronous);
 }
 
-/// The links duplicate messages but never lose them. The failure needs only two arrivals of one message.
+/// The links duplicate messages but never lose them. The failure needs only two arrivals of one
+/// message.
 #[test]
 fn shrinking_makes_duplication_explicit() {
     let sources = Sources::new();
@@ -272,8 +278,8 @@ fn shrinking_makes_duplication_explicit() {
     assert_eq!((&one.message, shrunk.deliveries), (&other.message, 2));
 }
 
-/// The original fault can crash any node, but a single crash causes the failure. The minimized scenario crashes only
-/// that node.
+/// The original fault can crash any node, but a single crash causes the failure. The minimized
+/// scenario crashes only that node.
 #[test]
 fn shrinking_names_the_crashing_node() {
     let sources = Sources::new();
@@ -341,8 +347,8 @@ fn partially_shrunk_failure_still_fails() {
     assert!(failure.occurs_in(&rerun), "{}", shrunk.text());
 }
 
-/// A metric depends on all nodes and the whole workload. When a metric assertion fails, shrinking may therefore remove
-/// only faults.
+/// A metric depends on all nodes and the whole workload. When a metric assertion fails, shrinking
+/// may therefore remove only faults.
 #[test]
 fn shrinking_metric_failure_keeps_workload() {
     let sources = Sources::new();
@@ -376,7 +382,8 @@ fn inapplicable_faults_are_reported() {
     assert!(is_applicable("EagerMulticast", 3, FaultFamily::Crashes));
     assert!(!is_applicable("EagerMulticast", 3, FaultFamily::Byzantine));
     assert!(!is_applicable("EagerMulticast", 1, FaultFamily::Losses));
-    // The queue makes no progress without its broker, so permanent crashes are skipped and only restarts are injected.
+    // The queue makes no progress without its broker, so permanent crashes are skipped and only
+    // restarts are injected.
     let queue_scenario = scenario(
         "(name: \"s\", nodes: 3, protocol: Queue,
             expect: [\"eventually no_lost_message within 1s\"], workload: [(at: \"1ms\",
@@ -404,7 +411,8 @@ fn failures_depend_on_the_kind_of_a_violation_and_not_on_its_wording() {
     assert_ne!(failures_after(|it| it.kind = ViolationKind("other")), original);
 }
 
-/// Random faults use the part of the protocol's fault tolerance that the scenario's own faults leave.
+/// Random faults use the part of the protocol's fault tolerance that the scenario's own faults
+/// leave.
 #[test]
 fn chaos_counts_the_faulty_nodes_of_the_scenario() {
     let majority = "protocol: UniformMajorityAck, links: Assumed(Reliable)";
@@ -466,7 +474,8 @@ fn minimized_failures(text: &str, families: &[FaultFamily], runs: u64) -> Vec<Sc
     failures.iter().map(minimize).collect()
 }
 
-/// A read without write-back needs only late messages, although many of its failing runs have restarts.
+/// A read without write-back needs only late messages, although many of its failing runs have
+/// restarts.
 #[test]
 #[ignore = "slow: thousands of runs"]
 fn faults_that_only_renumber_messages_are_removed() {
@@ -474,7 +483,8 @@ fn faults_that_only_renumber_messages_are_removed() {
         workload: [(rate: "30/s", until: "300ms", node: All, do: Write("v")), (rate: "60/s", until: "300ms", node: All, do: Read)],
         expect: ["always linearizability"])"#;
     let minimized = minimized_failures(text, &FaultFamily::ALL.map(|it| it.1), 2_000);
-    // A node runs one operation at a time, so only a restart lets it start another one while a write is unfinished.
+    // A node runs one operation at a time, so only a restart lets it start another one while a
+    // write is unfinished.
     let abandons_write = |it: &Scenario, fault: &FaultSpec| {
         let FaultKind::Crash { node, .. } = &fault.kind else { return false };
         let own = Vec::from_iter(it.workload.iter().filter(|entry| entry.node == *node));

@@ -1,5 +1,5 @@
-//! Layer composition: requests are passed down immediately, indications are queued, timers and disk writes are routed
-//! to their layer, and roles are isolated.
+//! Layer composition: requests are passed down immediately, indications are queued, timers and disk
+//! writes are routed to their layer, and roles are isolated.
 
 use engine::sim::{Setup, Sim};
 use kernel::disk::DiskPair;
@@ -68,7 +68,8 @@ fn two_layers() -> TwoLayers {
     LoggingLayer::default().over(LoggingLayer::default())
 }
 
-/// Indications from the lower layer are queued until the upper handler returns, so no handler is reentered.
+/// Indications from the lower layer are queued until the upper handler returns, so no handler is
+/// reentered.
 #[test]
 fn requests_are_immediate_and_indications_are_queued() {
     let mut harness = TestHarness::new(two_layers());
@@ -78,8 +79,8 @@ fn requests_are_immediate_and_indications_are_queued() {
     let millisecond = SimDuration::from_millis(1);
     let upper = Either::Left;
     let lower = Either::Right;
-    // Both layers share one effect list. The lower layer's effects appear at the point where the upper layer made its
-    // request.
+    // Both layers share one effect list. The lower layer's effects appear at the point where the
+    // upper layer made its request.
     let effects: [Effect<TwoLayers>; 6] = [
         Effect::Request(7),
         Effect::Arm(lower(LayerTimer(1)), millisecond),
@@ -101,7 +102,8 @@ fn timers_are_routed_to_their_layer() {
     );
 }
 
-/// Layers boot bottom-up, each with its part of the disk. Indications during boot are queued for the upper layer.
+/// Layers boot bottom-up, each with its part of the disk. Indications during boot are queued for
+/// the upper layer.
 #[test]
 fn layers_boot_bottom_up_with_own_disk_state() {
     let mut harness = TestHarness::new(two_layers());

@@ -1,5 +1,5 @@
-//! Sweep tests. Merged shards equal the unsharded sweep byte for byte, regardless of shard count, merge order and
-//! interruptions.
+//! Sweep tests. Merged shards equal the unsharded sweep byte for byte, regardless of shard count,
+//! merge order and interruptions.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -14,7 +14,8 @@ use run::storage::OutputPath;
 use sweep::{BuildSelection, MergedSweep, Plan, RunRow, ShardError, ShardFile};
 use tempfile::TempDir;
 
-/// A cheap sweep that uses every feature: two axes, a condition, randomness, a requested metric and a goal.
+/// A cheap sweep that uses every feature: two axes, a condition, randomness, a requested metric and
+/// a goal.
 const SCENARIO: &str = r#"Scenario(
     name: "cheap",
     seed: 7,
@@ -148,7 +149,8 @@ proptest! {
     }
 }
 
-/// An interruption of a shard after `runs` runs on `jobs` threads. Only a prefix of the shard file survives.
+/// An interruption of a shard after `runs` runs on `jobs` threads. Only a prefix of the shard file
+/// survives.
 #[derive(Clone, Copy, Debug)]
 struct Interruption {
     runs: usize,
@@ -166,7 +168,8 @@ fn any_interruption() -> impl Strategy<Value = Interruption> {
     })
 }
 
-/// Interrupts and resumes a shard, and checks that the resumed shard rewrites the lost bytes identically.
+/// Interrupts and resumes a shard, and checks that the resumed shard rewrites the lost bytes
+/// identically.
 fn interrupt_and_resume(
     planned: &PlannedSweep,
     path: &Path,
@@ -252,7 +255,8 @@ fn sweep_matches_its_specification() {
     );
 }
 
-/// Theoretical values, given as a formula or table, appear in the rows and affect the scenario hash.
+/// Theoretical values, given as a formula or table, appear in the rows and affect the scenario
+/// hash.
 #[test]
 fn theoretical_values_appear_beside_measurements() {
     let plan_with_theory = |theory: &str| {
@@ -372,8 +376,8 @@ fn incompatible_shards_are_rejected() {
     planned.run(&path("b"), Shard::default(), 1, 4);
     let text = fs::read_to_string(path("a")).expect("the file should be readable");
 
-    // Runs that appear in both shard files have identical results, so the files merge. Missing runs are reported in
-    // order.
+    // Runs that appear in both shard files have identical results, so the files merge. Missing runs
+    // are reported in order.
     let merged = planned.merge(&[path("a"), path("b")]).expect("the shards should merge");
     let missing: Vec<String> = planned
         .plan
@@ -452,7 +456,8 @@ fn goals_are_evaluated_per_point() {
     assert!(results[0].detail.contains("n=3 loss=0"), "{results:?}");
 }
 
-/// A sweep can vary any scenario field, identified by its path. The field then appears in the tables like a parameter.
+/// A sweep can vary any scenario field, identified by its path. The field then appears in the
+/// tables like a parameter.
 #[test]
 fn fields_can_be_sweep_axes() {
     let planned =

@@ -1,5 +1,5 @@
-//! Tests the custom protocols from the guide. One runs in a scenario, and the other runs over UDP inside a user's
-//! program.
+//! Tests the custom protocols from the guide. One runs in a scenario, and the other runs over UDP
+//! inside a user's program.
 
 use std::fs;
 use std::path::Path;
@@ -45,7 +45,8 @@ fn guide_matches_its_sources() {
     }
 }
 
-/// The code blocks of the tutorial form a protocol that passes its scenario and fails the variant with the bug.
+/// The code blocks of the tutorial form a protocol that passes its scenario and fails the variant
+/// with the bug.
 #[test]
 fn protocol_tutorial_works() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");

@@ -1,4 +1,5 @@
-//! Streaming a trace to disk does not change the run, and records the same events as an in-memory trace.
+//! Streaming a trace to disk does not change the run, and records the same events as an in-memory
+//! trace.
 
 use std::io::{self, Write};
 
@@ -58,8 +59,9 @@ fn disk_trace_matches_in_memory_trace(max_events: u64) {
 
 in_both_tiers!(disk_trace_matches_in_memory_trace, 200, 20_000);
 
-/// A trace file has the same bytes on every machine, in both debug and release builds. If the expected values below no
-/// longer match, the file format or the behavior of the simulator has changed.
+/// A trace file has the same bytes on every machine, in both debug and release builds. If the
+/// expected values below no longer match, the file format or the behavior of the simulator has
+/// changed.
 #[test]
 fn trace_bytes_are_platform_independent() {
     let (run, bytes) = run_streaming(&scenario("faults: [Crash(node: 2, at: \"3ms\")]"));

@@ -11,7 +11,8 @@ use sweep::SweepVerdict;
 
 use crate::golden::run_unexplained;
 
-/// Asserts that each assertion holds under continuous load, and does not hold without reservation once `fault` stalls the system.
+/// Asserts that each assertion holds under continuous load, and does not hold without reservation
+/// once `fault` stalls the system.
 #[track_caller]
 fn assert_stall_is_noticed(system: &str, request: &str, fault: &str, assertions: &[&str]) {
     for faults in ["", fault] {
@@ -221,8 +222,8 @@ fn an_event_limit_does_not_decide_a_level() {
     }
 }
 
-/// Returns systems under load, each without faults and with several faults that span the time 400 ms. Only `stop` and the assertions
-/// are missing.
+/// Returns systems under load, each without faults and with several faults that span the time 400
+/// ms. Only `stop` and the assertions are missing.
 fn loaded_systems() -> Vec<String> {
     let services = r#"services: {"client": (calls: {"api": [Timeout("300ms"), Pool(9)]}), "db": (on: {"get": [Io("20ms")]}),
         "api": (cores: 1, on: {"get": [Cpu(Exponential(mean: "25ms")), Call("db.get")]})}"#;
@@ -256,7 +257,8 @@ fn loaded_systems() -> Vec<String> {
         .collect()
 }
 
-/// Returns an expression for each ratio and for several statistics of each latency, with the unit of its bounds.
+/// Returns an expression for each ratio and for several statistics of each latency, with the unit
+/// of its bounds.
 fn ratios_and_latencies(system: &str) -> Vec<(String, &'static str)> {
     let metrics = parse(builtin_registry(), &format!("({system})")).port_metrics();
     let mut expressions = Vec::new();

@@ -1,4 +1,5 @@
-//! The template's snapshot test (`commands/template/tests/scenarios.rs`), with paths adjusted for this package.
+//! The template's snapshot test (`commands/template/tests/scenarios.rs`), with paths adjusted for
+//! this package.
 
 // These templates have the default style, like the crates that are generated from them.
 #[rustfmt::skip]

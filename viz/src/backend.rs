@@ -1,7 +1,8 @@
-//! A plotters backend that reduces all drawing calls to four primitives, which `svg` and `png` implement.
+//! A plotters backend that reduces all drawing calls to four primitives, which `svg` and `png`
+//! implement.
 //!
-//! Plotters backends use integer coordinates. This backend's unit is 1/100 pixel, which gives positions, widths and
-//! text subpixel precision.
+//! Plotters backends use integer coordinates. This backend's unit is 1/100 pixel, which gives
+//! positions, widths and text subpixel precision.
 
 use std::convert::Infallible;
 
@@ -187,8 +188,8 @@ impl<P: Painter> DrawingBackend for Backend<'_, P> {
     }
 }
 
-/// An element with a dash pattern. This type is needed because plotters' dashed lines support only one dash length and
-/// emit each dash as a separate line.
+/// An element with a dash pattern. This type is needed because plotters' dashed lines support only
+/// one dash length and emit each dash as a separate line.
 pub(crate) struct Dashed<'b, P: Painter, C: Clone>(
     pub(crate) DynElement<'static, Backend<'b, P>, C>,
     pub(crate) Dash,

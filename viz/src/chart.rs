@@ -7,7 +7,8 @@ use kernel::property::MetricUnit;
 pub struct Chart {
     /// The title. Long titles are wrapped.
     pub title: String,
-    /// Smaller text below the title, such as the protocol, parameters and number of runs. May be empty.
+    /// Smaller text below the title, such as the protocol, parameters and number of runs. May be
+    /// empty.
     pub subtitle: String,
     /// The horizontal axis.
     pub x: Axis,
@@ -17,7 +18,8 @@ pub struct Chart {
     pub body: Body,
     /// Shaded intervals of the horizontal axis.
     pub shades: Vec<Shade>,
-    /// Notes below the chart. The renderer adds a note if it omits values, such as a zero on a log axis.
+    /// Notes below the chart. The renderer adds a note if it omits values, such as a zero on a log
+    /// axis.
     pub notes: Vec<String>,
     /// Width and height in pixels. A long legend or many notes increase the height.
     pub size: (u32, u32),
@@ -50,8 +52,8 @@ pub struct Axis {
     pub unit: Unit,
     /// Linear or logarithmic scale.
     pub scale: Scale,
-    /// The values at which the data was measured. They are used as ticks if there are at most 12. If the list is empty
-    /// or longer than that, ticks are chosen automatically.
+    /// The values at which the data was measured. They are used as ticks if there are at most 12.
+    /// If the list is empty or longer than that, ticks are chosen automatically.
     pub ticks: Vec<f64>,
     /// The axis limits. If `None`, they are derived from the data.
     pub range: Option<(f64, f64)>,
@@ -110,7 +112,8 @@ pub struct Series {
     pub fit: Option<Curve>,
 }
 
-/// A data point with an interval, such as a confidence interval. If there is no interval, `low` and `high` equal `y`.
+/// A data point with an interval, such as a confidence interval. If there is no interval, `low` and
+/// `high` equal `y`.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Point {
     /// The horizontal coordinate.
@@ -126,7 +129,8 @@ pub struct Point {
 /// The drawing style of a series.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Shape {
-    /// Markers with error bars, connected by a line unless the series has a theoretical or fitted curve.
+    /// Markers with error bars, connected by a line unless the series has a theoretical or fitted
+    /// curve.
     Line,
     /// Markers with error bars and no line.
     Points,

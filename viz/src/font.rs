@@ -1,7 +1,8 @@
 //! The embedded subset of DejaVu Sans that is used for all layout.
 //!
-//! Host fonts are never used, so label widths are identical on every machine. An SVG viewer without DejaVu falls back
-//! to Verdana, which has the same widths, or to another font, which is almost always narrower.
+//! Host fonts are never used, so label widths are identical on every machine. An SVG viewer without
+//! DejaVu falls back to Verdana, which has the same widths, or to another font, which is almost
+//! always narrower.
 
 use std::sync::LazyLock;
 

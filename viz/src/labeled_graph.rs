@@ -137,8 +137,8 @@ const fn label_color(label: &Label) -> ColorRole {
     ColorRole::Series(label.is_unhealthy as usize)
 }
 
-/// Positions the slots, widens each to its column, and returns the size of the drawing. Within a column, slots are
-/// ordered by the mean position of their predecessors, and centered on it.
+/// Positions the slots, widens each to its column, and returns the size of the drawing. Within a
+/// column, slots are ordered by the mean position of their predecessors, and centered on it.
 fn arrange(slots: &mut [Slot<'_>]) -> Coord {
     let mut left = MARGIN;
     for column in 0..=slots.iter().map(|slot| slot.column).max().unwrap_or(0) {
@@ -170,7 +170,8 @@ fn arrange(slots: &mut [Slot<'_>]) -> Coord {
     (left - GAP + MARGIN, bottom + MARGIN)
 }
 
-/// Draws an edge along `path`. The first line of the label is above the edge, and the others are below it.
+/// Draws an edge along `path`. The first line of the label is above the edge, and the others are
+/// below it.
 fn draw_edge(painter: &mut impl Painter, label: &Label, path: &[&Slot<'_>]) {
     let [caller, between @ .., callee] = path else {
         return;

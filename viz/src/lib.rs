@@ -1,7 +1,7 @@
 //! Publication-quality charts as SVG and PNG, independent of the host's fonts, libraries and clock.
 //!
-//! A [`Chart`] is plain data that describes the content. [`Chart::svg`] and [`Chart::png`] compute the layout and
-//! produce identical bytes on every machine.
+//! A [`Chart`] is plain data that describes the content. [`Chart::svg`] and [`Chart::png`] compute
+//! the layout and produce identical bytes on every machine.
 //!
 //! ```
 //! use viz::{Axis, Chart, Point, Series, Shape, Theme};

@@ -1,4 +1,5 @@
-//! Powers of ten computed with basic arithmetic only, so that images are identical on every machine.
+//! Powers of ten computed with basic arithmetic only, so that images are identical on every
+//! machine.
 
 use kernel::random::detmath::ln;
 

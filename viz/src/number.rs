@@ -140,7 +140,8 @@ pub(crate) fn superscript(digits: &str) -> String {
     digits.chars().map(raise).collect()
 }
 
-/// Formats a value with `digits` significant digits and no trailing zeros. Digits are grouped from 10,000 up.
+/// Formats a value with `digits` significant digits and no trailing zeros. Digits are grouped from
+/// 10,000 up.
 pub(crate) fn format_significant(value: f64, digits: i32) -> String {
     if value == 0.0 || !value.is_finite() {
         return format!("{value}").replace("inf", "∞");

@@ -10,8 +10,8 @@ use crate::font::{self, to_f32};
 use crate::theme::{ColorRole, Rgb, Theme};
 
 impl Chart {
-    /// Renders the chart as a PNG file, magnified by `scale` relative to [`Chart::size`]. A scale of 2 is sharp on most
-    /// screens and in print. The scale is clamped to between 1 and 8.
+    /// Renders the chart as a PNG file, magnified by `scale` relative to [`Chart::size`]. A scale
+    /// of 2 is sharp on most screens and in print. The scale is clamped to between 1 and 8.
     #[must_use]
     pub fn png(&self, theme: Theme, scale: u32) -> Vec<u8> {
         png_of_panels(std::slice::from_ref(self), theme, scale)
@@ -227,7 +227,8 @@ fn outlines(stroke: &[Coord], half: f64) -> Vec<Vec<Coord>> {
 
 /// Approximates a circle by a 32-gon with the same winding direction as [`outlines`].
 fn circle((x, y): Coord, radius: f64) -> Vec<Coord> {
-    // Compute the cosine and sine of 11.25° by halving a right angle three times, avoiding the host's math library.
+    // Compute the cosine and sine of 11.25° by halving a right angle three times, avoiding the
+    // host's math library.
     let half = |cosine: f64| f64::midpoint(1.0, cosine).sqrt();
     let cosine = half(half(half(0.0)));
     let sine = (1.0 - cosine * cosine).sqrt();

@@ -1,5 +1,5 @@
-//! A self-contained HTML report of charts and their data tables. It follows the reader's light or dark mode and needs
-//! no scripts, network access or font files.
+//! A self-contained HTML report of charts and their data tables. It follows the reader's light or
+//! dark mode and needs no scripts, network access or font files.
 
 use std::fmt::Write;
 

@@ -9,9 +9,10 @@ use crate::chart::{Axis, Chart, Point, Series, Shape, Unit, to_f64};
 /// A legend label and a trace.
 pub type LabeledTrace<'t> = (String, &'t Trace);
 
-/// Plots the number of nodes that have delivered over time (the infection curve). If a run has several requests, plots
-/// the number of deliveries instead. If `round` is set, the x axis counts rounds of that many nanoseconds. If not, it
-/// shows virtual time. Returns `None` if nothing was delivered.
+/// Plots the number of nodes that have delivered over time (the infection curve). If a run has
+/// several requests, plots the number of deliveries instead. If `round` is set, the x axis counts
+/// rounds of that many nanoseconds. If not, it shows virtual time. Returns `None` if nothing was
+/// delivered.
 #[must_use]
 pub fn dissemination_chart(runs: &[LabeledTrace<'_>], round: Option<u64>) -> Option<Chart> {
     let has_single_request = runs.iter().all(|(_, trace)| requests(trace).count() <= 1);
@@ -44,9 +45,9 @@ pub fn dissemination_chart(runs: &[LabeledTrace<'_>], round: Option<u64>) -> Opt
     Some(Chart { notes: truncation_notes(runs), ..chart })
 }
 
-/// Plots the CDF of the latency from a request to its delivery at other nodes. If a run has several requests,
-/// deliveries are matched to requests by causality. Unmatched deliveries, such as those triggered by a gossip round,
-/// are omitted with a note. Returns `None` if there are no samples.
+/// Plots the CDF of the latency from a request to its delivery at other nodes. If a run has several
+/// requests, deliveries are matched to requests by causality. Unmatched deliveries, such as those
+/// triggered by a gossip round, are omitted with a note. Returns `None` if there are no samples.
 #[must_use]
 pub fn latency_chart(runs: &[LabeledTrace<'_>]) -> Option<Chart> {
     let mut notes = truncation_notes(runs);
@@ -96,15 +97,17 @@ fn deliveries(trace: &Trace) -> impl Iterator<Item = &TraceEvent> {
     all.filter(|event| matches!(event.kind, TraceEventKind::Deliver(..)))
 }
 
-/// Returns the request-to-delivery latencies at other nodes in nanoseconds, and the number of unmatched deliveries.
+/// Returns the request-to-delivery latencies at other nodes in nanoseconds, and the number of
+/// unmatched deliveries.
 fn latency_samples(trace: &Trace) -> (Vec<f64>, usize) {
     let mut all_requests = requests(trace);
-    // If the run has a single request, attribute every delivery to it. Do not assume this for a truncated trace, which
-    // may be missing requests.
+    // If the run has a single request, attribute every delivery to it. Do not assume this for a
+    // truncated trace, which may be missing requests.
     let first_request = all_requests.next();
     let is_only = all_requests.next().is_none() && trace.unrecorded_events == 0;
     let only_request = if is_only { first_request } else { None };
-    // Maps each event to its originating request. Causes precede their effects, so one pass suffices.
+    // Maps each event to its originating request. Causes precede their effects, so one pass
+    // suffices.
     let mut roots: BTreeMap<u64, &TraceEvent> = BTreeMap::new();
     let mut samples = Vec::new();
     let mut unmatched = 0;

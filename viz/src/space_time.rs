@@ -1,6 +1,6 @@
-//! A static space-time diagram of selected events, for papers and bug reports. Each node has a lane, time runs
-//! downward, messages are arrows, and each event is labeled. To explore a whole run, use the trace viewer
-//! ([`crate::view`]).
+//! A static space-time diagram of selected events, for papers and bug reports. Each node has a
+//! lane, time runs downward, messages are arrows, and each event is labeled. To explore a whole
+//! run, use the trace viewer ([`crate::view`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -146,8 +146,8 @@ impl Layout<'_> {
         MARGIN + TIME_COLUMN_WIDTH + LANE_WIDTH * (to_f64(lane) + 0.5) - 12.0
     }
 
-    /// Returns the position of an event's marker. The marker is on the node's lane, except that a message dropped in
-    /// transit is marked halfway between the sender and the receiver.
+    /// Returns the position of an event's marker. The marker is on the node's lane, except that a
+    /// message dropped in transit is marked halfway between the sender and the receiver.
     fn position(&self, event: &TraceEvent) -> Coord {
         let (_, y) = self.positions[&event.id];
         let x = self.x(event.node);
@@ -159,8 +159,8 @@ impl Layout<'_> {
         }
     }
 
-    /// Draws the edge from an event's cause, if the diagram includes the cause. A message is an arrow, and any other
-    /// edge is a line along the lane.
+    /// Draws the edge from an event's cause, if the diagram includes the cause. A message is an
+    /// arrow, and any other edge is a line along the lane.
     fn draw_causal_edge(&self, painter: &mut impl Painter, event: &TraceEvent) {
         let Some((cause, _)) = self.positions.get(&event.cause) else {
             return;

@@ -18,7 +18,8 @@ impl Chart {
         svg_of_panels(slice::from_ref(self), theme)
     }
 
-    /// Renders an inline SVG element whose colors are CSS variables, such as `--text` and `--series-0`.
+    /// Renders an inline SVG element whose colors are CSS variables, such as `--text` and
+    /// `--series-0`.
     pub(crate) fn inline_svg(&self) -> String {
         let paint = |role| match name(role) {
             Some(name) => format!("var(--{name})"),
@@ -176,8 +177,8 @@ fn path(points: &[Coord]) -> String {
     out
 }
 
-/// Formats a coordinate to 0.1 pixel. The rounding also hides an off-by-one in plotters, which ends each plot one
-/// backend unit early.
+/// Formats a coordinate to 0.1 pixel. The rounding also hides an off-by-one in plotters, which ends
+/// each plot one backend unit early.
 fn format_coordinate(x: f64) -> String {
     format_number((x * 10.0).round() / 10.0)
 }

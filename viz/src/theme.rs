@@ -1,5 +1,6 @@
-//! Color palettes: Okabe–Ito for series (Okabe and Ito 2008) and cividis for continuous values (Nuñez et al. 2018).
-//! Both are colorblind-safe. Each series also has its own marker and dash pattern.
+//! Color palettes: Okabe–Ito for series (Okabe and Ito 2008) and cividis for continuous values
+//! (Nuñez et al. 2018). Both are colorblind-safe. Each series also has its own marker and dash
+//! pattern.
 
 use plotters::style::Color;
 use plotters_backend::BackendColor;
@@ -48,8 +49,9 @@ const FIXED_ROLES: [ColorRole; 7] = [
     ColorRole::White,
 ];
 
-/// Encodes the role in two of the three RGB bytes, so that plotters passes it through unchanged. [`ColorRole::decode`]
-/// recovers the role. HTML reports need roles because their colors are chosen only when the page is displayed.
+/// Encodes the role in two of the three RGB bytes, so that plotters passes it through unchanged.
+/// [`ColorRole::decode`] recovers the role. HTML reports need roles because their colors are chosen
+/// only when the page is displayed.
 impl Color for ColorRole {
     fn to_backend_color(&self) -> BackendColor {
         let to_byte = |index: usize| u8::try_from(index).unwrap_or_default();
@@ -117,8 +119,8 @@ const LIGHT_PALETTE: [Rgb; SERIES_COLORS] = [
     Rgb(0x00, 0x00, 0x00), // black
 ];
 
-/// The dark theme's series colors, with the lighter ones first. Unlike the light palette, it includes yellow, which is
-/// illegible on white.
+/// The dark theme's series colors, with the lighter ones first. Unlike the light palette, it
+/// includes yellow, which is illegible on white.
 const DARK_PALETTE: [Rgb; SERIES_COLORS] = [
     Rgb(0x56, 0xb4, 0xe9), // sky blue
     Rgb(0xe6, 0x9f, 0x00), // orange

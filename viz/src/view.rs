@@ -1,8 +1,9 @@
 //! The trace viewer: an interactive diagram of a run in a self-contained HTML file.
 //!
-//! The viewer is `assets/run.html`, built from `page/`. This module embeds each run in an inert `<script>` element as a
-//! base64-encoded zlib stream. The stream contains the length of a JSON document, the document, and the events as
-//! columns in typed array layout. `page/src/data.ts` decodes it.
+//! The viewer is `assets/run.html`, built from `page/`. This module embeds each run in an inert
+//! `<script>` element as a base64-encoded zlib stream. The stream contains the length of a JSON
+//! document, the document, and the events as columns in typed array layout. `page/src/data.ts`
+//! decodes it.
 
 use std::fmt::Write;
 
@@ -30,7 +31,8 @@ pub struct ViewerRun<'a> {
     pub states: &'a [StateDiff],
     /// The first event that `states` does not cover, if they end before the run.
     pub states_end: Option<u64>,
-    /// The changes of state summaries, each with its event ID, process and time, in event order. May be empty.
+    /// The changes of state summaries, each with its event ID, process and time, in event order.
+    /// May be empty.
     pub summaries: &'a [(u64, NodeId, StateSummary, SimTime)],
     /// The spans of requests, each with its process and its end. May be empty.
     pub spans: &'a [(NodeId, Moment, RequestSpan)],
@@ -38,7 +40,8 @@ pub struct ViewerRun<'a> {
     pub partitions: Vec<ViewerPartition>,
     /// Metrics over time.
     pub metrics: Vec<MetricSeries>,
-    /// The first event at which this run differs from the other run, if the viewer compares two runs.
+    /// The first event at which this run differs from the other run, if the viewer compares two
+    /// runs.
     pub diverges_at: Option<u64>,
     /// The period in which the trace is complete, if it is an excerpt of a long run.
     pub window: Option<[SimTime; 2]>,
@@ -51,8 +54,8 @@ pub struct ViewerRun<'a> {
 pub struct ViewerPartition {
     /// The index of the fault in the trace's fault list.
     pub fault: u32,
-    /// The group of each process. `None` means that the process can reach all others. The list is empty if the
-    /// partition has no groups.
+    /// The group of each process. `None` means that the process can reach all others. The list is
+    /// empty if the partition has no groups.
     pub groups: Vec<Option<u32>>,
     /// Whether only messages from group 0 to group 1 are blocked.
     pub one_way: bool,
@@ -87,7 +90,8 @@ pub static PLAYGROUND: &str = include_str!("../assets/playground.html");
 const TEMPLATE: &str = include_str!("../assets/run.html");
 /// The placeholder for the run data.
 const RUNS_PLACEHOLDER: &str = "<!--runs-->";
-/// The compression level, from 0 to 10. Higher levels save little space, and dominate the time of `view`.
+/// The compression level, from 0 to 10. Higher levels save little space, and dominate the time of
+/// `view`.
 const COMPRESSION_LEVEL: u8 = 2;
 const COLUMNS: usize = 11;
 /// Returns the trace viewer's HTML for these runs. The first run is shown initially.
@@ -230,8 +234,8 @@ fn saturating_i64(number: u64) -> i64 {
     i64::try_from(number).unwrap_or(i64::MAX)
 }
 
-/// Converts an id to a column value. Both `None` and `u32::MAX` become -1. `u32::MAX` means "all nodes" as a node id,
-/// and "not caused by a scenario fault" as a fault index.
+/// Converts an id to a column value. Both `None` and `u32::MAX` become -1. `u32::MAX` means "all
+/// nodes" as a node id, and "not caused by a scenario fault" as a fault index.
 fn optional_id(number: Option<u32>) -> i64 {
     number.filter(|number| *number != u32::MAX).map_or(-1, i64::from)
 }
@@ -246,8 +250,8 @@ fn intern(string: &'static str, strings: &mut Vec<&'static str>) -> i64 {
     saturating_i64(index as u64)
 }
 
-/// Encodes a column as a typed array. Returns the element size (1, 2 or 4 bytes for integers, 8 for floats) and the
-/// bytes.
+/// Encodes a column as a typed array. Returns the element size (1, 2 or 4 bytes for integers, 8 for
+/// floats) and the bytes.
 #[expect(
     clippy::cast_precision_loss,
     reason = "JavaScript numbers have 53 bits, enough for 100 days in nanoseconds"

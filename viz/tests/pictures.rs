@@ -6,7 +6,8 @@ mod charts;
 use viz::report::{PointLinks, RunLinks, Section, render_html};
 use viz::{Axis, Chart, HeatMap, Point, Series, Shape, Theme, Unit};
 
-/// Before accepting a changed snapshot, inspect the images from `cargo run -p stormglass-viz --example gallery`.
+/// Before accepting a changed snapshot, inspect the images from
+/// `cargo run -p stormglass-viz --example gallery`.
 #[test]
 fn charts_match_svg_snapshots() {
     for (name, chart) in charts::all() {
@@ -23,7 +24,8 @@ fn rendering_is_deterministic() {
     }
 }
 
-/// These checksums would differ between hosts if rendering used a system font or a platform-dependent function.
+/// These checksums would differ between hosts if rendering used a system font or a
+/// platform-dependent function.
 #[test]
 fn golden_pixels() {
     let mut sums = String::new();
@@ -135,7 +137,8 @@ fn chart_data_exports_as_table() {
     assert_eq!(heat.rows[41], ["0.5", "8", ""], "a missing value is an empty cell");
 }
 
-/// A report is a single file that fetches no resources, runs no scripts, and escapes names from input files.
+/// A report is a single file that fetches no resources, runs no scripts, and escapes names from
+/// input files.
 #[test]
 fn report_is_self_contained() {
     let mut sections: Vec<Section> = charts::all()

@@ -1,4 +1,5 @@
-//! Tests that build charts from sweep results. `cli/tests/cli/sweep_charts.rs` checks the charts of real sweeps.
+//! Tests that build charts from sweep results. `cli/tests/cli/sweep_charts.rs` checks the charts of
+//! real sweeps.
 
 use viz::results::{ChartKind, ChartSpec, Results, ResultsError, charts};
 use viz::{Body, Chart, Scale, Series, Unit};
@@ -104,8 +105,8 @@ fn power_law_fit_reports_confidence_interval() {
     let results = Results::parse(SWEEP, &runs).expect("the sweep is valid");
     let chart = &charts(&[results], &ChartSpec { fit: true, ..ChartSpec::default() })
         .expect("the columns exist")[0];
-    // An independent computation gives the factor 10.09098 and the exponent 1.49849, with a confidence interval of
-    // 1.46134 to 1.53563.
+    // An independent computation gives the factor 10.09098 and the exponent 1.49849, with a
+    // confidence interval of 1.46134 to 1.53563.
     assert_eq!(
         chart.notes,
         [

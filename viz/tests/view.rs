@@ -1,5 +1,5 @@
-//! Tests of the data embedded in the trace viewer, and of space-time diagrams. The viewer's own tests read the same
-//! data snapshot.
+//! Tests of the data embedded in the trace viewer, and of space-time diagrams. The viewer's own
+//! tests read the same data snapshot.
 
 use engine::trace::{DropReason, StringId, Trace, TraceEvent, TraceEventKind};
 use kernel::id::NodeId;
@@ -9,8 +9,8 @@ use viz::Theme;
 use viz::space_time::SpaceTimeDiagram;
 use viz::view::{AssertionStatusChange, ViewerRun, render_html};
 
-/// Returns a trace that covers every event layout. It includes a number wider than 32 bits and a string that attempts
-/// HTML injection.
+/// Returns a trace that covers every event layout. It includes a number wider than 32 bits and a
+/// string that attempts HTML injection.
 fn trace() -> Trace {
     let text = StringId(0);
     let other = StringId(1);

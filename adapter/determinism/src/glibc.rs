@@ -1,4 +1,5 @@
-//! Replacements for glibc's functions. The linker prefers the executable's definitions to those of a shared library.
+//! Replacements for glibc's functions. The linker prefers the executable's definitions to those of
+//! a shared library.
 
 use std::cell::Cell;
 use std::ffi::{CStr, c_int, c_long, c_uint, c_void};
@@ -15,7 +16,8 @@ use rand_chacha::rand_core::{Rng, SeedableRng};
 const NANOS_PER_SECOND: i64 = 1_000_000_000;
 /// The wall clock at the start of a run, in seconds since 1970: 2025-01-01 00:00:00 UTC.
 const WALL_CLOCK_START: i64 = 1_735_689_600;
-/// The monotonic clock at the start of a run, in seconds. It is not zero, so that code can subtract from an `Instant`.
+/// The monotonic clock at the start of a run, in seconds. It is not zero, so that code can subtract
+/// from an `Instant`.
 const MONOTONIC_CLOCK_START: i64 = 1_000_000;
 
 /// The futex operation with which the standard library waits for a deadline.
@@ -32,8 +34,8 @@ struct Scope {
 }
 
 thread_local! {
-    // This variable needs neither lazy initialization nor a destructor, so it is accessible at any time, including in
-    // a signal handler or while the thread exits.
+    // This variable needs neither lazy initialization nor a destructor, so it is accessible at any
+    // time, including in a signal handler or while the thread exits.
     static SCOPE: Cell<Option<Scope>> = const { Cell::new(None) };
 }
 
@@ -78,9 +80,11 @@ unsafe fn fill(buffer: *mut u8, length: usize) -> bool {
     let Some(mut scope) = SCOPE.get() else {
         return false;
     };
-    // Libraries probe for `getrandom` with an empty request, once per process. That must not affect later requests.
+    // Libraries probe for `getrandom` with an empty request, once per process. That must not affect
+    // later requests.
     if length > 0 {
-        // SAFETY: The caller guarantees that the range is writable, and it is initialized before it becomes a slice.
+        // SAFETY: The caller guarantees that the range is writable, and it is initialized before it
+        // becomes a slice.
         let buffer = unsafe {
             ptr::write_bytes(buffer, 0, length);
             std::slice::from_raw_parts_mut(buffer, length)
@@ -109,8 +113,8 @@ unsafe extern "C" fn getrandom(buffer: *mut c_void, length: usize, flags: c_uint
 
 /// The source of entropy for version 0.2 of the `getrandom` crate, and thus for `rand` 0.8.
 ///
-/// The C function is variadic. On x86-64 and aarch64 Linux, integer arguments are passed in the same way regardless,
-/// and glibc's own definition also forwards all six.
+/// The C function is variadic. On x86-64 and aarch64 Linux, integer arguments are passed in the
+/// same way regardless, and glibc's own definition also forwards all six.
 ///
 /// # Safety
 /// See syscall(2).
@@ -132,7 +136,8 @@ unsafe extern "C" fn syscall(
     // SAFETY: This is the signature of `syscall`.
     let original: Syscall = unsafe { mem::transmute(original(c"syscall", &ORIGINAL)) };
     let is_timed_wait = number == libc::SYS_futex && b as c_int == WAIT_UNTIL && d != 0;
-    // SAFETY: The arguments are the caller's. The fourth argument of a timed wait points to its deadline.
+    // SAFETY: The arguments are the caller's. The fourth argument of a timed wait points to its
+    // deadline.
     unsafe {
         match SCOPE.get() {
             Some(scope) if is_timed_wait => {
@@ -143,8 +148,9 @@ unsafe extern "C" fn syscall(
     }
 }
 
-/// Waits on a futex until a deadline on the virtual clock. The kernel would interpret that deadline as real time.
-/// After a timeout, the handler's monotonic clock reads the deadline, so that the caller does not wait again.
+/// Waits on a futex until a deadline on the virtual clock. The kernel would interpret that deadline
+/// as real time. After a timeout, the handler's monotonic clock reads the deadline, so that the
+/// caller does not wait again.
 ///
 /// # Safety
 /// `address` must point to a futex word.

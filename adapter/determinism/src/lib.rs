@@ -1,4 +1,5 @@
-//! Makes `thread_rng`, `HashMap` order, `Instant` and `SystemTime` deterministic in hosted third-party code.
+//! Makes `thread_rng`, `HashMap` order, `Instant` and `SystemTime` deterministic in hosted
+//! third-party code.
 //!
 //! Add this method to the protocol's `impl ProtocolSpec`:
 //!
@@ -13,16 +14,17 @@
 //! # }
 //! ```
 //!
-//! The crate defines the C library's `getrandom`, `syscall` and `clock_gettime` in the executable. Inside a handler,
-//! these functions return seeded bytes and the node's clocks. Everywhere else, they call the C library.
+//! The crate defines the C library's `getrandom`, `syscall` and `clock_gettime` in the executable.
+//! Inside a handler, these functions return seeded bytes and the node's clocks. Everywhere else,
+//! they call the C library.
 //!
 //! # Limitations
 //!
-//! * The platform must be Linux on x86-64 or aarch64, with dynamically linked glibc. Elsewhere the crate does nothing,
-//!   and commands print a warning.
-//! * These inputs remain nondeterministic: other threads, `/dev/urandom`, system calls and CPU instructions that bypass
-//!   the C library, memory addresses (which seed `foldhash` and `ahash`), thread IDs (which seed `fastrand`), and
-//!   statics that outlive a run.
+//! * The platform must be Linux on x86-64 or aarch64, with dynamically linked glibc. Elsewhere the
+//!   crate does nothing, and commands print a warning.
+//! * These inputs remain nondeterministic: other threads, `/dev/urandom`, system calls and CPU
+//!   instructions that bypass the C library, memory addresses (which seed `foldhash` and `ahash`),
+//!   thread IDs (which seed `fastrand`), and statics that outlive a run.
 //! * The nodes of a simulation share their thread-local variables.
 //! * The entropy is predictable, even over real sockets. Never use it for real keys.
 
@@ -59,7 +61,8 @@ impl Interposer for LibcInterposer {
         glibc::call(inputs, handler)
     }
 
-    /// Tests whether a clock read is intercepted, because that also depends on how the executable was linked.
+    /// Tests whether a clock read is intercepted, because that also depends on how the executable
+    /// was linked.
     fn is_supported(&self) -> bool {
         let mut read_clock = || {
             std::hint::black_box(std::time::Instant::now());

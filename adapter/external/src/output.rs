@@ -12,7 +12,8 @@ pub const ASSERTIONS: usize = 2;
 pub const OUTPUT_MAX: usize = 16 << 20;
 /// The number of lines of standard error that a failure report includes.
 const REPORTED_LINES: usize = 12;
-/// The words with which runtimes and loggers announce a crash, in lowercase. A stack dump can follow.
+/// The words with which runtimes and loggers announce a crash, in lowercase. A stack dump can
+/// follow.
 const FATAL_WORDS: [&str; 9] = [
     "panic",
     "fatal",
@@ -24,7 +25,8 @@ const FATAL_WORDS: [&str; 9] = [
     "exception in",
     "crashed by signal",
 ];
-/// The number of such lines that a report includes, and the length of the longest stack dump after them.
+/// The number of such lines that a report includes, and the length of the longest stack dump after
+/// them.
 const FATAL_LINES: usize = 3;
 const DUMP_LINES_MAX: usize = 10_000;
 /// Maximum length of a quoted line in a failure report, in characters.
@@ -41,7 +43,8 @@ pub struct Output {
 }
 
 impl Output {
-    /// Appends `bytes` to a stream, and returns its complete lines. An overlong line and the last line count as complete.
+    /// Appends `bytes` to a stream, and returns its complete lines. An overlong line and the last
+    /// line count as complete.
     pub fn take_lines(&mut self, stream: usize, bytes: Vec<u8>, is_last: bool) -> Vec<u8> {
         let last_newline = bytes.iter().rposition(|byte| *byte == b'\n');
         let partial = &mut self.partial_lines[stream];

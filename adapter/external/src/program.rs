@@ -20,7 +20,8 @@ use crate::message::{Message, SERVICES, parse_client, parse_node};
 use crate::output::{OUTPUT_MAX, Output, STDERR, STDOUT, quote};
 use crate::process::{Mode, Process, require};
 
-/// The variables that a program inherits. Others could make a run depend on the shell from which it is started.
+/// The variables that a program inherits. Others could make a run depend on the shell from which it
+/// is started.
 const INHERITED_VARIABLES: [&str; 5] = ["PATH", "HOME", "SYSTEMROOT", "TEMP", "USERPROFILE"];
 
 /// The destination of messages that are persisted, and the name of their file.
@@ -35,15 +36,18 @@ pub struct ProgramSettings {
     args: Vec<String>,
     /// Working directory of the program, relative to the scenario file.
     directory: PathBuf,
-    /// Environment variables. The program inherits only `PATH` and `HOME`, and on Windows `SYSTEMROOT`, `TEMP` and `USERPROFILE`.
+    /// Environment variables. The program inherits only `PATH` and `HOME`, and on Windows
+    /// `SYSTEMROOT`, `TEMP` and `USERPROFILE`.
     env: Named<String>,
     /// Way in which the program is executed.
     #[setting(default = "Supervised")]
     mode: Mode,
-    /// Maximum CPU time (real time in `Library` mode) that a node takes for one second of virtual time. More is reported as a busy loop.
+    /// Maximum CPU time (real time in `Library` mode) that a node takes for one second of virtual
+    /// time. More is reported as a busy loop.
     #[setting(default = "10s", positive)]
     busy_timeout: SimDuration,
-    /// Maximum number of messages that one node sends in a second of virtual time. More are reported as a message storm.
+    /// Maximum number of messages that one node sends in a second of virtual time. More are
+    /// reported as a message storm.
     #[setting(default = 5000)]
     max_message_rate: u32,
     #[setting(value = None)]
@@ -61,7 +65,8 @@ impl ProgramSettings {
     }
 
     fn command(&self, seed: u64) -> Command {
-        // Platforms differ in whether they resolve a relative program before or after they change the directory.
+        // Platforms differ in whether they resolve a relative program before or after they change
+        // the directory.
         let mut command = match self.program.contains(is_separator) {
             true => Command::new(self.directory.join(&self.program)),
             false => Command::new(&self.program),
@@ -72,7 +77,8 @@ impl ProgramSettings {
             .current_dir(&self.directory)
             .env_clear()
             .envs(inherited.into_iter().flatten());
-        // Otherwise the first run would compile modules, and later runs would load them from the cache.
+        // Otherwise the first run would compile modules, and later runs would load them from the
+        // cache.
         command.env("PYTHONDONTWRITEBYTECODE", "1");
         if self.mode == Mode::Library {
             let seed = (seed >> 32).to_string();
@@ -104,9 +110,11 @@ pub struct Program<M: StateMachine> {
     cx: Context<M>,
     settings: ProgramSettings,
     process: Process,
-    /// The number of nodes that run the program. If the cluster has one more, that node hosts the services.
+    /// The number of nodes that run the program. If the cluster has one more, that node hosts the
+    /// services.
     servers: u32,
-    /// The file for messages to `disk`. It is created by the first one, because a search restarts nodes that write.
+    /// The file for messages to `disk`. It is created by the first one, because a search restarts
+    /// nodes that write.
     disk: Option<Log<String>>,
     /// The program's next deadline, for which a tick is pending.
     deadline: Option<u64>,
@@ -196,8 +204,9 @@ impl<M: StateMachine<Message = Message>> Program<M> {
         self.step(None);
     }
 
-    /// Executes the program's output up to the next message to a client, and returns that message. Call it
-    /// after each event until it returns `None`, so that all effects keep the order in which the program wrote them.
+    /// Executes the program's output up to the next message to a client, and returns that message.
+    /// Call it after each event until it returns `None`, so that all effects keep the order in
+    /// which the program wrote them.
     pub fn next_output(&mut self) -> Option<Message> {
         loop {
             let line = self.output.pop_front()?;

@@ -30,7 +30,8 @@ const MODULES: [(&str, &str); 11] = modules!(
     "testing"
 );
 
-/// Executes the first line of input, which is [`IMPORTER`]. It ignores files that shadow the standard library.
+/// Executes the first line of input, which is [`IMPORTER`]. It ignores files that shadow the
+/// standard library.
 const BOOTSTRAP: &str = "import sys;sys.path[:]=filter(None,sys.path);import json,os;\
     requests=os.fdopen(os.dup(0),'rb');exec(json.loads(requests.readline()))";
 const IMPORTER: &str = include_str!("../stormglass/_bootstrap.py");
@@ -126,7 +127,8 @@ impl Interpreter {
             .current_dir(directory)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped());
-        // The order of a set depends on the hash seed, and optimization would remove the assertions of properties.
+        // The order of a set depends on the hash seed, and optimization would remove the assertions
+        // of properties.
         command.env("PYTHONHASHSEED", "0").env_remove("PYTHONOPTIMIZE").env_remove("PYTHONINSPECT");
         let describe =
             |error| Failure::Fatal(format!("cannot start `{}`: {error}", executable.display()));
@@ -191,7 +193,8 @@ impl Drop for Interpreter {
     }
 }
 
-/// Returns the interpreter: the one that `STORMGLASS_PYTHON` names, the one in the environment of this executable, or the one on the `PATH`.
+/// Returns the interpreter: the one that `STORMGLASS_PYTHON` names, the one in the environment of
+/// this executable, or the one on the `PATH`.
 pub fn find_executable() -> Option<PathBuf> {
     if let Some(named) = std::env::var_os("STORMGLASS_PYTHON") {
         return which::which(named).ok();

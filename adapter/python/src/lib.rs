@@ -1,7 +1,8 @@
 //! Runs Python classes as nodes and as properties.
 //!
-//! One interpreter hosts all objects of a thread, and exchanges lines of JSON with it. The interpreter receives the package
-//! `stormglass` from this crate, so nothing needs to be installed. `adapter/README.md` lists the invariants.
+//! One interpreter hosts all objects of a thread, and exchanges lines of JSON with it. The
+//! interpreter receives the package `stormglass` from this crate, so nothing needs to be installed.
+//! `adapter/README.md` lists the invariants.
 
 mod interpreter;
 mod message;

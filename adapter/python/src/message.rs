@@ -15,8 +15,8 @@ pub type Fields = Vec<(Text, Value)>;
 
 /// A kind with named fields.
 ///
-/// The binary encoding ends with a checksum of the kind, the field names and the types. A fault that edits the encoding can therefore
-/// change only the values, as it can for a Rust type.
+/// The binary encoding ends with a checksum of the kind, the field names and the types. A fault
+/// that edits the encoding can therefore change only the values, as it can for a Rust type.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Message {
     pub(crate) kind: Name,

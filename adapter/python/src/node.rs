@@ -1,4 +1,5 @@
-//! The layer that runs a Python node on any port. Requests and indications cross the pipe in their serde representation.
+//! The layer that runs a Python node on any port. Requests and indications cross the pipe in their
+//! serde representation.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -1,8 +1,9 @@
 //! A Python object that behaves like a Rust value.
 //!
-//! The state of a deterministic object is a function of its inputs, so an [`Object`] is the list of those inputs. Cloning it copies a
-//! pointer. The interpreter builds the instance only when a handler must run, by replaying the inputs that the instance has not seen.
-//! A step that an earlier object has taken from the same history is read from a cache.
+//! The state of a deterministic object is a function of its inputs, so an [`Object`] is the list of
+//! those inputs. Cloning it copies a pointer. The interpreter builds the instance only when a
+//! handler must run, by replaying the inputs that the instance has not seen. A step that an earlier
+//! object has taken from the same history is read from a cache.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -17,11 +18,13 @@ use serde_json::value::RawValue;
 use crate::interpreter::{Callbacks, Failure, Interpreter, Reply, Unattended};
 use crate::program::{Lease, Program};
 
-/// The size at which the cache of a host is cleared, and the size of an entry without its strings, in bytes.
+/// The size at which the cache of a host is cleared, and the size of an entry without its strings,
+/// in bytes.
 const CACHE_BYTES_MAX: usize = 16 << 20;
 const ENTRY_BYTES: usize = 320;
 
-/// Maximum length of the history of one object, and of the histories of a cluster. Beyond them, an object cannot be copied.
+/// Maximum length of the history of one object, and of the histories of a cluster. Beyond them, an
+/// object cannot be copied.
 const HISTORY_MAX: u32 = 1_000;
 const CLUSTER_HISTORY_MAX: u32 = 100_000;
 
@@ -106,7 +109,8 @@ impl Step {
 pub struct Object {
     lease: Rc<Lease>,
     last: Option<Arc<Step>>,
-    /// The ID of the instance in the interpreter, and that of the last step that the instance has taken.
+    /// The ID of the instance in the interpreter, and that of the last step that the instance has
+    /// taken.
     instance: Cell<Option<(u64, u64)>>,
 }
 
@@ -124,7 +128,8 @@ impl Object {
         self.last.is_some()
     }
 
-    /// Handles an event in JSON. `clocks` has the wall clock and the monotonic clock, and `nodes` is the size of the cluster.
+    /// Handles an event in JSON. `clocks` has the wall clock and the monotonic clock, and `nodes`
+    /// is the size of the cluster.
     pub fn step(
         &mut self,
         event: String,

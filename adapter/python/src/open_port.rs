@@ -30,7 +30,8 @@ pub struct Request {
 pub enum Indication {
     /// A call of `output`.
     Output(Message),
-    /// The response to the request with this number, which counts the earlier requests to the same incarnation.
+    /// The response to the request with this number, which counts the earlier requests to the same
+    /// incarnation.
     Response(u64, Message, Value),
 }
 

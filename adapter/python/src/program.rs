@@ -15,7 +15,8 @@ use crate::interpreter::{Failure, Interpreter, Unattended, find_executable};
 use crate::name::Name;
 use crate::object::Host;
 
-/// The programs that this process has loaded. A scenario is parsed many times, and its program only once.
+/// The programs that this process has loaded. A scenario is parsed many times, and its program only
+/// once.
 static LOADED: Mutex<Vec<&'static Program>> = Mutex::new(Vec::new());
 
 /// The programs that this process could not load, each with its error.
@@ -154,7 +155,8 @@ impl Program {
         Ok(program)
     }
 
-    /// Returns the host of this thread, and starts an interpreter if none is idle. A failure is reported by the host's first request.
+    /// Returns the host of this thread, and starts an interpreter if none is idle. A failure is
+    /// reported by the host's first request.
     pub fn lease(&'static self, permit: Option<Permit>) -> Rc<Lease> {
         let new = |host| Rc::new(Lease { program: self, host: RefCell::new(host) });
         let Some(permit) = permit else {
@@ -204,7 +206,8 @@ impl Drop for Lease {
     }
 }
 
-/// Ends the idle interpreters and waits for them, so that they do not outlive the process and their CPU time counts as its own.
+/// Ends the idle interpreters and waits for them, so that they do not outlive the process and their
+/// CPU time counts as its own.
 pub fn stop_interpreters() {
     lock(&LOADED).iter().for_each(|it| lock(&it.idle_hosts).clear());
 }

@@ -74,8 +74,8 @@ impl Checker {
         }
     }
 
-    /// Passes an event to the instance, and returns the message of a violation. The obligations of a node that has `failed` end
-    /// without being met.
+    /// Passes an event to the instance, and returns the message of a violation. The obligations of
+    /// a node that has `failed` end without being met.
     fn handle(
         &mut self,
         event: String,
@@ -135,7 +135,8 @@ impl Property<OpenPort> for Checker {
                 (node, to_json(&("output", node, output)), false)
             }
             Observation::Crashed(node) => (node, to_json(&("crashed", node)), true),
-            // Only a node that joins late is absent before all nodes have booted. Its first start is not a restart.
+            // Only a node that joins late is absent before all nodes have booted. Its first start
+            // is not a restart.
             Observation::Absent(node)
                 if moment.at == SimTime::ZERO && moment.event <= u64::from(self.nodes) =>
             {

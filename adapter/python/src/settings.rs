@@ -22,10 +22,11 @@ use crate::property::Checker;
 /// The parameters that every Python protocol has.
 #[derive(Settings)]
 struct Location {
-    /// File with the node class, such as `"eager.py"`, or `"eager.py:Eager"` if it has several. Each public class attribute that is a
-    /// number, a string or a boolean is a further parameter.
+    /// File with the node class, such as `"eager.py"`, or `"eager.py:Eager"` if it has several.
+    /// Each public class attribute that is a number, a string or a boolean is a further parameter.
     node: String,
-    /// File with the properties of a class that derives directly from `Node`. Default: the file of `node`.
+    /// File with the properties of a class that derives directly from `Node`. Default: the file of
+    /// `node`.
     properties: Option<String>,
     /// Directory at which these paths start, relative to the scenario file.
     directory: PathBuf,
@@ -44,8 +45,8 @@ pub struct PythonSettings {
 }
 
 impl PythonSettings {
-    /// Reads the parameters, and imports the Python code unless this process already has. Returns `None` after reporting an error
-    /// or a missing permit.
+    /// Reads the parameters, and imports the Python code unless this process already has. Returns
+    /// `None` after reporting an error or a missing permit.
     pub fn load(reader: &mut dyn Reader) -> Option<PythonSettings> {
         let location = Location::read(reader);
         let Some(program) = load_program(location, reader) else {
@@ -119,7 +120,8 @@ fn read_parameter(
     if is_optional { argument.take() } else { Some(argument) }
 }
 
-/// Reads a class attribute, if the scenario sets it. The type of the default determines the accepted values.
+/// Reads a class attribute, if the scenario sets it. The type of the default determines the
+/// accepted values.
 fn read_attribute(reader: &mut dyn Reader, name: Name, default: &Json) -> Option<Json> {
     let mut read = |kind| read_parameter(reader, name, "Attribute of the node class", kind, true);
     Some(match default {
@@ -141,7 +143,8 @@ fn read_attribute(reader: &mut dyn Reader, name: Name, default: &Json) -> Option
     })
 }
 
-/// A Python node on the port `P`. A [selector](PythonSettings::load) creates it, because the class determines the port.
+/// A Python node on the port `P`. A [selector](PythonSettings::load) creates it, because the class
+/// determines the port.
 #[derive(Clone, Debug)]
 pub struct Python<P: Port> {
     settings: Arc<PythonSettings>,

@@ -1,4 +1,5 @@
-//! The Python values that can leave a node. `_values.py` produces and consumes their serde representation.
+//! The Python values that can leave a node. `_values.py` produces and consumes their serde
+//! representation.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -65,7 +66,8 @@ impl Value {
         }
     }
 
-    /// Returns the value for an `outputs` assertion. Bytes, large integers and keys other than strings become their text.
+    /// Returns the value for an `outputs` assertion. Bytes, large integers and keys other than
+    /// strings become their text.
     pub fn to_json(&self) -> serde_json::Value {
         match self {
             Value::None => serde_json::Value::Null,

@@ -17,8 +17,9 @@ use crate::{Indication, Packet, StateMachine};
 
 /// A handle to a node's network, timers, storage, clocks and randomness.
 ///
-/// Sends, indications and file operations take effect in the order of the calls, and the node can crash between any two
-/// of them. Clones refer to the same node, so a library can keep one in its implementation of a network trait.
+/// Sends, indications and file operations take effect in the order of the calls, and the node can
+/// crash between any two of them. Clones refer to the same node, so a library can keep one in its
+/// implementation of a network trait.
 pub struct Context<M: StateMachine> {
     state: Rc<RefCell<State<M>>>,
     storage: Storage,
@@ -34,13 +35,15 @@ struct State<M: StateMachine> {
 }
 
 struct PendingTimer<T> {
-    /// The value for the state machine, or `None` if a background sync continues although its timer was canceled.
+    /// The value for the state machine, or `None` if a background sync continues although its timer
+    /// was canceled.
     value: Option<T>,
     /// The change that completes a background sync.
     completion: Option<Change>,
 }
 
-/// An effect of a hosted node. Unlike [`Effect`], the type does not depend on the guarantee of the links.
+/// An effect of a hosted node. Unlike [`Effect`], the type does not depend on the guarantee of the
+/// links.
 pub(crate) enum Output<M: StateMachine> {
     Send(Transmit<Packet<M>>),
     Indicate(Indication<M>),
@@ -55,8 +58,8 @@ pub(crate) enum Output<M: StateMachine> {
 #[payload(Copy)]
 pub struct TimerKey {
     kind: Kind,
-    /// A number that no other pending timer of this kind has, or `None` for the tick. It is 0 whenever possible, so that
-    /// it rarely changes when the shrinker removes earlier events.
+    /// A number that no other pending timer of this kind has, or `None` for the tick. It is 0
+    /// whenever possible, so that it rarely changes when the shrinker removes earlier events.
     slot: Option<u64>,
 }
 
@@ -132,8 +135,8 @@ impl<M: StateMachine> Context<M> {
         self.emit(Output::Gauge(name, value));
     }
 
-    /// Calls [`StateMachine::on_tick`] once per `period`, starting one period from now. A node that is paused or busy
-    /// skips ticks.
+    /// Calls [`StateMachine::on_tick`] once per `period`, starting one period from now. A node that
+    /// is paused or busy skips ticks.
     ///
     /// # Panics
     /// Panics if `period` is zero.
@@ -144,8 +147,8 @@ impl<M: StateMachine> Context<M> {
         self.emit(Output::Arm(TimerKey::TICK, period));
     }
 
-    /// Replaces the next tick with one after `delay`, or cancels it. Use this instead of [`Context::tick_every`] for a
-    /// library that reports its next deadline.
+    /// Replaces the next tick with one after `delay`, or cancels it. Use this instead of
+    /// [`Context::tick_every`] for a library that reports its next deadline.
     pub fn tick_after(&self, delay: Option<SimDuration>) {
         self.emit(match delay {
             Some(delay) => Output::Arm(TimerKey::TICK, delay),
@@ -153,7 +156,8 @@ impl<M: StateMachine> Context<M> {
         });
     }
 
-    /// Calls [`StateMachine::on_timer`] with `timer` after `delay`. Several timers with equal values can be pending.
+    /// Calls [`StateMachine::on_timer`] with `timer` after `delay`. Several timers with equal
+    /// values can be pending.
     pub fn set_timer(&self, delay: impl Into<SimDuration>, timer: M::Timer) {
         self.start_timer(delay.into(), timer, None);
     }
@@ -175,8 +179,8 @@ impl<M: StateMachine> Context<M> {
         }
     }
 
-    /// Starts to sync `file` without blocking the node. Calls [`StateMachine::on_timer`] with `timer` when the writes
-    /// that precede this call are durable. Syncs can complete out of order.
+    /// Starts to sync `file` without blocking the node. Calls [`StateMachine::on_timer`] with
+    /// `timer` when the writes that precede this call are durable. Syncs can complete out of order.
     pub fn sync_in_background(&self, file: &File, timer: M::Timer) {
         let latency = {
             let env = &mut self.state().env;
@@ -186,8 +190,8 @@ impl<M: StateMachine> Context<M> {
         self.start_timer(latency, timer, Some(file.sync_completion()));
     }
 
-    /// Reads this node's monotonic clock, which starts at zero with the run. It can drift, but does not advance during
-    /// a handler.
+    /// Reads this node's monotonic clock, which starts at zero with the run. It can drift, but does
+    /// not advance during a handler.
     #[must_use]
     pub fn elapsed(&self) -> Duration {
         let env = &mut self.state().env;

@@ -20,15 +20,18 @@ use crate::{Context, File, StateMachine};
 /// Maximum number of polls for one event. Virtual time does not advance until all tasks wait.
 const POLLS_MAX: u32 = 1_000_000;
 
-/// A protocol that is written as an `async fn`. Implement it for the settings type, and host `Async<Self>`.
+/// A protocol that is written as an `async fn`. Implement it for the settings type, and host
+/// `Async<Self>`.
 ///
-/// Runtime-independent futures work too, such as the channels of `futures` and `tokio::sync`. The timers, sockets
-/// and `spawn` of tokio do not.
+/// Runtime-independent futures work too, such as the channels of `futures` and `tokio::sync`. The
+/// timers, sockets and `spawn` of tokio do not.
 pub trait AsyncProtocol: ProtocolSpec<Port: Port<Request: Send, Indication: Send>> {
-    /// The type of the messages before encoding. ([`ProtocolSpec::Message`] is the encoded type.) See [`StateMachine::Message`].
+    /// The type of the messages before encoding. ([`ProtocolSpec::Message`] is the encoded type.)
+    /// See [`StateMachine::Message`].
     type Msg: Serialize + DeserializeOwned + Debug + 'static;
 
-    /// Runs one incarnation of a node. Spawned tasks continue after this function returns, and a crash ends all tasks.
+    /// Runs one incarnation of a node. Spawned tasks continue after this function returns, and a
+    /// crash ends all tasks.
     fn main(self, cx: AsyncContext<Self>) -> impl Future<Output = ()> + 'static;
 
     /// Describes a message in traces. See [`StateMachine::describe_message`].
@@ -39,7 +42,8 @@ pub trait AsyncProtocol: ProtocolSpec<Port: Port<Request: Send, Indication: Send
 
 type Task = Pin<Box<dyn Future<Output = ()>>>;
 
-/// The state machine that runs the tasks of `P`. Tasks are polled in the order in which they were woken.
+/// The state machine that runs the tasks of `P`. Tasks are polled in the order in which they were
+/// woken.
 pub struct Async<P: AsyncProtocol> {
     shared: Rc<RefCell<Shared<P>>>,
     tasks: BTreeMap<u64, (Task, Waker)>,
@@ -156,10 +160,11 @@ impl<P: AsyncProtocol> StateMachine for Async<P> {
     }
 }
 
-/// The I/O interface of an [`AsyncProtocol`]. It dereferences to a [`Context`], which has `send`, `indicate` and
-/// `storage`.
+/// The I/O interface of an [`AsyncProtocol`]. It dereferences to a [`Context`], which has `send`,
+/// `indicate` and `storage`.
 ///
-/// All futures are cancel safe: one that is dropped before it completes consumes no message or request.
+/// All futures are cancel safe: one that is dropped before it completes consumes no message or
+/// request.
 #[derive(Clone)]
 pub struct AsyncContext<P: AsyncProtocol> {
     cx: Context<Async<P>>,
@@ -175,7 +180,8 @@ impl<P: AsyncProtocol> Deref for AsyncContext<P> {
 }
 
 impl<P: AsyncProtocol> AsyncContext<P> {
-    /// Waits for the next message, and returns its sender and the message. If several tasks wait, one receives it.
+    /// Waits for the next message, and returns its sender and the message. If several tasks wait,
+    /// one receives it.
     pub async fn recv(&self) -> (NodeId, P::Msg) {
         self.wait_for(|shared| shared.messages.pop_front()).await
     }
@@ -259,7 +265,8 @@ impl<P: AsyncProtocol> AsyncContext<P> {
     }
 }
 
-/// Waits for the first of two futures, and drops the other. If both are ready, returns the output of `left`.
+/// Waits for the first of two futures, and drops the other. If both are ready, returns the output
+/// of `left`.
 pub async fn select<A, B>(
     left: impl Future<Output = A>,
     right: impl Future<Output = B>,

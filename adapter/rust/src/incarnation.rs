@@ -24,8 +24,9 @@ pub(crate) enum Input<M: StateMachine> {
 pub(crate) struct Incarnation<M: StateMachine> {
     machine: Option<M>,
     cx: Option<Context<M>>,
-    /// The source of each handler's seed. Some libraries request entropy once per process, and so only in the first
-    /// run. Separate seeds keep such a request from shifting the entropy of later handlers.
+    /// The source of each handler's seed. Some libraries request entropy once per process, and so
+    /// only in the first run. Separate seeds keep such a request from shifting the entropy of later
+    /// handlers.
     entropy: StableHasher,
     interposer: Option<&'static dyn Interposer>,
 }
@@ -46,7 +47,8 @@ impl<M: StateMachine> Incarnation<M> {
             let (storage, has_lost_writes) = Storage::recover(&boot.disk, env);
             outputs.extend(has_lost_writes.then_some(Output::Mark("unsynced_writes_lost")));
             self.cx = Some(Context::new(env.clone(), storage, boot.incarnation));
-            // Sampled with or without an interposer, so that adding one does not change the node's other choices.
+            // Sampled with or without an interposer, so that adding one does not change the node's
+            // other choices.
             for _ in 0..2 {
                 self.entropy.write_word(env.pick("entropy", u32::MAX).into());
             }
@@ -76,7 +78,8 @@ impl<M: StateMachine> Incarnation<M> {
     }
 }
 
-/// Ignores a panic in the state machine's destructor, because a process that crashes runs no destructors.
+/// Ignores a panic in the state machine's destructor, because a process that crashes runs no
+/// destructors.
 impl<M: StateMachine> Drop for Incarnation<M> {
     fn drop(&mut self) {
         let _ = catch_unwind(AssertUnwindSafe(|| drop(self.machine.take())));

@@ -8,7 +8,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 /// Maximum number of distinct kinds in one process.
 const KINDS_MAX: usize = 1_024;
 
-/// The first word of a description. It is interned, because the engine counts messages by static names.
+/// The first word of a description. It is interned, because the engine counts messages by static
+/// names.
 #[derive(Clone, Copy, Debug, Display, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Kind(pub(crate) &'static str);
 

@@ -1,7 +1,8 @@
 //! A thread that runs a single incarnation.
 //!
-//! In real time, the event loop also runs a database and other code that uses thread-local state, such as the keys of
-//! `HashMap`. A replay does not run that code, so the state machine must not share a thread with it.
+//! In real time, the event loop also runs a database and other code that uses thread-local state,
+//! such as the keys of `HashMap`. A replay does not run that code, so the state machine must not
+//! share a thread with it.
 
 use std::panic::resume_unwind;
 use std::sync::mpsc::{Receiver, Sender, channel};

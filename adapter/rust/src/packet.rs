@@ -12,7 +12,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use crate::StateMachine;
 use crate::kind::Kind;
 
-/// An encoded message of the state machine `M`. Use it as [`ProtocolSpec::Message`](crate::ProtocolSpec::Message).
+/// An encoded message of the state machine `M`. Use it as
+/// [`ProtocolSpec::Message`](crate::ProtocolSpec::Message).
 pub struct Packet<M> {
     contents: Arc<Contents>,
     machine: PhantomData<fn() -> M>,
@@ -22,8 +23,9 @@ pub struct Packet<M> {
 struct Contents {
     /// A valid encoding of the message.
     bytes: Vec<u8>,
-    /// The text in traces. It is computed even if no trace is recorded: describing a message runs third-party code,
-    /// which can change thread-local state such as the keys of the next `HashMap`.
+    /// The text in traces. It is computed even if no trace is recorded: describing a message runs
+    /// third-party code, which can change thread-local state such as the keys of the next
+    /// `HashMap`.
     description: String,
     kind: Option<Kind>,
 }
@@ -32,7 +34,8 @@ impl<M: StateMachine> Packet<M> {
     /// Encodes a message.
     ///
     /// # Panics
-    /// Panics if the message cannot be decoded again. Dropping it instead would look like a network fault.
+    /// Panics if the message cannot be decoded again. Dropping it instead would look like a network
+    /// fault.
     pub(crate) fn encode(message: &M::Message) -> Packet<M> {
         let bytes = postcard::to_allocvec(message).ok();
         bytes.and_then(Packet::from_bytes).unwrap_or_else(|| {
@@ -65,7 +68,8 @@ impl<M> Serialize for Packet<M> {
             }
         }
 
-        // The engine takes the kind of a message from its serde name, which is not part of the encoding.
+        // The engine takes the kind of a message from its serde name, which is not part of the
+        // encoding.
         let kind = self.contents.kind.map_or("", |kind| kind.0);
         serializer.serialize_newtype_struct(kind, &Bytes(&self.contents.bytes))
     }

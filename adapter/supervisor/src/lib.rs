@@ -1,13 +1,17 @@
-//! Runs an unmodified program deterministically, in virtual time. Requires Linux 5.6 or later on x86-64.
+//! Runs an unmodified program deterministically, in virtual time. Requires Linux 5.6 or later on
+//! x86-64.
 //!
-//! A seccomp filter stops a thread at each system call that blocks, reads a clock or returns entropy, and the supervisor
-//! emulates that call through ptrace. Only one thread runs at a time, so the interleaving of threads is
-//! a function of the inputs and the seed. The approach follows rr (O'Callahan et al., *Engineering Record and Replay for
-//! Deployability*, 2017, §2.2), but preempts a thread only at a system call or in a spin loop.
+//! A seccomp filter stops a thread at each system call that blocks, reads a clock or returns
+//! entropy, and the supervisor emulates that call through ptrace. Only one thread runs at a time,
+//! so the interleaving of threads is a function of the inputs and the seed. The approach follows rr
+//! (O'Callahan et al., *Engineering Record and Replay for Deployability*, 2017, §2.2), but preempts
+//! a thread only at a system call or in a spin loop.
 //!
-//! A program on a [`Machine`] also has private files and simulated sockets. That requires Linux 5.12 or later.
+//! A program on a [`Machine`] also has private files and simulated sockets. That requires Linux
+//! 5.12 or later.
 //!
-//! This is not a security sandbox. Without a machine, the program can use files and sockets like any other process.
+//! This is not a security sandbox. Without a machine, the program can use files and sockets like
+//! any other process.
 
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod linux;
@@ -25,7 +29,8 @@ pub use unsupported::{Image, Machine, Supervisor, is_available};
 
 pub use machine::{Flow, FlowEvent, Loss, LostChange, MachineOptions};
 
-/// The wall clock at the start of a run, in nanoseconds since the Unix epoch: 2025-01-01 at midnight UTC.
+/// The wall clock at the start of a run, in nanoseconds since the Unix epoch: 2025-01-01 at
+/// midnight UTC.
 pub const START_OF_RUN: u64 = 1_735_689_600_000_000_000;
 
 /// The file on a machine whose writes become [`Step::assertions`].
@@ -36,9 +41,11 @@ pub const ASSERTIONS: &str = "/dev/antithesis/sdk.jsonl";
 pub struct Options {
     /// The seed of all entropy that the program receives.
     pub seed: u64,
-    /// A number that determines the program's process ID. Programs with different numbers see different IDs.
+    /// A number that determines the program's process ID. Programs with different numbers see
+    /// different IDs.
     pub instance: u16,
-    /// Maximum CPU time of the steps in one virtual second. Time in a system call that blocks in the kernel counts too.
+    /// Maximum CPU time of the steps in one virtual second. Time in a system call that blocks in
+    /// the kernel counts too.
     pub step_timeout: Duration,
     /// Maximum output of one step, in bytes.
     pub output_limit: usize,
@@ -68,14 +75,16 @@ pub struct Step {
     pub end: StepEnd,
     /// The number of syncs that the program started on its machine.
     pub syncs: u64,
-    /// The name of the system call in which the step timed out, or of an unsupported one that may have caused the exit.
+    /// The name of the system call in which the step timed out, or of an unsupported one that may
+    /// have caused the exit.
     pub unsupported_call: Option<String>,
 }
 
 /// The reason why a step ended. The program can continue only if it is idle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StepEnd {
-    /// The program waits for input, or until its monotonic clock reaches the deadline, in nanoseconds.
+    /// The program waits for input, or until its monotonic clock reaches the deadline, in
+    /// nanoseconds.
     Idle(Option<u64>),
     /// The program exited or was killed by a signal.
     Exited(ExitStatus),

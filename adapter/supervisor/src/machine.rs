@@ -32,7 +32,8 @@ impl Flow {
     }
 }
 
-/// An action of one endpoint of a [`Flow`], or a notification from the transport between the endpoints.
+/// An action of one endpoint of a [`Flow`], or a notification from the transport between the
+/// endpoints.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FlowEvent {
     /// The endpoint sends a UDP datagram.

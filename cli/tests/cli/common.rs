@@ -45,7 +45,8 @@ pub fn run_successfully(directory: &Path, arguments: &[&str]) -> String {
     to_text(&assert_success(stormglass().args(arguments).current_dir(directory)).stdout)
 }
 
-/// Runs `stormglass` in a directory. Returns its standard output followed by its standard error, and its exit code.
+/// Runs `stormglass` in a directory. Returns its standard output followed by its standard error,
+/// and its exit code.
 pub fn run_combined(directory: &Path, arguments: &[&str]) -> (String, Option<i32>) {
     let output = run_in(directory, arguments);
     let text = String::from_utf8([output.stdout, output.stderr].concat());

@@ -1,4 +1,5 @@
-//! The interface that scripts depend on: file names, the parameter `n`, JSON output, exit codes and output streams.
+//! The interface that scripts depend on: file names, the parameter `n`, JSON output, exit codes and
+//! output streams.
 
 use std::fs;
 use std::path::Path;
@@ -57,7 +58,8 @@ fn library_scenarios_match_the_cost_table() {
     }
 }
 
-/// The output is one JSON document with a schema, and each run has the fields that scripts depend on.
+/// The output is one JSON document with a schema, and each run has the fields that scripts depend
+/// on.
 #[test]
 fn json_contains_documented_fields() {
     let document =

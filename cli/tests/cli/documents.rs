@@ -1,4 +1,5 @@
-//! Runs the commands in the documentation, compares their output, and checks the links between documents.
+//! Runs the commands in the documentation, compares their output, and checks the links between
+//! documents.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -27,8 +28,8 @@ fn list_pages(directory: &str) -> Vec<PathBuf> {
     pages
 }
 
-/// Copies the README and the guide. For trycmd, each page gets a separate working directory that contains only the
-/// scenario library and [`EXAMPLE`].
+/// Copies the README and the guide. For trycmd, each page gets a separate working directory that
+/// contains only the scenario library and [`EXAMPLE`].
 fn copy_guide(directory: &Path) -> Vec<PathBuf> {
     let root = repository_root();
     fs::create_dir(directory.join("docs")).expect("creating the directory should succeed");
@@ -64,7 +65,8 @@ fn run_cases(pages: &[PathBuf], extra_cases: &[&str]) {
     cases.run();
 }
 
-/// Runs the blocks of the README and the guide that are fenced as `fence`. With `TRYCMD=overwrite`, updates their output.
+/// Runs the blocks of the README and the guide that are fenced as `fence`. With `TRYCMD=overwrite`,
+/// updates their output.
 fn run_guide(fence: &str, extra_cases: &[&str]) {
     let directory = temp_dir();
     let guide = copy_guide(directory.path());

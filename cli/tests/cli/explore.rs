@@ -12,7 +12,8 @@ fn explore(arguments: &str) -> (String, Option<i32>) {
     run_combined(temp_dir().path(), &arguments)
 }
 
-/// Checks the rows of the guide's table. A complete exploration is skipped if it has more than `max_states` states.
+/// Checks the rows of the guide's table. A complete exploration is skipped if it has more than
+/// `max_states` states.
 fn check_documented_results(max_states: u64) {
     let page = fs::read_to_string(repository_root().join("docs/exhaustive.md"))
         .expect("the guide should be readable");

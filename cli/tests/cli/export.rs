@@ -1,4 +1,5 @@
-//! Export formats: each has the structure that its consumer expects, and external tools can open it.
+//! Export formats: each has the structure that its consumer expects, and external tools can open
+//! it.
 
 use std::fs;
 use std::path::Path;
@@ -59,7 +60,8 @@ fn each_format_contains_the_run() {
         spans.map(|value| value.as_array().expect("`spans` should be an array").len()).sum();
     assert_eq!(spans, sent + count("request"));
 
-    // Each capture block contains its length. A message appears as one packet at the sender and one at the receiver.
+    // Each capture block contains its length. A message appears as one packet at the sender and one
+    // at the receiver.
     let packets = export_bytes(dir, "pcapng", &[]);
     let word = |index: usize| {
         u32::from_le_bytes(

@@ -14,7 +14,8 @@ use tempfile::TempDir;
 use crate::common::{repository_root, run_combined, temp_dir};
 use crate::prerequisites::{has_python, has_python_and_ptrace};
 
-/// A node that calls `handle(body)` for each request after `init`, and sends the returned fields as the response.
+/// A node that calls `handle(body)` for each request after `init`, and sends the returned fields as
+/// the response.
 const NODE: &str = r#"
 import json, os, random, subprocess, sys, threading, time
 def send(dest, **body):
@@ -81,7 +82,8 @@ impl Project {
         self.write("s.ron", &text);
     }
 
-    /// Runs a command, checks its exit code and that its output contains each of `expected`, and returns the output.
+    /// Runs a command, checks its exit code and that its output contains each of `expected`, and
+    /// returns the output.
     #[track_caller]
     pub fn expect(&self, command: &str, code: i32, expected: &[&str]) -> String {
         let (text, actual) = run_combined(self.path(), &command.split(' ').collect::<Vec<_>>());
@@ -387,7 +389,8 @@ fn every_workload_and_nemesis_gives_a_valid_scenario() {
     }
 }
 
-/// The node and its child hold the write end of a FIFO, so the reader reaches the end only when both are dead.
+/// The node and its child hold the write end of a FIFO, so the reader reaches the end only when
+/// both are dead.
 #[test]
 fn no_process_outlives_a_killed_simulator() {
     for mode in ["supervised", "library", "real-time"] {

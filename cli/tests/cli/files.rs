@@ -1,4 +1,5 @@
-//! Scenarios that reference data files: saved runs can still find the files, and changes to the files are detected.
+//! Scenarios that reference data files: saved runs can still find the files, and changes to the
+//! files are detected.
 
 use std::fs;
 

@@ -1,5 +1,5 @@
-//! End-to-end tests of the command. They share one binary, so that it is linked once, and tests that wait for real time
-//! overlap with tests that compute.
+//! End-to-end tests of the command. They share one binary, so that it is linked once, and tests
+//! that wait for real time overlap with tests that compute.
 
 mod common;
 mod continuous_integration;

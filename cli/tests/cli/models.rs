@@ -1,4 +1,5 @@
-//! Each behavior in the guide's table of system models breaks a wrong algorithm, in every command that claims it.
+//! Each behavior in the guide's table of system models breaks a wrong algorithm, in every command
+//! that claims it.
 
 use std::fs;
 
@@ -25,7 +26,8 @@ fn each_behavior_breaks_a_wrong_algorithm() {
         };
         expect("run s.ron", 0);
         expect("run s.ron --variant broken", 1);
-        // The search comes first, because it would also fail on a counterexample that `explore` has saved.
+        // The search comes first, because it would also fail on a counterexample that `explore` has
+        // saved.
         if check != "No" {
             expect(&format!("check s.ron --seeds 400 --fail-fast {check}"), 1);
         }
@@ -38,7 +40,8 @@ fn each_behavior_breaks_a_wrong_algorithm() {
     }
 }
 
-/// A list of deliveries could imitate the omission, but assumed links lose no message between correct nodes.
+/// A list of deliveries could imitate the omission, but assumed links lose no message between
+/// correct nodes.
 #[test]
 fn a_minimized_failure_keeps_its_omission() {
     let directory = temp_dir();

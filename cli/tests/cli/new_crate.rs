@@ -21,7 +21,8 @@ pub fn new_crate() -> (TempDir, PathBuf) {
     (directory, crate_dir)
 }
 
-/// Runs `cargo` in the crate, reusing this workspace's build artifacts. Returns whether it succeeded, and its output.
+/// Runs `cargo` in the crate, reusing this workspace's build artifacts. Returns whether it
+/// succeeded, and its output.
 pub fn cargo(crate_dir: &Path, arguments: &[&str]) -> (bool, String) {
     let output = Command::new(env!("CARGO"))
         .args(arguments)

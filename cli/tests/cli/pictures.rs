@@ -111,7 +111,8 @@ fn service_graph_shows_load_and_errors_within_a_window() {
     assert!(error.contains("consists of components"), "{error}");
 }
 
-/// The report links each point to its runs, even if the shards ran in separate directories and were merged afterward.
+/// The report links each point to its runs, even if the shards ran in separate directories and were
+/// merged afterward.
 #[test]
 fn merged_sweep_links_to_its_runs() {
     let directory = temp_dir();

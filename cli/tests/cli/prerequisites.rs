@@ -1,12 +1,13 @@
-//! Probes for the optional prerequisites of some tests. The probes use no Stormglass code, so a bug in Stormglass fails a
-//! test instead of skipping it.
+//! Probes for the optional prerequisites of some tests. The probes use no Stormglass code, so a bug
+//! in Stormglass fails a test instead of skipping it.
 
 use std::io::{self, Write};
 use std::net::UdpSocket;
 #[cfg(unix)]
 use std::process::{Command, Stdio};
 
-/// A script that asks the kernel for the features that a supervisor needs. See ptrace(2), seccomp(2) and personality(2).
+/// A script that asks the kernel for the features that a supervisor needs. See ptrace(2),
+/// seccomp(2) and personality(2).
 #[cfg(unix)]
 const PTRACE_PROBE: &str = r#"
 import ctypes, os, platform, sys
@@ -30,8 +31,8 @@ pub fn has_python() -> bool {
     require("python", python_succeeds(""))
 }
 
-/// Returns whether `python3` runs and this host lets a process trace its children. Otherwise, reports that the current
-/// test is skipped.
+/// Returns whether `python3` runs and this host lets a process trace its children. Otherwise,
+/// reports that the current test is skipped.
 #[cfg(unix)]
 pub fn has_python_and_ptrace() -> bool {
     has_python() && require("ptrace", python_succeeds(PTRACE_PROBE))
@@ -51,15 +52,18 @@ fn python_succeeds(script: &str) -> bool {
     output.is_ok_and(|output| output.status.success())
 }
 
-/// Returns whether the loopback interface has an IPv6 address. Otherwise, reports that the current test is skipped.
+/// Returns whether the loopback interface has an IPv6 address. Otherwise, reports that the current
+/// test is skipped.
 pub fn has_ipv6() -> bool {
     require("ipv6", UdpSocket::bind("[::1]:0").is_ok())
 }
 
-/// Returns `is_present`. If the prerequisite is missing, prints a notice that the test harness does not capture.
+/// Returns `is_present`. If the prerequisite is missing, prints a notice that the test harness does
+/// not capture.
 ///
 /// # Panics
-/// Panics instead if the comma-separated list in `STORMGLASS_REQUIRE` contains the missing prerequisite.
+/// Panics instead if the comma-separated list in `STORMGLASS_REQUIRE` contains the missing
+/// prerequisite.
 fn require(name: &str, is_present: bool) -> bool {
     if !is_present {
         let required = std::env::var("STORMGLASS_REQUIRE").unwrap_or_default();

@@ -1,4 +1,5 @@
-//! Files from other people start no program, change no other file, and bring no other file into a bundle.
+//! Files from other people start no program, change no other file, and bring no other file into a
+//! bundle.
 
 #![expect(clippy::unwrap_used, reason = "the helpers prepare files in temporary directories")]
 
@@ -85,8 +86,8 @@ impl Project {
         copy_dir(&self.path("runs/latest"), &self.path(name));
     }
 
-    /// Returns a protocol whose nodes create the file `name`, and then ignore every request. Their directory is
-    /// still valid in a copy of the run.
+    /// Returns a protocol whose nodes create the file `name`, and then ignore every request. Their
+    /// directory is still valid in a copy of the run.
     fn program(&self, name: &str) -> String {
         let script = format!(
             r#"touch '{}'; while read l; do echo '{{"wake": null}}'; done"#,
@@ -273,7 +274,8 @@ fn a_saved_failure_never_supplies_the_protocol() {
             for consent in ["", " --allow-programs"] {
                 let (output, _) = project.run(&format!("check s.ron --seeds 1{consent}"));
                 assert!(!project.has_started("FOREIGN"), "{attack}");
-                // A file that only names another protocol runs against the user's, if that has the same operations.
+                // A file that only names another protocol runs against the user's, if that has the
+                // same operations.
                 let status = if is_program { "still fails" } else { "cannot be replayed" };
                 assert!(
                     attack == &injected || output.contains(&format!("{name}   {status}")),
@@ -298,7 +300,8 @@ fn a_saved_failure_keeps_the_settings_that_a_search_sampled() {
     project.expect("check s.ron --seeds 1", 1, "still fails");
 }
 
-/// Finds the paths that each command creates or changes, and then puts a link at each of them in turn.
+/// Finds the paths that each command creates or changes, and then puts a link at each of them in
+/// turn.
 #[test]
 fn no_output_follows_a_link() {
     let inputs = Project::new();

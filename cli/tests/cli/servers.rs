@@ -492,7 +492,8 @@ fn random_faults_reach_the_startup_and_the_clients_and_grow_with_the_window() {
     if !has_namespaces() {
         return;
     }
-    // Only the first run of a search that fails is reported, so each client fails for one kind of fault.
+    // Only the first run of a search that fails is reported, so each client fails for one kind of
+    // fault.
     let stamp = "$(date +%s%3N)";
     let pause = format!(
         "for i in $(seq 30); do a={stamp}; sleep 0.05; test $(({stamp} - a)) -lt 150 || exit 1; \

@@ -1,4 +1,5 @@
-//! Checks that a sweep that is killed with SIGKILL and resumed produces the same bytes as an uninterrupted sweep.
+//! Checks that a sweep that is killed with SIGKILL and resumed produces the same bytes as an
+//! uninterrupted sweep.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -77,7 +78,8 @@ fn kill_sweep_repeatedly(out: &Path) -> usize {
 fn killed_sweep_resumes_with_identical_output() {
     let uninterrupted = temp_dir();
     assert_success(&mut sweep_command(uninterrupted.path(), &["-j1"]));
-    // If the host stalls this thread, the sweep can finish before it is killed. Such a directory tests nothing.
+    // If the host stalls this thread, the sweep can finish before it is killed. Such a directory
+    // tests nothing.
     let mut directories = (0..10).map(|_| temp_dir());
     let interrupted = directories.find(|it| kill_sweep_repeatedly(it.path()) >= 2);
     let interrupted = interrupted.expect("two kills should hit a running sweep");
@@ -93,7 +95,8 @@ fn killed_sweep_resumes_with_identical_output() {
     }
 }
 
-/// The shards share a directory and are merged in another one. Each shard's file is truncated to simulate a kill.
+/// The shards share a directory and are merged in another one. Each shard's file is truncated to
+/// simulate a kill.
 #[test]
 fn merged_shards_are_identical_and_missing_runs_are_reported() {
     let single_process = temp_dir();
@@ -207,8 +210,8 @@ fn different_build_repeats_completed_runs() {
     let shards = temp_dir();
     let this_build = Path::new(crate::common::PROGRAM);
     let other_build = single_process.path().join("other");
-    // Copy the file in a child process. An executable cannot run while it is open for writing, and a child of a
-    // concurrent test could inherit our handle.
+    // Copy the file in a child process. An executable cannot run while it is open for writing, and
+    // a child of a concurrent test could inherit our handle.
     let copied = Command::new("sh")
         .args(["-c", "cp \"$0\" \"$1\" && echo >> \"$1\""])
         .args([this_build, &other_build])

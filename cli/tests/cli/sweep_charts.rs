@@ -10,7 +10,8 @@ use viz::{Body, Theme, Unit};
 
 use crate::common::{run_combined, run_successfully, temp_dir};
 
-/// Three protocols with two parameters. The variants also differ in their links and their number of requests.
+/// Three protocols with two parameters. The variants also differ in their links and their number of
+/// requests.
 const COST: &str = r#"Scenario(name: "cost", params: {"n": 8, "loss": 0.0}, nodes: "n", network: (loss: "loss"),
     protocol: BestEffortMulticast, workload: [(at: "1ms", node: 0, do: Multicast("x"))],
     sweep: (vary: {"loss": [0.0, 0.1, 0.2], "n": [12, 3, 6]}, seeds: 3),
@@ -251,7 +252,8 @@ fn jobs_share_the_memory_limit_without_changing_a_row() {
     }
 }
 
-/// Each run needs a large part of the budget: for its links, its messages in flight, its payloads or its overlay.
+/// Each run needs a large part of the budget: for its links, its messages in flight, its payloads
+/// or its overlay.
 #[cfg(target_os = "linux")]
 #[test]
 #[expect(clippy::disallowed_methods, reason = "the test polls a real process")]
@@ -259,7 +261,8 @@ fn more_jobs_do_not_multiply_the_resident_memory() {
     use std::process::Stdio;
 
     const BUDGET_KIB: u64 = 8 << 10;
-    // A huge page for each thread would exceed this small budget. Child processes inherit the setting.
+    // A huge page for each thread would exceed this small budget. Child processes inherit the
+    // setting.
     rustix::thread::disable_transparent_huge_pages(true).expect("Linux should allow the setting");
     let peak_kib = |fields: &str, requests: &str, jobs: &str| {
         let dir = temp_dir();

@@ -15,7 +15,8 @@ fn copy_inputs() -> TempDir {
     directory
 }
 
-/// Runs a command whose words are separated by spaces. Asserts its exit code and a part of its output.
+/// Runs a command whose words are separated by spaces. Asserts its exit code and a part of its
+/// output.
 #[track_caller]
 fn assert_command(directory: &TempDir, command: &str, code: i32, fragment: &str) -> String {
     let arguments: Vec<&str> = command.split(' ').collect();
@@ -335,8 +336,8 @@ fn one_seed_is_enough_to_reach_a_goal() {
     }
 }
 
-/// Saves the failure of a scenario with the command `search`. Then makes each edit alone, given as the old text, the new
-/// text and whether it fixes the failure.
+/// Saves the failure of a scenario with the command `search`. Then makes each edit alone, given as
+/// the old text, the new text and whether it fixes the failure.
 #[track_caller]
 fn assert_edits(scenario: &str, search: &str, edits: &[(&str, &str, bool)]) {
     let directory = temp_dir();

@@ -15,7 +15,8 @@ pub struct ChartArgs {
     /// Metric on the y-axis. Repeat it for several charts. [default: messages_per_request]
     #[arg(short, value_name = "METRIC")]
     pub y: Vec<String>,
-    /// Draw one series per value of this parameter or of `variant`, and one panel per value of the others
+    /// Draw one series per value of this parameter or of `variant`, and one panel per value of the
+    /// others
     #[arg(long, value_name = "NAME")]
     pub by: Option<String>,
     /// Use logarithmic axes [default if the x values grow geometrically]

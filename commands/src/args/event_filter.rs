@@ -50,7 +50,8 @@ impl EventFilter {
     }
 }
 
-/// Parses an event kind. Uppercase and spaces are accepted because traces print faults that way, as in `FAULT END`.
+/// Parses an event kind. Uppercase and spaces are accepted because traces print faults that way, as
+/// in `FAULT END`.
 fn parse_kind(text: &str) -> Result<&'static str, String> {
     let name = text.replace(' ', "_");
     let mut kind = TraceEventKind::NAMES.into_iter();

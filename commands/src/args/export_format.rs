@@ -27,7 +27,8 @@ pub enum ExportFormat {
     Jsonl,
     /// A table with one row per event
     Csv,
-    /// The history of a Maelstrom run with transactions or registers, for Elle, Knossos and `check-history`
+    /// The history of a Maelstrom run with transactions or registers, for Elle, Knossos and
+    /// `check-history`
     Jepsen,
 }
 

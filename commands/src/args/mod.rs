@@ -1,4 +1,5 @@
-//! Options that several subcommands share. Each subcommand defines its other options in its own module.
+//! Options that several subcommands share. Each subcommand defines its other options in its own
+//! module.
 
 pub(crate) mod chart;
 pub(crate) mod event_filter;
@@ -25,10 +26,12 @@ pub struct OverrideArgs {
     /// Set any field: `--set network.loss=0.2`, `--set 'faults[0].node=5'`, `--set 'stop.at="5s"'`
     #[arg(long, value_name = "PATH=RON")]
     pub set: Vec<String>,
-    /// Remove a fault or another list item: `--without 'faults[1]'`. The other items keep their indexes.
+    /// Remove a fault or another list item: `--without 'faults[1]'`. The other items keep their
+    /// indexes.
     #[arg(long, value_name = "PATH")]
     pub without: Vec<String>,
-    /// Override the seed: a number, or `random`. In a search, each seed selects a different set of runs.
+    /// Override the seed: a number, or `random`. In a search, each seed selects a different set of
+    /// runs.
     #[arg(long, value_name = "N", value_parser = parse_seed)]
     pub seed: Option<Seed>,
     /// Run this variant instead of the base scenario
@@ -48,8 +51,8 @@ pub struct OverrideArgs {
     pub trace: Option<TraceLevelArg>,
 }
 
-/// The number of seeds that select distinct searches. The seeds of their runs stay below 2^53, which JSON readers
-/// represent exactly.
+/// The number of seeds that select distinct searches. The seeds of their runs stay below 2^53,
+/// which JSON readers represent exactly.
 pub const SEARCH_SEEDS: u64 = 9_000_000;
 
 /// The value of `--seed`.

@@ -1,4 +1,5 @@
-//! `stormglass check-history`: checks a recorded operation history for linearizability or an isolation level.
+//! `stormglass check-history`: checks a recorded operation history for linearizability or an
+//! isolation level.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -20,10 +21,12 @@ pub struct CheckHistoryArgs {
     /// Operation history in Jepsen or Porcupine format (EDN or JSON)
     #[arg(value_name = "HISTORY")]
     pub history: PathBuf,
-    /// Sequential model of the object. Each key is checked independently. [default: transactions if the history has any, or else register]
+    /// Sequential model of the object. Each key is checked independently. [default: transactions if
+    /// the history has any, or else register]
     #[arg(long, value_name = "MODEL")]
     pub model: Option<Model>,
-    /// Isolation levels of a history of transactions, separated by commas [default: strict-serializable]
+    /// Isolation levels of a history of transactions, separated by commas [default:
+    /// strict-serializable]
     #[arg(long, value_name = "MODELS", value_delimiter = ',', value_parser = crate::args::one_of(&Isolation::ALL), conflicts_with_all = ["model", "initial", "pairs", "memory"])]
     pub consistency_models: Vec<(&'static str, Isolation)>,
     /// Initial value of every register [default: nil]

@@ -28,8 +28,8 @@ pub struct DiffArgs {
     pub runs_dir: PathBuf,
 }
 
-/// Prints the first event at which two runs differ, ignoring timing. Exits with code 1 if the runs differ, even if
-/// only in their timing.
+/// Prints the first event at which two runs differ, ignoring timing. Exits with code 1 if the runs
+/// differ, even if only in their timing.
 pub fn diff(
     out: Console,
     registry: &Registry,

@@ -52,7 +52,8 @@ pub struct ExploreArgs {
     /// Maximum number of lost messages [default: 1 if the scenario loses messages, otherwise 0]
     #[arg(long, value_name = "N")]
     pub losses: Option<u8>,
-    /// Maximum number of duplicated messages [default: 1 if the scenario duplicates messages, otherwise 0]
+    /// Maximum number of duplicated messages [default: 1 if the scenario duplicates messages,
+    /// otherwise 0]
     #[arg(long, value_name = "N")]
     pub duplicates: Option<u8>,
     /// Maximum number of timer firings [default: 2]
@@ -206,7 +207,8 @@ fn explore_one(
     if let Some(counterexample) = &explored.counterexample {
         failures.push(counterexample.failure.clone());
         out.print("\n");
-        // The counterexample of a saved run belongs in the current directory, not in the run directory.
+        // The counterexample of a saved run belongs in the current directory, not in the run
+        // directory.
         let default = scenario_dir(if args.from.is_some() { "" } else { file });
         let dir = failures_dir(
             &args.output_dir.as_ref().map_or(default, OutputPath::named),

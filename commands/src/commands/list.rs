@@ -1,4 +1,5 @@
-//! `stormglass list`: tables of the protocols, properties, faults and other items that scenarios can use.
+//! `stormglass list`: tables of the protocols, properties, faults and other items that scenarios
+//! can use.
 
 use std::iter::once;
 
@@ -268,7 +269,8 @@ impl TableLayout {
         }
     }
 
-    /// Formats a table with one line per row, and a heading before each run of rows that have the same one.
+    /// Formats a table with one line per row, and a heading before each run of rows that have the
+    /// same one.
     fn render_groups<const N: usize>(
         self,
         header: [&str; N],

@@ -1,6 +1,7 @@
 //! `stormglass lsp`: diagnostics, quick fixes, completion and hover help for editors.
 //!
-//! Source: the Language Server Protocol, version 3.17. The server reads scenarios, but never runs them.
+//! Source: the Language Server Protocol, version 3.17. The server reads scenarios, but never runs
+//! them.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -98,7 +99,8 @@ impl Server<'_> {
 
     /// Returns each diagnostic, and the action that applies its suggested fix.
     fn diagnostics(&self, uri: &str, text: &str) -> Vec<(Value, Option<Value>)> {
-        // Data files are relative to the scenario. On Windows, the path starts after the slash in `file:///c:/`.
+        // Data files are relative to the scenario. On Windows, the path starts after the slash in
+        // `file:///c:/`.
         let path = uri
             .strip_prefix(if cfg!(windows) { "file:///" } else { "file://" })
             .unwrap_or_default();
@@ -180,7 +182,8 @@ impl Server<'_> {
         }))
     }
 
-    /// Returns the document of a request, and its position as a byte offset. Positions count UTF-16 code units.
+    /// Returns the document of a request, and its position as a byte offset. Positions count UTF-16
+    /// code units.
     fn cursor(&self, params: &Value) -> Option<(&str, usize)> {
         let text = self.documents.get(params["textDocument"]["uri"].as_str()?)?;
         let number = |name| usize::try_from(params["position"][name].as_u64()?).ok();

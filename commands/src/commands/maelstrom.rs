@@ -1,4 +1,5 @@
-//! `stormglass maelstrom`: writes a scenario for a program that speaks Maelstrom's protocol, and runs it.
+//! `stormglass maelstrom`: writes a scenario for a program that speaks Maelstrom's protocol, and
+//! runs it.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -98,7 +99,8 @@ pub struct MaelstromArgs {
     /// Neighbors that the broadcast workload suggests [default: grid]
     #[arg(long, value_name = "NAME", value_parser = one_of(&TOPOLOGIES))]
     topology: Option<(&'static str, Topology)>,
-    /// Isolation levels of the transactional workloads, separated by commas [default: strict-serializable]
+    /// Isolation levels of the transactional workloads, separated by commas [default:
+    /// strict-serializable]
     #[arg(long, value_name = "MODELS", value_delimiter = ',', value_parser = one_of(&CONSISTENCY_MODELS))]
     consistency_models: Vec<(&'static str, &'static str)>,
     /// Fraction of the operations that must succeed, or `total`
@@ -290,7 +292,8 @@ fn list(items: &[String]) -> String {
 }
 
 impl MaelstromArgs {
-    /// Returns the text of the scenario. `directory` is the working directory, unless the file will be in it.
+    /// Returns the text of the scenario. `directory` is the working directory, unless the file will
+    /// be in it.
     fn scenario(&self, directory: Option<&Path>) -> String {
         let MaelstromArgs { workload: (name, workload), nodes, seed, .. } = self;
         let quote = |text: &String| ron::to_string(text).unwrap_or_default();
@@ -436,7 +439,8 @@ impl MaelstromArgs {
         (jobs, stop)
     }
 
-    /// Returns one fault of each requested kind for every two intervals. All faults end within the time limit.
+    /// Returns one fault of each requested kind for every two intervals. All faults end within the
+    /// time limit.
     fn faults(&self) -> Vec<String> {
         let half = self.nodes / 2;
         let last = self.nodes - 1;

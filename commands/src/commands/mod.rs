@@ -1,5 +1,5 @@
-//! The subcommands. Each module declares its arguments and runs one command. Code that several commands need
-//! lives outside this module.
+//! The subcommands. Each module declares its arguments and runs one command. Code that several
+//! commands need lives outside this module.
 
 pub(crate) mod check;
 pub(crate) mod check_history;

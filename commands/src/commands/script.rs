@@ -1,7 +1,9 @@
-//! `stormglass script`: runs a test that another process controls. `testing.py` in the Python package is the client.
+//! `stormglass script`: runs a test that another process controls. `testing.py` in the Python
+//! package is the client.
 //!
-//! Both sides write lines of JSON. For each seed, the server sends `begin`, and then answers each [`Action`] with a `state`. It sends
-//! `write` and `read_line` for the terminal of the nodes, and ends with `report`. Times are in nanoseconds.
+//! Both sides write lines of JSON. For each seed, the server sends `begin`, and then answers each
+//! [`Action`] with a `state`. It sends `write` and `read_line` for the terminal of the nodes, and
+//! ends with `report`. Times are in nanoseconds.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -112,11 +114,13 @@ struct Server {
     /// The outputs that the client has not received.
     outputs: Vec<Value>,
     request_count: usize,
-    /// The client's requests that their nodes have not received yet, each with its number, its time and its encoding.
+    /// The client's requests that their nodes have not received yet, each with its number, its time
+    /// and its encoding.
     unreceived: Vec<(usize, NodeId, SimTime, Vec<u8>)>,
     /// The number of requests to the current incarnation of each node.
     received: BTreeMap<NodeId, u64>,
-    /// The requests without a response, oldest first, each with its ID and the client's number for it.
+    /// The requests without a response, oldest first, each with its ID and the client's number for
+    /// it.
     outstanding: Vec<(NodeId, u64, Option<usize>)>,
 }
 
@@ -128,7 +132,8 @@ impl Server {
             "nodes": scenario.nodes,
             "protocol": scenario.protocol_name,
         }));
-        // A rejected action may have advanced the run without being recorded, so the test fails even if it catches the error.
+        // A rejected action may have advanced the run without being recorded, so the test fails
+        // even if it catches the error.
         let mut rejection = None;
         let failure = loop {
             let result = match serde_json::from_str(&StandardStreams.read_line()) {

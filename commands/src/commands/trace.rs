@@ -1,6 +1,7 @@
 //! `stormglass trace`: prints a filtered trace or the causal history of one event.
 //!
-//! Traces of any length are streamed. Only logical clocks and causal histories need the whole trace in memory.
+//! Traces of any length are streamed. Only logical clocks and causal histories need the whole trace
+//! in memory.
 
 use std::fmt::Write;
 use std::path::PathBuf;
@@ -186,7 +187,8 @@ fn print_events(
     out.print(output);
 }
 
-/// Returns the logical timestamp of each selected event, or an empty string for an event that belongs to no process.
+/// Returns the logical timestamp of each selected event, or an empty string for an event that
+/// belongs to no process.
 fn format_timestamps<T: LogicalTimestamp>(trace: &Trace, selected: &[&TraceEvent]) -> Vec<String> {
     let mut output = timestamps::<T>(trace, |_| true);
     let time = |trace_event: &&TraceEvent| {

@@ -38,7 +38,8 @@ pub enum MessageFormat {
     Json,
 }
 
-/// Validates files and all their variants. The diagnostics are the result, so they go to standard output.
+/// Validates files and all their variants. The diagnostics are the result, so they go to standard
+/// output.
 pub fn validate(
     out: Console,
     registry: &Registry,

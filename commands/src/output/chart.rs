@@ -12,8 +12,8 @@ use crate::output::write::write_file;
 /// Pixels per chart unit in a PNG, for high-density screens and print.
 pub const PNG_SCALE: u32 = 2;
 
-/// Writes charts below each other, in the format that the file extension selects. Prints the notes that
-/// their captions omit.
+/// Writes charts below each other, in the format that the file extension selects. Prints the notes
+/// that their captions omit.
 pub fn write_charts(
     out: Console,
     charts: &[Chart],

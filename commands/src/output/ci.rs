@@ -70,7 +70,8 @@ pub struct Location {
 }
 
 impl Location {
-    /// Returns the location of `span`, or `None` if it is in stdin or in an option such as `--expect`.
+    /// Returns the location of `span`, or `None` if it is in stdin or in an option such as
+    /// `--expect`.
     pub fn of(sources: &Sources, span: SourceSpan) -> Option<Location> {
         let file = sources.name(span.source);
         (file != "-").then_some(Location { file: file.to_owned(), line: sources.line(span)? })
@@ -119,7 +120,8 @@ fn workflow_command(case: &TestCase, annotation: &Annotation) -> String {
     format!("::error file={file},line={line},title={title}::{}", data(&annotation.message))
 }
 
-/// Returns the JUnit element for a status: `failure` for a bug in the protocol, and `error` if there is no verdict.
+/// Returns the JUnit element for a status: `failure` for a bug in the protocol, and `error` if
+/// there is no verdict.
 const fn junit_element(exit: Exit) -> Option<&'static str> {
     match exit {
         Exit::Success => None,

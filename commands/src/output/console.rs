@@ -81,8 +81,8 @@ impl Console {
         }
     }
 
-    /// Calls `work`, and returns its result and the text that it printed to standard output. If `hide` is set, that text
-    /// is not printed.
+    /// Calls `work`, and returns its result and the text that it printed to standard output. If
+    /// `hide` is set, that text is not printed.
     pub fn record<T>(self, hide: bool, work: impl FnOnce(Console) -> T) -> (T, String) {
         // A console is `Copy`, so it cannot own its buffer. Only the empty buffer is leaked.
         let buffer: &Mutex<String> = Box::leak(Box::default());
@@ -91,7 +91,8 @@ impl Console {
         (result, std::mem::take(&mut text))
     }
 
-    /// Returns whether the output goes to a test. A test has no command line, so reports suggest no commands.
+    /// Returns whether the output goes to a test. A test has no command line, so reports suggest no
+    /// commands.
     pub const fn is_captured(self) -> bool {
         self.capture.is_some()
     }
@@ -103,8 +104,8 @@ impl Console {
         buffer.map(|mut buffer| buffer.push_str(text)).is_some()
     }
 
-    /// Returns a copy that exits with code 0 when standard output is a closed pipe. Use it only for commands whose exit
-    /// code is not a verdict.
+    /// Returns a copy that exits with code 0 when standard output is a closed pipe. Use it only for
+    /// commands whose exit code is not a verdict.
     pub const fn exiting_on_closed_pipe(self) -> Console {
         Console { exits_on_closed_pipe: true, ..self }
     }
@@ -119,7 +120,8 @@ impl Console {
         self.color_errors
     }
 
-    /// Returns whether standard output is a terminal. Wall-clock time is printed only on a terminal.
+    /// Returns whether standard output is a terminal. Wall-clock time is printed only on a
+    /// terminal.
     pub fn is_terminal(self) -> bool {
         io::stdout().is_terminal()
     }
@@ -170,7 +172,8 @@ impl Console {
         }
     }
 
-    /// Prints an error and returns its exit status. Commands call this only if they continue after the error.
+    /// Prints an error and returns its exit status. Commands call this only if they continue after
+    /// the error.
     pub fn report(self, error: Error) -> Exit {
         self.eprintln(error.message);
         error.exit
@@ -198,8 +201,9 @@ impl Console {
     }
 }
 
-/// Escapes control characters and bidirectional overrides as JSON does, so that untrusted text cannot control the
-/// terminal. If `color` is true, keeps the escape sequences that only set a color or intensity.
+/// Escapes control characters and bidirectional overrides as JSON does, so that untrusted text
+/// cannot control the terminal. If `color` is true, keeps the escape sequences that only set a
+/// color or intensity.
 fn escape_control_characters(text: String, color: bool) -> String {
     let is_safe = |c: char| matches!(c, '\n' | '\t') || is_printable(c);
     if text.chars().all(is_safe) {
@@ -246,7 +250,8 @@ pub fn sanitize(text: &str) -> Cow<'_, str> {
     Cow::Owned(text.chars().map(escape).collect())
 }
 
-/// The role of a piece of text, which determines its color. The discriminant is the ANSI SGR parameter.
+/// The role of a piece of text, which determines its color. The discriminant is the ANSI SGR
+/// parameter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Style {
     /// A pass.
@@ -294,7 +299,8 @@ mod tests {
             "\u{1b}[32ma\\u202eb\\u2066\n"
         );
         assert_eq!(escape_control_characters("\u{1b}[32m".to_owned(), false), "\\u001b[32m");
-        // Clear the screen, conceal text, set the window title, overwrite the line, and an 8-bit CSI.
+        // Clear the screen, conceal text, set the window title, overwrite the line, and an 8-bit
+        // CSI.
         for attack in ["\u{1b}[2J", "\u{1b}[8m", "\u{1b}]0;x\u{7}", "a\rb", "\u{9b}2J"] {
             assert!(escape_control_characters(attack.to_owned(), true).chars().all(is_printable));
         }

@@ -10,7 +10,8 @@ pub const FEW_RUNS: u64 = 50;
 /// A message kind or a mark is rare if fewer than one in this many runs reach it.
 const RARITY: u64 = 100;
 
-/// Formats the share of the runs in which each fault family fired, and the rare and unreached message kinds and marks.
+/// Formats the share of the runs in which each fault family fired, and the rare and unreached
+/// message kinds and marks.
 pub fn format_coverage(report: &SearchReport) -> String {
     let coverage = &report.coverage;
     let total = report.runs.max(1);
@@ -53,7 +54,8 @@ pub fn format_coverage(report: &SearchReport) -> String {
         .collect()
 }
 
-/// Returns a caveat for the verdict if the search completed only a handful of runs, or else an empty string.
+/// Returns a caveat for the verdict if the search completed only a handful of runs, or else an
+/// empty string.
 pub fn few_runs(report: &SearchReport) -> String {
     match report.runs.saturating_sub(report.inconclusive_runs) {
         runs @ ..FEW_RUNS => format!(

@@ -10,8 +10,8 @@ use super::console::{ColorChoice, Console};
 /// Interval between progress lines when standard error is not a terminal.
 const LINE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// An environment variable that suppresses those lines. Tests that compare output set it, because the number of lines
-/// depends on the speed of the host.
+/// An environment variable that suppresses those lines. Tests that compare output set it, because
+/// the number of lines depends on the speed of the host.
 const NO_LINES: &str = "STORMGLASS_TEST_NO_PROGRESS";
 
 /// Interval between updates of a status on a terminal.
@@ -29,7 +29,8 @@ pub struct Progress {
 }
 
 impl Progress {
-    /// Creates an indicator for `total` steps. It is silent if `quiet` or if there is only one step.
+    /// Creates an indicator for `total` steps. It is silent if `quiet` or if there is only one
+    /// step.
     pub fn new(total: usize, quiet: bool) -> Progress {
         let total = total as u64;
         Progress::with_total(Some(total), quiet || total < 2)

@@ -28,8 +28,8 @@ struct ReferenceEntry {
     type_description: Vec<String>,
 }
 
-/// Merges fields with the same path by combining their options. For example, the workload then lists the operations of
-/// all protocols.
+/// Merges fields with the same path by combining their options. For example, the workload then
+/// lists the operations of all protocols.
 fn merge_docs(docs: Vec<FieldDoc>) -> Vec<FieldDoc> {
     let mut merged: Vec<FieldDoc> = Vec::new();
     for doc in docs {
@@ -70,7 +70,8 @@ impl Reference {
             .unwrap_or_default()
     }
 
-    /// Returns every field (by path) and option (by name) with its description. Skips `scenario.protocol` itself.
+    /// Returns every field (by path) and option (by name) with its description. Skips
+    /// `scenario.protocol` itself.
     pub fn descriptions(&self) -> impl Iterator<Item = (String, &'static str)> {
         let docs = self.docs.iter().filter(|doc| doc.path != "scenario.protocol");
         docs.flat_map(|doc| {
@@ -86,7 +87,8 @@ impl Reference {
         self.get(path)?.example(option)
     }
 
-    /// Returns whether `path` is canonical. Among fields that have the same options, the first one is canonical.
+    /// Returns whether `path` is canonical. Among fields that have the same options, the first one
+    /// is canonical.
     pub fn is_canonical(&self, path: &str) -> bool {
         let first = |doc: &FieldDoc| self.docs.iter().find(|other| other.has_same_options(doc));
         let first = self.get(path).and_then(first);
@@ -114,7 +116,8 @@ impl Reference {
         })
     }
 
-    /// Returns the signature of an option, such as `AfterSends(copies)` or `Crash(node: .., at: ..)`.
+    /// Returns the signature of an option, such as `AfterSends(copies)` or
+    /// `Crash(node: .., at: ..)`.
     pub fn signature(&self, path: &str, option: &str) -> String {
         let arguments: Vec<String> = self
             .children(&format!("{path}.{option}"))
@@ -130,7 +133,8 @@ impl Reference {
         }
     }
 
-    /// Lists the options of a field, one per line. If `verbose` is set, also describes their arguments.
+    /// Lists the options of a field, one per line. If `verbose` is set, also describes their
+    /// arguments.
     pub fn format_options(&self, path: &str, verbose: bool) -> String {
         let options = self.get(path).map_or(&[][..], |doc| &doc.options);
         let signatures: Vec<(String, &String)> = options
@@ -300,8 +304,8 @@ impl Reference {
         })
     }
 
-    /// Returns the paths of an option, such as `scenario.faults.Crash`. If several fields have the same options, only
-    /// the canonical field is included.
+    /// Returns the paths of an option, such as `scenario.faults.Crash`. If several fields have the
+    /// same options, only the canonical field is included.
     pub fn option_paths(&self, option: &str) -> Vec<String> {
         let paths =
             self.paths().filter(|path| self.has_option(path, option) && self.is_canonical(path));

@@ -115,8 +115,8 @@ impl<'a> RunReport<'a> {
         }
     }
 
-    /// Renders the report. `name_width` is set if several runs are reported. A passing run is then summarized in one
-    /// line, with its name padded to `name_width`.
+    /// Renders the report. `name_width` is set if several runs are reported. A passing run is then
+    /// summarized in one line, with its name padded to `name_width`.
     pub fn render(&self, out: Console, name_width: Option<usize>) -> String {
         self.render_verdicts(out, name_width) + &self.render_explanations(out, name_width)
     }
@@ -603,7 +603,8 @@ impl VerdictCounts {
         self.verdicts.push(verdict);
     }
 
-    /// Returns whether the previous report was a single line. Full reports are separated by blank lines.
+    /// Returns whether the previous report was a single line. Full reports are separated by blank
+    /// lines.
     pub fn last_was_one_line(&self) -> bool {
         self.verdicts.last() == Some(&Verdict::Pass)
     }

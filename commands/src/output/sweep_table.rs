@@ -149,7 +149,8 @@ pub fn render_table(header: Vec<String>, rows: Vec<Vec<String>>, text_columns: u
 /// A point's name and the two parts of its [`seed_summary`].
 type PointSummary = (String, [String; 2]);
 
-/// Lists the failed assertions with their points and seeds. `reproduce` returns the command that reproduces a run.
+/// Lists the failed assertions with their points and seeds. `reproduce` returns the command that
+/// reproduces a run.
 pub fn format_unmet_assertions(
     description: &SweepDescription,
     rows: &[RunRow],
@@ -212,7 +213,8 @@ pub fn format_unmet_assertions(
     text
 }
 
-/// Returns the count and the list of the failing seeds, such as `16 of 20 seeds` and `, first 1, 2, 3`.
+/// Returns the count and the list of the failing seeds, such as `16 of 20 seeds` and
+/// `, first 1, 2, 3`.
 fn seed_summary(unmet: &UnmetAssertion<'_>, total: usize) -> [String; 2] {
     let seeds = unmet.rows.iter().filter_map(|row| row.get("seed"));
     let seeds: Vec<String> = seeds.take(MAX_SEEDS).collect();

@@ -29,7 +29,8 @@ const SIGNATURES: [(&[u8], &[u8]); 14] = [
     (b"{\"id\":", b",\"cause\":"),
 ];
 
-/// Returns whether a path can be overwritten: it is a Stormglass file, empty, or not a regular file.
+/// Returns whether a path can be overwritten: it is a Stormglass file, empty, or not a regular
+/// file.
 pub fn is_safe_to_overwrite(path: &Path) -> bool {
     if !fs::metadata(path).is_ok_and(|metadata| metadata.is_file() && metadata.len() > 0) {
         return true;

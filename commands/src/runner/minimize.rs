@@ -20,10 +20,12 @@ use crate::plan::PlannedRun;
 use crate::runner::{RunnerArgs, run_all, run_without_saving};
 use crate::shell::{program_name, shell_quote};
 
-/// Maximum duration of a minimization with external programs, whose runs are thousands of times slower.
+/// Maximum duration of a minimization with external programs, whose runs are thousands of times
+/// slower.
 const PROGRAM_SHRINK_TIME: Duration = Duration::from_secs(120);
 
-/// Shrinks a scenario and shows the progress. After Ctrl-C or at `deadline`, returns the best result so far.
+/// Shrinks a scenario and shows the progress. After Ctrl-C or at `deadline`, returns the best
+/// result so far.
 pub fn minimize(
     loader: ScenarioLoader<'_>,
     scenario: &Scenario,
@@ -65,8 +67,9 @@ pub fn scenario_dir(file: &str) -> OutputPath {
     OutputPath::named(parent.unwrap_or(Path::new("")))
 }
 
-/// Returns the path for a minimized scenario in `dir`. Adds a number to the name if necessary, so that a different
-/// scenario from an earlier search is not overwritten. `is_same` receives the text of an existing file.
+/// Returns the path for a minimized scenario in `dir`. Adds a number to the name if necessary, so
+/// that a different scenario from an earlier search is not overwritten. `is_same` receives the text
+/// of an existing file.
 pub fn failure_path(
     dir: &OutputPath,
     property: &str,
@@ -82,7 +85,8 @@ pub fn failure_path(
     names.map(|name| dir.join(name)).find(is_free).unwrap_or_else(|| dir.clone())
 }
 
-/// Saves a minimized scenario, runs it and prints its report. The run becomes `latest`. Also returns the file's path.
+/// Saves a minimized scenario, runs it and prints its report. The run becomes `latest`. Also
+/// returns the file's path.
 pub fn save_and_run(
     out: Console,
     loader: ScenarioLoader<'_>,
@@ -124,7 +128,8 @@ pub fn save_and_run(
             true => run_without_saving(out, &sources, &planned.scenario),
             false => run_all(out, args, &OverrideArgs::default(), &sources, &[planned]),
         };
-        // A minimized scenario is expected to fail, so only I/O errors and nondeterminism affect the exit status.
+        // A minimized scenario is expected to fail, so only I/O errors and nondeterminism affect
+        // the exit status.
         if matches!(run_exit, Exit::Io | Exit::Nondeterminism) {
             exit = run_exit;
         }

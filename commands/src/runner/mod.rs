@@ -47,7 +47,8 @@ pub struct RunnerArgs {
     /// Reports for CI
     #[command(flatten)]
     pub ci: CiArgs,
-    /// Compare the trace with its snapshot in `snapshots`, next to the scenario, and fail if they differ
+    /// Compare the trace with its snapshot in `snapshots`, next to the scenario, and fail if they
+    /// differ
     #[arg(long, conflicts_with = "json")]
     pub snapshot: bool,
     /// Store the trace as the new snapshot. Implies `--snapshot`.
@@ -94,8 +95,8 @@ pub fn run_options(args: &RunnerArgs) -> RunOptions {
     RunOptions { check_determinism: args.twice, strict: args.strict, ..RunOptions::default() }
 }
 
-/// Runs the scenarios, prints their reports and saves their run directories. `overrides` appear in the commands that
-/// reproduce the runs.
+/// Runs the scenarios, prints their reports and saves their run directories. `overrides` appear in
+/// the commands that reproduce the runs.
 pub fn run_all(
     out: Console,
     args: &RunnerArgs,
@@ -135,7 +136,8 @@ pub fn run_all(
                 });
             }
         };
-        // The explanations take many more simulations, and they can reveal that the run is nondeterministic.
+        // The explanations take many more simulations, and they can reveal that the run is
+        // nondeterministic.
         print_verdicts(&run);
         let verdict = run.verdict;
         run::diagnose(scenario, &mut run);
@@ -343,8 +345,9 @@ pub fn run_without_saving(out: Console, sources: &Sources, scenario: &Scenario) 
     run.verdict.into()
 }
 
-/// Runs a scenario without explanations, and streams its trace to a file. With `--check-determinism`, the trace stays in memory for comparison. An I/O
-/// error does not abort the run; the caller reports it afterward.
+/// Runs a scenario without explanations, and streams its trace to a file. With
+/// `--check-determinism`, the trace stays in memory for comparison. An I/O error does not abort the
+/// run; the caller reports it afterward.
 fn run_with_trace(
     scenario: &Scenario,
     options: RunOptions,
@@ -388,7 +391,8 @@ fn reproduce_command(planned: &PlannedRun, overrides: &OverrideArgs, runs_dir: &
         return command_line.clone();
     }
     if planned.file == "-" {
-        // Standard input cannot be read again, so use the copy of the scenario in the run directory.
+        // Standard input cannot be read again, so use the copy of the scenario in the run
+        // directory.
         let resolved =
             runs_dir.join(run_directory::id(&planned.scenario)).join("scenario.resolved.ron");
         return format!("{} run {}", program_name(), shell_quote(&resolved.to_string_lossy()));
@@ -397,8 +401,8 @@ fn reproduce_command(planned: &PlannedRun, overrides: &OverrideArgs, runs_dir: &
     format!("{} run {}", program_name(), shell_join(&arguments))
 }
 
-/// Warns about faults that never fired or that the protocol does not tolerate. With `strict`, a fault that never fired
-/// is an error.
+/// Warns about faults that never fired or that the protocol does not tolerate. With `strict`, a
+/// fault that never fired is an error.
 pub fn print_fault_warnings(out: Console, scenario: &Scenario, run: &Run, strict: bool) {
     for fault in &run.faults {
         if let Some(reason) = fault.outside_model {

@@ -12,7 +12,8 @@ use crate::error::Error;
 use crate::output::console::{Console, Style};
 use crate::plan::PlannedRun;
 
-/// Compares a run with its stored snapshot, or stores the run if `update` is set. Returns the reason if they differ.
+/// Compares a run with its stored snapshot, or stores the run if `update` is set. Returns the
+/// reason if they differ.
 ///
 /// As in insta, a run that differs is saved next to the snapshot, with the extension `.snap.new`.
 pub(super) fn compare(
@@ -64,8 +65,8 @@ pub(super) fn compare(
     Ok(Some(reason))
 }
 
-/// Returns the directory `snapshots`, and `FILE.snap` or `FILE@VARIANT.snap`. The directory is next to the scenario if
-/// that is a file, and in the current directory otherwise.
+/// Returns the directory `snapshots`, and `FILE.snap` or `FILE@VARIANT.snap`. The directory is next
+/// to the scenario if that is a file, and in the current directory otherwise.
 fn snapshot_location(planned: &PlannedRun) -> (OutputPath, String) {
     let file = Path::new(&planned.file);
     let (dir, stem) = match (file.parent(), file.file_stem()) {

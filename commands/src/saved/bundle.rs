@@ -21,10 +21,12 @@ use crate::plan::require_program;
 use crate::saved::directory::load_scenario;
 use crate::shell::{program_name, shell_quote};
 
-/// Re-executes the run in a bundle before a command presents its results. Does nothing if `run_name` is not a bundle.
+/// Re-executes the run in a bundle before a command presents its results. Does nothing if
+/// `run_name` is not a bundle.
 ///
-/// The report and trace stored in a bundle are untrusted. If the re-execution has the stored fingerprint, it overwrites
-/// both files. If the fingerprints differ, this function warns that the files are unverified.
+/// The report and trace stored in a bundle are untrusted. If the re-execution has the stored
+/// fingerprint, it overwrites both files. If the fingerprints differ, this function warns that the
+/// files are unverified.
 pub fn verify_bundle(
     out: Console,
     registry: &Registry,
@@ -33,7 +35,8 @@ pub fn verify_bundle(
     run_name: &str,
 ) {
     let path = Path::new(run_name);
-    // If the bundle cannot be unpacked, the calling command reports the error when it reads the run.
+    // If the bundle cannot be unpacked, the calling command reports the error when it reads the
+    // run.
     let Some(Ok(dir)) = is_bundle(path).then(|| unpack(root, path)) else {
         return;
     };
@@ -106,8 +109,8 @@ fn regenerate(
     run_directory::write_results(dir, &files, Ok(trace))?.trace_error.map_or(Ok(()), Err)
 }
 
-/// Compares the re-execution's fingerprint, `actual`, with the stored one and prints the result. Returns true if they
-/// match. Returns false for a UDP run, which only `udp replay` can verify.
+/// Compares the re-execution's fingerprint, `actual`, with the stored one and prints the result.
+/// Returns true if they match. Returns false for a UDP run, which only `udp replay` can verify.
 pub fn report_fingerprint_match(out: Console, dir: &Path, actual: Option<&str>) -> bool {
     if has_recordings(dir) {
         return false;
@@ -137,7 +140,8 @@ pub fn report_fingerprint_match(out: Console, dir: &Path, actual: Option<&str>) 
     actual == Some(stored_fingerprint)
 }
 
-/// Re-executes the run in a directory and returns its fingerprint, or `None` if this build cannot read its scenario.
+/// Re-executes the run in a directory and returns its fingerprint, or `None` if this build cannot
+/// read its scenario.
 ///
 /// # Errors
 /// Fails if the run needs a program that it may not start.

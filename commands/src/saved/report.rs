@@ -72,8 +72,8 @@ pub struct ViolationEvents {
     pub related: Vec<u64>,
 }
 
-/// Returns the violations that are tied to an event. The list is empty if `run` is a trace file without a run
-/// directory.
+/// Returns the violations that are tied to an event. The list is empty if `run` is a trace file
+/// without a run directory.
 pub fn read_violations(root: &Path, run: &str) -> Vec<ViolationEvents> {
     let violations = read_assertions(root, run).into_iter().filter_map(|it| it.violation);
     violations
@@ -84,8 +84,9 @@ pub fn read_violations(root: &Path, run: &str) -> Vec<ViolationEvents> {
         .collect()
 }
 
-/// Describes a claim of the saved result or report in `dir` that differs from `run`, which repeated that run.
-/// `is_exact` is false for a real-time run, whose recordings do not determine every time in the details.
+/// Describes a claim of the saved result or report in `dir` that differs from `run`, which repeated
+/// that run. `is_exact` is false for a real-time run, whose recordings do not determine every time
+/// in the details.
 pub fn saved_result_difference(dir: &Path, run: &Run, is_exact: bool) -> Option<String> {
     let read = |name| std::fs::read_to_string(dir.join(name)).unwrap_or_default();
     let Ok(saved) = serde_json::from_str::<SavedResult>(&read(run_directory::RESULT)) else {

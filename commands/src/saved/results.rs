@@ -17,7 +17,8 @@ pub fn results_dir(root: &Path, name: &str) -> PathBuf {
     }
 }
 
-/// Returns the directory for the files that belong to the run or sweep `name`, which was read from `dir`.
+/// Returns the directory for the files that belong to the run or sweep `name`, which was read from
+/// `dir`.
 pub fn output_dir(root: &Path, name: &str, dir: &Path) -> OutputPath {
     match name {
         "latest" => run_directory::latest_output(root),
@@ -25,8 +26,8 @@ pub fn output_dir(root: &Path, name: &str, dir: &Path) -> OutputPath {
     }
 }
 
-/// Reads sweep results. Results from another build are accepted with a note, so that users can compare the results from
-/// before and after a code change.
+/// Reads sweep results. Results from another build are accepted with a note, so that users can
+/// compare the results from before and after a code change.
 pub fn read_results(out: Console, root: &Path, names: &[String]) -> Result<Vec<Results>, Error> {
     let read_sweep = |name: &String| {
         let dir = results_dir(root, name);

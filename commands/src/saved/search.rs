@@ -1,4 +1,5 @@
-//! The results of `stormglass check`, in the JSON schema `stormglass.check/1`. A shard file has the same schema.
+//! The results of `stormglass check`, in the JSON schema `stormglass.check/1`. A shard file has the
+//! same schema.
 
 use std::path::Path;
 
@@ -16,7 +17,8 @@ pub const SCHEMA: &str = "stormglass.check/1";
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SearchResults {
     pub schema: String,
-    /// Checksum of the scenarios and of the options that select the runs. All shards of a search share it.
+    /// Checksum of the scenarios and of the options that select the runs. All shards of a search
+    /// share it.
     pub id: String,
     /// Checksum of the executable.
     pub build: String,
@@ -49,7 +51,8 @@ pub struct ScenarioResult {
     pub known_failures: Vec<KnownFailure>,
     /// The distinct failures, the smallest first.
     pub failures: Vec<FoundFailure>,
-    /// The failures that occurred only together with one of `failures`. Another shard may have found them alone.
+    /// The failures that occurred only together with one of `failures`. Another shard may have
+    /// found them alone.
     pub related_failures: Vec<FoundFailure>,
     /// The suggested command after a search that passed.
     pub next: Option<NextStep>,
@@ -119,7 +122,8 @@ pub struct FoundFailure {
 /// A minimized scenario.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Minimized {
-    /// The failure that it reproduces: the main failure of its group, or one that occurred in the same runs.
+    /// The failure that it reproduces: the main failure of its group, or one that occurred in the
+    /// same runs.
     pub failure: Failure,
     /// The saved file, if any.
     pub file: Option<String>,
@@ -149,7 +153,8 @@ impl SearchResults {
 }
 
 impl ScenarioResult {
-    /// Returns the reason why a search that found no failure is inconclusive, or `None` if it passes.
+    /// Returns the reason why a search that found no failure is inconclusive, or `None` if it
+    /// passes.
     pub fn inconclusive_reason(&self) -> Option<String> {
         let reason = self.search.inconclusive_reason(self.max_inconclusive)?;
         Some(reason.to_string())

@@ -31,8 +31,9 @@ pub fn warn_truncated(out: Console, path: &Path, truncation: TraceError) {
     out.eprintln(format_args!("warning: {}", trace_io_error(path, truncation)));
 }
 
-/// Reads a trace in chunks. `line` formats each event that matches `selection`, and `write` receives the text of each
-/// chunk. Returns whether any event matched, and the number of unrecorded events.
+/// Reads a trace in chunks. `line` formats each event that matches `selection`, and `write`
+/// receives the text of each chunk. Returns whether any event matched, and the number of unrecorded
+/// events.
 pub fn stream_trace(
     out: Console,
     OpenTrace { mut reader, path }: OpenTrace,

@@ -24,7 +24,8 @@ use crate::shell::{program_name, shell_quote};
 /// The viewer holds a whole run only if it has at most this many events.
 const MAX_REEXECUTED_EVENTS: u64 = 1_000_000;
 
-/// In the viewers for a sweep report, runs with more events than this have no node states or assertion statuses.
+/// In the viewers for a sweep report, runs with more events than this have no node states or
+/// assertion statuses.
 const MAX_DETAILED_EVENTS: u64 = 1_000;
 
 /// The number of consecutive events that the viewer holds of a longer run.
@@ -33,7 +34,8 @@ const EXCERPT_EVENTS: usize = 200_000;
 /// The part of a long run to load.
 #[derive(Clone, Copy)]
 pub enum Part {
-    /// The saved trace, which starts at the beginning of the run and is therefore comparable with others.
+    /// The saved trace, which starts at the beginning of the run and is therefore comparable with
+    /// others.
     Recorded,
     /// The events around the first failure.
     Failure,
@@ -41,7 +43,8 @@ pub enum Part {
     Around(SimDuration),
 }
 
-/// Loads a run and re-executes it to add timers, states and assertion statuses. Also returns the run's directory.
+/// Loads a run and re-executes it to add timers, states and assertion statuses. Also returns the
+/// run's directory.
 pub fn load_run(
     out: Console,
     registry: &Registry,
@@ -119,7 +122,8 @@ pub fn render_saved_run(
     Ok(render_html(&[loaded.viewer_data(&series)]))
 }
 
-/// Runs the scenario from the file at `path` and returns its viewer, or `None` if the run cannot be repeated.
+/// Runs the scenario from the file at `path` and returns its viewer, or `None` if the run cannot be
+/// repeated.
 pub fn render_scenario(sources: &Sources, mut scenario: Scenario, path: &Path) -> Option<String> {
     scenario.trace = Level::Off;
     let run = run::run(&scenario, RunOptions::default());
@@ -142,7 +146,8 @@ pub fn render_scenario(sources: &Sources, mut scenario: Scenario, path: &Path) -
     Some(render_html(&[loaded.viewer_data(&series)]))
 }
 
-/// Re-executes a run. Of a long run, returns the window around `center`. Returns `None` if the fingerprint differs.
+/// Re-executes a run. Of a long run, returns the window around `center`. Returns `None` if the
+/// fingerprint differs.
 fn reexecute(scenario: &Scenario, result: &Value, center: Option<SimTime>) -> Option<Playback> {
     let events = result["metrics"]["events"].as_u64()?;
     let is_same = |it: &Playback| result["fingerprint"] == format_fingerprint(it.fingerprint);

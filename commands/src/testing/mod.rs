@@ -64,8 +64,8 @@ impl fmt::Display for CheckReport {
 pub struct CheckError(String);
 
 impl Check {
-    /// Prepares a search of 1,000 runs of the protocol `P`. `scenario` is a scenario file or a directory of them. Cargo
-    /// runs tests in the directory of their package.
+    /// Prepares a search of 1,000 runs of the protocol `P`. `scenario` is a scenario file or a
+    /// directory of them. Cargo runs tests in the directory of their package.
     pub fn new<P: ProtocolSpec<Port: PortSpec, Links: LinkRequirement>>(
         scenario: impl AsRef<Path>,
     ) -> Check {
@@ -90,7 +90,8 @@ impl Check {
         self
     }
 
-    /// Limits the whole search, including minimization, by wall-clock time instead of by the number of runs.
+    /// Limits the whole search, including minimization, by wall-clock time instead of by the number
+    /// of runs.
     pub fn budget(mut self, time: Duration) -> Check {
         self.args.long = Some(time.into());
         self
@@ -156,8 +157,8 @@ impl Check {
         self
     }
 
-    /// Explores every execution within `bounds`, like `stormglass explore`, instead of sampling runs. A search that
-    /// exceeds its budget does not pass.
+    /// Explores every execution within `bounds`, like `stormglass explore`, instead of sampling
+    /// runs. A search that exceeds its budget does not pass.
     pub fn exhaustive(mut self, bounds: Bounds) -> Check {
         self.bounds = Some(bounds);
         self
@@ -166,7 +167,8 @@ impl Check {
     /// Runs a search that must pass.
     ///
     /// # Panics
-    /// Panics if the search finds a failure or is inconclusive, or if [`Check::run`] fails. The message is the report.
+    /// Panics if the search finds a failure or is inconclusive, or if [`Check::run`] fails. The
+    /// message is the report.
     #[track_caller]
     pub fn assert_passes(self) -> CheckReport {
         let report = self.run().unwrap_or_else(|error| panic!("{error}"));
@@ -174,8 +176,9 @@ impl Check {
         print(report)
     }
 
-    /// Runs a search that must find a violation or a panic. Use it with a planted bug, to test that the scenario can
-    /// expose bugs of that kind. The failure is not saved, and saved failures are not run.
+    /// Runs a search that must find a violation or a panic. Use it with a planted bug, to test that
+    /// the scenario can expose bugs of that kind. The failure is not saved, and saved failures are
+    /// not run.
     ///
     /// # Panics
     /// Panics if the search finds no failure, or if [`Check::run`] fails.
@@ -263,8 +266,8 @@ fn print(report: CheckReport) -> CheckReport {
     report
 }
 
-/// Keeps the panics of a protocol out of the test's output. Shrinking repeats a panic thousands of times, and the
-/// report describes it.
+/// Keeps the panics of a protocol out of the test's output. Shrinking repeats a panic thousands of
+/// times, and the report describes it.
 fn silence_protocol_panics() {
     static INSTALL: Once = Once::new();
     INSTALL.call_once(|| {

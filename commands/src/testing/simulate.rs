@@ -80,13 +80,15 @@ impl<T: AsRef<Path>> From<T> for ScenarioSource {
 
 /// Runs a test that controls a simulation of the protocol `P`, once for each seed.
 ///
-/// The test's requests and faults are recorded as entries of the scenario. When the test returns, the run continues to `stop.at`. The scenario's
-/// assertions are then checked in a plain run of the recording, so every command can reproduce a violation.
+/// The test's requests and faults are recorded as entries of the scenario. When the test returns,
+/// the run continues to `stop.at`. The scenario's assertions are then checked in a plain run of the
+/// recording, so every command can reproduce a violation.
 ///
 /// # Panics
-/// Panics at the first seed for which the test panics or the recording fails. The message has the seed, the line, the virtual time and the
-/// path of the saved recording. Also panics if the scenario is invalid, if there are no seeds, or if more than 25% of the runs are inconclusive.
-/// A `sometimes` goal or an expected violation must occur with at least one seed.
+/// Panics at the first seed for which the test panics or the recording fails. The message has the
+/// seed, the line, the virtual time and the path of the saved recording. Also panics if the
+/// scenario is invalid, if there are no seeds, or if more than 25% of the runs are inconclusive. A
+/// `sometimes` goal or an expected violation must occur with at least one seed.
 #[track_caller]
 pub fn simulate<P: ProtocolSpec<Port: PortSpec, Links: LinkRequirement>>(
     scenario: impl Into<ScenarioSource>,
@@ -127,7 +129,8 @@ pub(crate) fn run_script(
             .map_err(|error| Error::usage(error.to_string()))?;
         let run = evaluate(&recording.scenario, RunOptions::default());
         if let Some(headline) = describe_failure(&recording, &run) {
-            // A recording that a failed test has cut short is often inconclusive, which explains nothing.
+            // A recording that a failed test has cut short is often inconclusive, which explains
+            // nothing.
             let shows_run = run.panicked.is_some() || failure_verdict(&run) == Verdict::Fail;
             return report(out, loader, source, &recording.scenario, shows_run, &run, &headline);
         }

@@ -24,11 +24,12 @@ pub struct Output<T> {
 
 /// A paused run of the protocol `P`. See [`simulate`](super::simulate()).
 ///
-/// Time passes only in the methods that take `&mut self`. A request or a fault takes effect in the next nanosecond in which no
-/// other event is due.
+/// Time passes only in the methods that take `&mut self`. A request or a fault takes effect in the
+/// next nanosecond in which no other event is due.
 ///
 /// # Panics
-/// Methods panic if an action is invalid, a wait times out or the run passes `stop.at`. The test then fails at the caller's line.
+/// Methods panic if an action is invalid, a wait times out or the run passes `stop.at`. The test
+/// then fails at the caller's line.
 pub struct Simulation<'a, P: ProtocolSpec> {
     session: &'a mut Session,
     outputs: Vec<Output<Ind<P::Port>>>,
@@ -60,19 +61,22 @@ impl<'a, P: ProtocolSpec> Simulation<'a, P> {
         self.session.is_up(node)
     }
 
-    /// Returns the summary of a node, which the viewer also shows. Returns `None` if the node is down or has no summary.
+    /// Returns the summary of a node, which the viewer also shows. Returns `None` if the node is
+    /// down or has no summary.
     #[must_use]
     pub fn summary(&self, node: NodeId) -> Option<StateSummary> {
         self.session.summary(node)
     }
 
-    /// Returns the number of messages that a node has sent to other nodes, including those of its links.
+    /// Returns the number of messages that a node has sent to other nodes, including those of its
+    /// links.
     #[must_use]
     pub fn messages_from(&self, node: NodeId) -> u64 {
         self.session.messages_from(node)
     }
 
-    /// Returns the size of a node's state in bytes, as in the `memory` gauge. Returns `None` if the node is down or its state is opaque.
+    /// Returns the size of a node's state in bytes, as in the `memory` gauge. Returns `None` if the
+    /// node is down or its state is opaque.
     #[must_use]
     pub fn state_size(&self, node: NodeId) -> Option<u64> {
         self.session.state_size(node)
@@ -84,7 +88,8 @@ impl<'a, P: ProtocolSpec> Simulation<'a, P> {
         &self.outputs
     }
 
-    /// Returns one of the items. The choice depends only on the seed and on the number of earlier choices.
+    /// Returns one of the items. The choice depends only on the seed and on the number of earlier
+    /// choices.
     #[track_caller]
     pub fn choose<T>(&mut self, items: impl IntoIterator<Item = T>) -> T {
         let mut items = Vec::from_iter(items);
@@ -98,7 +103,8 @@ impl<'a, P: ProtocolSpec> Simulation<'a, P> {
         self.act(|it| it.run_until(it.now().after(duration)));
     }
 
-    /// Runs until a condition holds, which must happen `within` the given time. It is tested now and after each instant with an event.
+    /// Runs until a condition holds, which must happen `within` the given time. It is tested now
+    /// and after each instant with an event.
     #[track_caller]
     pub fn wait_until(&mut self, within: SimDuration, mut condition: impl FnMut(&Self) -> bool) {
         self.wait_for(within, |it| condition(it).then_some(()));
@@ -117,9 +123,11 @@ impl<'a, P: ProtocolSpec> Simulation<'a, P> {
         value
     }
 
-    /// Returns the first value that `select` returns for an output, and waits for further outputs if necessary.
+    /// Returns the first value that `select` returns for an output, and waits for further outputs
+    /// if necessary.
     ///
-    /// Earlier outputs count too, unless they have been selected or [skipped](Simulation::skip_outputs).
+    /// Earlier outputs count too, unless they have been selected or
+    /// [skipped](Simulation::skip_outputs).
     #[track_caller]
     pub fn wait_for_output<T>(
         &mut self,
@@ -147,7 +155,8 @@ impl<'a, P: ProtocolSpec> Simulation<'a, P> {
         self.unselected.clear();
     }
 
-    /// Passes an operation in scenario syntax, such as `Append("x")`, to a node. A node that is down misses it.
+    /// Passes an operation in scenario syntax, such as `Append("x")`, to a node. A node that is
+    /// down misses it.
     ///
     /// As in a workload, a payload that was used before gets a suffix: `x #2`.
     #[track_caller]
@@ -155,10 +164,12 @@ impl<'a, P: ProtocolSpec> Simulation<'a, P> {
         self.act(|it| it.request(node, operation.as_ref()));
     }
 
-    /// Starts a fault in scenario syntax and without a start time, such as `Pause(node: 1, for: "2s")`. A fault without `for` lasts until
-    /// [`Simulation::end`]. `Pause` requires `for`, and `Leave` and `Step` have no end.
+    /// Starts a fault in scenario syntax and without a start time, such as
+    /// `Pause(node: 1, for: "2s")`. A fault without `for` lasts until [`Simulation::end`]. `Pause`
+    /// requires `for`, and `Leave` and `Step` have no end.
     ///
-    /// `Byzantine`, `Join`, `Churn`, `Eavesdrop`, `Skew`, `TimersFirst` and targets that depend on a mark are available only in the scenario.
+    /// `Byzantine`, `Join`, `Churn`, `Eavesdrop`, `Skew`, `TimersFirst` and targets that depend on
+    /// a mark are available only in the scenario.
     #[track_caller]
     pub fn inject(&mut self, fault: impl AsRef<str>) -> FaultHandle {
         self.act(|it| it.inject(fault.as_ref()))

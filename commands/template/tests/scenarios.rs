@@ -1,4 +1,5 @@
-//! Checks that every scenario passes and that its trace matches the snapshot. Review changes with `cargo insta review`.
+//! Checks that every scenario passes and that its trace matches the snapshot. Review changes with
+//! `cargo insta review`.
 
 use stormglass::testing::runs;
 

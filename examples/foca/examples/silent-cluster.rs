@@ -1,7 +1,8 @@
 //! Reproduces a cluster that stops sending messages after a partition heals, using only foca.
 //!
-//! Four nodes with `Config::new_lan` start together. Two of them are separated from the other two for 30 seconds, and
-//! the network is perfect for the next hour. The program exits with code 1 if the cluster does not recover.
+//! Four nodes with `Config::new_lan` start together. Two of them are separated from the other two
+//! for 30 seconds, and the network is perfect for the next hour. The program exits with code 1 if
+//! the cluster does not recover.
 
 use std::collections::BTreeMap;
 use std::process::ExitCode;
@@ -42,7 +43,8 @@ enum Event {
     Timer(Timer<Id>),
 }
 
-/// Returns whether every node has all others as members at the end. Node `n` starts after `n * stagger`.
+/// Returns whether every node has all others as members at the end. Node `n` starts after
+/// `n * stagger`.
 fn recovers(stagger: Duration) -> bool {
     println!("nodes start {stagger:?} apart");
     let new_node = |address| {

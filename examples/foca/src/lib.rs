@@ -63,7 +63,8 @@ impl StateMachine for Node {
         node
     }
 
-    /// Joins the cluster. foca stops its timers while it has no members, and leaves this step to the application.
+    /// Joins the cluster. foca stops its timers while it has no members, and leaves this step to
+    /// the application.
     fn on_tick(&mut self, cx: &Context<Self>) {
         if self.foca.num_members() == 0 {
             for peer in cx.peers() {

@@ -15,7 +15,8 @@ pub struct Foca {
     /// Interval between announcements to live members and to down members. Default: 30s and 65s.
     #[setting(positive)]
     announce_every: Option<SimDuration>,
-    /// Time until a suspected member is declared down. Default: 4s or more, depending on the cluster size.
+    /// Time until a suspected member is declared down. Default: 4s or more, depending on the
+    /// cluster size.
     #[setting(positive, vary = ["2s", "6s"])]
     suspect_to_down_after: Option<SimDuration>,
     /// Time until a down member is forgotten. Default: 24h.
@@ -30,7 +31,8 @@ pub struct Foca {
     /// Gossip periodically, instead of only piggybacking updates on probes.
     #[setting(default = true, vary = [false])]
     periodic_gossip: bool,
-    /// Apply an empty list of updates after renewing the identity. This workaround restarts foca's timers.
+    /// Apply an empty list of updates after renewing the identity. This workaround restarts foca's
+    /// timers.
     #[setting(default = false)]
     pub(crate) reconnect: bool,
     /// A planted integration bug.

@@ -1,4 +1,5 @@
-//! Shows without Stormglass that a delta snapshot erases decided entries. See `findings/delta-snapshot.md`.
+//! Shows without Stormglass that a delta snapshot erases decided entries. See
+//! `findings/delta-snapshot.md`.
 
 mod common;
 

@@ -1,4 +1,5 @@
-//! Shows without Stormglass that a restarted server can fail to rejoin. See `findings/excluded-node.md`.
+//! Shows without Stormglass that a restarted server can fail to rejoin. See
+//! `findings/excluded-node.md`.
 
 mod common;
 

@@ -4,7 +4,8 @@ mod common;
 
 use common::{Cluster, Put, config};
 
-/// Reconfigures a cluster with one decided entry, and returns whether every stopped server can read that entry.
+/// Reconfigures a cluster with one decided entry, and returns whether every stopped server can read
+/// that entry.
 fn keeps_log(links_break: bool) -> bool {
     let mut cluster = Cluster::new();
     cluster.run(5);

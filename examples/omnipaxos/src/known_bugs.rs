@@ -1,4 +1,5 @@
-//! Marks the triggers of the bugs in `findings`. Can also work around them, so that searches reach other bugs.
+//! Marks the triggers of the bugs in `findings`. Can also work around them, so that searches reach
+//! other bugs.
 
 use omnipaxos::messages::Message;
 use omnipaxos::messages::sequence_paxos::{PaxosMessage, PaxosMsg, Promise};
@@ -39,7 +40,8 @@ pub fn on_message(
     }
 }
 
-/// Detects a node that has promised a higher ballot than that of a stable leader, as in `excluded-node`.
+/// Detects a node that has promised a higher ballot than that of a stable leader, as in
+/// `excluded-node`.
 pub fn on_retry(instance: &mut Instance, workarounds: bool, cx: &Context<Node>) {
     let replies = instance.get_ui_states().heartbeats;
     let mut leaders = replies.iter().filter(|it| it.happy && it.ballot == it.leader);

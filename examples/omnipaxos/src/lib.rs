@@ -179,7 +179,8 @@ impl Node {
         }
     }
 
-    /// Passes a request to the library, and returns whether it needs a retry. Retries also cover rejected proposals.
+    /// Passes a request to the library, and returns whether it needs a retry. Retries also cover
+    /// rejected proposals.
     fn propose(&mut self, id: u64, request: LogRequest<Text>) -> bool {
         let Some(instance) = &mut self.instance else {
             return true;
@@ -221,7 +222,8 @@ impl Node {
         self.epoch = epoch;
     }
 
-    /// Reports the new commands of the decided log. That includes those in snapshots, so their contents are checked.
+    /// Reports the new commands of the decided log. That includes those in snapshots, so their
+    /// contents are checked.
     fn apply(&mut self, log: &[Command], cx: &Context<Self>) {
         for Command { id, text } in log.iter().skip(self.applied) {
             self.applied += 1;

@@ -1,7 +1,8 @@
 //! Session-based FIFO links, which the Omni-Paxos paper assumes.
 //!
-//! Like a TCP connection, a session delivers a prefix of the messages in each direction. A lost message or a restart
-//! ends the session. Both nodes are notified of the new session before it delivers a message.
+//! Like a TCP connection, a session delivers a prefix of the messages in each direction. A lost
+//! message or a restart ends the session. Both nodes are notified of the new session before it
+//! delivers a message.
 
 use std::collections::BTreeMap;
 
@@ -40,7 +41,8 @@ impl<M> Session<M> {
         Header { session: self.id, sequence: self.sent }
     }
 
-    /// Buffers a message, unless it is a duplicate or its session has ended. Returns whether a new session began.
+    /// Buffers a message, unless it is a duplicate or its session has ended. Returns whether a new
+    /// session began.
     pub fn receive(&mut self, header: Header, message: M) -> bool {
         let [remote, local, resets] = header.session;
         let id = [local, remote, resets];
@@ -63,7 +65,8 @@ impl<M> Session<M> {
         Some(message)
     }
 
-    /// Resets the session if a message has been missing for a whole tick. Returns whether a new session began.
+    /// Resets the session if a message has been missing for a whole tick. Returns whether a new
+    /// session began.
     pub fn tick(&mut self) -> bool {
         let has_timed_out = std::mem::replace(&mut self.is_stalled, !self.buffer.is_empty());
         if has_timed_out {

@@ -1,4 +1,5 @@
-//! The `Storage` of OmniPaxos. Each write appends the whole state to a log and syncs it, because the state is small.
+//! The `Storage` of OmniPaxos. Each write appends the whole state to a log and syncs it, because
+//! the state is small.
 
 use std::cell::Cell;
 use std::fmt;
@@ -80,7 +81,8 @@ pub struct Store {
 }
 
 impl Store {
-    /// Recovers the stored state, or starts `epoch` with an empty state if it is later than the stored one.
+    /// Recovers the stored state, or starts `epoch` with an empty state if it is later than the
+    /// stored one.
     pub fn open(storage: &adapter::Storage, epoch: Epoch, settings: &OmniPaxos) -> Store {
         USES_SNAPSHOTS.set(settings.snapshots);
         let (log, mut states) = Log::open(storage, "state");

@@ -1,7 +1,8 @@
 //! Reproduces the loss of a committed entry with `batch_append`, using only raft-rs.
 //!
-//! The nodes use `MemStorage` and the synchronous `Ready` loop. Messages are only lost, reordered or duplicated. The
-//! program executes the same steps with and without `batch_append`, and exits with code 1 if two nodes disagree.
+//! The nodes use `MemStorage` and the synchronous `Ready` loop. Messages are only lost, reordered
+//! or duplicated. The program executes the same steps with and without `batch_append`, and exits
+//! with code 1 if two nodes disagree.
 
 use std::process::ExitCode;
 
@@ -45,7 +46,8 @@ impl Node {
         messages
     }
 
-    /// Steps all messages that are addressed to this node, and only then processes the `Ready` values.
+    /// Steps all messages that are addressed to this node, and only then processes the `Ready`
+    /// values.
     fn receive(&mut self, messages: impl IntoIterator<Item = Message>) -> Vec<Message> {
         let id = self.raw.raft.id;
         for message in messages.into_iter().filter(|it| it.to == id) {
@@ -65,7 +67,8 @@ impl Node {
     }
 }
 
-/// Delivers messages between two nodes until there are none. All messages to the third node are lost.
+/// Delivers messages between two nodes until there are none. All messages to the third node are
+/// lost.
 fn exchange(sender: &mut Node, receiver: &mut Node, mut messages: Vec<Message>) {
     while !messages.is_empty() {
         messages = sender.receive(receiver.receive(messages));

@@ -69,7 +69,8 @@ impl StateMachine for Node {
 
     fn on_message(&mut self, _: NodeId, bytes: Vec<u8>, _: &Context<Self>) {
         if let Ok(message) = Message::parse_from_bytes(&bytes) {
-            // An error means that the message was ignored, for example because its sender was removed.
+            // An error means that the message was ignored, for example because its sender was
+            // removed.
             let _ = self.raw.step(message);
         }
     }
@@ -141,7 +142,8 @@ impl Node {
         };
     }
 
-    /// Runs the loop that the documentation of raft-rs describes under "Processing the `Ready` State".
+    /// Runs the loop that the documentation of raft-rs describes under "Processing the `Ready`
+    /// State".
     fn process_readies(&mut self, cx: &Context<Self>) {
         self.is_collecting = false;
         while self.raw.has_ready() {
@@ -208,7 +210,8 @@ impl Node {
         applied.index = entry.index;
         applied.term = entry.term;
         if entry.entry_type == EntryType::EntryConfChangeV2 {
-            // The commit index must be durable first, or a restart would return to an older configuration.
+            // The commit index must be durable first, or a restart would return to an older
+            // configuration.
             self.raw.store().log.sync();
             let change = ConfChangeV2::parse_from_bytes(&entry.data).unwrap();
             if let Ok(state) = self.raw.apply_conf_change(&change) {

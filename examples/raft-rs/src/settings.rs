@@ -75,7 +75,8 @@ impl RaftRs {
         }
     }
 
-    /// Returns the configuration change for a request. It is empty unless the request adds or removes a node.
+    /// Returns the configuration change for a request. It is empty unless the request adds or
+    /// removes a node.
     pub(crate) fn conf_change(&self, request: &LogRequest<Text>) -> ConfChangeV2 {
         let mut change = ConfChangeV2::default();
         let (kind, node) = match request {

@@ -18,7 +18,8 @@ pub enum Record {
 pub struct Store {
     /// Each element is one atomic write.
     pub log: Log<Vec<Record>>,
-    /// The last applied entry and the configuration at that point. The state machine has no other state.
+    /// The last applied entry and the configuration at that point. The state machine has no other
+    /// state.
     pub applied: SnapshotMetadata,
     /// The position that precedes `entries`.
     base: SnapshotMetadata,

@@ -34,7 +34,8 @@ fn panic_of_a_removed_leader_is_found() {
     assert!(report.contains("the leader applied its own removal"), "{report}");
 }
 
-/// raft-rs samples its election timeouts from the operating system's entropy, which the interposer replaces.
+/// raft-rs samples its election timeouts from the operating system's entropy, which the interposer
+/// replaces.
 #[test]
 fn runs_repeat_exactly() {
     let output = std::process::Command::new(env!("CARGO_BIN_EXE_raft-rs-example"))

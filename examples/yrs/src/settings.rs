@@ -25,13 +25,15 @@ pub struct Yrs {
     /// Respond to a state vector with `encode_state_as_update` instead of `encode_diff`.
     #[setting(default = false, vary = [true])]
     pub(crate) send_pending: bool,
-    /// Log the changes that a received update made, as an update observer would, instead of its bytes.
+    /// Log the changes that a received update made, as an update observer would, instead of its
+    /// bytes.
     #[setting(default = false, vary = [true])]
     pub(crate) log_changes: bool,
     /// Compact the log with `merge_updates` instead of `encode_state_as_update`.
     #[setting(default = false, vary = [true])]
     pub(crate) merge_log: bool,
-    /// Drop an update that arrives before an earlier update of the same client. This avoids the bugs in `findings`.
+    /// Drop an update that arrives before an earlier update of the same client. This avoids the
+    /// bugs in `findings`.
     #[setting(default = false, vary = [true])]
     pub(crate) reject_gaps: bool,
     /// A planted integration bug.

@@ -115,7 +115,8 @@ impl Backend<'_> {
     }
 }
 
-/// Returns the message of a send event, and the number of messages that its node has sent up to and including it.
+/// Returns the message of a send event, and the number of messages that its node has sent up to and
+/// including it.
 fn find_send(scenario: &Scenario, event: u64) -> Outcome<(MessageSelector, u64)> {
     let mut counter = SendCounter { event, ..SendCounter::default() };
     evaluate_into(

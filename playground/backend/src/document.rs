@@ -26,7 +26,8 @@ pub(crate) struct Document {
 }
 
 impl Document {
-    /// Returns a copy in which a top-level field has a new value, in both the base scenario and the selected variant.
+    /// Returns a copy in which a top-level field has a new value, in both the base scenario and the
+    /// selected variant.
     pub fn with(&self, field: &str, value: &str) -> Outcome<Document> {
         let set =
             |text: String, variant| edit(&text, variant, &[field], &Change::Set(value.to_owned()));
@@ -81,7 +82,8 @@ impl Backend<'_> {
         Ok((sources, scenario))
     }
 
-    /// Like [`Backend::load`], for a sweep or a search. Both read the text again, and that copy has no permit.
+    /// Like [`Backend::load`], for a sweep or a search. Both read the text again, and that copy has
+    /// no permit.
     pub(crate) fn load_to_vary(&self, document: &Document) -> Outcome<(Sources, Scenario)> {
         let (sources, scenario) = self.load(document)?;
         match scenario.protocol.hosting.program {

@@ -1,8 +1,9 @@
 //! The backend of the playground: a function from a request to replies, both in JSON.
 //!
-//! Each request carries the whole scenario, and the backend keeps no state. The host, which is a web worker or a child
-//! process, can therefore be terminated to cancel any request. `viz/page/src/playground/backend.ts` has the types of
-//! the results. Positions in the text count UTF-16 code units, as in JavaScript.
+//! Each request carries the whole scenario, and the backend keeps no state. The host, which is a
+//! web worker or a child process, can therefore be terminated to cancel any request.
+//! `viz/page/src/playground/backend.ts` has the types of the results. Positions in the text count
+//! UTF-16 code units, as in JavaScript.
 
 mod action;
 mod document;
@@ -36,7 +37,8 @@ const FEATURED: [&str; 9] = [
     "retry-storm",
 ];
 
-/// The directories of the library that hold inputs for searches and sweeps. A single run of those shows little.
+/// The directories of the library that hold inputs for searches and sweeps. A single run of those
+/// shows little.
 const FIXTURES: [&str; 4] = ["chaos", "exhaustive", "published", "sweeps"];
 
 /// The result of a request, or a message for the user.
@@ -56,7 +58,8 @@ enum Request {
     Validate {
         document: Document,
     },
-    /// Of a long run, returns the window of events around the time `at_ns`, or else around the failure.
+    /// Of a long run, returns the window of events around the time `at_ns`, or else around the
+    /// failure.
     Run {
         document: Document,
         at_ns: Option<u64>,
@@ -112,7 +115,8 @@ impl Reply {
 pub struct Backend<'a> {
     registry: &'a Registry,
     send: &'a (dyn Fn(&Reply) + Sync),
-    /// The variants of the file that the user opened. A request can use only their data files and permits.
+    /// The variants of the file that the user opened. A request can use only their data files and
+    /// permits.
     opened: Vec<Scenario>,
 
     /// The command that starts this program.
@@ -125,7 +129,8 @@ impl<'a> Backend<'a> {
         Backend { registry, send, opened: Vec::new(), command: "stormglass" }
     }
 
-    /// Shares the data files and the permit of the scenario file at `path`, whose content is `text`, with requests.
+    /// Shares the data files and the permit of the scenario file at `path`, whose content is
+    /// `text`, with requests.
     pub fn open(&mut self, path: &str, text: &str, trust: Trust) {
         let mut sources = format::library_sources(self.registry);
         let file = sources.add_with_trust(path, text, trust);

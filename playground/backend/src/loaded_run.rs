@@ -23,8 +23,8 @@ pub struct LoadedRun {
 }
 
 impl LoadedRun {
-    /// Returns the time series of the metrics in `requested` and in the assertions. If re-execution did not reproduce
-    /// the run, there are no series, and requesting one is an error.
+    /// Returns the time series of the metrics in `requested` and in the assertions. If re-execution
+    /// did not reproduce the run, there are no series, and requesting one is an error.
     pub fn time_series(&self, requested: &[String]) -> Result<Vec<MetricSeries>, String> {
         match &self.scenario {
             Some(scenario) if self.is_reproduced => {
@@ -70,7 +70,8 @@ impl LoadedRun {
     }
 }
 
-/// Returns the time of the panic or of the first violated assertion, preferring an unexpected one. For a metric, it is the start of its window.
+/// Returns the time of the panic or of the first violated assertion, preferring an unexpected one.
+/// For a metric, it is the start of its window.
 #[must_use]
 pub fn failure_time(scenario: &Scenario, result: &Value) -> Option<SimTime> {
     if result["panic"].is_object() {

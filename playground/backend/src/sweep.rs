@@ -16,8 +16,8 @@ const FIRST_SIZE: u32 = 4;
 const SEEDS: u32 = 5;
 
 impl Backend<'_> {
-    /// Returns the chart in the light and the dark theme. It has the document's protocol and the `others`, which get the
-    /// same network, workload and seeds.
+    /// Returns the chart in the light and the dark theme. It has the document's protocol and the
+    /// `others`, which get the same network, workload and seeds.
     pub(crate) fn sweep(
         &self,
         document: &Document,

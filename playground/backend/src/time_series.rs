@@ -29,8 +29,9 @@ pub fn parse_metrics(
     requested.iter().map(expression).collect()
 }
 
-/// Returns the metrics that the trace viewer plots: the requested metrics, plus every metric that an assertion checks over
-/// time. For a run of many `events`, all other asserted metrics that vary over time are included too.
+/// Returns the metrics that the trace viewer plots: the requested metrics, plus every metric that
+/// an assertion checks over time. For a run of many `events`, all other asserted metrics that vary
+/// over time are included too.
 fn plotted_metrics(scenario: &Scenario, requested: &[String], events: u64) -> Vec<String> {
     let enabled = scenario.expect.iter().filter(|one| one.is_enabled());
     let metrics = scenario.port_metrics();
@@ -54,7 +55,8 @@ fn plotted_metrics(scenario: &Scenario, requested: &[String], events: u64) -> Ve
     names
 }
 
-/// Makes `scenario` measure the metrics that the viewer plots, so that its playback has their time series.
+/// Makes `scenario` measure the metrics that the viewer plots, so that its playback has their time
+/// series.
 pub fn measure_plotted(scenario: &mut Scenario, requested: &[String], events: u64) {
     let expressions = parse_metrics(scenario, &plotted_metrics(scenario, requested, events));
     scenario.measure =
@@ -81,8 +83,9 @@ pub(crate) fn time_series(
     Ok(names.into_iter().zip(expressions).map(series).collect())
 }
 
-/// Returns one point per time interval, placed at the middle of the interval, and the unit of the values. Counts become
-/// rates. The last interval is omitted if it is shorter than the others, because it would distort rates.
+/// Returns one point per time interval, placed at the middle of the interval, and the unit of the
+/// values. Counts become rates. The last interval is omitted if it is shorter than the others,
+/// because it would distort rates.
 pub fn sample_points(
     series: &TimeSeries,
     expression: &MetricExpr,

@@ -1,4 +1,5 @@
-//! The playground's backend with the built-in protocols. `viz/page/src/playground/worker.ts` is its host.
+//! The playground's backend with the built-in protocols. `viz/page/src/playground/worker.ts` is its
+//! host.
 
 #![cfg(target_family = "wasm")]
 

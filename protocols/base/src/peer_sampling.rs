@@ -1,14 +1,15 @@
-//! Random selection of distinct gossip targets. Time and memory depend on the sample size, not on the number of
-//! processes.
+//! Random selection of distinct gossip targets. Time and memory depend on the sample size, not on
+//! the number of processes.
 //!
-//! Source: Floyd's sampling algorithm (Bentley and Floyd 1987). Every subset of the requested size is equally likely.
+//! Source: Floyd's sampling algorithm (Bentley and Floyd 1987). Every subset of the requested size
+//! is equally likely.
 
 use alloc::vec::Vec;
 
 use kernel::prelude::*;
 
-/// Number of targets stored without a heap allocation. Allocation would be costly, because an epidemic among a million
-/// processes draws a million samples.
+/// Number of targets stored without a heap allocation. Allocation would be costly, because an
+/// epidemic among a million processes draws a million samples.
 const INLINE_CAPACITY: usize = 16;
 
 /// A set of distinct indices.
@@ -38,7 +39,8 @@ where
     }
 }
 
-/// Sends `msg` to `count` distinct random processes other than this one, regardless of the topology.
+/// Sends `msg` to `count` distinct random processes other than this one, regardless of the
+/// topology.
 pub fn send_to_random_peers<P, M>(fx: &mut impl Effects<P>, count: u32, msg: &M)
 where
     P: Protocol<Needs: Port<Request = Transmit<M>>>,
@@ -113,8 +115,8 @@ mod tests {
     #[test]
     fn selects_distinct_peers() {
         let mut harness = TestHarness::new(Gossiper(3));
-        // Indices 0 to 3 map to processes 0, 2, 3 and 4. The second choice collides, so Floyd's algorithm takes the
-        // highest index in that step's range.
+        // Indices 0 to 3 map to processes 0, 2, 3 and 4. The second choice collides, so Floyd's
+        // algorithm takes the highest index in that step's range.
         harness.as_node(NodeId(1), 5).choices(&[1, 1, 0]);
         assert_eq!(selected_targets(&mut harness), [2, 3, 0]);
     }
@@ -150,7 +152,8 @@ mod tests {
             }
         }
         assert_eq!(counts[7], 0, "a process never selects itself");
-        // The mean is 5000 * 20/49 = 2041 and the standard deviation is 35. Allow five standard deviations.
+        // The mean is 5000 * 20/49 = 2041 and the standard deviation is 35. Allow five standard
+        // deviations.
         let peer_counts = counts.iter().enumerate().filter(|(node, _)| *node != 7);
         assert!(peer_counts.clone().all(|(_, counts)| counts.abs_diff(2041) < 175), "{counts:?}");
     }

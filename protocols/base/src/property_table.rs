@@ -64,8 +64,9 @@ pub fn boxed<P: Port>(checker: impl Checker<P>) -> Box<dyn Property<P>> {
     Box::new(checker)
 }
 
-/// Returns whether the property `name` is guaranteed rather than only assertable. A property that is not listed in
-/// `assertable`, such as `quiescent`, is common to all ports and counts as guaranteed.
+/// Returns whether the property `name` is guaranteed rather than only assertable. A property that
+/// is not listed in `assertable`, such as `quiescent`, is common to all ports and counts as
+/// guaranteed.
 pub fn is_guaranteed(
     name: &str,
     guaranteed: &[PropertyInfo],

@@ -2,8 +2,9 @@
 //!
 //! Source: Cachin, Guerraoui and Rodrigues, §2.7.3 and the thresholds in Alg. 3.16 to 3.18.
 //!
-//! Any two sets of more than (N+f)/2 processes intersect in a correct process, so two conflicting payloads cannot both
-//! reach a quorum. At least N−f processes respond, and they form a quorum if N > 3f.
+//! Any two sets of more than (N+f)/2 processes intersect in a correct process, so two conflicting
+//! payloads cannot both reach a quorum. At least N−f processes respond, and they form a quorum if
+//! N > 3f.
 
 use kernel::prelude::*;
 
@@ -21,10 +22,11 @@ pub struct Quorums {
 }
 
 impl Quorums {
-    /// Creates quorums that tolerate `f` Byzantine processes. If `f` is `None`, uses the largest f with N > 3f.
+    /// Creates quorums that tolerate `f` Byzantine processes. If `f` is `None`, uses the largest f
+    /// with N > 3f.
     ///
-    /// If `quorum` is set, it overrides the thresholds from the book. A value that is too small demonstrates how the
-    /// algorithms fail.
+    /// If `quorum` is set, it overrides the thresholds from the book. A value that is too small
+    /// demonstrates how the algorithms fail.
     #[must_use]
     pub const fn new(f: Option<u32>, quorum: Option<u32>) -> Self {
         Quorums { f, quorum }
@@ -36,8 +38,8 @@ impl Quorums {
         self.f.unwrap_or(nodes.saturating_sub(1) / 3)
     }
 
-    /// Returns the claimed fault tolerance, which is f. It does not depend on `quorum`, because a wrong quorum size must not
-    /// disable the faults that expose it.
+    /// Returns the claimed fault tolerance, which is f. It does not depend on `quorum`, because a
+    /// wrong quorum size must not disable the faults that expose it.
     #[must_use]
     pub fn fault_model(&self, nodes: u32) -> FaultTolerance {
         FaultTolerance {
@@ -47,16 +49,16 @@ impl Quorums {
         }
     }
 
-    /// Returns the number of echoes that form a quorum. This is the smallest integer above (N+f)/2, unless `quorum`
-    /// overrides it.
+    /// Returns the number of echoes that form a quorum. This is the smallest integer above (N+f)/2,
+    /// unless `quorum` overrides it.
     #[must_use]
     pub fn echo_quorum(&self, nodes: u32) -> u32 {
         let default_threshold = nodes.saturating_add(self.max_faulty(nodes)) / 2 + 1;
         self.quorum.unwrap_or(default_threshold)
     }
 
-    /// Returns the number of `Ready` messages required for delivery: more than 2f, so that more than f come from
-    /// correct processes. A quorum override caps this number.
+    /// Returns the number of `Ready` messages required for delivery: more than 2f, so that more
+    /// than f come from correct processes. A quorum override caps this number.
     #[must_use]
     pub fn ready_quorum(&self, nodes: u32) -> u32 {
         let default_threshold = self.max_faulty(nodes).saturating_mul(2).saturating_add(1);
@@ -74,8 +76,8 @@ impl Quorums {
 mod tests {
     use super::*;
 
-    /// The correctness proofs rely on two facts: any two quorums intersect in a correct process, and the correct
-    /// processes form a quorum.
+    /// The correctness proofs rely on two facts: any two quorums intersect in a correct process,
+    /// and the correct processes form a quorum.
     #[test]
     fn quorums_intersect_and_are_available() {
         let quorums = Quorums::new(None, None);

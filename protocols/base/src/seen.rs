@@ -8,19 +8,20 @@ use serde::{Deserialize, Serialize};
 
 /// A set of message IDs, stored per origin as a watermark plus the sequence numbers above it.
 ///
-/// If an origin's messages arrive mostly in order, the set needs a few words for that origin, regardless of the number
-/// of messages. Sequence numbers above a gap are stored individually until the gap closes. Origins with no messages use
-/// no memory.
+/// If an origin's messages arrive mostly in order, the set needs a few words for that origin,
+/// regardless of the number of messages. Sequence numbers above a gap are stored individually until
+/// the gap closes. Origins with no messages use no memory.
 ///
 /// The key `K` identifies a sequence. By default, it is an origin and its incarnation.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct SeenSet<K = (NodeId, u32)>(Repr<K>);
 
-/// The representation of the set. In large simulations, most processes receive messages in order from a single origin,
-/// so that case does not allocate.
+/// The representation of the set. In large simulations, most processes receive messages in order
+/// from a single origin, so that case does not allocate.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 enum Repr<K> {
-    /// At most one origin, and its watermark. The set contains exactly the sequence numbers below the watermark.
+    /// At most one origin, and its watermark. The set contains exactly the sequence numbers below
+    /// the watermark.
     One(Option<K>, u32),
     /// Several origins, or one origin with a gap. Boxed to keep the enum small.
     Many(Box<Many<K>>),
@@ -52,7 +53,8 @@ impl SeenSet {
         self.insert_from((id.origin, id.incarnation), id.seq)
     }
 
-    /// Returns whether the set contains `id`. The reserved sequence number `u32::MAX` always counts as present.
+    /// Returns whether the set contains `id`. The reserved sequence number `u32::MAX` always counts
+    /// as present.
     #[must_use]
     pub fn contains(&self, id: MsgId) -> bool {
         self.contains_from((id.origin, id.incarnation), id.seq)
@@ -66,8 +68,8 @@ impl<K: Copy + Ord> SeenSet<K> {
         SeenSet(Repr::One(None, 0))
     }
 
-    /// Returns whether the set contains sequence number `seq` of `origin`. The reserved value `u32::MAX` always counts
-    /// as present.
+    /// Returns whether the set contains sequence number `seq` of `origin`. The reserved value
+    /// `u32::MAX` always counts as present.
     #[must_use]
     pub fn contains_from(&self, origin: K, seq: u32) -> bool {
         seq == u32::MAX
@@ -90,18 +92,21 @@ impl<K: Copy + Ord> SeenSet<K> {
         }
     }
 
-    /// Inserts in the general case. This is a separate function so that the fast path is small enough to inline.
+    /// Inserts in the general case. This is a separate function so that the fast path is small
+    /// enough to inline.
     #[inline(never)]
     fn insert_slow(&mut self, origin: K, seq: u32) -> bool {
         if seq == u32::MAX {
-            return false; // No correct process reaches this number, so do not create state for the origin.
+            // No correct process reaches this number, so do not create state for the origin.
+            return false;
         }
         let inserted = self.origin_mut(origin).insert(seq);
         self.normalize();
         inserted
     }
 
-    /// Inserts if the single-origin representation suffices. Otherwise returns `None` and leaves the set unchanged.
+    /// Inserts if the single-origin representation suffices. Otherwise returns `None` and leaves
+    /// the set unchanged.
     #[inline]
     fn try_insert_fast(&mut self, origin: K, seq: u32) -> Option<bool> {
         match &mut self.0 {
@@ -123,7 +128,8 @@ impl<K: Copy + Ord> SeenSet<K> {
         }
     }
 
-    /// Switches back to the single-origin representation if possible, so that equal sets compare equal.
+    /// Switches back to the single-origin representation if possible, so that equal sets compare
+    /// equal.
     fn normalize(&mut self) {
         if let Repr::Many(many) = &self.0
             && let [origin_state] = &many.0[..]
@@ -134,9 +140,10 @@ impl<K: Copy + Ord> SeenSet<K> {
         }
     }
 
-    /// Inserts like [`SeenSet::insert_from`], but keeps at most `max_out_of_order` sequence numbers above the origin's
-    /// watermark. If the limit is exceeded, the watermark skips the oldest gap, and the missing sequence numbers in
-    /// that gap count as seen. This bounds memory when messages are lost permanently.
+    /// Inserts like [`SeenSet::insert_from`], but keeps at most `max_out_of_order` sequence numbers
+    /// above the origin's watermark. If the limit is exceeded, the watermark skips the oldest gap,
+    /// and the missing sequence numbers in that gap count as seen. This bounds memory when messages
+    /// are lost permanently.
     pub fn insert_bounded(&mut self, origin: K, seq: u32, max_out_of_order: usize) -> bool {
         if let Some(inserted) = self.try_insert_fast(origin, seq) {
             return inserted;
@@ -154,7 +161,8 @@ impl<K: Copy + Ord> SeenSet<K> {
         inserted
     }
 
-    /// Returns the state of `origin`, creating it if necessary. Switches to the multi-origin representation.
+    /// Returns the state of `origin`, creating it if necessary. Switches to the multi-origin
+    /// representation.
     fn origin_mut(&mut self, origin: K) -> &mut OriginState<K> {
         if let Repr::One(entry, watermark) = &self.0 {
             let watermark = *watermark;

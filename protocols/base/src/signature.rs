@@ -2,14 +2,15 @@
 //!
 //! Two schemes share one interface:
 //!
-//! * `Ed25519` (RFC 8032) is a real signature scheme. It is deterministic, so runs are reproducible.
-//! * `Symbolic` is a much faster substitute for simulations: an HMAC under the signer's key. Verifiers hold that key
-//!   too, so the scheme is not secure against a real attacker. It is sufficient for the Byzantine
-//!   behaviors, which have no keys and can only equivocate or alter, replay and withhold messages. An altered message
-//!   has a valid tag with probability 2⁻¹²⁸.
+//! * `Ed25519` (RFC 8032) is a real signature scheme. It is deterministic, so runs are
+//!   reproducible.
+//! * `Symbolic` is a much faster substitute for simulations: an HMAC under the signer's key.
+//!   Verifiers hold that key too, so the scheme is not secure against a real attacker. It is
+//!   sufficient for the Byzantine behaviors, which have no keys and can only equivocate or alter,
+//!   replay and withhold messages. An altered message has a valid tag with probability 2⁻¹²⁸.
 //!
-//! With both schemes, a Byzantine node signs only the statements that the correct algorithm would sign. The built-in
-//! behaviors never sign two conflicting statements.
+//! With both schemes, a Byzantine node signs only the statements that the correct algorithm would
+//! sign. The built-in behaviors never sign two conflicting statements.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -87,15 +88,15 @@ impl Hash for SignatureKeys {
 impl SignatureKeys {
     /// Derives the keys of all processes from the `secret` of a trusted dealer.
     ///
-    /// Use this only in simulations, where the driver acts as the dealer. Any holder of the secret can sign as any
-    /// process.
+    /// Use this only in simulations, where the driver acts as the dealer. Any holder of the secret
+    /// can sign as any process.
     #[must_use]
     pub const fn from_dealer_secret(scheme: SignatureScheme, secret: [u8; 32]) -> SignatureKeys {
         SignatureKeys { keys: KeySource::Derived { scheme, secret } }
     }
 
-    /// Creates Ed25519 keys for a real cluster from this process's secret key and the public keys of all processes.
-    /// Signatures of unlisted processes fail verification.
+    /// Creates Ed25519 keys for a real cluster from this process's secret key and the public keys
+    /// of all processes. Signatures of unlisted processes fail verification.
     #[must_use]
     pub fn from_keys(
         secret_key: [u8; 32],
@@ -157,7 +158,8 @@ impl SignatureKeys {
             return false;
         };
         let signature = ed25519_dalek::Signature::from_components(*r, *s);
-        // Strict verification rejects weak keys, for which one signature can be valid for several statements.
+        // Strict verification rejects weak keys, for which one signature can be valid for several
+        // statements.
         VerifyingKey::from_bytes(&public_keys).is_ok_and(|key| {
             let result = key.verify_strict(&signed_bytes(signer, statement), &signature);
             result.is_ok()
@@ -198,8 +200,8 @@ fn hmac(key: &[u8; 32], data: &[u8]) -> [u8; 32] {
     tag.finalize().into_bytes().into()
 }
 
-/// The trusted dealer's secret, from which signing keys are derived. The secret can be public because simulated
-/// Byzantine nodes never use it to forge signatures.
+/// The trusted dealer's secret, from which signing keys are derived. The secret can be public
+/// because simulated Byzantine nodes never use it to forge signatures.
 pub const DEALER_SECRET: [u8; 32] = *b"a secret of the dealer, not kept";
 
 /// A signature and its signer: one entry of a quorum certificate.
@@ -271,7 +273,8 @@ mod tests {
         }
     }
 
-    /// Changes the signer, the statement, the secret, the scheme and each bit of the signature in turn.
+    /// Changes the signer, the statement, the secret, the scheme and each bit of the signature in
+    /// turn.
     #[test]
     fn forged_signatures_are_rejected() {
         for scheme in SCHEMES {

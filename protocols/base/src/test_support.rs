@@ -9,8 +9,8 @@ use kernel::property::{
 };
 use kernel::time::{SimDuration, SimTime};
 
-/// Returns the names of the properties that the observations violate. The observations are 1 ms apart, and the run ends
-/// at [`run_end`].
+/// Returns the names of the properties that the observations violate. The observations are 1 ms
+/// apart, and the run ends at [`run_end`].
 pub fn violated_properties<P: Port>(
     properties: &[PropertyInfo],
     checker: fn(&str) -> Option<Box<dyn Property<P>>>,
@@ -30,8 +30,8 @@ pub fn violated_properties<P: Port>(
     names.filter(|name| violates(name)).collect()
 }
 
-/// Returns whether the observations violate a property. Each observation is paired with its time in milliseconds, and
-/// the run ends at [`run_end`].
+/// Returns whether the observations violate a property. Each observation is paired with its time in
+/// milliseconds, and the run ends at [`run_end`].
 pub fn is_violated<P: Port>(
     checker: Option<Box<dyn Property<P>>>,
     observations: &[(u64, Observation<'_, P>)],

@@ -1,4 +1,5 @@
-//! The registry of Stormglass's built-in protocols. The simulations of these protocols are compiled only in this crate.
+//! The registry of Stormglass's built-in protocols. The simulations of these protocols are compiled
+//! only in this crate.
 
 #![forbid(unsafe_code)]
 
@@ -9,7 +10,8 @@ use std::sync::LazyLock;
 
 use registry::Registry;
 
-/// Returns the built-in protocols: the links, and the protocols of each family whose feature is enabled.
+/// Returns the built-in protocols: the links, and the protocols of each family whose feature is
+/// enabled.
 #[must_use]
 #[inline(never)] // Inlining would recompile all protocols in every calling crate.
 pub fn builtin_registry() -> &'static Registry {

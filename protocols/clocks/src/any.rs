@@ -1,5 +1,5 @@
-//! A clock that is selected at run time. Using one type for all clocks means that the layers above are compiled only
-//! once.
+//! A clock that is selected at run time. Using one type for all clocks means that the layers above
+//! are compiled only once.
 
 use core::cmp::Ordering;
 
@@ -14,7 +14,8 @@ use super::vector::{VectorClock, VectorTime};
 use super::wall::{WallClock, WallTime};
 use super::{Clock, Timestamp};
 
-/// Generates `ClockKind`, `AnyClock` and `AnyTime` from a list of `Variant(clock type, timestamp type)` entries.
+/// Generates `ClockKind`, `AnyClock` and `AnyTime` from a list of
+/// `Variant(clock type, timestamp type)` entries.
 macro_rules! any {
     ($($(#[$doc:meta])* $kind:ident($clock:ident, $time:ident)),+ $(,)?) => {
         /// The available clock algorithms.
@@ -55,7 +56,8 @@ macro_rules! any {
                     $((AnyClock::$kind(clock), AnyTime::$kind(remote)) => {
                         AnyTime::$kind(clock.receive(me, remote, wall))
                     })+
-                    // A timestamp from another kind of clock is invalid, so treat the event as a local one.
+                    // A timestamp from another kind of clock is invalid, so treat the event as a
+                    // local one.
                     (clock, _) => clock.tick(me, wall),
                 }
             }

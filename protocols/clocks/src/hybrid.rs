@@ -1,12 +1,15 @@
 //! Hybrid logical clock (HLC): the highest physical time seen so far, plus a logical counter.
 //!
-//! As with a Lamport clock, an event that happened before another has a smaller timestamp. In addition, the physical
-//! component is never behind the local wall clock, and is ahead of it by at most the clock skew between processes.
+//! As with a Lamport clock, an event that happened before another has a smaller timestamp. In
+//! addition, the physical component is never behind the local wall clock, and is ahead of it by at
+//! most the clock skew between processes.
 //!
-//! * Source: Kulkarni, Demirbas, Madappa, Avva and Leone, *Logical Physical Clocks* (2014), figure 5.
+//! * Source: Kulkarni, Demirbas, Madappa, Avva and Leone, *Logical Physical Clocks* (2014),
+//!   figure 5.
 //! * Cost: one physical time and one small counter per message.
-//! * Limitations: timestamps cannot distinguish causally ordered events from concurrent ones. One fast wall clock
-//!   advances the clocks of all processes, unless they have a [maximum offset](HybridClock::with_max_offset).
+//! * Limitations: timestamps cannot distinguish causally ordered events from concurrent ones. One
+//!   fast wall clock advances the clocks of all processes, unless they have a [maximum
+//!   offset](HybridClock::with_max_offset).
 
 use core::cmp::Ordering;
 
@@ -26,7 +29,8 @@ pub struct HybridClock {
     max_offset: Option<SimDuration>,
 }
 
-/// A hybrid logical clock timestamp. [`Ord`] compares the physical time, then the counter, then the node ID.
+/// A hybrid logical clock timestamp. [`Ord`] compares the physical time, then the counter, then the
+/// node ID.
 #[payload(Copy)]
 #[display("{}+{count}/{node}", Millis(*time_ns))]
 pub struct HybridTime {
@@ -51,16 +55,17 @@ impl HybridClock {
         HybridClock { time_ns: i64::MIN, count: 0, max_offset: None }
     }
 
-    /// Makes the clock reject a timestamp that is more than `max_offset` ahead of the local wall clock (Δ in section 4.1
-    /// of the paper). `None` accepts every timestamp.
+    /// Makes the clock reject a timestamp that is more than `max_offset` ahead of the local wall
+    /// clock (Δ in section 4.1 of the paper). `None` accepts every timestamp.
     #[must_use]
     pub const fn with_max_offset(mut self, max_offset: Option<SimDuration>) -> Self {
         self.max_offset = max_offset;
         self
     }
 
-    /// Sets the physical component to the maximum of its current value, the remote value and the wall clock. Resets the
-    /// counter if the wall clock is ahead of both other values, and increments the counter otherwise.
+    /// Sets the physical component to the maximum of its current value, the remote value and the
+    /// wall clock. Resets the counter if the wall clock is ahead of both other values, and
+    /// increments the counter otherwise.
     fn advance(&mut self, remote: Option<(i64, u32)>, now_ns: i64) {
         let previous = (self.time_ns, self.count);
         let (remote_ns, remote_count) = remote.unwrap_or((i64::MIN, 0));

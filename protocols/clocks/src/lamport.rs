@@ -1,12 +1,14 @@
-//! Lamport clock: one counter per process, which advances past the timestamp of every received message.
+//! Lamport clock: one counter per process, which advances past the timestamp of every received
+//! message.
 //!
-//! An event that happened before another has a smaller timestamp (the clock condition). Breaking ties by node ID gives
-//! a total order that is consistent with causality.
+//! An event that happened before another has a smaller timestamp (the clock condition). Breaking
+//! ties by node ID gives a total order that is consistent with causality.
 //!
-//! * Source: Lamport, *Time, Clocks, and the Ordering of Events in a Distributed System* (1978), rules IR1 and IR2.
+//! * Source: Lamport, *Time, Clocks, and the Ordering of Events in a Distributed System* (1978),
+//!   rules IR1 and IR2.
 //! * Cost: one integer per message.
-//! * Limitations: a smaller timestamp does not imply that an event happened before another, because concurrent events
-//!   usually have different timestamps too.
+//! * Limitations: a smaller timestamp does not imply that an event happened before another, because
+//!   concurrent events usually have different timestamps too.
 
 use core::cmp::Ordering;
 
@@ -61,7 +63,8 @@ impl Clock for LamportClock {
 }
 
 impl Timestamp for LamportTime {
-    /// Compares the counters. Events at different processes with equal counters are always concurrent.
+    /// Compares the counters. Events at different processes with equal counters are always
+    /// concurrent.
     fn causal_cmp(&self, other: &LamportTime) -> Option<Ordering> {
         match self.count.cmp(&other.count) {
             Ordering::Equal if self.node != other.node => None,

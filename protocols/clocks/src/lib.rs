@@ -1,7 +1,7 @@
 //! Logical clocks and their timestamps.
 //!
-//! A [`Clock`] assigns a [`Timestamp`] to each event of a process. Comparing two timestamps reports the events as
-//! either ordered or concurrent.
+//! A [`Clock`] assigns a [`Timestamp`] to each event of a process. Comparing two timestamps reports
+//! the events as either ordered or concurrent.
 
 #![no_std]
 
@@ -36,7 +36,8 @@ pub trait Clock: Clone + Eq + Hash + Debug + 'static {
     /// The timestamp type.
     type Time: Timestamp;
 
-    /// Returns the timestamp for a local event or a send event at process `me`. `wall` reads the process's wall clock.
+    /// Returns the timestamp for a local event or a send event at process `me`. `wall` reads the
+    /// process's wall clock.
     fn tick(&mut self, me: NodeId, wall: impl FnOnce() -> LocalTime) -> Self::Time;
 
     /// Returns the timestamp for the receipt of a message that was sent with timestamp `remote`.
@@ -47,21 +48,24 @@ pub trait Clock: Clone + Eq + Hash + Debug + 'static {
         wall: impl FnOnce() -> LocalTime,
     ) -> Self::Time;
 
-    /// Returns whether a correct process in a cluster of `nodes` processes could have created this timestamp. Do not
-    /// pass invalid timestamps to [`Clock::receive`].
+    /// Returns whether a correct process in a cluster of `nodes` processes could have created this
+    /// timestamp. Do not pass invalid timestamps to [`Clock::receive`].
     fn is_valid_timestamp(&self, remote: &Self::Time, nodes: u32) -> bool;
 
-    /// Returns whether a timestamp is further ahead of the process's wall clock than this clock accepts.
+    /// Returns whether a timestamp is further ahead of the process's wall clock than this clock
+    /// accepts.
     fn is_too_far_ahead(&self, _remote: &Self::Time, _wall: impl FnOnce() -> LocalTime) -> bool {
         false
     }
 }
 
-/// The timestamp of an event. [`Ord`] is a total order for map keys and tie-breaking, and does not imply causality.
+/// The timestamp of an event. [`Ord`] is a total order for map keys and tie-breaking, and does not
+/// imply causality.
 pub trait Timestamp: Payload {
     /// Returns the causal order that the two timestamps imply:
     ///
-    /// * `Some(Less)`: this event precedes the other one and may have caused it. `Some(Greater)` is the reverse.
+    /// * `Some(Less)`: this event precedes the other one and may have caused it. `Some(Greater)` is
+    ///   the reverse.
     /// * `Some(Equal)`: both timestamps belong to the same event.
     /// * `None`: the events are concurrent.
     fn causal_cmp(&self, other: &Self) -> Option<Ordering>;

@@ -1,11 +1,11 @@
 //! Matrix clock: each process tracks the latest known vector clock of every process.
 //!
-//! A process's own row is its vector clock. The row for another process is the latest known vector clock of that
-//! process. The minimum of column `j` is the number of events at process `j` that all processes are known to have seen.
-//! Those events are stable and can be garbage collected.
+//! A process's own row is its vector clock. The row for another process is the latest known vector
+//! clock of that process. The minimum of column `j` is the number of events at process `j` that all
+//! processes are known to have seen. Those events are stable and can be garbage collected.
 //!
-//! * Sources: Wuu and Bernstein, *Efficient Solutions to the Replicated Log and Dictionary Problems* (1984); Sarin and
-//!   Lynch (1987).
+//! * Sources: Wuu and Bernstein, *Efficient Solutions to the Replicated Log and Dictionary
+//!   Problems* (1984); Sarin and Lynch (1987).
 //! * Cost: up to N² integers per message.
 //! * Limitations: a single silent process prevents the column minimums from advancing.
 
@@ -41,8 +41,8 @@ impl MatrixClock {
         MatrixClock(Vec::new())
     }
 
-    /// Returns the number of events at `node` that every process is known to have seen. `nodes` is the number of
-    /// processes. No process will request these events again.
+    /// Returns the number of events at `node` that every process is known to have seen. `nodes` is
+    /// the number of processes. No process will request these events again.
     #[must_use]
     pub fn stable_count(&self, node: NodeId, nodes: u32) -> u32 {
         let known = |owner| row(&self.0, owner).map_or(0, |row| row.get(node));
@@ -130,7 +130,8 @@ mod tests {
         LocalTime::default()
     }
 
-    /// Node 0 sends a message and node 1 replies. Node 0 then knows that node 1 has seen the message.
+    /// Node 0 sends a message and node 1 replies. Node 0 then knows that node 1 has seen the
+    /// message.
     #[test]
     fn events_become_stable_once_all_nodes_saw_them() {
         let a = NodeId(0);

@@ -1,7 +1,8 @@
-//! Vector clock: one counter per process, which counts that process's events in the causal past of the current event.
+//! Vector clock: one counter per process, which counts that process's events in the causal past of
+//! the current event.
 //!
-//! One event happened before another if and only if its vector is smaller: no entry is larger, and the vectors differ.
-//! Unlike a scalar clock, a vector clock therefore detects concurrent events.
+//! One event happened before another if and only if its vector is smaller: no entry is larger, and
+//! the vectors differ. Unlike a scalar clock, a vector clock therefore detects concurrent events.
 //!
 //! * Sources: Fidge (1988) and Mattern (1989), independently.
 //! * Cost: up to N integers per message, which is optimal (Charron-Bost 1991).
@@ -51,9 +52,11 @@ impl Clock for VectorClock {
     }
 }
 
-/// A sparse vector timestamp: one counter per process, sorted by node ID, with zero entries omitted.
+/// A sparse vector timestamp: one counter per process, sorted by node ID, with zero entries
+/// omitted.
 ///
-/// Use [`VectorTime::compare`] for the causal order. [`Ord`] only compares the entries lexicographically.
+/// Use [`VectorTime::compare`] for the causal order. [`Ord`] only compares the entries
+/// lexicographically.
 #[payload]
 #[derive(Default)]
 pub struct VectorTime(Vec<(NodeId, u32)>);
@@ -78,7 +81,8 @@ impl VectorTime {
         }
     }
 
-    /// Compares the vectors in the componentwise partial order. Returns `None` if they are concurrent.
+    /// Compares the vectors in the componentwise partial order. Returns `None` if they are
+    /// concurrent.
     #[must_use]
     pub fn compare(&self, other: &VectorTime) -> Option<Ordering> {
         match (self.dominates(other), other.dominates(self)) {
@@ -100,8 +104,8 @@ impl VectorTime {
         self.0.iter().copied()
     }
 
-    /// Returns whether the entries are sorted and unique, as they are for every correct process. Comparisons of
-    /// malformed vectors are meaningless.
+    /// Returns whether the entries are sorted and unique, as they are for every correct process.
+    /// Comparisons of malformed vectors are meaningless.
     #[must_use]
     pub fn is_well_formed(&self) -> bool {
         self.0.windows(2).all(|pair| pair[0].0 < pair[1].0)
@@ -130,7 +134,8 @@ impl VectorTime {
 }
 
 impl Timestamp for VectorTime {
-    /// Returns one entry per node, such as `(2, 1, 0)`. In a large system, it returns only the nonzero entries.
+    /// Returns one entry per node, such as `(2, 1, 0)`. In a large system, it returns only the
+    /// nonzero entries.
     fn to_text(&self, nodes: u32) -> alloc::string::String {
         if nodes > 16 {
             return alloc::format!("{self}");

@@ -1,12 +1,13 @@
 //! Version vector: the set of writes that a version of a replicated object reflects.
 //!
-//! A version vector has the same representation as a vector clock, but it is incremented only on a write, not when a
-//! version is received. Version A is therefore older than version B if and only if the writer of B had seen A.
-//! Concurrent versions conflict, and neither may be discarded.
+//! A version vector has the same representation as a vector clock, but it is incremented only on a
+//! write, not when a version is received. Version A is therefore older than version B if and only
+//! if the writer of B had seen A. Concurrent versions conflict, and neither may be discarded.
 //!
 //! * Source: Parker et al., *Detection of Mutual Inconsistency in Distributed Systems* (1983).
 //! * Cost: one integer for each process that has ever written.
-//! * Limitations: concurrent writes by two clients through the same process appear to be sequential.
+//! * Limitations: concurrent writes by two clients through the same process appear to be
+//!   sequential.
 
 use core::cmp::Ordering;
 
@@ -38,15 +39,15 @@ impl VersionVector {
         self.0.merge(&other.0);
     }
 
-    /// Compares two versions. Returns `None` if they are concurrent, that is, if each contains a write that the other
-    /// lacks.
+    /// Compares two versions. Returns `None` if they are concurrent, that is, if each contains a
+    /// write that the other lacks.
     #[must_use]
     pub fn compare(&self, other: &VersionVector) -> Option<Ordering> {
         self.0.compare(&other.0)
     }
 
-    /// Returns whether the entries are sorted and unique, as they are for every correct process. Comparisons of
-    /// malformed vectors are meaningless.
+    /// Returns whether the entries are sorted and unique, as they are for every correct process.
+    /// Comparisons of malformed vectors are meaningless.
     #[must_use]
     pub fn is_well_formed(&self) -> bool {
         self.0.is_well_formed()

@@ -1,8 +1,8 @@
 //! Wall-clock timestamps, which demonstrate why physical time cannot replace a logical clock.
 //!
-//! Wall-clock timestamps respect causality only if the clock skew is smaller than the message delay and no clock is set
-//! back (Lamport 1978). If several events at a process have the same clock reading, they get consecutive nanoseconds,
-//! so that they remain ordered.
+//! Wall-clock timestamps respect causality only if the clock skew is smaller than the message delay
+//! and no clock is set back (Lamport 1978). If several events at a process have the same clock
+//! reading, they get consecutive nanoseconds, so that they remain ordered.
 //!
 //! Cost: one clock reading per message.
 
@@ -14,8 +14,8 @@ use macros::payload;
 
 use super::{Clock, Timestamp};
 
-/// A clock that timestamps events with the local wall clock. It ignores received timestamps and stores only its last
-/// reading.
+/// A clock that timestamps events with the local wall clock. It ignores received timestamps and
+/// stores only its last reading.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct WallClock {
     last_reading_ns: i64,

@@ -1,17 +1,20 @@
-//! Ben-Or's randomized binary consensus: processes that disagree toss coins until they converge on a value.
+//! Ben-Or's randomized binary consensus: processes that disagree toss coins until they converge on
+//! a value.
 //!
 //! Source: Ben-Or 1983 ("Another advantage of free choice"), protocol A, for crash faults.
 //!
 //! * Requires reliable links. Provides randomized consensus on a bit.
-//! * Cost without failures: 2n(n−1) messages and two message delays per round. One round suffices if all processes
-//!   propose the same value.
-//! * Fault model: asynchronous, crash-stop, f < n/2. A restarted process has lost its state, so it no longer
-//!   participates.
-//! * Limitations: if half of the processes have crashed, no process decides. If the thresholds are lowered so that half
-//!   of the processes can decide on their own, the two halves can decide differently.
+//! * Cost without failures: 2n(n−1) messages and two message delays per round. One round suffices
+//!   if all processes propose the same value.
+//! * Fault model: asynchronous, crash-stop, f < n/2. A restarted process has lost its state, so it
+//!   no longer participates.
+//! * Limitations: if half of the processes have crashed, no process decides. If the thresholds are
+//!   lowered so that half of the processes can decide on their own, the two halves can decide
+//!   differently.
 //!
-//! A process without a proposal adopts the first value that it receives. After deciding, a process joins another round
-//! only if some other process starts it, so the algorithm eventually becomes quiescent.
+//! A process without a proposal adopts the first value that it receives. After deciding, a process
+//! joins another round only if some other process starts it, so the algorithm eventually becomes
+//! quiescent.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -32,7 +35,8 @@ use crate::{Bit, Consensus, Decide, Propose, Randomized};
     consensus_message_rejected = "a node received an unexpected message"
 )]
 pub struct BenOrSettings {
-    /// Number of crashes to tolerate; a node waits for n-f messages. Default: the largest f with n > 2*f.
+    /// Number of crashes to tolerate; a node waits for n-f messages. Default: the largest f with
+    /// n > 2*f.
     #[setting(name = "f", range = 0..=MAX_COUNT)]
     pub max_faulty: Option<u32>,
     /// Bug to plant in the protocol.
@@ -75,7 +79,8 @@ pub enum Message {
         /// The sender's estimate.
         value: Bit,
     },
-    /// Phase 2: the value that a majority reported, if any. The paper writes it as (2, r, v, D) or (2, r, ?).
+    /// Phase 2: the value that a majority reported, if any. The paper writes it as (2, r, v, D) or
+    /// (2, r, ?).
     Proposal {
         /// The round number, starting at 1.
         round: u32,
@@ -96,8 +101,8 @@ impl fmt::Display for Message {
     }
 }
 
-/// Maximum number of rounds by which a valid message can be ahead of the receiver. In practice, processes decide in far
-/// fewer rounds.
+/// Maximum number of rounds by which a valid message can be ahead of the receiver. In practice,
+/// processes decide in far fewer rounds.
 const MAX_ROUNDS_AHEAD: u32 = 10_000;
 
 /// A process in one instance of Ben-Or's algorithm, over links `Q`.
@@ -109,7 +114,8 @@ const MAX_ROUNDS_AHEAD: u32 = 10_000;
 pub struct BenOr<Q> {
     settings: BenOrSettings,
     status: Status,
-    /// The number of the current round. While the process is idle, this is the number of the next round.
+    /// The number of the current round. While the process is idle, this is the number of the next
+    /// round.
     round: u32,
     /// The current estimate. `None` until the process joins its first round.
     estimate: Option<Bit>,
@@ -132,7 +138,8 @@ enum Status {
     Idle,
     /// Waiting for n − f messages of this phase.
     Collecting(Phase),
-    /// Restarted after a crash. The process sends nothing, because it could contradict its earlier messages.
+    /// Restarted after a crash. The process sends nothing, because it could contradict its earlier
+    /// messages.
     Crashed,
 }
 
@@ -248,8 +255,8 @@ impl<Q: AtLeast<Reliable>> BenOr<Q> {
         }
     }
 
-    /// Ends the round. Adopts `proposed` as the next estimate. If `proposed` is `None`, chooses the estimate by a coin
-    /// toss. Decides if `can_decide` is set.
+    /// Ends the round. Adopts `proposed` as the next estimate. If `proposed` is `None`, chooses the
+    /// estimate by a coin toss. Decides if `can_decide` is set.
     fn end_round(&mut self, proposed: Option<Bit>, can_decide: bool, fx: &mut impl Effects<Self>) {
         let value = proposed.unwrap_or_else(|| {
             fx.mark("coin_tossed");
@@ -265,8 +272,8 @@ impl<Q: AtLeast<Reliable>> BenOr<Q> {
         }
         self.round += 1;
         self.received = self.received.split_off(&(self.round, Phase::Reports));
-        // After one process decides, all others decide the same value by the next round. Join that round only if
-        // another process has started it.
+        // After one process decides, all others decide the same value by the next round. Join that
+        // round only if another process has started it.
         self.status = Status::Idle;
         if !self.has_decided || self.received.contains_key(&(self.round, Phase::Reports)) {
             self.start_round(fx);
@@ -352,8 +359,8 @@ mod tests {
         assert_eq!(next_round_effects, [broadcast_effect(report(2, Bit::One))]);
     }
 
-    /// A single `Proposal` message for a value is not enough to decide, but it shows that no process has decided the
-    /// other value.
+    /// A single `Proposal` message for a value is not enough to decide, but it shows that no
+    /// process has decided the other value.
     #[test]
     fn adopts_proposed_value_or_tosses_coin() {
         for (proposed, next) in [(Some(Bit::One), Bit::One), (None, Bit::Zero)] {

@@ -1,8 +1,9 @@
 //! Consensus: processes propose values, and all decide on the same proposed value.
 //!
-//! No deterministic algorithm terminates in every asynchronous execution if even one process may crash (the FLP result:
-//! Fischer, Lynch and Paterson 1985). [`Paxos`] is always safe, and terminates once message delays are bounded.
-//! [`BenOr`] is randomized, and terminates with probability 1 under any message delays.
+//! No deterministic algorithm terminates in every asynchronous execution if even one process may
+//! crash (the FLP result: Fischer, Lynch and Paterson 1985). [`Paxos`] is always safe, and
+//! terminates once message delays are bounded. [`BenOr`] is randomized, and terminates with
+//! probability 1 under any message delays.
 
 #![no_std]
 

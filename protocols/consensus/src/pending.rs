@@ -4,7 +4,8 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use core::fmt;
 use core::hash::{Hash, Hasher};
 
-/// A list in arrival order from which a value can be removed in logarithmic time. Lists with the same values are equal.
+/// A list in arrival order from which a value can be removed in logarithmic time. Lists with the
+/// same values are equal.
 #[derive(Clone)]
 pub(crate) struct PendingRequests<T> {
     by_arrival: BTreeMap<u64, T>,

@@ -10,8 +10,8 @@ use macros::payload;
 #[display("Propose {_0}")]
 pub struct Propose<V>(pub V);
 
-/// An indication of the decided value: `<c, Decide | v>`. A process that decided before a crash repeats this indication
-/// immediately after it restarts.
+/// An indication of the decided value: `<c, Decide | v>`. A process that decided before a crash
+/// repeats this indication immediately after it restarts.
 #[payload]
 #[display("Decide {_0}")]
 pub struct Decide<V>(pub V);
@@ -49,7 +49,8 @@ impl<V: Payload, G: Guarantee> Port for Consensus<V, G> {
     type Indication = Decide<V>;
 }
 
-/// Uniform consensus, CGR module 5.2: no two processes decide differently, even if one of them later crashes.
+/// Uniform consensus, CGR module 5.2: no two processes decide differently, even if one of them
+/// later crashes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Uniform;
 

@@ -1,8 +1,9 @@
 //! Request IDs for a replicated log, so that equal commands from different requests stay distinct.
 //!
-//! Source: Ongaro 2014, section 6.3, and the client timestamps of Castro and Liskov 1999, section 4.1. A log recognizes
-//! a retransmitted command by equality. Without IDs, the log would also merge two requests that happen to be equal, and
-//! commit only one. Cost: no messages, and three integers per command.
+//! Source: Ongaro 2014, section 6.3, and the client timestamps of Castro and Liskov 1999, section
+//! 4.1. A log recognizes a retransmitted command by equality. Without IDs, the log would also merge
+//! two requests that happen to be equal, and commit only one. Cost: no messages, and three integers
+//! per command.
 
 use core::marker::PhantomData;
 

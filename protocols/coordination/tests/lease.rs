@@ -1,4 +1,5 @@
-//! Tests how clock drift and safety margins affect leases, and checks that the lease properties catch injected bugs.
+//! Tests how clock drift and safety margins affect leases, and checks that the lease properties
+//! catch injected bugs.
 
 use coordination::lease::property::{ASSERTABLE, checker};
 use coordination::lease::{Indication, Lease, LeaseManager, LeaseManagerSettings, Request};
@@ -38,8 +39,8 @@ impl Protocol for Mutant {
     }
 }
 
-/// Returns settings for a 100 ms term and a 10 ms margin, as measured by a clock that runs at `percent` of the normal
-/// rate.
+/// Returns settings for a 100 ms term and a 10 ms margin, as measured by a clock that runs at
+/// `percent` of the normal rate.
 fn settings(percent: u64) -> LeaseManagerSettings {
     let ms = |ms: u64| SimDuration::from_nanos(ms * 1_000_000 * 100 / percent);
     LeaseManagerSettings {
@@ -52,7 +53,8 @@ fn settings(percent: u64) -> LeaseManagerSettings {
     }
 }
 
-/// Runs four processes that request the lease at the given times in ms. Returns the violated properties.
+/// Runs four processes that request the lease at the given times in ms. Returns the violated
+/// properties.
 fn run(bug: Bug, crash: Option<Fault>, requests: &[(u64, u32)]) -> (Vec<&'static str>, SimOutcome) {
     let mut setup = Setup::new(4, 1);
     setup.fault_count = 1;
@@ -95,12 +97,13 @@ fn every_requester_gets_the_lease() {
         outcome.counters.indications, 8,
         "each of the four leases should be acquired and then expire"
     );
-    // Two messages for node 1 and four for each node that waited. The manager's self-sends do not count.
+    // Two messages for node 1 and four for each node that waited. The manager's self-sends do not
+    // count.
     assert_eq!(outcome.counters.messages, 10);
 }
 
-/// If a clock is slower than the margin allows, its process still holds the lease after the manager has granted the
-/// lease to the next requester.
+/// If a clock is slower than the margin allows, its process still holds the lease after the manager
+/// has granted the lease to the next requester.
 #[test]
 fn each_mutant_is_caught_by_exactly_its_property() {
     assert_eq!(violations_for_bug(Bug::SlowClock(92)), [""; 0], "this drift is within the margin");
@@ -108,8 +111,8 @@ fn each_mutant_is_caught_by_exactly_its_property() {
     assert_eq!(violations_for_bug(Bug::MissesGrant), ["eventual_grant"]);
 }
 
-/// If the lease holder crashes, the manager grants the lease to the next process after one term. If the manager
-/// crashes, no further lease is granted.
+/// If the lease holder crashes, the manager grants the lease to the next process after one term. If
+/// the manager crashes, no further lease is granted.
 #[test]
 fn holder_crash_costs_one_term_and_manager_crash_blocks() {
     let crash = |node| Fault::crash(0, NodeId(node), Trigger::At(SimDuration::from_millis(20)));

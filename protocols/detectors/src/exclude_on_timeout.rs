@@ -1,20 +1,22 @@
-//! Exclude on Timeout, a perfect failure detector. A process that does not reply to a heartbeat request within one
-//! period is considered crashed.
+//! Exclude on Timeout, a perfect failure detector. A process that does not reply to a heartbeat
+//! request within one period is considered crashed.
 //!
-//! Source: Cachin, Guerraoui and Rodrigues, Alg. 2.5. Uses reliable links. Implements the perfect failure detector P
-//! (PFD1, PFD2).
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 2.5. Uses reliable links. Implements the perfect
+//! failure detector P (PFD1, PFD2).
 //!
-//! Cost: 2(N−1) messages per process per period (a request and a reply for each peer), or 2N(N−1) in total. A crash is
-//! detected within two periods.
+//! Cost: 2(N−1) messages per process per period (a request and a reply for each peer), or 2N(N−1)
+//! in total. A crash is detected within two periods.
 //!
-//! Model: crash-stop, any number of crashes, synchronous. The period must be at least the maximum round-trip time.
+//! Model: crash-stop, any number of crashes, synchronous. The period must be at least the maximum
+//! round-trip time.
 //!
-//! Limitations: a late reply from a slow process or link is treated as a crash, which violates PFD2. The detection is
-//! never revoked. With an infinite period, no crash is detected, which violates PFD1.
+//! Limitations: a late reply from a slow process or link is treated as a crash, which violates
+//! PFD2. The detection is never revoked. With an infinite period, no crash is detected, which
+//! violates PFD1.
 //!
-//! Unlike in the book, a process sends no requests to itself or to processes that it has detected as crashed. A link
-//! that retransmits forever therefore has at most two outstanding requests per crashed process. A process that joins
-//! later is monitored once its first message arrives.
+//! Unlike in the book, a process sends no requests to itself or to processes that it has detected
+//! as crashed. A link that retransmits forever therefore has at most two outstanding requests per
+//! crashed process. A process that joins later is monitored once its first message arrives.
 
 use alloc::collections::BTreeSet;
 use core::marker::PhantomData;
@@ -40,7 +42,8 @@ pub enum HeartbeatMessage {
 #[display("end of period")]
 pub struct Period;
 
-/// The perfect failure detector of one process. Records the mark `process_detected` for each detected crash.
+/// The perfect failure detector of one process. Records the mark `process_detected` for each
+/// detected crash.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct PerfectDetector<Q> {
     period: SimDuration,
@@ -105,8 +108,8 @@ impl<Q: AtLeast<Reliable>> Protocol for PerfectDetector<Q> {
 }
 
 impl<Q: AtLeast<Reliable>> PerfectDetector<Q> {
-    /// Sends a heartbeat request to every other process that is not an initial member, so that late joiners discover
-    /// each other.
+    /// Sends a heartbeat request to every other process that is not an initial member, so that late
+    /// joiners discover each other.
     fn announce_join(&mut self, fx: &mut impl Effects<Self>) {
         for node in other_nodes(fx.me(), fx.nodes()) {
             if !fx.is_initial_member(node) {
@@ -200,7 +203,8 @@ mod tests {
 
     const REARM_TIMER: Effect<Layer> = Effect::Arm(Period, PERIOD);
 
-    /// PFD1 Strong completeness: a crashed process is detected one period after the first request that it misses.
+    /// PFD1 Strong completeness: a crashed process is detected one period after the first request
+    /// that it misses.
     #[test]
     fn detects_unresponsive_process_and_stops_polling_it() {
         let mut harness = TestHarness::new(Layer::new(PERIOD));
@@ -219,7 +223,8 @@ mod tests {
         assert_eq!(harness.timer(Period).effects(), [request_effect(2), REARM_TIMER]);
     }
 
-    /// A reply from a detected process means that the synchrony assumption was violated. P cannot revoke a detection.
+    /// A reply from a detected process means that the synchrony assumption was violated. P cannot
+    /// revoke a detection.
     #[test]
     fn detection_is_permanent() {
         let mut harness = TestHarness::new(Layer::new(PERIOD));

@@ -1,18 +1,20 @@
-//! An all-to-all heartbeat failure detector. Each process periodically sends heartbeats and suspects any peer whose
-//! heartbeats time out.
+//! An all-to-all heartbeat failure detector. Each process periodically sends heartbeats and
+//! suspects any peer whose heartbeats time out.
 //!
-//! Source: the "common algorithm" in Chen, Toueg and Aguilera, *On the Quality of Service of Failure Detectors* (2002).
-//! A [`TimeoutPolicy`] determines the timeout, which is either fixed or estimated (see `phi_accrual.rs`). Uses
-//! fair-loss links. Implements the eventually perfect failure detector ◇P, provided that the timeout exceeds every gap
-//! between the heartbeats of a correct process.
+//! Source: the "common algorithm" in Chen, Toueg and Aguilera, *On the Quality of Service of
+//! Failure Detectors* (2002). A [`TimeoutPolicy`] determines the timeout, which is either fixed or
+//! estimated (see `phi_accrual.rs`). Uses fair-loss links. Implements the eventually perfect
+//! failure detector ◇P, provided that the timeout exceeds every gap between the heartbeats of a
+//! correct process.
 //!
 //! Cost: N(N−1) messages per interval. A crash is detected one timeout after the last heartbeat.
 //!
-//! Model: crash-stop or crash-recovery, any number of crashes. A process that restarts or joins is recognized by its
-//! first heartbeat. A process that leaves announces its departure in its last heartbeat.
+//! Model: crash-stop or crash-recovery, any number of crashes. A process that restarts or joins is
+//! recognized by its first heartbeat. A process that leaves announces its departure in its last
+//! heartbeat.
 //!
-//! Limitations: a correct process is falsely suspected if loss, delay or a partition interrupts its heartbeats for
-//! longer than the timeout.
+//! Limitations: a correct process is falsely suspected if loss, delay or a partition interrupts its
+//! heartbeats for longer than the timeout.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -25,8 +27,9 @@ use crate::{Detector, DetectorEvent, EventuallyAccurate};
 
 /// A heartbeat message.
 ///
-/// The incarnation and sequence number let receivers discard stale and duplicate heartbeats. The sequence number
-/// `u32::MAX` announces that the sender is leaving, so receivers stop monitoring it.
+/// The incarnation and sequence number let receivers discard stale and duplicate heartbeats. The
+/// sequence number `u32::MAX` announces that the sender is leaving, so receivers stop monitoring
+/// it.
 #[payload(Copy)]
 pub struct Heartbeat {
     /// Number of times that the sender has restarted.
@@ -105,8 +108,8 @@ struct LastHeartbeat {
 }
 
 impl<P> HeartbeatDetector<P> {
-    /// Creates a detector that sends a heartbeat every `interval`, which must be positive. Each peer gets a separate
-    /// copy of `policy`.
+    /// Creates a detector that sends a heartbeat every `interval`, which must be positive. Each
+    /// peer gets a separate copy of `policy`.
     #[must_use]
     pub const fn new(interval: SimDuration, policy: P) -> Self {
         HeartbeatDetector {
@@ -141,7 +144,8 @@ impl<P: TimeoutPolicy> Protocol for HeartbeatDetector<P> {
 }
 
 impl<P: TimeoutPolicy> HeartbeatDetector<P> {
-    /// Starts monitoring the initial members with the initial timeout, and sends the first heartbeat.
+    /// Starts monitoring the initial members with the initial timeout, and sends the first
+    /// heartbeat.
     fn on_boot(&mut self, incarnation: u32, fx: &mut impl Effects<Self>) {
         self.last_sent.incarnation = incarnation;
         let me = fx.me();
@@ -290,7 +294,8 @@ mod tests {
         assert_eq!(harness.indication(heartbeat(0, 2)).effects(), [arm_timeout_effect()]);
     }
 
-    /// A delayed heartbeat that is older than the latest one is no evidence that the peer is still alive.
+    /// A delayed heartbeat that is older than the latest one is no evidence that the peer is still
+    /// alive.
     #[test]
     fn ignores_stale_and_duplicate_heartbeats() {
         let mut harness = setup();
@@ -310,7 +315,8 @@ mod tests {
         );
     }
 
-    /// A process that announces its departure is not suspected. If it rejoins, it is monitored again.
+    /// A process that announces its departure is not suspected. If it rejoins, it is monitored
+    /// again.
     #[test]
     fn leaving_process_is_not_suspected() {
         let mut harness = setup();

@@ -1,16 +1,18 @@
-//! Increasing Timeout, an eventually perfect failure detector. A process requests a heartbeat from every peer once per
-//! period and lengthens the period after each false suspicion.
+//! Increasing Timeout, an eventually perfect failure detector. A process requests a heartbeat from
+//! every peer once per period and lengthens the period after each false suspicion.
 //!
-//! Source: Cachin, Guerraoui and Rodrigues, Alg. 2.7. Unlike in the book, a process sends no requests to itself. Uses
-//! reliable links. Implements the eventually perfect failure detector ◇P (EPFD1, EPFD2).
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 2.7. Unlike in the book, a process sends no
+//! requests to itself. Uses reliable links. Implements the eventually perfect failure detector ◇P
+//! (EPFD1, EPFD2).
 //!
-//! Cost: 2(N−1) messages per process per period, or 2N(N−1) in total. A crash is detected within two periods.
+//! Cost: 2(N−1) messages per process per period, or 2N(N−1) in total. A crash is detected within
+//! two periods.
 //!
-//! Model: crash-stop, partially synchronous. Once round-trip times are bounded, false suspicions stop after at most
-//! ⌈bound/step⌉ increases.
+//! Model: crash-stop, partially synchronous. Once round-trip times are bounded, false suspicions
+//! stop after at most ⌈bound/step⌉ increases.
 //!
-//! Limitations: if delays are unbounded, false suspicions become rarer but never stop. They also continue over lossy
-//! links, because a process sends only one request per peer and period.
+//! Limitations: if delays are unbounded, false suspicions become rarer but never stop. They also
+//! continue over lossy links, because a process sends only one request per peer and period.
 
 use alloc::collections::BTreeSet;
 
@@ -32,8 +34,8 @@ pub struct EventuallyPerfectDetector {
 }
 
 impl EventuallyPerfectDetector {
-    /// Creates a detector with an initial period of `delay`, which must be positive. The period grows by `step` after
-    /// each false suspicion.
+    /// Creates a detector with an initial period of `delay`, which must be positive. The period
+    /// grows by `step` after each false suspicion.
     #[must_use]
     pub const fn new(delay: SimDuration, step: SimDuration) -> Self {
         EventuallyPerfectDetector {
@@ -67,7 +69,8 @@ impl Protocol for EventuallyPerfectDetector {
 }
 
 impl EventuallyPerfectDetector {
-    /// Starts the first period. As in the book, all processes count as alive, because no requests have been sent yet.
+    /// Starts the first period. As in the book, all processes count as alive, because no requests
+    /// have been sent yet.
     fn on_boot(&mut self, fx: &mut impl Effects<Self>) {
         self.alive = (0..fx.nodes()).map(NodeId).collect();
         fx.arm(Period, self.delay);
@@ -163,7 +166,8 @@ mod tests {
         assert_eq!(setup().indication(request).effects(), [response]);
     }
 
-    /// EPFD1 and EPFD2: a process that does not reply is suspected. A late reply restores it and increases the timeout.
+    /// EPFD1 and EPFD2: a process that does not reply is suspected. A late reply restores it and
+    /// increases the timeout.
     #[test]
     fn false_suspicion_increases_timeout() {
         let mut harness = setup();

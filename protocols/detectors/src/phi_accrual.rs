@@ -1,20 +1,24 @@
-//! The φ accrual failure detector, which estimates the timeout from recent heartbeat inter-arrival times.
+//! The φ accrual failure detector, which estimates the timeout from recent heartbeat inter-arrival
+//! times.
 //!
-//! Source: Hayashibara, Défago, Yared and Katayama 2004. This module provides a timeout policy for the detector in
-//! `heartbeat.rs`.
+//! Source: Hayashibara, Défago, Yared and Katayama 2004. This module provides a timeout policy for
+//! the detector in `heartbeat.rs`.
 //!
-//! The suspicion level is φ(t) = −log₁₀ P(t), where P(t) is the probability that the next heartbeat arrives
-//! more than t after the previous one. A process is suspected when φ reaches the threshold Φ.
+//! The suspicion level is φ(t) = −log₁₀ P(t), where P(t) is the probability that the next heartbeat
+//! arrives more than t after the previous one. A process is suspected when φ reaches the threshold
+//! Φ.
 //!
-//! φ increases with t, so the time at which it reaches Φ can be computed in advance, using only integer arithmetic and
-//! no logarithms. For normally distributed inter-arrival times (as in the paper), that time is mean + z·sd, where z is
-//! the standard normal quantile at 1 − 10^−Φ. For exponentially distributed ones (as in Cassandra), it is
-//! Φ·ln(10)·mean.
+//! φ increases with t, so the time at which it reaches Φ can be computed in advance, using only
+//! integer arithmetic and no logarithms. For normally distributed inter-arrival times (as in the
+//! paper), that time is mean + z·sd, where z is the standard normal quantile at 1 − 10^−Φ. For
+//! exponentially distributed ones (as in Cassandra), it is Φ·ln(10)·mean.
 //!
-//! If the inter-arrival times exactly follow the estimated distribution, one in 10^Φ heartbeats causes a false
-//! suspicion. The actual rate is somewhat higher, because the parameters are estimated from a finite sample.
+//! If the inter-arrival times exactly follow the estimated distribution, one in 10^Φ heartbeats
+//! causes a false suspicion. The actual rate is somewhat higher, because the parameters are
+//! estimated from a finite sample.
 //!
-//! Limitations: after network conditions change, the estimate is wrong until the sampling window has adapted.
+//! Limitations: after network conditions change, the estimate is wrong until the sampling window
+//! has adapted.
 
 use alloc::collections::VecDeque;
 
@@ -51,8 +55,8 @@ const MAX_INTERVAL_NS: u64 = 1 << 48;
 pub const MAX_WINDOW_SIZE: u32 = 10_000;
 
 impl InterArrivalModel {
-    /// Returns the time after a heartbeat at which φ reaches `phi` (1 to [`MAX_PHI`]), given the mean and standard
-    /// deviation of the inter-arrival times.
+    /// Returns the time after a heartbeat at which φ reaches `phi` (1 to [`MAX_PHI`]), given the
+    /// mean and standard deviation of the inter-arrival times.
     #[must_use]
     pub fn timeout(self, phi: u32, mean: SimDuration, sd: SimDuration) -> SimDuration {
         let mean = u128::from(mean.as_nanos());
@@ -72,7 +76,8 @@ pub struct Settings {
     /// Distribution assumed for heartbeat inter-arrival times.
     #[setting(default = Normal, vary = [Exponential], forfeits = &["strong_completeness"])]
     pub model: InterArrivalModel,
-    /// Suspicion threshold: a node is suspected once the probability of a later heartbeat drops to 10^-phi.
+    /// Suspicion threshold: a node is suspected once the probability of a later heartbeat drops to
+    /// 10^-phi.
     #[setting(default = 8, range = 1..=MAX_PHI, vary = [6, 12])]
     pub phi: u32,
     /// Number of inter-arrival times in the sampling window.
@@ -91,7 +96,8 @@ pub struct Settings {
     pub acceptable_pause: SimDuration,
 }
 
-/// An adaptive timeout policy, based on a sampling window of one peer's heartbeat inter-arrival times.
+/// An adaptive timeout policy, based on a sampling window of one peer's heartbeat inter-arrival
+/// times.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct PhiAccrual {
     settings: Settings,
@@ -174,8 +180,8 @@ impl ProtocolSpec for PhiAccrualDetectorSettings {
         messages: MessageComplexity::Approximate("n*(n-1) per interval"),
         source: "Hayashibara et al. 2004",
         layers: &["HeartbeatDetector"],
-        // After one long gap between heartbeats, the estimated timeout can be arbitrarily large, so a crash may not be
-        // detected in time.
+        // After one long gap between heartbeats, the estimated timeout can be arbitrarily large, so
+        // a crash may not be detected in time.
         fault_free_only: &["strong_completeness"],
         ..ProtocolInfo::DEFAULT
     };
@@ -227,8 +233,8 @@ mod tests {
         normal.record_interval(ms(90));
         assert_eq!(normal.timeout(), ms(700));
         normal.record_interval(ms(110));
-        // The mean is 100 and the standard deviation is 10, so the timeout is 100 + 3.090232·10 plus the acceptable
-        // pause.
+        // The mean is 100 and the standard deviation is 10, so the timeout is 100 + 3.090232·10
+        // plus the acceptable pause.
         assert_eq!(normal.timeout(), SimDuration::from_nanos(130_902_320 + 5_000_000));
         let mut exponential = new_policy(InterArrivalModel::Exponential, 10);
         exponential.record_interval(ms(90));

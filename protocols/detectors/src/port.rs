@@ -1,4 +1,5 @@
-//! The failure detector port (Cachin, Guerraoui and Rodrigues, §2.6). It has no requests, only indications.
+//! The failure detector port (Cachin, Guerraoui and Rodrigues, §2.6). It has no requests, only
+//! indications.
 
 use core::marker::PhantomData;
 
@@ -8,8 +9,9 @@ use macros::payload;
 /// An indication that the detector started or stopped suspecting a process.
 #[payload(Copy)]
 pub enum DetectorEvent {
-    /// The detector suspects that the process has crashed. For a perfect detector, this is `<P, Crash | p>` and is
-    /// final. For an eventually perfect detector, it is `<◇P, Suspect | p>` and can be revoked.
+    /// The detector suspects that the process has crashed. For a perfect detector, this is
+    /// `<P, Crash | p>` and is final. For an eventually perfect detector, it is `<◇P, Suspect | p>`
+    /// and can be revoked.
     #[display("Suspect {_0}")]
     Suspect(NodeId),
     /// The detector no longer suspects the process: `<◇P, Restore | p>`.
@@ -29,7 +31,11 @@ pub enum DetectorEvent {
 ///
 /// // Track the set of suspected processes.
 /// let mut suspected = BTreeSet::new();
-/// for event in [DetectorEvent::Suspect(NodeId(1)), DetectorEvent::Suspect(NodeId(2)), DetectorEvent::Restore(NodeId(1))] {
+/// for event in [
+///     DetectorEvent::Suspect(NodeId(1)),
+///     DetectorEvent::Suspect(NodeId(2)),
+///     DetectorEvent::Restore(NodeId(1)),
+/// ] {
 ///     match event {
 ///         DetectorEvent::Suspect(node) => suspected.insert(node),
 ///         DetectorEvent::Restore(node) => suspected.remove(&node),
@@ -49,7 +55,8 @@ impl<G: Guarantee> Port for Detector<G> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Accurate;
 
-/// The eventually perfect failure detector ◇P, CGR module 2.8: strong completeness, eventual strong accuracy.
+/// The eventually perfect failure detector ◇P, CGR module 2.8: strong completeness, eventual strong
+/// accuracy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct EventuallyAccurate;
 

@@ -1,4 +1,5 @@
-//! The workload operations, properties and metrics of failure detectors. They accept no requests, so there are no workload operations.
+//! The workload operations, properties and metrics of failure detectors. They accept no requests,
+//! so there are no workload operations.
 
 use alloc::boxed::Box;
 use alloc::vec;

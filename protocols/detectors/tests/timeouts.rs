@@ -1,4 +1,5 @@
-//! Tests that the failure detector properties catch injected bugs, and how long a timeout must be for accuracy.
+//! Tests that the failure detector properties catch injected bugs, and how long a timeout must be
+//! for accuracy.
 
 use detectors::property::{Guarantees, checker};
 use detectors::{
@@ -88,8 +89,8 @@ impl Protocol for Mutant {
     }
 }
 
-/// Runs four processes for three seconds with the given network delay. Returns the violated properties and the outcome.
-/// Liveness properties have a deadline of 500 ms.
+/// Runs four processes for three seconds with the given network delay. Returns the violated
+/// properties and the outcome. Liveness properties have a deadline of 500 ms.
 fn run<P, G>(
     latency: SimDuration,
     crash: bool,
@@ -132,8 +133,8 @@ fn violations_for_bug(bug: Bug) -> Vec<&'static str> {
     run(MS(10), true, program).0
 }
 
-/// Any false suspicion violates strong accuracy. False suspicions that last until the end of the run also violate
-/// eventual accuracy.
+/// Any false suspicion violates strong accuracy. False suspicions that last until the end of the
+/// run also violate eventual accuracy.
 #[test]
 fn each_mutant_is_caught_by_exactly_its_property() {
     assert_eq!(violations_for_bug(Bug::None), [""; 0]);
@@ -175,9 +176,10 @@ fn increasing_timeout_converges_after_few_false_suspicions() {
     }
 }
 
-/// The detector needs one reply per period, and a late reply to an earlier request also counts. With constant delays,
-/// such replies arrive once per period, so a short period causes false suspicions only until the first reply arrives.
-/// For variable delays, see `detectors/increasing-timeout.ron`.
+/// The detector needs one reply per period, and a late reply to an earlier request also counts.
+/// With constant delays, such replies arrive once per period, so a short period causes false
+/// suspicions only until the first reply arrives. For variable delays, see
+/// `detectors/increasing-timeout.ron`.
 #[test]
 fn short_period_suffices_with_constant_delays() {
     let negligible_step = SimDuration::from_nanos(1);
@@ -221,7 +223,8 @@ impl Harness {
         self.observe(at, &Observation::Crashed(NodeId(node)))
     }
 
-    /// Returns the result for a run that ended at `at`, with a bound of 10 ms after the last repair.
+    /// Returns the result for a run that ended at `at`, with a bound of 10 ms after the last
+    /// repair.
     fn result_at(mut self, at: u64, last_repair: u64) -> &'static str {
         let ms = |ms: u64| SimTime::from_nanos(ms * 1_000_000);
         let result = self.0.finish(&RunEnd {

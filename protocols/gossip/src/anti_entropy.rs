@@ -1,24 +1,26 @@
-//! Anti-entropy, a simple epidemic. In every round, each process contacts a random peer and resolves the differences
-//! between their databases.
+//! Anti-entropy, a simple epidemic. In every round, each process contacts a random peer and
+//! resolves the differences between their databases.
 //!
-//! Source: Demers et al. 1987, §1.3. Uses fair-loss links. Implements probabilistic multicast (PB1 to PB3).
+//! Source: Demers et al. 1987, §1.3. Uses fair-loss links. Implements probabilistic multicast (PB1
+//! to PB3).
 //!
-//! Cost: one contact per round for each process that has an update. In pull mode, processes without updates make
-//! contacts too. With full-state exchange, each contact transfers the whole database. With digests, each contact
-//! transfers one digest and only the missing updates, so pull sends n−1 copies of an update. Push sends a few more,
-//! because two peers may send the same update in one round.
+//! Cost: one contact per round for each process that has an update. In pull mode, processes without
+//! updates make contacts too. With full-state exchange, each contact transfers the whole database.
+//! With digests, each contact transfers one digest and only the missing updates, so pull sends n−1
+//! copies of an update. Push sends a few more, because two peers may send the same update in one
+//! round.
 //!
-//! An update reaches all processes in about log₂ n + ln n rounds with push, log₂ n + log₂ ln n with pull, and log₃ n +
-//! log₂ ln n with push-pull.
+//! An update reaches all processes in about log₂ n + ln n rounds with push, log₂ n + log₂ ln n with
+//! pull, and log₃ n + log₂ ln n with push-pull.
 //!
-//! Model: rounds on accurate clocks, with message delays below a third of a round. Loss and crashes slow down
-//! convergence.
+//! Model: rounds on accurate clocks, with message delays below a third of a round. Loss and crashes
+//! slow down convergence.
 //!
-//! By default the protocol never stops, so every update eventually reaches every process. If `max_idle_rounds` is set,
-//! an update may miss some processes.
+//! By default the protocol never stops, so every update eventually reaches every process. If
+//! `max_idle_rounds` is set, an update may miss some processes.
 //!
-//! Limitations: a process keeps every update, because it needs the full database for comparisons. There are no
-//! death certificates, so a deleted update would be resurrected.
+//! Limitations: a process keeps every update, because it needs the full database for comparisons.
+//! There are no death certificates, so a deleted update would be resurrected.
 
 use alloc::vec::Vec;
 
@@ -50,7 +52,8 @@ pub struct AntiEntropyConfig {
     /// Data exchanged: digests followed by the missing updates, or the full state.
     #[setting(default = Digest, vary = [State])]
     pub exchange: ExchangeMode,
-    /// Number of rounds without new updates after which a node stops initiating contacts. Default: unlimited.
+    /// Number of rounds without new updates after which a node stops initiating contacts. Default:
+    /// unlimited.
     #[setting(range = 1..=MAX_COUNT)]
     pub max_idle_rounds: Option<u32>,
 }
@@ -60,8 +63,8 @@ pub struct AntiEntropyConfig {
 pub enum AntiEntropyMessage<P> {
     /// An update.
     Data(Data<P>),
-    /// The sorted IDs of the sender's updates. With full-state exchange, the list is empty and requests the whole
-    /// database.
+    /// The sorted IDs of the sender's updates. With full-state exchange, the list is empty and
+    /// requests the whole database.
     #[display("Digest{{{}}}", _0.len())]
     Digest(Vec<MsgId>),
     /// A request for the updates with these IDs.
@@ -151,8 +154,8 @@ impl<P: Payload> Protocol for AntiEntropy<P> {
 }
 
 impl<P: Payload> AntiEntropy<P> {
-    /// Returns whether this process should initiate contacts. In pull mode, a process makes contacts even if its
-    /// database is empty, because a peer may have updates.
+    /// Returns whether this process should initiate contacts. In pull mode, a process makes
+    /// contacts even if its database is empty, because a peer may have updates.
     fn is_active(&self, fx: &mut impl Effects<Self>) -> bool {
         let within_idle_limit = self.settings.max_idle_rounds.is_none()
             || self.rounds.current_round(fx) < self.active_until;
@@ -299,7 +302,8 @@ mod tests {
         Data { id: id(origin), payload: 7 }
     }
 
-    /// Returns a harness for a process that is in its first round and has updates from processes 1 and 2.
+    /// Returns a harness for a process that is in its first round and has updates from processes 1
+    /// and 2.
     fn setup(
         contact: ContactMode,
         exchange: ExchangeMode,
@@ -368,8 +372,9 @@ mod tests {
         assert_eq!(receive(&mut harness, peer_digest), [(5, AntiEntropyMessage::Data(data(3)))]);
     }
 
-    /// In the asynchronous model, the intervals between contacts are exponential, so a fraction 1/e of them exceeds the
-    /// mean. New updates are shared immediately, and the idle limit counts contacts.
+    /// In the asynchronous model, the intervals between contacts are exponential, so a fraction 1/e
+    /// of them exceeds the mean. New updates are shared immediately, and the idle limit counts
+    /// contacts.
     #[test]
     fn asynchronous_contacts_form_poisson_process() {
         let settings = AntiEntropyConfig {
@@ -425,8 +430,8 @@ mod tests {
             contacts
         };
         assert_eq!([false; 4].map(&mut makes_contact), [true, true, false, false]);
-        // The process makes contacts in two more rounds. It also makes one in the current round, because the test
-        // fires the timer.
+        // The process makes contacts in two more rounds. It also makes one in the current round,
+        // because the test fires the timer.
         assert_eq!([true, false, false, false].map(makes_contact), [true, true, true, false]);
     }
 }

@@ -1,16 +1,17 @@
-//! Eager Probabilistic Broadcast. Every received message, including duplicates, is forwarded to k random peers for up
-//! to R rounds.
+//! Eager Probabilistic Broadcast. Every received message, including duplicates, is forwarded to k
+//! random peers for up to R rounds.
 //!
-//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.9. Uses fair-loss links. Implements probabilistic multicast (PB1 to
-//! PB3).
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.9. Uses fair-loss links. Implements
+//! probabilistic multicast (PB1 to PB3).
 //!
-//! Cost: exactly k(k^R − 1)/(k − 1) messages per multicast without loss, and at most R message delays. Duplicates are
-//! not suppressed, so the message count grows with k^R and is independent of the number of processes.
+//! Cost: exactly k(k^R − 1)/(k − 1) messages per multicast without loss, and at most R message
+//! delays. Duplicates are not suppressed, so the message count grows with k^R and is independent of
+//! the number of processes.
 //!
 //! Model: loss and crashes reduce the fraction of processes reached.
 //!
-//! Limitations: a process that the gossip misses never delivers. A restarted process forgets its delivered messages,
-//! so it can deliver them again.
+//! Limitations: a process that the gossip misses never delivers. A restarted process forgets its
+//! delivered messages, so it can deliver them again.
 
 use core::fmt;
 use core::marker::PhantomData;
@@ -48,7 +49,8 @@ pub struct EagerProbabilistic<P> {
 }
 
 impl<P> EagerProbabilistic<P> {
-    /// Creates a layer that forwards each message to `fanout` peers. Local multicasts travel for `rounds` rounds.
+    /// Creates a layer that forwards each message to `fanout` peers. Local multicasts travel for
+    /// `rounds` rounds.
     #[must_use]
     pub fn new(fanout: u32, rounds: u32) -> Self {
         EagerProbabilistic {
@@ -60,7 +62,8 @@ impl<P> EagerProbabilistic<P> {
         }
     }
 
-    /// Makes the layer forget the ID of a message `ttl` after it first saw the message. `None` keeps IDs forever.
+    /// Makes the layer forget the ID of a message `ttl` after it first saw the message. `None`
+    /// keeps IDs forever.
     #[must_use]
     pub fn with_seen_ttl(mut self, ttl: Option<SimDuration>) -> Self {
         self.delivered = SeenCache::new(ttl);
@@ -92,7 +95,8 @@ impl<P: Payload> Protocol for EagerProbabilistic<P> {
 }
 
 impl<P: Payload> EagerProbabilistic<P> {
-    /// Delivers the message if it is new. Forwards it, even if it is a duplicate, while rounds remain.
+    /// Delivers the message if it is new. Forwards it, even if it is a duplicate, while rounds
+    /// remain.
     fn deliver_and_gossip(&mut self, data: Data<P>, rounds: u32, fx: &mut impl Effects<Self>) {
         if self.delivered.insert(data.id, fx) {
             fx.indicate(data.deliver());
@@ -114,7 +118,8 @@ pub struct EagerProbabilisticSettings {
     /// The message count grows exponentially with the number of rounds, so the range is small.
     #[setting(default = 3, range = 1..=20, vary = [4])]
     rounds: u32,
-    /// Time after which a node forgets that it has seen a message, and delivers a late copy again. Default: never.
+    /// Time after which a node forgets that it has seen a message, and delivers a late copy again.
+    /// Default: never.
     #[setting(positive)]
     seen_ttl: Option<SimDuration>,
 }

@@ -1,8 +1,8 @@
 //! Gossip fanout, either fixed or binomially distributed.
 //!
-//! Source for the random fanout: Kermarrec, Massoulié and Ganesh 2003. If each process selects every peer with the same
-//! probability, the gossip forms an Erdős–Rényi random graph. With a mean fanout of ln n + c, an update reaches all
-//! processes with probability e^(-e^(-c)).
+//! Source for the random fanout: Kermarrec, Massoulié and Ganesh 2003. If each process selects
+//! every peer with the same probability, the gossip forms an Erdős–Rényi random graph. With a mean
+//! fanout of ln n + c, an update reaches all processes with probability e^(-e^(-c)).
 
 use kernel::prelude::*;
 
@@ -15,8 +15,9 @@ pub enum Fanout {
     Mean(u32),
 }
 
-/// The largest mean, in millionths, that is sampled in one step. For a larger mean, the trials are split into parts and
-/// the samples are added. Splitting keeps the probability of zero successes from underflowing.
+/// The largest mean, in millionths, that is sampled in one step. For a larger mean, the trials are
+/// split into parts and the samples are added. Splitting keeps the probability of zero successes
+/// from underflowing.
 const MAX_MEAN_PER_PART: u64 = 8_000_000;
 /// The fixed-point scale of a mean.
 const MILLION: u64 = 1_000_000;
@@ -32,8 +33,8 @@ impl Fanout {
     }
 }
 
-/// Samples the number of successes in `trials` Bernoulli trials. `mean` is the expected number of successes, in
-/// millionths.
+/// Samples the number of successes in `trials` Bernoulli trials. `mean` is the expected number of
+/// successes, in millionths.
 fn sample_binomial<P: Protocol>(fx: &mut impl Effects<P>, trials: u32, mean: u64) -> u32 {
     let max_mean = u64::from(trials) * MILLION;
     if mean >= max_mean {
@@ -44,7 +45,8 @@ fn sample_binomial<P: Protocol>(fx: &mut impl Effects<P>, trials: u32, mean: u64
             .expect("the mean should be less than the number of trials");
         return (0..trials).map(|_| u32::from(fx.chance("fanout", p))).sum();
     }
-    // The odds of success, in units of 2⁻⁶⁴. Inversion takes only a few steps when the mean is small.
+    // The odds of success, in units of 2⁻⁶⁴. Inversion takes only a few steps when the mean is
+    // small.
     let odds = (u128::from(mean) << 64) / u128::from(max_mean - mean);
     let failure_probability =
         u64::try_from((u128::from(max_mean - mean) << 64) / u128::from(max_mean))
@@ -58,8 +60,8 @@ fn sample_binomial<P: Protocol>(fx: &mut impl Effects<P>, trials: u32, mean: u64
         .sum()
 }
 
-/// Samples a binomial distribution by inversion: adds up the probabilities of 0, 1, 2, … successes until the sum
-/// exceeds a uniform random value. All probabilities are in units of 2⁻⁶⁴.
+/// Samples a binomial distribution by inversion: adds up the probabilities of 0, 1, 2, … successes
+/// until the sum exceeds a uniform random value. All probabilities are in units of 2⁻⁶⁴.
 fn sample_binomial_by_inversion<P: Protocol>(
     fx: &mut impl Effects<P>,
     trials: u32,
@@ -151,7 +153,8 @@ mod tests {
         assert_eq!(samples(Fanout::Fixed(3), 1_000, 5), [3; 5]);
     }
 
-    /// The sample mean and variance match the binomial distribution for small and large means and for a small cluster.
+    /// The sample mean and variance match the binomial distribution for small and large means and
+    /// for a small cluster.
     #[test]
     fn random_fanout_has_binomial_mean_and_variance() {
         for (nodes, millionths) in [

@@ -1,18 +1,18 @@
-//! Lazy Probabilistic Broadcast. The sender sends each message once, unreliably, to all processes. A process that
-//! detects a gap in the sequence numbers gossips a retransmission request.
+//! Lazy Probabilistic Broadcast. The sender sends each message once, unreliably, to all processes.
+//! A process that detects a gap in the sequence numbers gossips a retransmission request.
 //!
-//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.10 and 3.11. Uses fair-loss links. Implements probabilistic
-//! multicast (PB1 to PB3) and delivers each sender's messages in FIFO order.
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.10 and 3.11. Uses fair-loss links. Implements
+//! probabilistic multicast (PB1 to PB3) and delivers each sender's messages in FIFO order.
 //!
-//! Cost: n−1 messages per multicast and one message delay without loss. While a message is missing, each later message
-//! from the same sender triggers up to k + k² + … + k^R requests for the missing one. A process that stored the message
-//! retransmits it once per request.
+//! Cost: n−1 messages per multicast and one message delay without loss. While a message is missing,
+//! each later message from the same sender triggers up to k + k² + … + k^R requests for the missing
+//! one. A process that stored the message retransmits it once per request.
 //!
-//! Model: loss and crashes reduce the fraction of processes reached. A message that cannot be recovered is skipped
-//! after a timeout.
+//! Model: loss and crashes reduce the fraction of processes reached. A message that cannot be
+//! recovered is skipped after a timeout.
 //!
-//! Limitations: only a later message reveals a loss, so a sender's last message is never requested. Each incarnation
-//! of a sender has its own sequence.
+//! Limitations: only a later message reveals a loss, so a sender's last message is never requested.
+//! Each incarnation of a sender has its own sequence.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -26,7 +26,8 @@ use multicast::{Multicast, MulticastPort, Probabilistic};
 
 use super::data::Data;
 
-/// Maximum number of messages stored for retransmission. `MAX_PENDING` limits the out-of-order messages per sender.
+/// Maximum number of messages stored for retransmission. `MAX_PENDING` limits the out-of-order
+/// messages per sender.
 const MAX_STORED: usize = 256;
 const MAX_PENDING: usize = 64;
 /// Maximum length of a gap. Older missing messages are skipped immediately.
@@ -150,7 +151,8 @@ impl<P: Payload> LazyProbabilistic<P> {
         if seq == u32::MAX {
             return;
         }
-        // First stop waiting for missing messages that are more than `MAX_GAP` behind `seq`. This frees buffer space.
+        // First stop waiting for missing messages that are more than `MAX_GAP` behind `seq`. This
+        // frees buffer space.
         self.deliver(id, seq.saturating_sub(MAX_GAP), fx);
         let sender = self.sender_state(id);
         let find_pending =
@@ -158,7 +160,8 @@ impl<P: Payload> LazyProbabilistic<P> {
         let (Err(index), true) = (find_pending(seq), seq >= sender.next_seq) else {
             return;
         };
-        // The next expected message is accepted even if the buffer is full, because it unblocks the rest.
+        // The next expected message is accepted even if the buffer is full, because it unblocks the
+        // rest.
         if sender.pending.len() >= MAX_PENDING && seq != sender.next_seq {
             fx.mark("gossip_buffer_full");
             return;
@@ -225,8 +228,8 @@ impl<P: Payload> LazyProbabilistic<P> {
         }
     }
 
-    /// Delivers all pending messages from the sender of `id` up to sequence number `up_to`, skipping any gaps. Then
-    /// delivers further pending messages until the next gap.
+    /// Delivers all pending messages from the sender of `id` up to sequence number `up_to`,
+    /// skipping any gaps. Then delivers further pending messages until the next gap.
     fn deliver(&mut self, id: MsgId, up_to: u32, fx: &mut impl Effects<Self>) {
         let origin = id.origin;
         let sender = self.sender_state(id);
@@ -323,7 +326,8 @@ mod tests {
         LazyMessage::Request { requester: NodeId(requester), id: id(seq), rounds }
     }
 
-    /// A gap triggers a request. The retransmission fills the gap, and pending messages are delivered in order.
+    /// A gap triggers a request. The retransmission fills the gap, and pending messages are
+    /// delivered in order.
     #[test]
     fn gap_is_requested_and_filled() {
         let mut harness = setup(Probability::NEVER);
@@ -348,7 +352,8 @@ mod tests {
         );
     }
 
-    /// A process that stored the message retransmits it. Other processes forward the request while rounds remain.
+    /// A process that stored the message retransmits it. Other processes forward the request while
+    /// rounds remain.
     #[test]
     fn requests_are_served_or_forwarded() {
         let mut harness = setup(Probability::ALWAYS);
@@ -360,7 +365,8 @@ mod tests {
         assert_eq!(receive(&mut harness, 2, request(2, 5, 0)), []);
     }
 
-    /// A full buffer still accepts the next expected message, and a message beyond the maximum gap flushes the buffer.
+    /// A full buffer still accepts the next expected message, and a message beyond the maximum gap
+    /// flushes the buffer.
     #[test]
     fn full_buffer_does_not_block_delivery() {
         let with_full_buffer = || {

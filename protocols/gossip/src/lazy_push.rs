@@ -1,16 +1,20 @@
-//! Lazy push gossip. A process that receives a new update announces its ID to a few random peers and sends the payload
-//! only on request.
+//! Lazy push gossip. A process that receives a new update announces its ID to a few random peers
+//! and sends the payload only on request.
 //!
-//! Source: the IHAVE and IWANT exchange of Plumtree (Leitão, Pereira and Rodrigues 2007), applied to the gossip of
-//! Eugster et al. 2004. Uses fair-loss links. Implements probabilistic multicast (PB1 to PB3).
+//! Source: the IHAVE and IWANT exchange of Plumtree (Leitão, Pereira and Rodrigues 2007), applied
+//! to the gossip of Eugster et al. 2004. Uses fair-loss links. Implements probabilistic multicast
+//! (PB1 to PB3).
 //!
-//! Cost: each process that the update reaches sends `fanout` announcements. Each of them except the sender also needs
-//! one request and one payload transfer. Each hop takes three message delays, compared with one for push gossip.
+//! Cost: each process that the update reaches sends `fanout` announcements. Each of them except the
+//! sender also needs one request and one payload transfer. Each hop takes three message delays,
+//! compared with one for push gossip.
 //!
-//! Model: links may lose messages. If a request times out, it is sent to the next peer that announced the update.
+//! Model: links may lose messages. If a request times out, it is sent to the next peer that
+//! announced the update.
 //!
-//! Limitations: like push gossip, the multicast is not atomic. Only recent updates are cached, so a late request gets
-//! no response. A restarted process forgets its delivered messages, so it can deliver them again.
+//! Limitations: like push gossip, the multicast is not atomic. Only recent updates are cached, so a
+//! late request gets no response. A restarted process forgets its delivered messages, so it can
+//! deliver them again.
 
 use alloc::collections::VecDeque;
 use alloc::vec;
@@ -72,8 +76,8 @@ pub struct LazyPush<P> {
 }
 
 impl<P> LazyPush<P> {
-    /// Creates a layer that announces updates to `fanout` peers and retries a request with another peer after
-    /// `timeout`.
+    /// Creates a layer that announces updates to `fanout` peers and retries a request with another
+    /// peer after `timeout`.
     #[must_use]
     pub fn new(fanout: u32, timeout: SimDuration) -> Self {
         LazyPush {
@@ -86,7 +90,8 @@ impl<P> LazyPush<P> {
         }
     }
 
-    /// Makes the layer forget the ID of a message `ttl` after it first saw the message. `None` keeps IDs forever.
+    /// Makes the layer forget the ID of a message `ttl` after it first saw the message. `None`
+    /// keeps IDs forever.
     #[must_use]
     pub fn with_seen_ttl(mut self, ttl: Option<SimDuration>) -> Self {
         self.seen = SeenCache::new(ttl);
@@ -165,8 +170,8 @@ impl<P: Payload> LazyPush<P> {
         fx.arm(RequestTimer(id), self.timeout);
     }
 
-    /// Handles a request timeout by asking the next peer that announced the update. If no peer remains, drops the
-    /// request. A later announcement starts a new one.
+    /// Handles a request timeout by asking the next peer that announced the update. If no peer
+    /// remains, drops the request. A later announcement starts a new one.
     fn on_request_timeout(&mut self, id: MsgId, fx: &mut impl Effects<Self>) {
         let Some(index) = self.find_request(id) else {
             return;
@@ -194,7 +199,8 @@ pub struct LazyPushSettings {
     /// Time to wait for a payload before requesting it from another peer.
     #[setting(default = "200ms", positive, vary = ["100ms", "50ms"])]
     timeout: SimDuration,
-    /// Time after which a node forgets that it has seen a message, and delivers a late copy again. Default: never.
+    /// Time after which a node forgets that it has seen a message, and delivers a late copy again.
+    /// Default: never.
     #[setting(positive)]
     seen_ttl: Option<SimDuration>,
 }

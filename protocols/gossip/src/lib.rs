@@ -1,8 +1,8 @@
-//! Gossip protocols: epidemic multicast (Demers et al. 1987; Cachin, Guerraoui and Rodrigues, §3.8) and SWIM group
-//! membership.
+//! Gossip protocols: epidemic multicast (Demers et al. 1987; Cachin, Guerraoui and Rodrigues, §3.8)
+//! and SWIM group membership.
 //!
-//! All protocols use fair-loss links. The multicast protocols implement probabilistic multicast (Module 3.7 in Cachin,
-//! Guerraoui and Rodrigues).
+//! All protocols use fair-loss links. The multicast protocols implement probabilistic multicast
+//! (Module 3.7 in Cachin, Guerraoui and Rodrigues).
 
 #![no_std]
 
@@ -40,7 +40,8 @@ mod tests {
     use super::*;
     use kernel::text::Text;
 
-    /// Per-node state must be small enough to simulate a million nodes. The engine adds about 50 bytes per node.
+    /// Per-node state must be small enough to simulate a million nodes. The engine adds about 50
+    /// bytes per node.
     #[test]
     fn idle_node_state_is_small() {
         assert!(size_of::<PushGossip<Text>>() <= 48, "{}", size_of::<PushGossip<Text>>());

@@ -1,16 +1,19 @@
-//! Push gossip in the infect-and-die model. A process that receives a new update forwards it once to a few random
-//! peers.
+//! Push gossip in the infect-and-die model. A process that receives a new update forwards it once
+//! to a few random peers.
 //!
-//! Source: Eugster, Guerraoui, Kermarrec and Massoulié 2004. The fanout threshold is from Kermarrec, Massoulié and
-//! Ganesh 2003. Uses fair-loss links. Implements probabilistic multicast (PB1 to PB3).
+//! Source: Eugster, Guerraoui, Kermarrec and Massoulié 2004. The fanout threshold is from
+//! Kermarrec, Massoulié and Ganesh 2003. Uses fair-loss links. Implements probabilistic multicast
+//! (PB1 to PB3).
 //!
-//! Cost: `fanout` messages per process reached, including the sender, and about log n / log `fanout` message delays.
+//! Cost: `fanout` messages per process reached, including the sender, and about log n / log
+//! `fanout` message delays.
 //!
 //! Model: crashes and loss reduce the effective fanout.
 //!
-//! Limitations: the multicast is not atomic. With a fixed fanout f, it misses a fraction s of the processes, where s =
-//! e^(-f(1-s)), or about 6% for f = 3. It reaches all processes only if the fanout is well above ln n. A restarted
-//! process forgets its delivered messages, so it can deliver them again.
+//! Limitations: the multicast is not atomic. With a fixed fanout f, it misses a fraction s of the
+//! processes, where s = e^(-f(1-s)), or about 6% for f = 3. It reaches all processes only if the
+//! fanout is well above ln n. A restarted process forgets its delivered messages, so it can deliver
+//! them again.
 
 use core::marker::PhantomData;
 
@@ -44,7 +47,8 @@ impl<P> PushGossip<P> {
         }
     }
 
-    /// Makes the layer forget the ID of a message `ttl` after it first saw the message. `None` keeps IDs forever.
+    /// Makes the layer forget the ID of a message `ttl` after it first saw the message. `None`
+    /// keeps IDs forever.
     #[must_use]
     pub fn with_seen_ttl(mut self, ttl: Option<SimDuration>) -> Self {
         self.seen = SeenCache::new(ttl);
@@ -88,10 +92,12 @@ pub struct PushGossipSettings {
     /// Number of peers that each node gossips to; rounded to an integer for `fanout_mode: Fixed`.
     #[setting(default = 3.0, range = 0.0..=4_000.0, vary = [4, 6])]
     fanout: f64,
-    /// `Fixed` picks exactly `fanout` peers. `Random` picks each peer independently, giving `fanout` peers on average.
+    /// `Fixed` picks exactly `fanout` peers. `Random` picks each peer independently, giving
+    /// `fanout` peers on average.
     #[setting(default = Fixed)]
     fanout_mode: FanoutMode,
-    /// Time after which a node forgets that it has seen a message, and delivers a late copy again. Default: never.
+    /// Time after which a node forgets that it has seen a message, and delivers a late copy again.
+    /// Default: never.
     #[setting(positive)]
     seen_ttl: Option<SimDuration>,
 }
@@ -127,7 +133,8 @@ enum FanoutMode {
     Random,
 }
 
-/// Rounds a number to the nearest integer, with ties rounded up. `f64::round` needs the standard library.
+/// Rounds a number to the nearest integer, with ties rounded up. `f64::round` needs the standard
+/// library.
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,

@@ -1,17 +1,19 @@
-//! Round scheduling for gossip protocols. Each active process initiates one contact per period, either in synchronous
-//! rounds or independently of the others.
+//! Round scheduling for gossip protocols. Each active process initiates one contact per period,
+//! either in synchronous rounds or independently of the others.
 //!
-//! Synchronous rounds are the cycles of Demers et al. 1987: contacts are made at the start of a cycle, and decisions
-//! use the state at that time. A round starts at every multiple of the period on the local monotonic clock, so
-//! processes with accurate clocks agree on rounds without communicating.
+//! Synchronous rounds are the cycles of Demers et al. 1987: contacts are made at the start of a
+//! cycle, and decisions use the state at that time. A round starts at every multiple of the period
+//! on the local monotonic clock, so processes with accurate clocks agree on rounds without
+//! communicating.
 //!
-//! An exchange must complete within its round. Message delays must therefore be below half a period for a two-message
-//! exchange, and below a third for a three-message exchange. An idle process has no timer armed.
+//! An exchange must complete within its round. Message delays must therefore be below half a period
+//! for a two-message exchange, and below a third for a three-message exchange. An idle process has
+//! no timer armed.
 //!
-//! The asynchronous model (Boyd, Ghosh, Prabhakar and Shah 2006) has no shared rounds. The contacts of each process
-//! form an independent Poisson process with a rate of one per period. The intervals are memoryless, so a process that
-//! was idle resumes with the same statistics as one that stayed active. In this model, a round is the interval between
-//! two contacts of a process.
+//! The asynchronous model (Boyd, Ghosh, Prabhakar and Shah 2006) has no shared rounds. The contacts
+//! of each process form an independent Poisson process with a rate of one per period. The intervals
+//! are memoryless, so a process that was idle resumes with the same statistics as one that stayed
+//! active. In this model, a round is the interval between two contacts of a process.
 
 use kernel::prelude::*;
 use kernel::random::Delay;
@@ -20,13 +22,13 @@ use macros::payload;
 /// The timing model, which determines when contacts occur and which state they use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum RoundModel {
-    /// All contacts occur at the start of a round and use the state at that time. An update received during a round
-    /// becomes visible in the next round.
+    /// All contacts occur at the start of a round and use the state at that time. An update
+    /// received during a round becomes visible in the next round.
     Snapshot,
     /// Contacts occur at random times in the first half of a round and use the current state.
     Immediate,
-    /// Processes do not share rounds, and contacts use the current state. The interval between two contacts of a
-    /// process is exponentially distributed with a mean of one period.
+    /// Processes do not share rounds, and contacts use the current state. The interval between two
+    /// contacts of a process is exponentially distributed with a mean of one period.
     Asynchronous,
 }
 
@@ -99,8 +101,9 @@ impl Rounds {
         received_round < now || self.model != RoundModel::Snapshot
     }
 
-    /// Returns whether a rumor received in round `received_round` may be spread in round `now`. With synchronous
-    /// rounds, spreading starts in the next round, because loss of interest is evaluated over whole rounds.
+    /// Returns whether a rumor received in round `received_round` may be spread in round `now`.
+    /// With synchronous rounds, spreading starts in the next round, because loss of interest is
+    /// evaluated over whole rounds.
     pub(super) fn may_spread(&self, received_round: u64, now: u64) -> bool {
         received_round < now || self.model == RoundModel::Asynchronous
     }
@@ -131,8 +134,8 @@ impl Rounds {
         }
     }
 
-    /// Returns `true` if this round's contact should be made now. In the `Immediate` model, arms the contact timer for
-    /// a random time instead and returns `false`.
+    /// Returns `true` if this round's contact should be made now. In the `Immediate` model, arms
+    /// the contact timer for a random time instead and returns `false`.
     pub(super) fn schedule_contact<P: Protocol<Timer = RoundTimer>>(
         &self,
         fx: &mut impl Effects<P>,
@@ -166,12 +169,13 @@ impl Rounds {
 /// The settings that all round-based protocols share.
 #[derive(Clone, Copy, Debug, macros::Settings)]
 pub(super) struct RoundSettings {
-    /// Round length. Rounds start at multiples of this value on the monotonic clock. `round_model: Snapshot` requires
-    /// message delays below a third of a round.
+    /// Round length. Rounds start at multiples of this value on the monotonic clock.
+    /// `round_model: Snapshot` requires message delays below a third of a round.
     #[setting(name = "every", default = "100ms", positive)]
     pub(super) period: SimDuration,
-    /// State used in a contact: the state at the start of the round (Snapshot) or at a random time within it
-    /// (Immediate). Asynchronous is like Immediate without synchronized rounds, and averages one contact per period.
+    /// State used in a contact: the state at the start of the round (Snapshot) or at a random time
+    /// within it (Immediate). Asynchronous is like Immediate without synchronized rounds, and
+    /// averages one contact per period.
     #[setting(name = "round_model", default = Snapshot, vary = [Immediate, Asynchronous])]
     model: RoundModel,
 }

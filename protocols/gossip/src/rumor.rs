@@ -1,26 +1,30 @@
-//! Rumor mongering, a complex epidemic. A process spreads a hot rumor until it has made too many unnecessary contacts,
-//! and then loses interest.
+//! Rumor mongering, a complex epidemic. A process spreads a hot rumor until it has made too many
+//! unnecessary contacts, and then loses interest.
 //!
-//! Source: Demers et al. 1987, §1.4. Uses fair-loss links. Implements probabilistic multicast (PB1 to PB3).
+//! Source: Demers et al. 1987, §1.4. Uses fair-loss links. Implements probabilistic multicast (PB1
+//! to PB3).
 //!
-//! Cost: one contact per round for each infective process (one that has a hot rumor). In pull mode, all other processes
-//! make contacts too. With a traffic of m messages per process, the residue (the fraction of processes that the rumor
-//! misses) is about e^(-m).
+//! Cost: one contact per round for each infective process (one that has a hot rumor). In pull mode,
+//! all other processes make contacts too. With a traffic of m messages per process, the residue
+//! (the fraction of processes that the rumor misses) is about e^(-m).
 //!
-//! Model: rounds on accurate clocks, with message delays below a third of a round. Crashes and loss only increase the
-//! residue.
+//! Model: rounds on accurate clocks, with message delays below a third of a round. Crashes and loss
+//! only increase the residue.
 //!
-//! Limitations: the multicast is not atomic, because processes eventually lose interest, which leaves a residue. A
-//! restarted process forgets its delivered rumors, so it can deliver them again.
+//! Limitations: the multicast is not atomic, because processes eventually lose interest, which
+//! leaves a residue. A restarted process forgets its delivered rumors, so it can deliver them
+//! again.
 //!
 //! # Loss of interest
 //!
-//! A process evaluates each hot rumor once per round. With feedback, a contact is *unnecessary* if the recipient
-//! already knew the rumor. A round counts against the rumor if the round had an unnecessary contact and no useful
-//! contact. In the blind variant, every round with a contact counts.
+//! A process evaluates each hot rumor once per round. With feedback, a contact is *unnecessary* if
+//! the recipient already knew the rumor. A round counts against the rumor if the round had an
+//! unnecessary contact and no useful contact. In the blind variant, every round with a contact
+//! counts.
 //!
-//! In the coin variant, each such round removes the rumor with probability 1/k. In the counter variants, the rumor is
-//! removed after k such rounds, and a useful contact optionally resets the counter.
+//! In the coin variant, each such round removes the rumor with probability 1/k. In the counter
+//! variants, the rumor is removed after k such rounds, and a useful contact optionally resets the
+//! counter.
 
 use alloc::vec::Vec;
 
@@ -38,7 +42,8 @@ use super::rounds::{ContactMode, RoundSettings, RoundTimer, Rounds};
 /// The choice between the blind and feedback variants of Demers et al.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum FeedbackMode {
-    /// A contact counts against the rumor only if the recipient replies that it already knew the rumor.
+    /// A contact counts against the rumor only if the recipient replies that it already knew the
+    /// rumor.
     Feedback,
     /// Every contact counts against the rumor, regardless of the recipient's state.
     Blind,
@@ -51,7 +56,8 @@ pub enum LossOfInterest {
     Coin,
     /// Loses interest once k rounds in total have counted against the rumor.
     Counter,
-    /// Loses interest once k rounds have counted against the rumor with no useful contact in between.
+    /// Loses interest once k rounds have counted against the rumor with no useful contact in
+    /// between.
     ResettingCounter,
 }
 
@@ -61,10 +67,12 @@ pub struct RumorSettings {
     /// Direction of an exchange: the initiator sends, the peer sends, or both do.
     #[setting(default = Push, vary = [Pull, PushPull], forfeits = &["quiescent"])]
     pub contact: ContactMode,
-    /// Which contacts count toward losing interest: only those with a peer that already had the rumor, or all contacts.
+    /// Which contacts count toward losing interest: only those with a peer that already had the
+    /// rumor, or all contacts.
     #[setting(default = Feedback)]
     pub feedback: FeedbackMode,
-    /// Rule for losing interest: with probability 1/k per counted contact, after k in total, or after k in a row.
+    /// Rule for losing interest: with probability 1/k per counted contact, after k in total, or
+    /// after k in a row.
     #[setting(default = ResettingCounter, vary = [Coin, Counter])]
     pub loss_of_interest: LossOfInterest,
     /// Parameter k of the rule for losing interest.
@@ -99,7 +107,8 @@ struct HotRumor<P> {
     received_round: u64,
     /// Number of rounds that have counted against the rumor.
     counter: u32,
-    /// Whether this round had a useful contact, that is, one whose recipient did not know the rumor yet.
+    /// Whether this round had a useful contact, that is, one whose recipient did not know the rumor
+    /// yet.
     had_useful_contact: bool,
     had_unnecessary_contact: bool,
 }
@@ -165,8 +174,8 @@ impl<P: Payload> RumorMongering<P> {
         }
     }
 
-    /// Returns whether this process should initiate contacts. In pull mode, the process is always active, because a
-    /// peer may have hot rumors.
+    /// Returns whether this process should initiate contacts. In pull mode, the process is always
+    /// active, because a peer may have hot rumors.
     fn is_active(&self) -> bool {
         self.settings.contact.pulls() || !self.hot_rumors.is_empty()
     }
@@ -197,7 +206,8 @@ impl<P: Payload> RumorMongering<P> {
         }
     }
 
-    /// Sends all hot rumors to `to`. With synchronous rounds, rumors received in the current round are excluded.
+    /// Sends all hot rumors to `to`. With synchronous rounds, rumors received in the current round
+    /// are excluded.
     fn send_hot_rumors(&mut self, to: NodeId, fx: &mut impl Effects<Self>) {
         let now = self.rounds.current_round(fx);
         let rounds = &self.rounds;
@@ -252,7 +262,8 @@ impl<P: Payload> RumorMongering<P> {
         }
     }
 
-    /// Applies the loss-of-interest rule to each hot rumor, based on the contacts of the previous round.
+    /// Applies the loss-of-interest rule to each hot rumor, based on the contacts of the previous
+    /// round.
     fn update_interest(&mut self, fx: &mut impl Effects<Self>) {
         let RumorSettings { loss_of_interest, k, .. } = self.settings;
         self.hot_rumors.retain_mut(|rumor| {
@@ -293,8 +304,8 @@ impl ProtocolSpec for RumorMongeringSettings {
         messages: MessageComplexity::Approximate("n*m rumor messages for a residue of e^(-m)"),
         source: "Demers et al. 1987",
         layers: &["RumorMongering"],
-        // A node stops spreading a rumor only after feedback from its peers. Crashed peers send no feedback, so the gossip
-        // may never stop.
+        // A node stops spreading a rumor only after feedback from its peers. Crashed peers send no
+        // feedback, so the gossip may never stop.
         fault_free_only: &["quiescent"],
         sends_only_to_neighbors: true,
         ..ProtocolInfo::DEFAULT
@@ -360,7 +371,8 @@ mod tests {
         sent_messages(harness.indication(Arrival { from, msg }).effects())
     }
 
-    /// Runs one round in which the recipient's feedback is `already_known`. Returns `true` if the rumor was sent.
+    /// Runs one round in which the recipient's feedback is `already_known`. Returns `true` if the
+    /// rumor was sent.
     fn run_round(harness: &mut TestHarness<RumorMongering<u8>>, already_known: bool) -> bool {
         let spread =
             sent_messages(harness.advance(SECOND).choices(&[0]).timer(RoundTimer::Round).effects());
@@ -385,8 +397,8 @@ mod tests {
         assert_eq!(sent_messages(effects), [(NodeId(2), RumorMessage::Data(data(0)))]);
     }
 
-    /// In the `Snapshot` model, feedback reflects the state at the start of the round. In the `Immediate` model, it
-    /// reflects the state when the rumor arrives.
+    /// In the `Snapshot` model, feedback reflects the state at the start of the round. In the
+    /// `Immediate` model, it reflects the state when the rumor arrives.
     #[test]
     fn feedback_reports_whether_rumor_was_known() {
         let id = data(1).id;

@@ -1,7 +1,7 @@
 //! The duplicate filter of the push protocols, which can forget message IDs.
 //!
-//! Deployed systems bound the filter by time. For example, the `seen` cache of GossipSub keeps an ID for two minutes. A
-//! copy that arrives later is delivered and forwarded again.
+//! Deployed systems bound the filter by time. For example, the `seen` cache of GossipSub keeps an
+//! ID for two minutes. A copy that arrives later is delivered and forwarded again.
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeSet, VecDeque};

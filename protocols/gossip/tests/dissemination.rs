@@ -129,8 +129,8 @@ fn ratio_value(numerator: u64, denominator: u64) -> Option<MetricValue> {
 
 #[test]
 fn each_mutant_changes_only_its_metric() {
-    // The sender multicasts and delivers in round 0, and the others deliver in round 1. Each of five nodes sends four
-    // copies.
+    // The sender multicasts and delivers in round 0, and the others deliver in round 1. Each of
+    // five nodes sends four copies.
     let full_ratio = ratio_value(5, 5);
     let zero_residue = ratio_value(0, 5);
     let copies = ratio_value(20, 5);

@@ -1,12 +1,13 @@
-//! A link that is selected at run time. All links share one type, so the protocol above is compiled only once.
+//! A link that is selected at run time. All links share one type, so the protocol above is compiled
+//! only once.
 //!
-//! There are two modes. In the first, messages go directly to the network, which is assumed to provide the required
-//! guarantee, as in textbooks. In the second, a stack of link layers implements the guarantee. Those layers carry
-//! type-erased messages, so they are also compiled only once. This module converts between typed and type-erased
-//! messages.
+//! There are two modes. In the first, messages go directly to the network, which is assumed to
+//! provide the required guarantee, as in textbooks. In the second, a stack of link layers
+//! implements the guarantee. Those layers carry type-erased messages, so they are also compiled
+//! only once. This module converts between typed and type-erased messages.
 //!
-//! The selected layers determine the cost and the limitations. The guarantee is not checked: the caller must select
-//! layers that provide it.
+//! The selected layers determine the cost and the limitations. The guarantee is not checked: the
+//! caller must select layers that provide it.
 
 use alloc::boxed::Box;
 use core::marker::PhantomData;
@@ -27,7 +28,8 @@ use super::flooding::Ttl;
 use super::routing::{Hop, RoutingLayer};
 use super::storage::{LinkStorage, LinkWrite};
 
-/// One endpoint of a link that is selected at run time and is declared to provide the guarantee `Q`.
+/// One endpoint of a link that is selected at run time and is declared to provide the guarantee
+/// `Q`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct AnyLink<M, Q> {
     /// The link layers, or `None` if messages go directly to the network.
@@ -35,7 +37,8 @@ pub struct AnyLink<M, Q> {
     marker: PhantomData<fn() -> (M, Q)>,
 }
 
-/// A link layer on top of a routing layer, which either reaches only neighbors or floods messages to all nodes.
+/// A link layer on top of a routing layer, which either reaches only neighbors or floods messages
+/// to all nodes.
 type Layers = Stack<ConfiguredLink, RoutingLayer>;
 
 impl<M, Q> AnyLink<M, Q> {
@@ -146,8 +149,8 @@ fn reachable_count(to: Group, is_flooding: bool, env: &Env) -> u64 {
     }
 }
 
-/// An effect sink that counts each message of a request together with its frame. For example, if a node crashes after
-/// the second frame of a multicast, it has sent two messages.
+/// An effect sink that counts each message of a request together with its frame. For example, if a
+/// node crashes after the second frame of a multicast, it has sent two messages.
 struct SendCounter<'a> {
     uncounted: u64,
     fx: &'a mut dyn Emit<Layers>,
@@ -216,8 +219,8 @@ pub enum WireMessage<M> {
     Framed(Box<Hop<AnyFrame<AnyMessage>>>),
 }
 
-/// Serializes a bare message inside pass-through framing, so that the receiver can distinguish it from a frame. The
-/// framing does not count toward the message's digest or size.
+/// Serializes a bare message inside pass-through framing, so that the receiver can distinguish it
+/// from a frame. The framing does not count toward the message's digest or size.
 impl<M: Serialize> Serialize for WireMessage<M> {
     #[inline]
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -228,8 +231,8 @@ impl<M: Serialize> Serialize for WireMessage<M> {
     }
 }
 
-/// Serializes like [`Hop::Direct`]. Using `Hop` itself would compile the serialization code of all its variants once
-/// per message type.
+/// Serializes like [`Hop::Direct`]. Using `Hop` itself would compile the serialization code of all
+/// its variants once per message type.
 struct Direct<M>(M);
 
 impl<M: Serialize> Serialize for Direct<M> {
@@ -313,7 +316,8 @@ mod tests {
         effects.iter().map(format_effect).collect()
     }
 
-    /// Sends a message and its ack through each kind of link, and checks the frames, timers and disk writes.
+    /// Sends a message and its ack through each kind of link, and checks the frames, timers and
+    /// disk writes.
     #[test]
     fn behaves_like_the_configured_link() {
         let expected: [(&[&str], &[&str], &[&str]); 6] = [

@@ -15,9 +15,9 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// A type-erased message. It is reference counted, so cloning is cheap.
 ///
-/// It is displayed and serialized like the inner message, and compared by its encoding. The encoding does not identify
-/// the type, so deserialization always fails. Deserialize the concrete type instead, as [`AnyLink`](super::AnyLink)
-/// does.
+/// It is displayed and serialized like the inner message, and compared by its encoding. The
+/// encoding does not identify the type, so deserialization always fails. Deserialize the concrete
+/// type instead, as [`AnyLink`](super::AnyLink) does.
 #[derive(Clone)]
 pub struct AnyMessage(Rc<Encoded<dyn ErasedMessage>>);
 
@@ -62,8 +62,8 @@ impl AnyMessage {
         self.0.msg.as_any().downcast_ref()
     }
 
-    /// Decodes `bytes` as a message of the same type as the inner message. Returns `None` if the bytes are invalid or
-    /// not fully consumed.
+    /// Decodes `bytes` as a message of the same type as the inner message. Returns `None` if the
+    /// bytes are invalid or not fully consumed.
     #[must_use]
     pub fn decode_same_type(&self, bytes: &[u8]) -> Option<AnyMessage> {
         self.0.msg.decode_same_type(bytes)

@@ -1,8 +1,9 @@
 //! An assumed link: a pass-through layer that declares a guarantee without implementing it.
 //!
-//! The layer sends no acks and no retransmissions, so message counts match the textbook formulas. The environment must
-//! provide the guarantee, for example with a simulated network that neither loses nor duplicates messages. On a weaker
-//! network, the protocol's failures show why it needs the guarantee.
+//! The layer sends no acks and no retransmissions, so message counts match the textbook formulas.
+//! The environment must provide the guarantee, for example with a simulated network that neither
+//! loses nor duplicates messages. On a weaker network, the protocol's failures show why it needs
+//! the guarantee.
 
 use core::marker::PhantomData;
 

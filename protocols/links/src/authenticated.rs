@@ -1,20 +1,22 @@
-//! Message authentication: adds a message authentication code (MAC) that only the sender and the receiver can compute.
+//! Message authentication: adds a message authentication code (MAC) that only the sender and the
+//! receiver can compute.
 //!
-//! The layer runs directly on the network, below any acknowledgment layer, so that acks are authenticated too. An
-//! unauthenticated ack could be forged to stop the retransmission of a message that never arrived.
+//! The layer runs directly on the network, below any acknowledgment layer, so that acks are
+//! authenticated too. An unauthenticated ack could be forged to stop the retransmission of a
+//! message that never arrived.
 //!
-//! The MAC is HMAC-SHA-256, truncated to 128 bits. It covers a label, the sender, the receiver and the canonical
-//! encoding of the message. Each pair of processes has one key per direction, so a message that is reflected to its
-//! sender or redirected to another process is rejected.
+//! The MAC is HMAC-SHA-256, truncated to 128 bits. It covers a label, the sender, the receiver and
+//! the canonical encoding of the message. Each pair of processes has one key per direction, so a
+//! message that is reflected to its sender or redirected to another process is rejected.
 //!
 //! * Source: Cachin, Guerraoui and Rodrigues, algorithm 2.4 (Authenticate and Filter).
 //! * Requires: fair-loss links.
-//! * Provides: authenticated fair-loss links (FLL1, FLL2 and AL3). With a [`ReliableLink`] on top, the stack provides
-//!   AL1 to AL3.
+//! * Provides: authenticated fair-loss links (FLL1, FLL2 and AL3). With a [`ReliableLink`] on top,
+//!   the stack provides AL1 to AL3.
 //! * Cost: 16 bytes per message and no extra messages. A group send becomes one frame per receiver.
 //! * Fault model: crashes, and Byzantine processes that hold only their own keys.
-//! * Limitations: the layer does not detect replays. The reliable link drops them as duplicates, as long as it keeps its
-//!   receiver state.
+//! * Limitations: the layer does not detect replays. The reliable link drops them as duplicates, as
+//!   long as it keeps its receiver state.
 //!
 //! [`ReliableLink`]: super::ReliableLink
 
@@ -67,11 +69,12 @@ impl<M> Sealed<M> {
     }
 }
 
-/// The keys that one process shares with its peers. A keyring gives no access to the keys of other pairs.
+/// The keys that one process shares with its peers. A keyring gives no access to the keys of other
+/// pairs.
 ///
-/// In a simulation, the keys are keyed draws from the seed, and the driver acts as a trusted dealer. This is sufficient
-/// because the simulated adversary uses only the keys that the driver gives it. On a real network, the keys are
-/// pre-shared with each peer.
+/// In a simulation, the keys are keyed draws from the seed, and the driver acts as a trusted
+/// dealer. This is sufficient because the simulated adversary uses only the keys that the driver
+/// gives it. On a real network, the keys are pre-shared with each peer.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Keyring {
     owner: NodeId,
@@ -85,7 +88,8 @@ enum KeySource {
     PreShared(Arc<[(NodeId, PairKeys)]>),
 }
 
-/// The keys that a process shares with one peer. Using one key per direction prevents reflection attacks.
+/// The keys that a process shares with one peer. Using one key per direction prevents reflection
+/// attacks.
 #[derive(Clone, PartialEq, Eq)]
 pub struct PairKeys {
     /// The key that authenticates messages to the peer.
@@ -108,14 +112,16 @@ impl Keyring {
         Keyring::all_from_seed(seed)(owner)
     }
 
-    /// Returns a function from an owner to its keyring. This is faster than calling [`Keyring::from_seed`] for each owner.
+    /// Returns a function from an owner to its keyring. This is faster than calling
+    /// [`Keyring::from_seed`] for each owner.
     pub fn all_from_seed(seed: u64) -> impl Fn(NodeId) -> Keyring {
         let key = DrawKey::new(seed, Purpose::LinkKey);
         move |owner| Keyring { owner, keys: KeySource::Derived(key) }
     }
 
-    /// Creates the keyring of `owner` from pre-shared keys. Messages to or from unlisted processes are dropped. To send
-    /// messages to itself, the owner needs an entry for itself with two equal keys.
+    /// Creates the keyring of `owner` from pre-shared keys. Messages to or from unlisted processes
+    /// are dropped. To send messages to itself, the owner needs an entry for itself with two equal
+    /// keys.
     ///
     /// # Panics
     /// Panics if a peer is listed twice.
@@ -227,7 +233,8 @@ impl<M: Payload> Protocol for Authenticator<M> {
             }
             Event::Indication(Arrival { from, msg: sealed }) => {
                 let me = fx.me();
-                // Verify in constant time, so that timing does not reveal how much of a forged tag is correct.
+                // Verify in constant time, so that timing does not reveal how much of a forged tag
+                // is correct.
                 let is_authentic = self.keys.receiving_key(from).is_some_and(|key| {
                     let mac = compute_mac(&key, from, me, &sealed.msg);
                     mac.verify_truncated_left(&sealed.tag).is_ok()
@@ -330,8 +337,8 @@ mod tests {
         assert_eq!(new_harness(1).indication(arrival).effects().len(), 1);
     }
 
-    /// Checks AL3 by changing the sender, the receiver, the direction, the message, the tag and the cluster's keys in
-    /// turn.
+    /// Checks AL3 by changing the sender, the receiver, the direction, the message, the tag and the
+    /// cluster's keys in turn.
     #[test]
     fn rejects_forged_messages() {
         let authentic = sealed_frames(1, 7)[0].clone();

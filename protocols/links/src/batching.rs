@@ -135,8 +135,8 @@ impl<M: Payload> BatchingLink<M> {
         }
     }
 
-    /// Sends the batches whose linger time has expired. There may be none, because the batch that set the timer may
-    /// have been sent already.
+    /// Sends the batches whose linger time has expired. There may be none, because the batch that
+    /// set the timer may have been sent already.
     fn on_linger_timeout(&mut self, fx: &mut impl Effects<Self>) {
         let now = fx.monotonic();
         let expired_receivers = self.pending.iter().filter(|(_, batch)| batch.deadline <= now);

@@ -1,5 +1,5 @@
-//! Run-time selection of the point-to-point link. All variants carry type-erased messages, so they are compiled only
-//! once.
+//! Run-time selection of the point-to-point link. All variants carry type-erased messages, so they
+//! are compiled only once.
 
 use alloc::boxed::Box;
 use core::convert::identity;
@@ -24,7 +24,8 @@ use super::tcp::{Segment, Tcp, TcpLink, TcpSettings};
 /// The type of a link, and its settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum LinkConfig {
-    /// No link layer. Messages go directly to the network, which is assumed to provide the required guarantee.
+    /// No link layer. Messages go directly to the network, which is assumed to provide the required
+    /// guarantee.
     PassThrough,
     /// A link that combines messages into batches.
     Batching(BatchConfig),
@@ -45,7 +46,8 @@ pub enum LinkConfig {
 /// A frame of any link type.
 #[payload]
 #[derive(Display)]
-#[serde(rename = "Either")] // If a type's serde name is `Either`, the message kind is taken from the inner value.
+// If a type's serde name is `Either`, the message kind is taken from the inner value.
+#[serde(rename = "Either")]
 pub enum AnyFrame<M> {
     /// A message without framing.
     Passing(M),
@@ -116,7 +118,8 @@ impl ConfiguredLink {
         }
     }
 
-    /// Passes an event to the selected link. This function is not generic, so it is compiled only once.
+    /// Passes an event to the selected link. This function is not generic, so it is compiled only
+    /// once.
     fn dispatch(&mut self, event: Event<ConfiguredLink>, mut fx: &mut dyn Emit<ConfiguredLink>) {
         let fx = &mut fx;
         match self {
@@ -164,7 +167,8 @@ trait LinkVariant:
     fn unwrap(frame: AnyFrame<AnyMessage>) -> Option<Self::Frame>;
     /// Returns this link's representation of the `Retransmit` timer, or `None` if it has no timer.
     fn timer() -> Option<Self::Timer>;
-    /// Converts the persisted log to this link's disk state. Links without stable storage start from the default state.
+    /// Converts the persisted log to this link's disk state. Links without stable storage start
+    /// from the default state.
     fn disk(_: DeliveredLog<AnyMessage>) -> Self::Disk {
         Self::Disk::default()
     }
@@ -233,7 +237,8 @@ impl_link_variant!(FifoStack, Fifo, Frame<FifoFrame<AnyMessage>>, AnyFrame::Fifo
 impl_link_variant!(AuthenticatedStack, Authenticated, Sealed<Frame<AnyMessage>>, AnyFrame::Sealed; Some(Either::Left(Retransmit)); no_stack_write);
 impl_link_variant!(TcpStack, FairLoss, Segment<AnyMessage>, AnyFrame::Tcp as Box; Some(Either::Right(Retransmit)); no_stack_write);
 
-/// Converts the disk write of a link without storage. Such a write cannot exist, so this function is never called.
+/// Converts the disk write of a link without storage. Such a write cannot exist, so this function
+/// is never called.
 fn no_write<T>(write: Never) -> T {
     match write {}
 }

@@ -1,16 +1,16 @@
 //! A reliable link that numbers its messages and drops duplicates.
 //!
-//! This is the textbook construction. [`ReliableLink`](super::ReliableLink) provides the same guarantee with acks, and is
-//! a separate implementation.
+//! This is the textbook construction. [`ReliableLink`](super::ReliableLink) provides the same
+//! guarantee with acks, and is a separate implementation.
 //!
 //! * Source: Cachin, Guerraoui and Rodrigues, algorithm 2.2 (Eliminate Duplicates).
 //! * Requires: stubborn links.
 //! * Provides: reliable links (PL1 to PL3).
-//! * Cost: no extra messages, but the stubborn link below retransmits forever. The receiver stores a watermark and a
-//!   bounded set of higher sequence numbers per sender incarnation.
+//! * Cost: no extra messages, but the stubborn link below retransmits forever. The receiver stores
+//!   a watermark and a bounded set of higher sequence numbers per sender incarnation.
 //! * Fault model: crash-stop.
-//! * Limitations: a receiver that restarts forgets which messages it delivered. It delivers their retransmissions
-//!   again, which violates PL2.
+//! * Limitations: a receiver that restarts forgets which messages it delivered. It delivers their
+//!   retransmissions again, which violates PL2.
 
 use alloc::collections::BTreeMap;
 use core::marker::PhantomData;

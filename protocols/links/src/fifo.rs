@@ -1,22 +1,24 @@
-//! A FIFO link: the sender numbers its messages per receiver, and the receiver buffers those that arrive out of order.
+//! A FIFO link: the sender numbers its messages per receiver, and the receiver buffers those that
+//! arrive out of order.
 //!
 //! * Source: Cachin, Guerraoui and Rodrigues, algorithm 2.11 (Sequence Number).
 //! * Requires: reliable links.
 //! * Provides: FIFO reliable links (FPL1 to FPL4).
-//! * Cost: no extra messages, except after a restart. Each message waits for its predecessors (head-of-line blocking).
+//! * Cost: no extra messages, except after a restart. Each message waits for its predecessors
+//!   (head-of-line blocking).
 //! * Fault model: crash-stop in the published algorithm, extended here to crash-recovery.
 //!
 //! # Restarts
 //!
-//! A *stream* is identified by the incarnations of its sender and its receiver. Each stream starts at sequence number
-//! 0, so a receiver never waits for messages from an earlier incarnation.
+//! A *stream* is identified by the incarnations of its sender and its receiver. Each stream starts
+//! at sequence number 0, so a receiver never waits for messages from an earlier incarnation.
 //!
-//! A restarted process announces its new incarnation to all peers. Each peer starts a new stream to it and replies with
-//! its own incarnation. The restarted process queues its messages to a peer until that reply arrives. This handshake
-//! takes 2(N−1) messages per restart.
+//! A restarted process announces its new incarnation to all peers. Each peer starts a new stream to
+//! it and replies with its own incarnation. The restarted process queues its messages to a peer
+//! until that reply arrives. This handshake takes 2(N−1) messages per restart.
 //!
-//! Messages that are in flight on the old stream are dropped. After a restart, FPL1 therefore holds only for messages
-//! that are sent once the sender knows the new incarnation.
+//! Messages that are in flight on the old stream are dropped. After a restart, FPL1 therefore holds
+//! only for messages that are sent once the sender knows the new incarnation.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -39,7 +41,8 @@ pub enum FifoFrame<M> {
         /// The payload.
         msg: M,
     },
-    /// Announces that the sender restarted with this incarnation, and requests the receiver's incarnation.
+    /// Announces that the sender restarted with this incarnation, and requests the receiver's
+    /// incarnation.
     #[display("Restarted{{{_0}}}")]
     Restarted(u32),
     /// The response to `Restarted`. Contains the responder's incarnation.
@@ -79,7 +82,8 @@ pub struct FifoLink<M, Q> {
     incarnation: u32,
     outgoing: BTreeMap<NodeId, OutgoingStream<M>>,
     incoming: BTreeMap<NodeId, IncomingStream<M>>,
-    /// The next sequence number of each stream that a Byzantine node forges, by claimed sender and receiver.
+    /// The next sequence number of each stream that a Byzantine node forges, by claimed sender and
+    /// receiver.
     forged_seqs: BTreeMap<(NodeId, NodeId), u64>,
     marker: PhantomData<fn() -> Q>,
 }
@@ -104,20 +108,23 @@ struct IncomingStream<M> {
     out_of_order: BTreeMap<u64, M>,
 }
 
-/// Mark: a frame was dropped because it belongs to another incarnation of its sender or of this process.
+/// Mark: a frame was dropped because it belongs to another incarnation of its sender or of this
+/// process.
 const OTHER_STREAM: &str = "fifo_other_stream";
 /// Mark: a message was dropped because it is beyond the reordering window.
 const BEYOND_WINDOW: &str = "fifo_above_window";
-/// Mark: a message was dropped because the queue for a receiver with an unknown incarnation is full.
+/// Mark: a message was dropped because the queue for a receiver with an unknown incarnation is
+/// full.
 const SEND_QUEUE_FULL: &str = "fifo_buffer_full";
 /// Mark: a message arrived out of order and was buffered.
 const BUFFERED: &str = "fifo_held";
 
 impl<M: Payload, Q: AtLeast<Reliable>> FifoLink<M, Q> {
-    /// Creates a link that buffers messages up to `window - 1` positions ahead of the next expected one.
+    /// Creates a link that buffers messages up to `window - 1` positions ahead of the next expected
+    /// one.
     ///
-    /// A window of 1,024 is sufficient over a [`ReliableLink`](super::ReliableLink), which never has more messages in
-    /// flight. An assumed link has no such limit.
+    /// A window of 1,024 is sufficient over a [`ReliableLink`](super::ReliableLink), which never
+    /// has more messages in flight. An assumed link has no such limit.
     #[must_use]
     pub const fn new(window: u64) -> Self {
         FifoLink {
@@ -169,9 +176,9 @@ impl<M: Payload, Q: AtLeast<Reliable>> Protocol for FifoLink<M, Q> {
 impl<M: Payload, Q: AtLeast<Reliable>> FifoLink<M, Q> {
     fn outgoing(&mut self, to: NodeId, me: NodeId) -> &mut OutgoingStream<M> {
         let incarnation = self.incarnation;
-        // A process that has never restarted receives every peer's `Restarted` announcement, so it can assume that a
-        // peer is in incarnation 0 until an announcement arrives. A restarted process may have missed announcements,
-        // so it must wait for the peer's `Running` response.
+        // A process that has never restarted receives every peer's `Restarted` announcement, so it
+        // can assume that a peer is in incarnation 0 until an announcement arrives. A restarted
+        // process may have missed announcements, so it must wait for the peer's `Running` response.
         let peer_incarnation = (incarnation == 0 || to == me).then_some(incarnation);
         self.outgoing.entry(to).or_insert(OutgoingStream {
             receiver_incarnation: peer_incarnation,
@@ -206,8 +213,8 @@ impl<M: Payload, Q: AtLeast<Reliable>> FifoLink<M, Q> {
         }
     }
 
-    /// Records a peer's incarnation. If the incarnation is newer than the known one, starts a new stream and sends the
-    /// queued messages.
+    /// Records a peer's incarnation. If the incarnation is newer than the known one, starts a new
+    /// stream and sends the queued messages.
     fn on_peer_incarnation(
         &mut self,
         from: NodeId,
@@ -242,9 +249,9 @@ impl<M: Payload, Q: AtLeast<Reliable>> FifoLink<M, Q> {
     ) {
         let me = fx.me();
         if self.outgoing(from, me).receiver_incarnation.is_some() {
-            // A message from a new incarnation can arrive before its `Restarted` announcement. If this process is
-            // still waiting for `Running`, it must keep waiting, because the message could be a late one from an
-            // earlier incarnation.
+            // A message from a new incarnation can arrive before its `Restarted` announcement. If
+            // this process is still waiting for `Running`, it must keep waiting, because the
+            // message could be a late one from an earlier incarnation.
             self.on_peer_incarnation(from, stream.sender_incarnation, fx);
         }
         let new_stream = IncomingStream {
@@ -284,7 +291,8 @@ impl<M: Payload, Q: AtLeast<Reliable>> FifoLink<M, Q> {
 }
 
 impl<M: Payload> OutgoingStream<M> {
-    /// Assigns the next sequence number to `msg`. Returns `None` if the receiver's incarnation is unknown.
+    /// Assigns the next sequence number to `msg`. Returns `None` if the receiver's incarnation is
+    /// unknown.
     fn next_frame(&mut self, sender_incarnation: u32, msg: &M) -> Option<FifoFrame<M>> {
         let stream =
             StreamId { sender_incarnation, receiver_incarnation: self.receiver_incarnation? };
@@ -357,7 +365,8 @@ mod tests {
         );
     }
 
-    /// The restarted receiver has lost its position in the stream, so both sides start again at sequence number 0.
+    /// The restarted receiver has lost its position in the stream, so both sides start again at
+    /// sequence number 0.
     #[test]
     fn starts_new_stream_to_restarted_peer() {
         let mut harness = new_harness(0);
@@ -397,7 +406,8 @@ mod tests {
             assert_eq!(harness.marks(), ["fifo_other_stream"]);
         }
         harness.effects();
-        // The sender restarts. The receiver discards the old stream, including its buffered messages.
+        // The sender restarts. The receiver discards the old stream, including its buffered
+        // messages.
         harness.indication(arrival_from_peer(seq(0, 1, 1, 8)));
         let effects = harness.indication(arrival_from_peer(seq(1, 1, 0, 9))).effects();
         assert_eq!(effects, [deliver_effect(9)]);

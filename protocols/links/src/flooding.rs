@@ -1,32 +1,36 @@
 //! Flooding: a link between all nodes, over an overlay in which each node knows only its neighbors.
 //!
-//! Each node forwards the first copy of a message to all neighbors except the one that sent the copy, and drops later
-//! copies. Two mechanisms prevent endless forwarding: a hop limit and sequence numbers (Tanenbaum, *Computer Networks*,
-//! §5.2).
+//! Each node forwards the first copy of a message to all neighbors except the one that sent the
+//! copy, and drops later copies. Two mechanisms prevent endless forwarding: a hop limit and
+//! sequence numbers (Tanenbaum, *Computer Networks*, §5.2).
 //!
-//! The layer requires links between neighbors and needs no knowledge of the topology. Like an assumed link, it declares
-//! the guarantee `Q`, but is only as reliable as the network. On a connected overlay with lossless channels, every
-//! message is delivered exactly once. On lossy channels, each disjoint path adds redundancy.
+//! The layer requires links between neighbors and needs no knowledge of the topology. Like an
+//! assumed link, it declares the guarantee `Q`, but is only as reliable as the network. On a
+//! connected overlay with lossless channels, every message is delivered exactly once. On lossy
+//! channels, each disjoint path adds redundancy.
 //!
 //! # Cost
 //!
-//! If every node forwards, each message costs 2E-(N-1) transmissions for E edges and N nodes, regardless of its
-//! destination. The origin sends to all its neighbors, and every other node sends to all but one. Nodes at the hop
-//! limit do not forward. The latency is that of the fastest path, which is not always the path with the fewest hops.
+//! If every node forwards, each message costs 2E-(N-1) transmissions for E edges and N nodes,
+//! regardless of its destination. The origin sends to all its neighbors, and every other node sends
+//! to all but one. Nodes at the hop limit do not forward. The latency is that of the fastest path,
+//! which is not always the path with the fewest hops.
 //!
 //! # Hop limit
 //!
-//! A flood with a limit of `h` hops reaches exactly the nodes within distance `h`, regardless of delays. The first copy
-//! may arrive over a fast path with many hops, and so have a low remaining TTL. If a later copy has a higher TTL, the
-//! node therefore forwards that copy too, but does not deliver the message again. These extra transmissions never occur
-//! if all hops have the same delay or if there is no hop limit.
+//! A flood with a limit of `h` hops reaches exactly the nodes within distance `h`, regardless of
+//! delays. The first copy may arrive over a fast path with many hops, and so have a low remaining
+//! TTL. If a later copy has a higher TTL, the node therefore forwards that copy too, but does not
+//! deliver the message again. These extra transmissions never occur if all hops have the same delay
+//! or if there is no hop limit.
 //!
 //! # Fault model
 //!
-//! The layer supports crash-stop and crash-recovery faults. Its state is volatile, so a restarted node may redeliver
-//! messages that are still in flight. Sequence numbers are tracked separately for each incarnation of each origin. This
-//! normally takes a few words of memory per incarnation, and stays bounded even if messages are lost. Origins are not
-//! authenticated: a Byzantine node can spoof an origin or invent any number of them.
+//! The layer supports crash-stop and crash-recovery faults. Its state is volatile, so a restarted
+//! node may redeliver messages that are still in flight. Sequence numbers are tracked separately
+//! for each incarnation of each origin. This normally takes a few words of memory per incarnation,
+//! and stays bounded even if messages are lost. Origins are not authenticated: a Byzantine node can
+//! spoof an origin or invent any number of them.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -37,12 +41,13 @@ use base::seen::SeenSet;
 use kernel::prelude::*;
 use macros::payload;
 
-/// The maximum number of out-of-order sequence numbers stored per origin. A message is lost if more than this many
-/// later messages from its origin arrive first.
+/// The maximum number of out-of-order sequence numbers stored per origin. A message is lost if more
+/// than this many later messages from its origin arrive first.
 const MAX_OUT_OF_ORDER: usize = 1024;
 
-/// The number of recent messages per origin for which the layer stores the highest TTL. Once a message is evicted,
-/// copies with a higher TTL are no longer forwarded, so nodes near the hop limit may miss the message.
+/// The number of recent messages per origin for which the layer stores the highest TTL. Once a
+/// message is evicted, copies with a higher TTL are no longer forwarded, so nodes near the hop
+/// limit may miss the message.
 const MAX_RECENT: usize = 64;
 
 /// Mark: a duplicate had a higher TTL than all earlier copies and was forwarded again.
@@ -74,7 +79,8 @@ impl Ttl {
 /// The wire message of the flooding layer.
 #[payload]
 pub struct Flooded<M> {
-    /// The origin and its sequence number. Messages addressed only to neighbors use a separate sequence.
+    /// The origin and its sequence number. Messages addressed only to neighbors use a separate
+    /// sequence.
     pub id: MsgId,
     /// The destination, relative to the origin.
     pub to: Group,
@@ -109,8 +115,8 @@ impl<M: fmt::Display> fmt::Display for Flooded<M> {
 struct SequenceKey {
     origin: NodeId,
     incarnation: u32,
-    /// Whether the messages are addressed only to neighbors. More distant nodes never receive such messages, and would
-    /// see gaps if all messages shared one sequence.
+    /// Whether the messages are addressed only to neighbors. More distant nodes never receive such
+    /// messages, and would see gaps if all messages shared one sequence.
     neighbors_only: bool,
 }
 
@@ -128,7 +134,8 @@ pub struct Flooding<M, Q> {
     ids: MsgIdGenerator,
     neighbor_ids: MsgIdGenerator,
     seen: SeenSet<SequenceKey>,
-    /// The highest TTLs of recent messages that have a hop limit, in ascending order of sequence number.
+    /// The highest TTLs of recent messages that have a hop limit, in ascending order of sequence
+    /// number.
     highest_ttls: BTreeMap<SequenceKey, Vec<HighestTtl>>,
     marker: PhantomData<fn() -> (M, Q)>,
 }
@@ -187,8 +194,8 @@ impl<M: Payload, Q: Guarantee> Flooding<M, Q> {
     fn on_copy(&mut self, from: NodeId, copy: Flooded<M>, fx: &mut impl Effects<Self>) {
         let me = fx.me();
         if copy.id.origin == me {
-            // This node's own message has returned, possibly from an earlier incarnation. It was already sent to all
-            // neighbors.
+            // This node's own message has returned, possibly from an earlier incarnation. It was
+            // already sent to all neighbors.
             return;
         }
         if copy.ttl == Ttl::Hops(0) {
@@ -322,8 +329,8 @@ mod tests {
         );
     }
 
-    /// Messages to the node itself bypass the network. All others go to the neighbors with consecutive sequence
-    /// numbers.
+    /// Messages to the node itself bypass the network. All others go to the neighbors with
+    /// consecutive sequence numbers.
     #[test]
     fn delivers_locally_and_sends_to_neighbors() {
         let mut harness = new_harness(Ttl::Hops(4));
@@ -366,7 +373,8 @@ mod tests {
         assert_eq!(harness.indication(from(2, copy(2))).effects(), []);
     }
 
-    /// Messages to neighbors are not forwarded, and leave no gaps in the sequence numbers that other nodes see.
+    /// Messages to neighbors are not forwarded, and leave no gaps in the sequence numbers that
+    /// other nodes see.
     #[test]
     fn neighbor_messages_travel_one_hop() {
         let mut harness = new_harness(Ttl::Unlimited);
@@ -384,8 +392,8 @@ mod tests {
         assert_eq!(harness.indication(from(1, copy)).effects(), []);
     }
 
-    /// A restarted node numbers its messages from 0 again, and ignores returning messages from its earlier
-    /// incarnations.
+    /// A restarted node numbers its messages from 0 again, and ignores returning messages from its
+    /// earlier incarnations.
     #[test]
     fn distinguishes_origin_incarnations() {
         let mut harness = new_harness(Ttl::Unlimited);
@@ -463,8 +471,8 @@ mod tests {
             }
         }
 
-        /// Multicasts from node 0 and delivers all copies. `next(n)` selects which of the `n` copies in flight arrives
-        /// next.
+        /// Multicasts from node 0 and delivers all copies. `next(n)` selects which of the `n`
+        /// copies in flight arrives next.
         fn run(mut self, mut next: impl FnMut(usize) -> usize) -> TestNetwork {
             let multicast = Transmit { to: Group::All, msg: 7 };
             self.harnesses[0].request(multicast);
@@ -542,9 +550,9 @@ mod tests {
         }
     }
 
-    /// A flood reaches exactly the nodes within its TTL. If all hops have the same delay, the first copy has the
-    /// highest TTL. In that case, the flood takes 2E-(N-1) messages if the initial TTL exceeds the distance to the
-    /// farthest node.
+    /// A flood reaches exactly the nodes within its TTL. If all hops have the same delay, the first
+    /// copy has the highest TTL. In that case, the flood takes 2E-(N-1) messages if the initial TTL
+    /// exceeds the distance to the farthest node.
     #[test]
     fn limited_flood_reaches_nodes_within_ttl() {
         let mut forwarded_again = 0;
@@ -558,8 +566,8 @@ mod tests {
                     distances.iter().map(|distance| u32::from(*distance <= hops)).collect();
                 let in_order = TestNetwork::new(&overlay, Ttl::Hops(hops)).run(|_| 0);
                 assert_eq!(in_order.deliveries, within_ttl);
-                // Each node closer than the hop limit forwards to all neighbors except the one from which it received
-                // the message.
+                // Each node closer than the hop limit forwards to all neighbors except the one from
+                // which it received the message.
                 let cost: u32 = (0..overlay.nodes())
                     .filter(|node| distances[*node as usize] < hops)
                     .map(|node| overlay.degree(NodeId(node)) - u32::from(node > 0))

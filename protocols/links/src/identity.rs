@@ -1,6 +1,7 @@
 //! A protocol that forwards requests and indications between the workload and a link, unchanged.
 //!
-//! Scenarios use it to test links directly: the workload sends messages, and the link's properties are checked.
+//! Scenarios use it to test links directly: the workload sends messages, and the link's properties
+//! are checked.
 
 use core::marker::PhantomData;
 

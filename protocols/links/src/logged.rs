@@ -1,16 +1,18 @@
-//! A reliable link for the crash-recovery model. It writes each message to stable storage before delivering it.
+//! A reliable link for the crash-recovery model. It writes each message to stable storage before
+//! delivering it.
 //!
-//! * Source: Cachin, Guerraoui and Rodrigues, algorithm 2.3 (Log Delivered), with the acks and bounded receiver state
-//!   of [`ReliableLink`].
+//! * Source: Cachin, Guerraoui and Rodrigues, algorithm 2.3 (Log Delivered), with the acks and
+//!   bounded receiver state of [`ReliableLink`].
 //! * Requires: fair-loss links.
 //! * Provides: logged reliable links (LPL1 to LPL3).
-//! * Cost: the same as [`ReliableLink`], plus one disk write per delivery, before the indication and the ack.
-//! * Fault model: crash-recovery. The sender's state is volatile, because LPL1 applies only to senders that never
-//!   crash.
+//! * Cost: the same as [`ReliableLink`], plus one disk write per delivery, before the indication
+//!   and the ack.
+//! * Fault model: crash-recovery. The sender's state is volatile, because LPL1 applies only to
+//!   senders that never crash.
 //!
-//! A process can crash between the write and the indication, so it redelivers the last logged message after a restart.
-//! The layer above may therefore receive that message once per incarnation. The textbook algorithm is similar: it
-//! passes the entire log to the layer above.
+//! A process can crash between the write and the indication, so it redelivers the last logged
+//! message after a restart. The layer above may therefore receive that message once per
+//! incarnation. The textbook algorithm is similar: it passes the entire log to the layer above.
 //!
 //! [`ReliableLink`]: super::ReliableLink
 
@@ -21,8 +23,8 @@ use super::arq::{
     Arq, ArqLayer, DeliveryRecord, Frame, ReceiverState, RetransmissionConfig, Retransmit,
 };
 
-/// The persistent state of a logged link: the sequence numbers of all delivered messages, and the last delivered
-/// message.
+/// The persistent state of a logged link: the sequence numbers of all delivered messages, and the
+/// last delivered message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct DeliveredLog<M> {
     receiver_state: ReceiverState,
@@ -71,8 +73,8 @@ impl<M: Payload> LoggedLink<M> {
         LoggedLink { arq: Arq::new(config) }
     }
 
-    /// Returns the size of the receiver state in bytes. It depends on the number of senders, but not on the number of
-    /// messages.
+    /// Returns the size of the receiver state in bytes. It depends on the number of senders, but
+    /// not on the number of messages.
     #[must_use]
     pub fn receiver_state_bytes(&self) -> usize {
         self.arq.receiver_state_bytes()
@@ -161,8 +163,8 @@ mod tests {
         assert!(matches!(effects[..], [Effect::Persist(_), DELIVERED, Effect::Request(_)]));
     }
 
-    /// After a crash between the write and the indication, the next incarnation delivers the message and drops its
-    /// retransmission.
+    /// After a crash between the write and the indication, the next incarnation delivers the
+    /// message and drops its retransmission.
     #[test]
     fn redelivers_only_last_message_after_restart() {
         let mut harness = new_harness();
@@ -177,8 +179,8 @@ mod tests {
                 matches!(duplicate_effects[..], [Effect::Request(_)]),
                 "a duplicate is only acknowledged"
             );
-            // The log includes the `base` of the sender's window, which is 1. Sequence number 0 is below it, and
-            // therefore counts as already delivered or abandoned.
+            // The log includes the `base` of the sender's window, which is 1. Sequence number 0 is
+            // below it, and therefore counts as already delivered or abandoned.
             assert!(!restarted.indication(data_arrival(0, 0)).effects().contains(&DELIVERED));
             let effects =
                 restarted.indication(data_arrival(3 + u64::from(incarnation), 1)).effects();

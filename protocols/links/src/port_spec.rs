@@ -14,8 +14,8 @@ use kernel::text::Text;
 
 use crate::property::{Guarantees, assertable, checker};
 
-/// The port of a link that scenarios test directly. A protocol that offers `Link<Text, Q>` offers this port with
-/// `.offering()`.
+/// The port of a link that scenarios test directly. A protocol that offers `Link<Text, Q>` offers
+/// this port with `.offering()`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct PointToPoint<Q>(PhantomData<fn() -> Q>);
 

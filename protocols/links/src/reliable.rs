@@ -1,23 +1,25 @@
 //! A reliable link that uses acks, retransmits unacknowledged messages and drops duplicates.
 //!
-//! Unlike the textbook algorithm, this link stops retransmitting when an ack arrives, so it becomes idle once all
-//! messages are acknowledged. It also replaces the unbounded `delivered` set with a watermark and a sliding window.
+//! Unlike the textbook algorithm, this link stops retransmitting when an ack arrives, so it becomes
+//! idle once all messages are acknowledged. It also replaces the unbounded `delivered` set with a
+//! watermark and a sliding window.
 //!
 //! * Sources: Cachin, Guerraoui and Rodrigues, algorithm 2.2; RFC 6298 (retransmission timeout).
 //! * Requires: fair-loss links.
-//! * Provides: reliable links (PL1 to PL3). Over authenticated fair-loss links, it provides authenticated reliable links
-//!   (AL1 to AL3).
-//! * Cost: 2 messages without loss. With loss probability p for messages and q for acks, it takes 1/((1−p)(1−q))
-//!   transmissions and 1/(1−q) acks on average. Delivery takes one message delay if the first copy arrives.
+//! * Provides: reliable links (PL1 to PL3). Over authenticated fair-loss links, it provides
+//!   authenticated reliable links (AL1 to AL3).
+//! * Cost: 2 messages without loss. With loss probability p for messages and q for acks, it takes
+//!   1/((1−p)(1−q)) transmissions and 1/(1−q) acks on average. Delivery takes one message delay if
+//!   the first copy arrives.
 //! * Fault model: crash-stop, with any number of crashes.
 //!
 //! # Limitations
 //!
-//! The state is volatile. A restarted process loses its unacknowledged messages, and may redeliver messages whose acks
-//! were lost. [`LoggedLink`] remembers its deliveries across restarts.
+//! The state is volatile. A restarted process loses its unacknowledged messages, and may redeliver
+//! messages whose acks were lost. [`LoggedLink`] remembers its deliveries across restarts.
 //!
-//! The link retransmits forever to a receiver that has crashed permanently. Setting `max_attempts` prevents this, but
-//! the link then no longer guarantees PL1.
+//! The link retransmits forever to a receiver that has crashed permanently. Setting `max_attempts`
+//! prevents this, but the link then no longer guarantees PL1.
 //!
 //! [`LoggedLink`]: super::LoggedLink
 
@@ -53,8 +55,8 @@ impl<M: Payload, B: Upgradable> ReliableLink<M, B> {
         ReliableLink { arq: Arq::new(config), marker: PhantomData }
     }
 
-    /// Returns the size of the receiver state in bytes. It depends on the number of senders, but not on the number of
-    /// messages.
+    /// Returns the size of the receiver state in bytes. It depends on the number of senders, but
+    /// not on the number of messages.
     #[must_use]
     pub fn receiver_state_bytes(&self) -> usize {
         self.arq.receiver_state_bytes()
@@ -159,8 +161,8 @@ mod tests {
         assert_eq!(harness.indication(ack).effects(), [], "a duplicate ack is ignored");
     }
 
-    /// If the link acknowledged and dropped a reordered message, the sender would stop retransmitting and the message
-    /// would be lost.
+    /// If the link acknowledged and dropped a reordered message, the sender would stop
+    /// retransmitting and the message would be lost.
     #[test]
     fn delivers_reordered_messages() {
         let mut harness = fixed_rto_harness();
@@ -172,8 +174,8 @@ mod tests {
         }
     }
 
-    /// PL2: a duplicate is not delivered. The receiver still acknowledges it, because the first ack may have been lost.
-    /// The new ack echoes the duplicate's attempt number.
+    /// PL2: a duplicate is not delivered. The receiver still acknowledges it, because the first ack
+    /// may have been lost. The new ack echoes the duplicate's attempt number.
     #[test]
     fn acknowledges_and_drops_duplicates() {
         let mut harness = fixed_rto_harness();
@@ -210,8 +212,8 @@ mod tests {
         assert_eq!(retransmitted, [retransmission(1), retransmission(2), arm_effect]);
     }
 
-    /// The send window holds 1,024 sequence numbers from the lowest unacknowledged one, and the backlog holds three
-    /// more messages.
+    /// The send window holds 1,024 sequence numbers from the lowest unacknowledged one, and the
+    /// backlog holds three more messages.
     #[test]
     fn send_window_and_backlog_are_bounded() {
         let mut harness = fixed_rto_harness();
@@ -253,7 +255,8 @@ mod tests {
             timeouts(harness.request(transmit_to_peer(7)).effects()),
             [SimDuration::from_millis(200)]
         );
-        // The retransmission doubles the timeout. The scripted draw selects the lowest jitter, -10%.
+        // The retransmission doubles the timeout. The scripted draw selects the lowest jitter,
+        // -10%.
         let harness = harness.choices(&[0]).advance(SimDuration::from_millis(200));
         assert_eq!(timeouts(harness.timer(Retransmit).effects()), [SimDuration::from_millis(360)]);
         // The second transmission is acknowledged after 40 ms, so SRTT = 40 ms and RTTVAR = 20 ms.
@@ -293,15 +296,15 @@ mod tests {
         harness.request(transmit_to_peer(7)).effects();
         // An ack for a message from the previous incarnation is ignored.
         assert_eq!(harness.indication(arrival_from_peer(Frame::Ack(id(0, 0)))).effects(), []);
-        // The peer restarts. Its sequence numbers start at 0 again, and frames from its previous incarnation are
-        // dropped.
+        // The peer restarts. Its sequence numbers start at 0 again, and frames from its previous
+        // incarnation are dropped.
         for (stamp, is_new) in [(id(0, 0), true), (id(1, 0), true), (id(0, 1), false)] {
             let effects = harness.indication(arrival_from_peer(data_frame(stamp, 0, 7))).effects();
             assert_eq!(effects.contains(&deliver_effect(7)), is_new, "{stamp:?}");
         }
         assert_eq!(harness.marks(), ["link_stale_incarnation"]);
-        // A restarted receiver has no record of the messages that it received earlier, so it resumes at the `base`
-        // that the sender puts in each frame.
+        // A restarted receiver has no record of the messages that it received earlier, so it
+        // resumes at the `base` that the sender puts in each frame.
         let effects =
             harness.indication(arrival_from_peer(data_frame(id(1, 90_000), 89_999, 9))).effects();
         assert_eq!(effects, [deliver_effect(9), send_effect(1, Frame::Ack(id(1, 90_000)))]);

@@ -1,5 +1,5 @@
-//! The routing layer of an [`AnyLink`](super::AnyLink), selected at run time. It either sends directly to neighbors or
-//! floods messages through the overlay.
+//! The routing layer of an [`AnyLink`](super::AnyLink), selected at run time. It either sends
+//! directly to neighbors or floods messages through the overlay.
 
 use alloc::boxed::Box;
 use core::convert::identity;
@@ -18,11 +18,13 @@ const WRONG_ROUTING_MODE: &str = "routing_mode_mismatch";
 /// A message between two neighbors.
 #[payload]
 #[derive(Display)]
-#[serde(rename = "Either")] // If a type's serde name is `Either`, the message kind is taken from the inner value.
+// If a type's serde name is `Either`, the message kind is taken from the inner value.
+#[serde(rename = "Either")]
 pub enum Hop<M> {
     /// A message addressed to the neighbor itself.
     Direct(M),
-    /// A flooded message, which the neighbor may forward. It is boxed to keep direct messages small.
+    /// A flooded message, which the neighbor may forward. It is boxed to keep direct messages
+    /// small.
     Flooded(Box<Flooded<M>>),
 }
 
@@ -38,7 +40,8 @@ impl<M> Hop<M> {
 
 /// The routing layer of one node. All nodes must use the same routing mode.
 ///
-/// If a message's sender uses a different mode, the layer drops the message with the mark `routing_mode_mismatch`.
+/// If a message's sender uses a different mode, the layer drops the message with the mark
+/// `routing_mode_mismatch`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct RoutingLayer {
     flooding: Option<Flooding<AnyFrame<AnyMessage>, FairLoss>>,

@@ -1,13 +1,15 @@
-//! An adapter for a link that also carries the messages of another protocol, which this process does not run.
+//! An adapter for a link that also carries the messages of another protocol, which this process
+//! does not run.
 //!
-//! For example, clients and servers in a cluster use the same link type, but clients ignore server-to-server messages.
+//! For example, clients and servers in a cluster use the same link type, but clients ignore
+//! server-to-server messages.
 
 use core::marker::PhantomData;
 
 use kernel::prelude::*;
 
-/// A stateless layer that passes on messages of type `M`. It drops messages of type `N` with the mark
-/// `link_wrong_role`.
+/// A stateless layer that passes on messages of type `M`. It drops messages of type `N` with the
+/// mark `link_wrong_role`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct SharedLink<N, M, Q> {
     others: PhantomData<fn() -> N>,

@@ -1,8 +1,8 @@
-//! Links as standalone protocols. The workload sends point-to-point messages, and the checkers verify the link's
-//! properties.
+//! Links as standalone protocols. The workload sends point-to-point messages, and the checkers
+//! verify the link's properties.
 //!
-//! As with any protocol, the scenario chooses the link implementation. For example, a scenario can use
-//! `links: Weaker(..)` to show how a weaker link violates the properties.
+//! As with any protocol, the scenario chooses the link implementation. For example, a scenario can
+//! use `links: Weaker(..)` to show how a weaker link violates the properties.
 
 use kernel::prelude::*;
 use kernel::text::Text;

@@ -1,5 +1,5 @@
-//! The stable storage of an [`AnyLink`](super::AnyLink). These types carry the message type, so that a driver can
-//! deserialize the type-erased contents.
+//! The stable storage of an [`AnyLink`](super::AnyLink). These types carry the message type, so
+//! that a driver can deserialize the type-erased contents.
 //!
 //! The contents are boxed to keep the types small, because most links persist nothing.
 

@@ -2,13 +2,14 @@
 //!
 //! * Source: Cachin, Guerraoui and Rodrigues, algorithm 2.1 (Retransmit Forever).
 //! * Requires: fair-loss links.
-//! * Provides: stubborn links (SL1 and SL2). Duplicates are delivered; a reliable link on top removes them.
-//! * Cost: one transmission per interval for every message ever sent, so the link never becomes idle. Delivery takes
-//!   one message delay if the first copy arrives.
+//! * Provides: stubborn links (SL1 and SL2). Duplicates are delivered; a reliable link on top
+//!   removes them.
+//! * Cost: one transmission per interval for every message ever sent, so the link never becomes
+//!   idle. Delivery takes one message delay if the first copy arrives.
 //! * Fault model: crash-stop, with any number of crashes.
 //!
-//! With [`RetransmitUntil::Acked`], retransmission stops at the first ack. A correct receiver then delivers each
-//! message at least once instead of infinitely often, so SL1 does not strictly hold.
+//! With [`RetransmitUntil::Acked`], retransmission stops at the first ack. A correct receiver then
+//! delivers each message at least once instead of infinitely often, so SL1 does not strictly hold.
 
 use alloc::collections::BTreeMap;
 
@@ -25,8 +26,9 @@ pub struct StubbornConfig {
     pub interval: SimDuration,
     /// The condition that ends the retransmission of a message.
     pub until: RetransmitUntil,
-    /// The maximum number of messages kept for retransmission. Further messages are dropped. A group send counts as one
-    /// message with `RetransmitUntil::Forever`, and as one message per receiver with `RetransmitUntil::Acked`.
+    /// The maximum number of messages kept for retransmission. Further messages are dropped. A
+    /// group send counts as one message with `RetransmitUntil::Forever`, and as one message per
+    /// receiver with `RetransmitUntil::Acked`.
     pub max_messages: u32,
 }
 

@@ -21,7 +21,8 @@ const RELIABLE: RetransmissionConfig = RetransmissionConfig {
     congestion_control: CongestionControl::Disabled,
 };
 
-/// Returns a job in which each of the first `nodes` nodes periodically sends the numbers 0, 1, … to the given group.
+/// Returns a job in which each of the first `nodes` nodes periodically sends the numbers 0, 1, … to
+/// the given group.
 fn periodic_sends(nodes: u32, to: Group, period: SimDuration, messages: u64) -> Job<Transmit<u64>> {
     let until = MS.saturating_add(period.saturating_mul(messages));
     Job {
@@ -44,8 +45,8 @@ fn reordering_delay() -> Sampler {
     Delay::Uniform { min, max }.sampler().expect("the delay distribution should be valid")
 }
 
-/// At any loss and duplication rate, each message is delivered once, the link becomes quiescent, and the receiver's
-/// state is limited to one window of sequence numbers.
+/// At any loss and duplication rate, each message is delivered once, the link becomes quiescent,
+/// and the receiver's state is limited to one window of sequence numbers.
 fn a_reliable_link_delivers_each_message_once(messages: u64) {
     for (loss, duplicate) in [0, 10, 30, 50].into_iter().flat_map(|loss| [(loss, 0), (loss, 10)]) {
         let case = format!("loss {loss} %, duplication {duplicate} %");
@@ -53,8 +54,8 @@ fn a_reliable_link_delivers_each_message_once(messages: u64) {
         setup.network.default_channel.loss = percent(loss).into();
         setup.network.default_channel.duplicate = percent(duplicate);
         setup.network.default_channel.latency = reordering_delay();
-        // All messages are sent within 10 s. A link that treated every loss as a reason to back off would take minutes
-        // at 50% loss and exceed this limit.
+        // All messages are sent within 10 s. A link that treated every loss as a reason to back off
+        // would take minutes at 50% loss and exceed this limit.
         setup.limits.max_time = SimDuration::from_secs(60);
         let mut sim = Sim::new(setup, |_| ReliableLink::<u64>::new(RELIABLE));
         let to = Group::One(NodeId(1));
@@ -75,8 +76,8 @@ fn a_reliable_link_delivers_each_message_once(messages: u64) {
         for error_mark in ["link_above_window", "link_backlog_full", "link_wrong_frame_type"] {
             assert!(!outcome.marks.contains_key(error_mark), "{case}");
         }
-        // The receiver stores a watermark and 1,024 bits for the one sender. The sender receives no data, so it has no
-        // receiver state.
+        // The receiver stores a watermark and 1,024 bits for the one sender. The sender receives no
+        // data, so it has no receiver state.
         assert_eq!(sim.node(NodeId(0)).receiver_state_bytes(), 0, "{case}");
         assert!(sim.node(NodeId(1)).receiver_state_bytes() <= 152, "{case}");
     }
@@ -84,7 +85,8 @@ fn a_reliable_link_delivers_each_message_once(messages: u64) {
 
 in_both_tiers!(a_reliable_link_delivers_each_message_once, 1_500, 10_000);
 
-/// The CGR construction: a stubborn link retransmits forever, and the layer above delivers each message once.
+/// The CGR construction: a stubborn link retransmits forever, and the layer above delivers each
+/// message once.
 #[test]
 fn eliminating_duplicates_makes_a_stubborn_link_reliable() {
     let mut setup = Setup::new(2, 3);
@@ -122,7 +124,8 @@ fn eliminating_duplicates_makes_a_stubborn_link_reliable() {
     }
 }
 
-/// Every link that `AnyLink` supports meets its guarantee under loss, duplication, reordering and a crash.
+/// Every link that `AnyLink` supports meets its guarantee under loss, duplication, reordering and a
+/// crash.
 #[test]
 fn every_link_meets_its_guarantee() {
     fn assert_guarantee<Q: Guarantees>(config: LinkConfig, fault_percent: u32) {
@@ -147,7 +150,8 @@ fn every_link_meets_its_guarantee() {
         }
         for (info, verdict) in Q::GUARANTEED.iter().zip(sim.run().verdicts) {
             let result = verdict.result;
-            // The fair-loss check needs a hundred sends of one message, which this workload does not have.
+            // The fair-loss check needs a hundred sends of one message, which this workload does
+            // not have.
             let is_unexercised = info.name == "fair_loss" && result == CheckResult::NotExercised;
             let held = matches!(result, CheckResult::Held(_));
             assert!(held || is_unexercised, "{config:?} {}: {result:?}", info.name);
@@ -173,8 +177,9 @@ fn every_link_meets_its_guarantee() {
     assert_guarantee::<Authenticated>(LinkConfig::Authenticated(RELIABLE), 20);
 }
 
-/// Checks ARQ with independent loss rates p for data and q for acks. With a fixed timeout above the round-trip time and
-/// one message in flight, a message takes 1/((1−p)(1−q)) transmissions and 1/(1−q) acks.
+/// Checks ARQ with independent loss rates p for data and q for acks. With a fixed timeout above the
+/// round-trip time and one message in flight, a message takes 1/((1−p)(1−q)) transmissions and
+/// 1/(1−q) acks.
 #[test]
 #[ignore = "slow: statistical"]
 fn transmission_and_ack_counts_match_theory() {
@@ -193,8 +198,8 @@ fn transmission_and_ack_counts_match_theory() {
                     ..RELIABLE
                 };
                 let mut sim = Sim::new(setup, |_| ReliableLink::<u64>::new(config));
-                // Messages are 300 ms apart, which leaves time for a hundred attempts. In practice, only one message
-                // is ever in flight.
+                // Messages are 300 ms apart, which leaves time for a hundred attempts. In practice,
+                // only one message is ever in flight.
                 let to = Group::One(NodeId(1));
                 sim.add_job(periodic_sends(1, to, SimDuration::from_millis(300), messages_per_run));
                 let outcome = sim.run();

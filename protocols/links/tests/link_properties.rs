@@ -1,4 +1,5 @@
-//! Link properties: each mutant violates exactly the expected property, and the checkers track obligations correctly.
+//! Link properties: each mutant violates exactly the expected property, and the checkers track
+//! obligations correctly.
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -92,8 +93,8 @@ impl<Q: Guarantee> Mutant<Q> {
     }
 }
 
-/// Runs the link and returns the names of the guarantees that it violated. The workload sends one message many times,
-/// then two distinct messages.
+/// Runs the link and returns the names of the guarantees that it violated. The workload sends one
+/// message many times, then two distinct messages.
 fn violated_properties<Q: Guarantees, P: Node<Offers = Link<u8, Q>>>(
     setup: Setup,
     program: impl Fn() -> P,
@@ -193,9 +194,9 @@ fn weaker_links_allow_more_behaviors() {
     assert_eq!(violations_for_bug::<Stubborn>(Bug::None), ["stubborn_delivery"]);
 }
 
-/// A model of a buggy ordered link from a well-known library. The link acknowledges every message, but delivers a
-/// message only if it is newer than all earlier deliveries. A reordered message is therefore acknowledged and then
-/// lost.
+/// A model of a buggy ordered link from a well-known library. The link acknowledges every message,
+/// but delivers a message only if it is newer than all earlier deliveries. A reordered message is
+/// therefore acknowledged and then lost.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct AckAndDropLink {
     next: u32,
@@ -350,7 +351,8 @@ fn log_replay_is_not_a_duplicate() {
     assert_eq!((case(5), case(6)), ("held", "violated"));
 }
 
-/// After a crash between the write and the indication, the log replay is the first and only delivery.
+/// After a crash between the write and the indication, the log replay is the first and only
+/// delivery.
 #[test]
 fn delivery_only_by_log_replay_counts_once() {
     for (name, once, twice) in
@@ -363,8 +365,8 @@ fn delivery_only_by_log_replay_counts_once() {
     }
 }
 
-/// A process that recovers counts as correct, so its messages must still be delivered. The exception is a logged link,
-/// which guarantees delivery only if the sender never crashed.
+/// A process that recovers counts as correct, so its messages must still be delivered. The
+/// exception is a logged link, which guarantees delivery only if the sender never crashed.
 #[test]
 fn only_permanent_crashes_cancel_obligations() {
     let result = |node: u32, recovers: bool, logged: bool| {
@@ -411,8 +413,8 @@ fn reliable_delivery_counts_identical_messages_and_checks_deadline() {
     );
 }
 
-/// If neither process crashes, skipping a message violates FIFO order. After a crash, messages may be skipped, and only
-/// an out-of-order delivery is a violation.
+/// If neither process crashes, skipping a message violates FIFO order. After a crash, messages may
+/// be skipped, and only an out-of-order delivery is a violation.
 #[test]
 fn order_is_checked_per_incarnation() {
     let mut harness = Harness::<Fifo>::for_property("fifo_delivery");
@@ -432,7 +434,8 @@ fn order_is_checked_per_incarnation() {
     );
 }
 
-/// Authenticity exempts messages attributed to a Byzantine process. No other process may be impersonated.
+/// Authenticity exempts messages attributed to a Byzantine process. No other process may be
+/// impersonated.
 #[test]
 fn authenticity_protects_non_byzantine_senders() {
     for (name, expected) in [("authenticity", "not exercised"), ("no_creation", "violated")] {

@@ -1,4 +1,5 @@
-//! Tests links under crash-recovery. Each test repeats a run once per effect, and injects a crash after that effect.
+//! Tests links under crash-recovery. Each test repeats a run once per effect, and injects a crash
+//! after that effect.
 
 use kernel::overlay::Overlay;
 use kernel::port::{Ind, Req};
@@ -25,8 +26,8 @@ type WireMessage<Q> = Arrival<<AnyLink<u8, Q> as Node>::Wire>;
 
 type Checker<Q> = Box<dyn Property<Link<u8, Q>>>;
 
-/// Two processes and the channel between them. The second process crashes after a given number of effects and recovers
-/// immediately.
+/// Two processes and the channel between them. The second process crashes after a given number of
+/// effects and recovers immediately.
 struct CrashFixture<Q: Guarantees> {
     config: LinkConfig,
     harnesses: [TestHarness<AnyLink<u8, Q>>; 2],
@@ -111,7 +112,8 @@ impl<Q: Guarantees> CrashFixture<Q> {
         panic!("the link did not become quiescent within 1,000 steps");
     }
 
-    /// Executes a node's effects as a driver would, and crashes node 1 when it reaches the crash point.
+    /// Executes a node's effects as a driver would, and crashes node 1 when it reaches the crash
+    /// point.
     fn execute_effects(&mut self, node: usize) {
         for effect in self.harnesses[node].effects() {
             if node == 1 && self.incarnations == 1 {
@@ -183,7 +185,8 @@ fn link_harness<Q: Guarantees>(config: LinkConfig, me: u32) -> TestHarness<AnyLi
     harness
 }
 
-/// Sends four concurrent messages, then two more after quiescence. Returns the violations for each crash point.
+/// Sends four concurrent messages, then two more after quiescence. Returns the violations for each
+/// crash point.
 fn violations_per_crash_point<Q: Guarantees>(config: LinkConfig) -> Vec<Vec<&'static str>> {
     let mut violations = Vec::new();
     for crash_after in 0.. {
@@ -198,8 +201,8 @@ fn violations_per_crash_point<Q: Guarantees>(config: LinkConfig) -> Vec<Vec<&'st
         }
         let second_phase = &fixture.delivered[first_phase_count..];
         let was_delivered = [4, 5].map(|msg| second_phase.contains(&msg));
-        // If the receiver crashes early, it announces its recovery before the second phase. Every link must then
-        // deliver the messages of that phase.
+        // If the receiver crashes early, it announces its recovery before the second phase. Every
+        // link must then deliver the messages of that phase.
         let crashed_late = crash_after >= 8;
         assert!(
             crashed_late || was_delivered == [true; 2],
@@ -228,7 +231,8 @@ fn a_reliable_link_may_deliver_twice_across_a_recovery() {
     assert!(violations.iter().all(|names| allowed.contains(&&names[..])));
 }
 
-/// Messages in flight when the receiver crashes are lost. No message is delivered twice or out of order.
+/// Messages in flight when the receiver crashes are lost. No message is delivered twice or out of
+/// order.
 #[test]
 fn fifo_link_drops_messages_of_old_incarnation_and_keeps_order() {
     let violations = violations_per_crash_point::<Fifo>(LinkConfig::Fifo(CONFIG));

@@ -13,7 +13,8 @@ use super::producer::{Producer, SendTimer};
 use crate::{MessageEvent, MessageId, MessagingRequest};
 
 impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
-    /// Adds a request to the send queue. With batching, the first request in the queue starts the linger timer.
+    /// Adds a request to the send queue. With batching, the first request in the queue starts the
+    /// linger timer.
     pub(super) fn enqueue(
         &mut self,
         id: MessageId,
@@ -87,8 +88,8 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
                     ConfirmStatus::Rejected => MessageEvent::Rejected(id),
                 });
             }
-            // A rejected request gets no reply. Remove the request from disk last, so that a crash cannot lose the
-            // rejection.
+            // A rejected request gets no reply. Remove the request from disk last, so that a crash
+            // cannot lose the rejection.
             if status == ConfirmStatus::Rejected
                 && self.awaiting_reply.remove(&id)
                 && self.settings.persist_requests
@@ -98,8 +99,9 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
         }
     }
 
-    /// Retries the events of a rejected batch individually, because a single event may have caused the rejection.
-    /// Events that exceed `max_in_flight` return to the send queue in their original order.
+    /// Retries the events of a rejected batch individually, because a single event may have caused
+    /// the rejection. Events that exceed `max_in_flight` return to the send queue in their original
+    /// order.
     fn retry_individually(
         &mut self,
         mut changes: Vec<(MessageId, MessagingRequest)>,
@@ -149,17 +151,17 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
         }
     }
 
-    /// Returns the number of queued requests in the next batch, or 0 if the batch is not full and the linger time has
-    /// not elapsed.
+    /// Returns the number of queued requests in the next batch, or 0 if the batch is not full and
+    /// the linger time has not elapsed.
     fn next_batch_len(&self) -> usize {
         let Some(batching) = self.settings.batching else {
             return 1;
         };
         let mut bytes = 0;
         let fits = |(id, request): &&(MessageId, MessagingRequest)| match request {
-            // A confirm identifies a batch only by its first message. Messages recovered after a crash are therefore
-            // sent individually. If they were batched, a late confirm for a batch sent before the crash could be
-            // mistaken for the confirm of a larger batch.
+            // A confirm identifies a batch only by its first message. Messages recovered after a
+            // crash are therefore sent individually. If they were batched, a late confirm for a
+            // batch sent before the crash could be mistaken for the confirm of a larger batch.
             _ if id.producer.incarnation != self.incarnation => false,
             MessagingRequest::Publish(publish) | MessagingRequest::Change(publish) => {
                 bytes += wire::size(publish) as u64;
@@ -191,7 +193,8 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
         }
     }
 
-    /// Builds the message that carries the batch `id` to a broker. Returns `None` if the batch is no longer in flight.
+    /// Builds the message that carries the batch `id` to a broker. Returns `None` if the batch is
+    /// no longer in flight.
     pub(super) fn build_message(&self, id: MessageId) -> Option<ProducerMessage> {
         Some(match &self.unconfirmed.get(&id)?[..] {
             [(_, MessagingRequest::Replay(replay))] => {

@@ -6,14 +6,14 @@ use kernel::settings::{ErrorKind, Reader};
 use serde::de::{Error, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// An opaque message body, represented by its size in bytes. It is serialized as zeros, so it uses as much bandwidth
-/// and disk space as real data.
+/// An opaque message body, represented by its size in bytes. It is serialized as zeros, so it uses
+/// as much bandwidth and disk space as real data.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct MessageBody(pub u32);
 
 impl MessageBody {
-    /// Creates a body from the value of the size parameter `keyword`. Reports a size above 1 MiB, because real networks
-    /// do not carry larger messages.
+    /// Creates a body from the value of the size parameter `keyword`. Reports a size above 1 MiB,
+    /// because real networks do not carry larger messages.
     pub fn from_size(bytes: u64, keyword: &'static str, reader: &dyn Reader) -> MessageBody {
         let size = u32::try_from(bytes).ok().filter(|size| *size <= 1 << 20);
         if size.is_none() {

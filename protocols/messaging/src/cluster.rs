@@ -15,7 +15,8 @@ impl<P: Port> Port for IndicationOnly<P> {
     type Indication = P::Indication;
 }
 
-/// The combined port of producers, a broker and consumers. Only producers accept the requests of `P`.
+/// The combined port of producers, a broker and consumers. Only producers accept the requests of
+/// `P`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct MessagingCluster<P>(PhantomData<fn() -> P>);
 

@@ -13,8 +13,9 @@ use crate::{MessageBody, Messaging, MessagingCluster, MessagingRequest, Replay};
 /// The broker node of a queue or an unreplicated log.
 pub(super) const BROKER: NodeId = NodeId(0);
 
-/// The properties that need an idempotent broker. A broker that is not idempotent enqueues a copy for every retry. This
-/// causes duplicates, and the copies can arrive faster than consumers process them.
+/// The properties that need an idempotent broker. A broker that is not idempotent enqueues a copy
+/// for every retry. This causes duplicates, and the copies can arrive faster than consumers process
+/// them.
 pub(super) const NEED_IDEMPOTENCE: &[&str] = &[
     "no_duplicate_effect",
     "key_order",
@@ -60,7 +61,8 @@ impl ProducerParameters {
     }
 }
 
-/// Returns `consumers`, or reports an error and returns a placeholder if the cluster is too small for them.
+/// Returns `consumers`, or reports an error and returns a placeholder if the cluster is too small
+/// for them.
 pub(super) fn fit_consumers(consumers: u32, reader: &dyn Reader) -> u32 {
     if reader.has_nodes_excluding("the broker", "consumers", consumers.into()) {
         consumers
@@ -79,8 +81,8 @@ pub(super) fn response_body(bytes: Option<u64>, reader: &dyn Reader) -> MessageB
     MessageBody::from_size(bytes.unwrap_or(0), "response_size", reader)
 }
 
-/// Reports a replay request for a consumer group that does not exist. `groups` is the number of consumer groups, or 0
-/// if the protocol is `Queue`.
+/// Reports a replay request for a consumer group that does not exist. `groups` is the number of
+/// consumer groups, or 0 if the protocol is `Queue`.
 pub(super) fn check_group(
     operation: &dyn Reader,
     request: &Req<MessagingCluster<Messaging>>,

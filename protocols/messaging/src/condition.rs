@@ -1,7 +1,7 @@
 //! Conditions on message headers, for bindings and subscription filters.
 //!
-//! Exact matching follows the headers exchange of AMQP 0-9-1, §3.1.3.4. Numeric comparisons follow Amazon SNS
-//! subscription filter policies and Jakarta Messaging message selectors.
+//! Exact matching follows the headers exchange of AMQP 0-9-1, §3.1.3.4. Numeric comparisons follow
+//! Amazon SNS subscription filter policies and Jakarta Messaging message selectors.
 
 use core::cmp::Ordering;
 
@@ -10,8 +10,9 @@ use kernel::text::Text;
 
 use crate::split_header;
 
-/// A condition on the headers of a message. It is either an exact match, such as `format=pdf` or `urgent`, or a numeric
-/// comparison, such as `total>=100`. The operators are `<`, `<=`, `>`, `>=` and `!=`.
+/// A condition on the headers of a message. It is either an exact match, such as `format=pdf` or
+/// `urgent`, or a numeric comparison, such as `total>=100`. The operators are `<`, `<=`, `>`, `>=`
+/// and `!=`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum HeaderCondition {
     /// The message has exactly this header.
@@ -27,8 +28,8 @@ pub enum HeaderCondition {
     },
 }
 
-/// The comparison operators and the orderings that satisfy them. Longer operators come first, so that `<=` is not
-/// parsed as `<`.
+/// The comparison operators and the orderings that satisfy them. Longer operators come first, so
+/// that `<=` is not parsed as `<`.
 const OPERATORS: [(&str, &[Ordering]); 5] = [
     ("<=", &[Ordering::Less, Ordering::Equal]),
     (">=", &[Ordering::Greater, Ordering::Equal]),
@@ -81,7 +82,8 @@ impl HeaderCondition {
     }
 }
 
-/// Parses a decimal number with at most nine fractional digits, such as `120` or `-9.99`, and returns it in billionths.
+/// Parses a decimal number with at most nine fractional digits, such as `120` or `-9.99`, and
+/// returns it in billionths.
 fn parse_billionths(text: &str) -> Option<i128> {
     const DIGITS: usize = 9;
     let text = text.trim();

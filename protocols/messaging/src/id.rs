@@ -22,19 +22,21 @@ pub struct ProducerId {
     pub node: NodeId,
     /// The number of times that the producer has restarted.
     pub incarnation: u32,
-    /// The queue that holds this copy of the message, starting at 1. An exchange can route a message to several queues.
+    /// The queue that holds this copy of the message, starting at 1. An exchange can route a
+    /// message to several queues.
     ///
-    /// The value is 0 if there is only one queue, or if the message has not reached a broker yet. Values above
-    /// [`MAX_QUEUES`] identify the consumer groups of a log.
+    /// The value is 0 if there is only one queue, or if the message has not reached a broker yet.
+    /// Values above [`MAX_QUEUES`] identify the consumer groups of a log.
     pub queue: u8,
 }
 
 /// The maximum number of queues per broker.
 pub const MAX_QUEUES: u8 = 200;
 
-/// Decodes the wire format, which packs the queue into the lowest byte of one integer and the incarnation into the
-/// higher bytes. For most IDs, the packed integer takes no more bytes than either field would alone. The format keeps
-/// all 32 bits of the incarnation, because it can be any `u32` on real sockets.
+/// Decodes the wire format, which packs the queue into the lowest byte of one integer and the
+/// incarnation into the higher bytes. For most IDs, the packed integer takes no more bytes than
+/// either field would alone. The format keeps all 32 bits of the incarnation, because it can be any
+/// `u32` on real sockets.
 impl From<(NodeId, u64)> for ProducerId {
     fn from((node, packed): (NodeId, u64)) -> Self {
         let [queue, a, b, c, d, ..] = packed.to_le_bytes();
@@ -64,8 +66,8 @@ impl MessageId {
         self
     }
 
-    /// Returns the ID of this record as read by one consumer group. Groups are numbered from 1. Pass 0 if there is only
-    /// one group.
+    /// Returns the ID of this record as read by one consumer group. Groups are numbered from 1.
+    /// Pass 0 if there is only one group.
     #[must_use]
     pub const fn for_group(self, group: u8) -> Self {
         self.in_queue(match group {
@@ -76,8 +78,8 @@ impl MessageId {
 }
 
 impl ProducerId {
-    /// Returns the number of the consumer group that this copy of a record belongs to. Groups are numbered from 1.
-    /// Returns 0 if there is only one group.
+    /// Returns the number of the consumer group that this copy of a record belongs to. Groups are
+    /// numbered from 1. Returns 0 if there is only one group.
     #[must_use]
     pub const fn group(self) -> u8 {
         self.queue.saturating_sub(MAX_QUEUES)

@@ -1,9 +1,9 @@
-//! Message-oriented middleware: the parts shared by the [message queue](crate::queue) and the [partitioned
-//! log](crate::partitioned_log).
+//! Message-oriented middleware: the parts shared by the [message queue](crate::queue) and the
+//! [partitioned log](crate::partitioned_log).
 //!
-//! A cluster consists of a broker, consumers and producers. All of them report the progress of messages through the
-//! same [port](Messaging), so the same properties can be checked for queues and logs. Queues and logs also use the same
-//! [`Producer`].
+//! A cluster consists of a broker, consumers and producers. All of them report the progress of
+//! messages through the same [port](Messaging), so the same properties can be checked for queues
+//! and logs. Queues and logs also use the same [`Producer`].
 
 #![no_std]
 

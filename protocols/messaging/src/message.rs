@@ -1,4 +1,5 @@
-//! Messages that producers exchange with the broker, with consumers and with transaction participants.
+//! Messages that producers exchange with the broker, with consumers and with transaction
+//! participants.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -53,7 +54,8 @@ pub enum ProducerMessage {
         /// ID of the reply.
         id: MessageId,
     },
-    /// Consumer to producer: requests the details of a thin event, which is an event that only identifies a change.
+    /// Consumer to producer: requests the details of a thin event, which is an event that only
+    /// identifies a change.
     DetailsRequest(MessageId),
     /// Producer to consumer: the details of a thin event.
     DetailsResponse(MessageId, MessageBody),

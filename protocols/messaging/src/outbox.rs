@@ -1,8 +1,9 @@
 //! The durable state of a producer, including its transactional outbox.
 //!
-//! Source: Richardson 2018 ("Microservices patterns"), section 3.3. Changing state and publishing the corresponding
-//! event are two writes on two machines. A crash between the writes leaves the state and the published events
-//! inconsistent. The outbox pattern avoids this by persisting the event atomically with the state change.
+//! Source: Richardson 2018 ("Microservices patterns"), section 3.3. Changing state and publishing
+//! the corresponding event are two writes on two machines. A crash between the writes leaves the
+//! state and the published events inconsistent. The outbox pattern avoids this by persisting the
+//! event atomically with the state change.
 
 use alloc::collections::BTreeMap;
 
@@ -18,22 +19,24 @@ use crate::{MessageId, ProducerId, Publish};
 /// A strategy for publishing the event that describes a state change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum PublishStrategy {
-    /// Transactional outbox: the producer persists the event atomically with the change, and retransmits the event
-    /// until the broker accepts it.
+    /// Transactional outbox: the producer persists the event atomically with the change, and
+    /// retransmits the event until the broker accepts it.
     Outbox,
     /// Dual write: the producer changes its state and then publishes the event.
     StateFirst,
-    /// Dual write: the producer publishes the event, and changes its state once the broker has accepted the event.
+    /// Dual write: the producer publishes the event, and changes its state once the broker has
+    /// accepted the event.
     EventFirst,
-    /// The state lives in a separate database. The database and the broker participate in a [two-phase
-    /// commit](super::TransactionMessage).
+    /// The state lives in a separate database. The database and the broker participate in a
+    /// [two-phase commit](super::TransactionMessage).
     TwoPhaseCommit,
 }
 
 /// The durable state of a producer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Outbox {
-    /// Pending events, by ID. An event is pending until the broker accepts it or its transaction finishes.
+    /// Pending events, by ID. An event is pending until the broker accepts it or its transaction
+    /// finishes.
     pub events: BTreeMap<MessageId, Publish>,
     /// Event ID of the most recent state change.
     pub last_change: Option<MessageId>,

@@ -41,7 +41,8 @@ pub struct TransactionId {
 /// A selection of stored messages to redeliver.
 #[payload(Copy)]
 pub struct Replay {
-    /// The offset at which the replay starts. It refers to the dead-letter queue, or to each partition of a log.
+    /// The offset at which the replay starts. It refers to the dead-letter queue, or to each
+    /// partition of a log.
     pub start_offset: u64,
     /// The consumer group that receives the replay, starting at 1. The value 0 means all groups.
     pub group: u8,
@@ -129,7 +130,8 @@ impl fmt::Display for Publish {
 pub enum MessageEvent {
     /// A producer assigned an ID to a message and is sending it.
     Published(MessageId),
-    /// A producer received the broker's confirmation. The broker is now responsible for the message.
+    /// A producer received the broker's confirmation. The broker is now responsible for the
+    /// message.
     Accepted(MessageId),
     /// A producer received the broker's rejection of the message.
     Rejected(MessageId),
@@ -143,13 +145,15 @@ pub enum MessageEvent {
         attempt: u32,
         /// The message's position in its queue. Messages closer to the head have lower positions.
         queue_position: u64,
-        /// Whether a restarted consumer found the effect in its inbox. It may have reported the effect before the crash.
+        /// Whether a restarted consumer found the effect in its inbox. It may have reported the
+        /// effect before the crash.
         is_recovered: bool,
-        /// The number of effects that the node has written to its inbox, which identifies a recovered effect.
+        /// The number of effects that the node has written to its inbox, which identifies a
+        /// recovered effect.
         inbox_position: u64,
     },
-    /// The broker removed the message. For a queue, this means that no consumer processed it. A log removes both
-    /// processed and unprocessed records.
+    /// The broker removed the message. For a queue, this means that no consumer processed it. A log
+    /// removes both processed and unprocessed records.
     Removed {
         /// The message ID.
         id: MessageId,
@@ -169,8 +173,8 @@ pub enum MessageEvent {
     },
     /// A producer is about to change its state. The message with this ID will announce the change.
     Announced(MessageId),
-    /// A producer committed the state change that this message announces. After a restart, the producer repeats its
-    /// last `Committed` event.
+    /// A producer committed the state change that this message announces. After a restart, the
+    /// producer repeats its last `Committed` event.
     Committed(MessageId),
     /// The broker routed the message to these queues. Each queue holds a copy with a [separate
     /// ID](MessageId::in_queue).
@@ -178,7 +182,8 @@ pub enum MessageEvent {
     /// * If `id` identifies a copy, that copy has left its previous queue.
     /// * Otherwise, the message has entered these queues. Only the first such event counts.
     ///
-    /// A log with several consumer groups uses this event to list the groups that must read a record.
+    /// A log with several consumer groups uses this event to list the groups that must read a
+    /// record.
     Routed {
         /// The ID of the message or of one of its copies.
         id: MessageId,
@@ -187,7 +192,8 @@ pub enum MessageEvent {
     },
     /// A producer is waiting for the reply to this message.
     Requested(MessageId),
-    /// A producer received a reply and correlated it with this message. The event can be repeated after a crash.
+    /// A producer received a reply and correlated it with this message. The event can be repeated
+    /// after a crash.
     Replied(MessageId),
     /// The number of records with a given key, as counted by the node that indicates the event.
     Counted {
@@ -197,7 +203,8 @@ pub enum MessageEvent {
         count: u64,
         /// The consumer group, or 0 if there is only one group.
         group: u8,
-        /// The partition whose leader stores the count, or `None` if the count covers several partitions.
+        /// The partition whose leader stores the count, or `None` if the count covers several
+        /// partitions.
         partition: Option<u32>,
     },
     /// A log record was processed. This event represents the side effect of processing.
@@ -208,10 +215,12 @@ pub enum MessageEvent {
         key: Text,
         /// The partition and offset of the record.
         position: PartitionOffset,
-        /// The transaction that stored the result in the log, if any. A broker may report a stored result any number of times.
+        /// The transaction that stored the result in the log, if any. A broker may report a stored
+        /// result any number of times.
         transaction: Option<TransactionId>,
     },
-    /// The broker that indicates this event is now responsible for the processing results that are stored in a log.
+    /// The broker that indicates this event is now responsible for the processing results that are
+    /// stored in a log.
     ///
 
     /// Its `Counted` events replace all earlier counts of the same partition.
@@ -228,16 +237,16 @@ pub enum MessageEvent {
         /// The first field in the message that this consumer is not authorized to read, if any.
         forbidden_field: Option<Text>,
     },
-    /// A producer chose the partition for a record that it is about to publish. Only logs with one leader per
-    /// partition indicate this event.
+    /// A producer chose the partition for a record that it is about to publish. Only logs with one
+    /// leader per partition indicate this event.
     Partitioned {
         /// The message ID.
         id: MessageId,
         /// The index of the partition.
         partition: u32,
     },
-    /// A log broker is about to write a replay. The replay may take effect even if this broker fails before
-    /// it indicates `Replayed`.
+    /// A log broker is about to write a replay. The replay may take effect even if this broker
+    /// fails before it indicates `Replayed`.
     ReplayReceived {
         /// The ID of the replay request.
         id: MessageId,
@@ -259,7 +268,8 @@ pub enum RemovalReason {
     DeadLettered,
     /// The log's retention period expired, regardless of whether the record had been read.
     Deleted,
-    /// The record had been read, and log compaction replaced it with a later record with the same key.
+    /// The record had been read, and log compaction replaced it with a later record with the same
+    /// key.
     Compacted,
 }
 

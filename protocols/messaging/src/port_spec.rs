@@ -1,4 +1,5 @@
-//! The workload operations, properties and metrics of producer-consumer messaging, used by message queues and partitioned logs.
+//! The workload operations, properties and metrics of producer-consumer messaging, used by message
+//! queues and partitioned logs.
 
 use alloc::boxed::Box;
 use alloc::sync::Arc;
@@ -30,8 +31,8 @@ pub enum Operation {
     Change(MessageArguments),
     /// Make the broker redeliver the messages that it retains.
     Replay {
-        /// Offset from which to replay retained messages: the dead letters of a queue, or the records in each
-        /// partition of a log.
+        /// Offset from which to replay retained messages: the dead letters of a queue, or the
+        /// records in each partition of a log.
         #[setting(default = 0)]
         from: u64,
         /// Consumer group to replay to, as a 1-based index into `groups`. Default: all groups.

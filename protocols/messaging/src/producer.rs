@@ -1,15 +1,15 @@
 //! A producer, which retransmits each message until the broker confirms it.
 //!
-//! Source: RabbitMQ's publisher confirms; Kafka's `acks`, `max.in.flight.requests`, `batch.size` and `linger.ms`.
-//! Requires fair-loss links.
+//! Source: RabbitMQ's publisher confirms; Kafka's `acks`, `max.in.flight.requests`, `batch.size`
+//! and `linger.ms`. Requires fair-loss links.
 //!
 //! Cost without failures: 2 messages and two message delays per message or batch.
 //!
 //! Fault model: crash-recovery.
 //!
-//! Limitations: a crash loses all unconfirmed messages that are not in the producer's [`Outbox`]. The broker may or may
-//! not have received those messages. If several messages are in flight and one is lost, its retransmission arrives out
-//! of order.
+//! Limitations: a crash loses all unconfirmed messages that are not in the producer's [`Outbox`].
+//! The broker may or may not have received those messages. If several messages are in flight and
+//! one is lost, its retransmission arrives out of order.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
@@ -34,8 +34,8 @@ pub struct ProducerSettings {
     pub broker: NodeId,
     /// Mirror of the broker. Retransmissions go to both the broker and the mirror.
     pub mirror: Option<NodeId>,
-    /// Whether to wait for publisher confirms. If `false`, the producer sends each message once and treats it as
-    /// accepted. Events that describe state changes always wait for a confirm.
+    /// Whether to wait for publisher confirms. If `false`, the producer sends each message once and
+    /// treats it as accepted. Events that describe state changes always wait for a confirm.
     pub await_confirms: bool,
     /// Time to wait for a confirm before retransmitting.
     pub retry_interval: SimDuration,
@@ -47,14 +47,16 @@ pub struct ProducerSettings {
     pub strategy: PublishStrategy,
     /// Database that holds the producer's state, for two-phase commit.
     pub database: Option<NodeId>,
-    /// Whether to persist pending requests, so that the producer can match their replies after a crash.
+    /// Whether to persist pending requests, so that the producer can match their replies after a
+    /// crash.
     pub persist_requests: bool,
     /// Size of the `DetailsResponse` that a consumer receives for a thin event.
     pub details_size: MessageBody,
 }
 
 impl ProducerSettings {
-    /// Returns the participants of a transaction: the database, if it is a separate node, and the broker.
+    /// Returns the participants of a transaction: the database, if it is a separate node, and the
+    /// broker.
     pub(super) fn participants(&self) -> impl ExactSizeIterator<Item = NodeId> + use<> {
         let database = self.database.unwrap_or(self.broker);
         let duplicates = usize::from(database == self.broker);
@@ -62,14 +64,17 @@ impl ProducerSettings {
     }
 }
 
-/// The send timer of a message. It fires when the linger time or the retransmission timeout has elapsed.
+/// The send timer of a message. It fires when the linger time or the retransmission timeout has
+/// elapsed.
 #[payload(Copy)]
 #[display("send timeout {_0}")]
 pub struct SendTimer(pub MessageId);
 
-/// A producer, over links with the guarantee `Q`. `M` is the type of the other messages that the links carry.
+/// A producer, over links with the guarantee `Q`. `M` is the type of the other messages that the
+/// links carry.
 ///
-/// Marks `reply_unknown` for a reply to an unknown request, and `broker_message_rejected` for an unexpected message.
+/// Marks `reply_unknown` for a reply to an unknown request, and `broker_message_rejected` for an
+/// unexpected message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Producer<M, Q> {
     pub(super) settings: ProducerSettings,
@@ -180,10 +185,12 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
         node == self.settings.broker || Some(node) == self.settings.mirror
     }
 
-    /// Restores the persisted state and resends the unconfirmed events and pending requests in the outbox.
+    /// Restores the persisted state and resends the unconfirmed events and pending requests in the
+    /// outbox.
     fn on_boot(&mut self, boot: Boot<Outbox>, fx: &mut impl Effects<Self>) {
         self.incarnation = boot.incarnation;
-        // The producer may have crashed after it persisted the change but before it reported the commit.
+        // The producer may have crashed after it persisted the change but before it reported the
+        // commit.
         if let Some(last_change) = boot.disk.last_change {
             fx.indicate(MessageEvent::Committed(last_change));
         }
@@ -212,8 +219,8 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
         let seq = self.next_sequence;
         self.next_sequence += 1;
         let id = MessageId { producer, seq };
-        // Report the ID before the write. If the producer crashes after the write, its next incarnation publishes the
-        // event with this ID.
+        // Report the ID before the write. If the producer crashes after the write, its next
+        // incarnation publishes the event with this ID.
         if !matches!(request, MessagingRequest::Replay(_)) {
             fx.indicate(MessageEvent::Published(id));
         }
@@ -254,7 +261,8 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
         }
     }
 
-    /// Persists a state change, atomically with its outbox event if there is one, and reports the commit.
+    /// Persists a state change, atomically with its outbox event if there is one, and reports the
+    /// commit.
     pub(super) fn commit_change(
         id: MessageId,
         event: Option<Publish>,

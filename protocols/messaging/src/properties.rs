@@ -1,7 +1,7 @@
 //! Optional message properties, and the wire format of published messages.
 //!
-//! As in the content header of AMQP 0-9-1 (§4.2.6), flags mark the parts that are present, so absent parts take no
-//! space.
+//! As in the content header of AMQP 0-9-1 (§4.2.6), flags mark the parts that are present, so
+//! absent parts take no space.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -26,7 +26,8 @@ pub struct MessageProperties {
     pub headers: Vec<Text>,
     /// Whether the broker rejects the message if it cannot route it to any queue.
     pub mandatory: bool,
-    /// The delivery delay: the time that the message waits in a queue before consumers can receive it.
+    /// The delivery delay: the time that the message waits in a queue before consumers can receive
+    /// it.
     pub delay: SimDuration,
     /// The queue for the reply. Empty unless the message is a request.
     pub reply_to: Text,

@@ -75,7 +75,8 @@ fn retransmits_until_confirmed_then_sends_next() {
     assert_eq!(rejection_effects[1], Effect::Indicate(MessageEvent::Rejected(id(1))));
 }
 
-/// Publishes `requests` messages, fires the send timer of the last one, and returns the sizes of the batches sent.
+/// Publishes `requests` messages, fires the send timer of the last one, and returns the sizes of
+/// the batches sent.
 fn batch_sizes(batching: BatchConfig, requests: u32) -> Vec<usize> {
     let mut harness = TestHarness::new(TestProducer::new(ProducerSettings {
         batching: Some(batching),
@@ -102,13 +103,14 @@ fn batch_is_sent_when_full_or_after_linger() {
     let max_bytes = 2 * wire::size(&publish()) as u64;
     // The third message does not fit, so the first two are sent as a batch.
     assert_eq!(batch_sizes(BatchConfig { max_bytes, ..config }, 5), [2, 2, 1]);
-    // Each message exceeds `max_bytes` and is sent immediately. The timer then retransmits the last one.
+    // Each message exceeds `max_bytes` and is sent immediately. The timer then retransmits the last
+    // one.
     let max_bytes = 1;
     assert_eq!(batch_sizes(BatchConfig { max_bytes, ..config }, 2), [1, 1, 1]);
 }
 
-/// Returns the producer's effects for a state change, before and after the broker's confirm: `w` is a disk write, `c`
-/// is the `Committed` indication, and `m` is the message to the broker.
+/// Returns the producer's effects for a state change, before and after the broker's confirm: `w` is
+/// a disk write, `c` is the `Committed` indication, and `m` is the message to the broker.
 fn effect_order(strategy: PublishStrategy) -> [Vec<char>; 2] {
     let mut harness =
         TestHarness::new(TestProducer::new(ProducerSettings { strategy, ..SETTINGS }));

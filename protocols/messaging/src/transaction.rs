@@ -1,15 +1,17 @@
-//! Two-phase commit of a state change and its event: the database and the broker either both commit or both abort.
+//! Two-phase commit of a state change and its event: the database and the broker either both commit
+//! or both abort.
 //!
-//! Source: two-phase commit as in [`TwoPhaseCommit`](consensus::atomic_commit::TwoPhaseCommit), with participants as in
-//! X/Open XA 1991. The producer is the coordinator. Requires fair-loss links.
+//! Source: two-phase commit as in [`TwoPhaseCommit`](consensus::atomic_commit::TwoPhaseCommit),
+//! with participants as in X/Open XA 1991. The producer is the coordinator. Requires fair-loss
+//! links.
 //!
 //! Cost without failures: 8 messages and 8 disk writes per change.
 //!
 //! Fault model: crash-recovery with stable storage.
 //!
-//! Limitations: a participant that has voted to commit is in doubt until it receives the decision. While the
-//! coordinator is down, the database keeps the key locked and the broker withholds the event. No change can commit
-//! while either participant is down.
+//! Limitations: a participant that has voted to commit is in doubt until it receives the decision.
+//! While the coordinator is down, the database keeps the key locked and the broker withholds the
+//! event. No change can commit while either participant is down.
 
 use alloc::collections::{BTreeMap, VecDeque};
 
@@ -24,8 +26,8 @@ use crate::{MessageEvent, MessageId, MessagingRequest, Publish};
 
 /// The coordinator role.
 impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
-    /// Restores unfinished transactions after a restart and aborts the undecided ones. Every decision must be resent,
-    /// because the participants may not have received it.
+    /// Restores unfinished transactions after a restart and aborts the undecided ones. Every
+    /// decision must be resent, because the participants may not have received it.
     pub(super) fn recover_transactions(
         &mut self,
         started_transactions: &BTreeMap<MessageId, Publish>,
@@ -42,7 +44,8 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
         }
     }
 
-    /// Sends `Prepare` or the decision, depending on the phase, to the participants that have not responded.
+    /// Sends `Prepare` or the decision, depending on the phase, to the participants that have not
+    /// responded.
     pub(super) fn send_current_phase(&mut self, id: MessageId, fx: &mut impl Effects<Self>) {
         let Some([(_, MessagingRequest::Change(event))]) =
             self.unconfirmed.get(&id).map(|batch| &batch[..])
@@ -114,8 +117,8 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
         }
     }
 
-    /// Locks `key` and votes to commit. If another transaction holds the lock, the vote is deferred until the lock is
-    /// released.
+    /// Locks `key` and votes to commit. If another transaction holds the lock, the vote is deferred
+    /// until the lock is released.
     fn prepare(&mut self, id: MessageId, key: Text, fx: &mut impl Effects<Self>) {
         if self.locks.is_finished(id) {
             return;
@@ -184,7 +187,8 @@ mod tests {
     const BROKER: NodeId = NodeId(1);
     const DATABASE: NodeId = NodeId(2);
 
-    /// Boots node `me` of a three-node cluster from `disk`. Returns the harness and the effects of the boot.
+    /// Boots node `me` of a three-node cluster from `disk`. Returns the harness and the effects of
+    /// the boot.
     fn boot_node(me: NodeId, disk: Outbox) -> (TestHarness<P>, Vec<Effect<P>>) {
         let mut harness = TestHarness::new(P::new(ProducerSettings {
             broker: BROKER,
@@ -268,8 +272,8 @@ mod tests {
         }
     }
 
-    /// A second change to a key blocks until the first transaction is decided, even if the database restarts in
-    /// between.
+    /// A second change to a key blocks until the first transaction is decided, even if the database
+    /// restarts in between.
     #[test]
     fn database_locks_key_of_in_doubt_transaction() {
         let prepare = || TransactionMessage::Prepare(Publish::with_key("ann"));

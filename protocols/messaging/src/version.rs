@@ -1,8 +1,9 @@
-//! Message versions and forward compatibility: an old consumer release may not understand messages from a newer
-//! producer.
+//! Message versions and forward compatibility: an old consumer release may not understand messages
+//! from a newer producer.
 //!
-//! Source: Kleppmann 2017, chapter 4. A message carries its version in a header such as `version=2`. The default is
-//! version 1. A consumer starts at release 1, and each restart upgrades it to the next release.
+//! Source: Kleppmann 2017, chapter 4. A message carries its version in a header such as
+//! `version=2`. The default is version 1. A consumer starts at release 1, and each restart upgrades
+//! it to the next release.
 
 use crate::{Publish, split_header};
 
@@ -11,7 +12,8 @@ use crate::{Publish, split_header};
 pub enum UnknownVersionPolicy {
     /// The consumer acknowledges the message without processing it.
     Drop,
-    /// The processing attempt fails. A queue broker dead-letters the message after the maximum number of attempts.
+    /// The processing attempt fails. A queue broker dead-letters the message after the maximum
+    /// number of attempts.
     Fail,
     /// The consumer stops until it is restarted.
     Stop,

@@ -1,4 +1,5 @@
-//! Output commit: a broker withholds each output until the writes that precede it are durable or replicated.
+//! Output commit: a broker withholds each output until the writes that precede it are durable or
+//! replicated.
 //!
 //! Source: Strom and Yemini 1985 ("Optimistic recovery in distributed systems").
 
@@ -13,7 +14,8 @@ impl<T> Withheld<T> {
         Withheld(VecDeque::new())
     }
 
-    /// Withholds `output` until `required` writes have committed and all earlier outputs have been released.
+    /// Withholds `output` until `required` writes have committed and all earlier outputs have been
+    /// released.
     pub(super) fn push(&mut self, required: u64, output: T) {
         self.0.push_back((required, output));
     }

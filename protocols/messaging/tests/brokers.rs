@@ -37,7 +37,8 @@ trait Model {
     fn execute(&mut self, fields: &[&str]) -> String;
 }
 
-/// Asserts that the model reproduces every experiment, except those that demonstrate a documented difference.
+/// Asserts that the model reproduces every experiment, except those that demonstrate a documented
+/// difference.
 fn replay<M: Model>(recording: &str, min_agreeing: usize, new_model: impl Fn(&str) -> M) {
     let mut failures = Vec::new();
     let mut agreeing = 0;

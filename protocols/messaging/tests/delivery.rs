@@ -38,7 +38,8 @@ fn request_to_wrong_role_lists_node_roles() {
     );
 }
 
-/// Returns the diagnostics and help text for a 5-node scenario that sends `operation` to the last node.
+/// Returns the diagnostics and help text for a 5-node scenario that sends `operation` to the last
+/// node.
 fn request_diagnostics(protocol: &str, operation: &str) -> Vec<String> {
     let text = format!(
         "Scenario(name: \"names\", nodes: 5, protocol: {protocol}, workload: [(at: \"1ms\", node: \
@@ -96,7 +97,8 @@ fn emitted_events_must_not_form_a_cycle() {
     );
 }
 
-/// The first broker reports that a message moved to another queue, and crashes before its mirror learns of the move.
+/// The first broker reports that a message moved to another queue, and crashes before its mirror
+/// learns of the move.
 #[test]
 fn mirror_reports_message_locations() {
     let text = r#"Scenario(name: "letters", nodes: 6, network: (latency: Uniform(min: "1ms", max: "5ms")),
@@ -118,8 +120,8 @@ fn mirror_reports_message_locations() {
     }
 }
 
-/// A consumer with zero processing time never buffers a message. It must still report a buffer size of 0, so that the
-/// metric has a value.
+/// A consumer with zero processing time never buffers a message. It must still report a buffer size
+/// of 0, so that the metric has a value.
 #[test]
 fn empty_buffer_has_a_metric_value() {
     let text = r#"Scenario(name: "idle", nodes: 3, protocol: Queue,

@@ -1,9 +1,11 @@
 //! Acknowledgment tracking shared by the two uniform reliable multicast algorithms.
 //!
-//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.4 and 3.5 (the sets `pending`, `delivered` and `ack`).
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.4 and 3.5 (the sets `pending`, `delivered` and
+//! `ack`).
 //!
-//! A relayed message counts as an acknowledgment from the process that relayed it. A delivered message has already been
-//! relayed and needs no further work, so its payload and acknowledgments are discarded.
+//! A relayed message counts as an acknowledgment from the process that relayed it. A delivered
+//! message has already been relayed and needs no further work, so its payload and acknowledgments
+//! are discarded.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -45,8 +47,8 @@ impl<P: Payload> AckTracker<P> {
         DataMessage { id, payload }
     }
 
-    /// Records a received message as an acknowledgment by `from`. Returns `true` if the message is new, in which case
-    /// the caller must relay it.
+    /// Records a received message as an acknowledgment by `from`. Returns `true` if the message is
+    /// new, in which case the caller must relay it.
     pub(super) fn acknowledge(&mut self, from: NodeId, data: &DataMessage<P>) -> bool {
         if self.delivered.contains(data.id) {
             return false;
@@ -63,8 +65,8 @@ impl<P: Payload> AckTracker<P> {
             .or_insert_with(|| PendingMessage { payload, acked_by: BTreeSet::new() })
     }
 
-    /// If `can_deliver` accepts the acknowledgments of a pending message, marks the message as delivered and returns
-    /// its indication.
+    /// If `can_deliver` accepts the acknowledgments of a pending message, marks the message as
+    /// delivered and returns its indication.
     pub(super) fn try_deliver(
         &mut self,
         id: MsgId,

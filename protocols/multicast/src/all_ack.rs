@@ -1,17 +1,18 @@
-//! All-Ack Uniform Reliable Broadcast. A process relays each new message. It delivers the message once all processes
-//! that have not crashed have relayed it.
+//! All-Ack Uniform Reliable Broadcast. A process relays each new message. It delivers the message
+//! once all processes that have not crashed have relayed it.
 //!
-//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.4. Uses best-effort multicast and a perfect failure detector.
-//! Implements uniform reliable multicast (URB1 to URB4).
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.4. Uses best-effort multicast and a perfect
+//! failure detector. Implements uniform reliable multicast (URB1 to URB4).
 //!
-//! Cost: N(N−1) messages per multicast (N² including messages to self), plus heartbeats. Delivery takes two message
-//! delays without failures. A crash delays delivery until the crash is detected.
+//! Cost: N(N−1) messages per multicast (N² including messages to self), plus heartbeats. Delivery
+//! takes two message delays without failures. A crash delays delivery until the crash is detected.
 //!
 //! Model: fail-stop, any number of crashes.
 //!
-//! Limitations: the algorithm does not wait for suspected processes. A process that falsely suspects all others
-//! delivers without waiting for any of them. If that process then crashes before its messages arrive, no other process
-//! delivers, which violates URB4. If a crash is never detected, no process delivers, which violates URB1.
+//! Limitations: the algorithm does not wait for suspected processes. A process that falsely
+//! suspects all others delivers without waiting for any of them. If that process then crashes
+//! before its messages arrive, no other process delivers, which violates URB4. If a crash is never
+//! detected, no process delivers, which violates URB1.
 
 use alloc::collections::BTreeSet;
 use core::marker::PhantomData;
@@ -31,7 +32,8 @@ use crate::{BestEffort, Deliver, Multicast, MulticastPort, Uniform};
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct UniformAllAck<P, G> {
     acks: AckTracker<P>,
-    /// Processes detected as crashed. Delivery requires an acknowledgment from every process that is not in this set.
+    /// Processes detected as crashed. Delivery requires an acknowledgment from every process that
+    /// is not in this set.
     crashed: BTreeSet<NodeId>,
     lower_guarantee: PhantomData<fn() -> G>,
 }
@@ -180,8 +182,8 @@ mod tests {
         assert_eq!(harness.indication(delivery_from(2, message(1))).effects(), []);
     }
 
-    /// URB1 Validity: delivery does not wait for a crashed process, whether the crash is detected before or after the
-    /// message arrives.
+    /// URB1 Validity: delivery does not wait for a crashed process, whether the crash is detected
+    /// before or after the message arrives.
     #[test]
     fn crash_detection_unblocks_pending_messages() {
         let mut harness = TestHarness::new(Layer::new());

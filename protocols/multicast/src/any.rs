@@ -1,9 +1,10 @@
-//! A multicast layer whose algorithm is selected at run time. One type covers all algorithms, so the layer above is
-//! compiled only once.
+//! A multicast layer whose algorithm is selected at run time. One type covers all algorithms, so
+//! the layer above is compiled only once.
 //!
-//! Cost and fault model are those of the selected algorithm. As with [`AnyLink`](links::AnyLink), the declared
-//! guarantee is not checked against the algorithm. Users can therefore take an ordering layer that requires reliable
-//! multicast, run it over best-effort multicast, and observe the violations.
+//! Cost and fault model are those of the selected algorithm. As with [`AnyLink`](links::AnyLink),
+//! the declared guarantee is not checked against the algorithm. Users can therefore take an
+//! ordering layer that requires reliable multicast, run it over best-effort multicast, and observe
+//! the violations.
 
 use core::convert::identity;
 use core::marker::PhantomData;
@@ -22,8 +23,8 @@ pub enum MulticastKind {
     BestEffort,
     /// Eager reliable multicast: relays each message on first receipt.
     Eager,
-    /// Majority-ack uniform reliable multicast: relays each message on first receipt and delivers it once a majority
-    /// has relayed it.
+    /// Majority-ack uniform reliable multicast: relays each message on first receipt and delivers
+    /// it once a majority has relayed it.
     MajorityAck,
 }
 
@@ -81,7 +82,8 @@ impl<P: Payload, G: Guarantee> Protocol for AnyMulticast<P, G> {
     }
 }
 
-/// An algorithm that [`AnyMulticast`] can run, with conversions to and from the shared wire message.
+/// An algorithm that [`AnyMulticast`] can run, with conversions to and from the shared wire
+/// message.
 trait Algorithm<P: Payload>:
     Protocol<Offers = MulticastPort<P, Self::Offered>, Needs = Link<Self::Message, Reliable>>
 {
@@ -95,8 +97,8 @@ trait Algorithm<P: Payload>:
     fn unwrap(msg: AnyMulticastMessage<P>) -> Option<Self::Message>;
 }
 
-/// Implements [`Algorithm`]. The arguments are the stack type, its guarantee, its message type and the `Either` variant
-/// that wraps the message.
+/// Implements [`Algorithm`]. The arguments are the stack type, its guarantee, its message type and
+/// the `Either` variant that wraps the message.
 macro_rules! impl_algorithm {
     ($multicast:ty, $guarantee:ty, $message:ty, $variant:path) => {
         impl<P: Payload> Algorithm<P> for $multicast {
@@ -148,7 +150,8 @@ fn lift_effect<P: Payload, G: Guarantee, M: Algorithm<P>>(
 }
 
 impl MulticastKind {
-    /// Returns the fault tolerance of the algorithm. Only `MajorityAck` limits the number of crashes.
+    /// Returns the fault tolerance of the algorithm. Only `MajorityAck` limits the number of
+    /// crashes.
     pub(super) fn fault_tolerance(self, nodes: u32) -> Option<FaultTolerance> {
         (self == MulticastKind::MajorityAck).then(|| FaultTolerance::majority(nodes))
     }
@@ -157,7 +160,8 @@ impl MulticastKind {
 /// The display name of the configurable multicast layer.
 pub(super) const MULTICAST_LAYER: &str = "Basic | Eager | MajorityAck";
 
-/// The costs of an ordering layer that sends no additional messages. They equal those of the underlying multicast.
+/// The costs of an ordering layer that sends no additional messages. They equal those of the
+/// underlying multicast.
 pub(super) const COSTS: &[MessageCost] = &[
     MessageCost::new("n*(n-1)", "n*n", "1"),
     MessageCost::new("n-1", "n", "1").arguments("over: BestEffort"),
@@ -194,8 +198,9 @@ mod tests {
         harness.indication(Arrival { from, msg }).effects()
     }
 
-    /// Each kind runs the matching algorithm. Best-effort sends a bare payload, eager delivers and relays on first
-    /// receipt, and majority-ack delivers after two of three processes have relayed.
+    /// Each kind runs the matching algorithm. Best-effort sends a bare payload, eager delivers and
+    /// relays on first receipt, and majority-ack delivers after two of three processes have
+    /// relayed.
     #[test]
     fn runs_the_selected_algorithm() {
         let send_effect = |msg| {

@@ -1,14 +1,14 @@
 //! Basic Broadcast. The sender sends the message once to every process.
 //!
-//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.1. Uses reliable links. Implements best-effort multicast (BEB1 to
-//! BEB3).
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.1. Uses reliable links. Implements best-effort
+//! multicast (BEB1 to BEB3).
 //!
 //! Cost: N−1 messages per multicast (N including the message to self) and one message delay.
 //!
 //! Model: any number of crashes.
 //!
-//! Limitations: there is no agreement. If the sender crashes mid-multicast, some correct processes deliver the message
-//! and others never do.
+//! Limitations: there is no agreement. If the sender crashes mid-multicast, some correct processes
+//! deliver the message and others never do.
 
 use core::marker::PhantomData;
 

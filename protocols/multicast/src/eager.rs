@@ -1,15 +1,15 @@
 //! Eager Reliable Broadcast. Every process relays each message on first receipt.
 //!
-//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.3. Uses best-effort multicast. Implements reliable multicast (RB1 to
-//! RB4).
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.3. Uses best-effort multicast. Implements
+//! reliable multicast (RB1 to RB4).
 //!
-//! Cost: N²−1 messages per multicast in the book's version, or N(N−1) if the originator delivers immediately and sends
-//! only once. Delivery takes one message delay without failures.
+//! Cost: N²−1 messages per multicast in the book's version, or N(N−1) if the originator delivers
+//! immediately and sends only once. Delivery takes one message delay without failures.
 //!
 //! Model: crash-stop, any number of crashes, no failure detector.
 //!
-//! Limitations: agreement is not uniform. A process may deliver a message and crash before it relays the message, which
-//! violates URB4.
+//! Limitations: agreement is not uniform. A process may deliver a message and crash before it
+//! relays the message, which violates URB4.
 
 use core::marker::PhantomData;
 
@@ -44,8 +44,8 @@ impl<P: Clone> DataMessage<P> {
 pub enum Originator {
     /// The originator delivers immediately and sends once. A multicast takes N(N−1) messages.
     Immediate,
-    /// As in the book, the originator delivers its own message on receipt, and relays it as every other process does. A
-    /// multicast takes N²−1 messages.
+    /// As in the book, the originator delivers its own message on receipt, and relays it as every
+    /// other process does. A multicast takes N²−1 messages.
     Textbook,
 }
 
@@ -54,7 +54,8 @@ pub enum Originator {
 pub enum Bug {
     /// A process does not relay messages, so the layer is only best-effort.
     ///
-    /// Agreement is violated if the sender crashes mid-multicast. Scenarios plant this bug with `relay: false`.
+    /// Agreement is violated if the sender crashes mid-multicast. Scenarios plant this bug with
+    /// `relay: false`.
     NeverRelays,
 }
 
@@ -141,7 +142,8 @@ pub struct EagerMulticastSettings {
     #[setting(name = "relay", default = true)]
     #[setting(from = bool, map = (!bug).then_some(Bug::NeverRelays))]
     bug: Option<Bug>,
-    /// Whether the sender delivers immediately and sends once, or also relays its own copy as in the textbook.
+    /// Whether the sender delivers immediately and sends once, or also relays its own copy as in
+    /// the textbook.
     #[setting(default = Immediate, vary = [Textbook])]
     originator: Originator,
 }

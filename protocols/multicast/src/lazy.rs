@@ -1,20 +1,21 @@
 //! Lazy Reliable Broadcast. A process relays a message only if its original sender has crashed.
 //!
-//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.2. Uses best-effort multicast and a perfect failure detector.
-//! Implements reliable multicast (RB1 to RB4).
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.2. Uses best-effort multicast and a perfect
+//! failure detector. Implements reliable multicast (RB1 to RB4).
 //!
-//! Cost: without failures, N−1 messages per multicast (N including the message to self) and one message delay. In the
-//! worst case, N(N−1) messages and N delays. Heartbeats are not included.
+//! Cost: without failures, N−1 messages per multicast (N including the message to self) and one
+//! message delay. In the worst case, N(N−1) messages and N delays. Heartbeats are not included.
 //!
 //! Model: fail-stop, any number of crashes.
 //!
-//! Limitations: if a sender crashes mid-multicast and the crash is never detected, its message is not relayed, which
-//! violates RB4. A false suspicion only costs extra messages. Agreement is not uniform: a process may deliver a message
-//! and crash before any other process has received it, which violates URB4.
+//! Limitations: if a sender crashes mid-multicast and the crash is never detected, its message is
+//! not relayed, which violates RB4. A false suspicion only costs extra messages. Agreement is not
+//! uniform: a process may deliver a message and crash before any other process has received it,
+//! which violates URB4.
 //!
-//! As in the book, memory grows with every message. The processes must keep a sender's messages because the sender may
-//! crash at any time, and they do not know which messages have been received everywhere. A message is discarded once it
-//! has been relayed.
+//! As in the book, memory grows with every message. The processes must keep a sender's messages
+//! because the sender may crash at any time, and they do not know which messages have been received
+//! everywhere. A message is discarded once it has been relayed.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::marker::PhantomData;
@@ -197,8 +198,8 @@ mod tests {
         assert_eq!(harness.indication(delivery_from(1, message(1, 0))).effects(), []);
     }
 
-    /// RB4 Agreement: each message of a crashed process is relayed once, whether it arrives before or after the crash
-    /// is detected.
+    /// RB4 Agreement: each message of a crashed process is relayed once, whether it arrives before
+    /// or after the crash is detected.
     #[test]
     fn relays_and_discards_messages_of_crashed_sender() {
         let mut harness = TestHarness::new(Layer::new());

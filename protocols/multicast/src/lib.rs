@@ -1,8 +1,8 @@
 //! Multicast algorithms (Cachin, Guerraoui and Rodrigues, ch. 3).
 //!
-//! All algorithms use the same request, [`Multicast`], and the same indication, [`Deliver`], so one workload can drive
-//! any of them. The guarantee is a type parameter of the port. A stronger guarantee includes the properties of the
-//! weaker ones.
+//! All algorithms use the same request, [`Multicast`], and the same indication, [`Deliver`], so one
+//! workload can drive any of them. The guarantee is a type parameter of the port. A stronger
+//! guarantee includes the properties of the weaker ones.
 //!
 //! # Type-checked composition
 //!
@@ -10,15 +10,23 @@
 //!
 //! ```
 //! use detectors::PerfectDetector;
-//! use links::AssumedLink;
-//! use multicast::{UniformAllAck, BestEffortMulticast, UniformMajorityAck};
 //! use kernel::prelude::*;
+//! use links::AssumedLink;
+//! use multicast::{BestEffortMulticast, UniformAllAck, UniformMajorityAck};
 //!
 //! fn node(_: impl Node) {}
 //!
-//! node(UniformMajorityAck::<u8, _>::new().over(BestEffortMulticast::new()).over(AssumedLink::<_, Reliable>::new()));
+//! node(
+//!     UniformMajorityAck::<u8, _>::new()
+//!         .over(BestEffortMulticast::new())
+//!         .over(AssumedLink::<_, Reliable>::new()),
+//! );
 //! let detector = PerfectDetector::new(SimDuration::from_secs(1));
-//! node(UniformAllAck::<u8, _>::new().over(BestEffortMulticast::new().beside(detector)).over(AssumedLink::<_, Reliable>::new()));
+//! node(
+//!     UniformAllAck::<u8, _>::new()
+//!         .over(BestEffortMulticast::new().beside(detector))
+//!         .over(AssumedLink::<_, Reliable>::new()),
+//! );
 //! ```
 //!
 //! Majority-ack multicast needs a multicast layer below it, not a link:
@@ -66,9 +74,9 @@
 //! }
 //! ```
 //!
-//! Every multicast uses the [`Multicast`] request and the [`Deliver`] indication, so one workload can drive all of
-//! them. The guarantee is a type parameter of the port. A stronger guarantee includes the properties of the weaker
-//! ones.
+//! Every multicast uses the [`Multicast`] request and the [`Deliver`] indication, so one workload
+//! can drive all of them. The guarantee is a type parameter of the port. A stronger guarantee
+//! includes the properties of the weaker ones.
 
 #![no_std]
 

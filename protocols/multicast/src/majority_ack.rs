@@ -1,15 +1,16 @@
-//! Majority-Ack Uniform Reliable Broadcast. A process relays each new message and delivers it once a majority has
-//! relayed it.
+//! Majority-Ack Uniform Reliable Broadcast. A process relays each new message and delivers it once
+//! a majority has relayed it.
 //!
-//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.5. Uses best-effort multicast. Implements uniform reliable multicast
-//! (URB1 to URB4).
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.5. Uses best-effort multicast. Implements
+//! uniform reliable multicast (URB1 to URB4).
 //!
-//! Cost: N(N−1) messages per multicast (N² including messages to self) and two message delays without failures.
+//! Cost: N(N−1) messages per multicast (N² including messages to self) and two message delays
+//! without failures.
 //!
 //! Model: crash-stop, f < N/2 crashes, no failure detector.
 //!
-//! Agreement is uniform because every majority contains a correct process. If any process delivers a message, a correct
-//! process has relayed it, and that relay reaches all correct processes.
+//! Agreement is uniform because every majority contains a correct process. If any process delivers
+//! a message, a correct process has relayed it, and that relay reaches all correct processes.
 //!
 //! Limitations: with N/2 or more crashes, delivery stops, which violates URB1. Safety still holds.
 
@@ -129,7 +130,8 @@ mod tests {
         Effect::Request(Multicast(data))
     }
 
-    /// URB4 (uniform agreement): three of the five processes must acknowledge, and the sender's own message counts.
+    /// URB4 (uniform agreement): three of the five processes must acknowledge, and the sender's own
+    /// message counts.
     #[test]
     fn relays_once_and_delivers_on_majority() {
         let mut harness = TestHarness::new(Layer::new());

@@ -26,12 +26,13 @@ pub struct Deliver<P> {
 /// # Examples
 ///
 /// ```
-/// use multicast::{Multicast, Deliver, MulticastPort, Reliable};
 /// use kernel::prelude::*;
+/// use multicast::{Deliver, Multicast, MulticastPort, Reliable};
 ///
 /// // Node 0 multicasts 7, and every correct process delivers it.
 /// let request: Req<MulticastPort<u32, Reliable>> = Multicast(7);
-/// let indication: Ind<MulticastPort<u32, Reliable>> = Deliver { origin: NodeId(0), payload: request.0 };
+/// let indication: Ind<MulticastPort<u32, Reliable>> =
+///     Deliver { origin: NodeId(0), payload: request.0 };
 /// assert_eq!(indication.to_string(), "7 from n0");
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -48,35 +49,38 @@ pub struct BestEffort;
 
 pub use kernel::port::Reliable;
 
-/// Uniform reliable multicast, CGR module 3.3: if any process delivers a message, even a faulty one, then all correct
-/// processes deliver it.
+/// Uniform reliable multicast, CGR module 3.3: if any process delivers a message, even a faulty
+/// one, then all correct processes deliver it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Uniform;
 
-/// Probabilistic multicast, CGR module 3.7: every correct process delivers each message with high probability.
+/// Probabilistic multicast, CGR module 3.7: every correct process delivers each message with high
+/// probability.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Probabilistic;
 
-/// FIFO-order reliable multicast, CGR module 3.8: each sender's messages are delivered in the order in which it
-/// multicast them.
+/// FIFO-order reliable multicast, CGR module 3.8: each sender's messages are delivered in the order
+/// in which it multicast them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct FifoOrder;
 
-/// Causal-order reliable multicast, CGR module 3.9: a message is delivered only after all messages that causally
-/// precede it.
+/// Causal-order reliable multicast, CGR module 3.9: a message is delivered only after all messages
+/// that causally precede it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct CausalOrder;
 
-/// Total-order multicast, CGR module 6.1: reliable multicast in which all processes deliver messages in the same order.
+/// Total-order multicast, CGR module 6.1: reliable multicast in which all processes deliver
+/// messages in the same order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct TotalOrder;
 
-/// Byzantine consistent multicast, CGR module 3.11: no two correct processes deliver different messages.
+/// Byzantine consistent multicast, CGR module 3.11: no two correct processes deliver different
+/// messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Consistent;
 
-/// Byzantine reliable multicast, CGR module 3.12: consistent multicast plus totality. If one correct process delivers a
-/// message, all correct processes do.
+/// Byzantine reliable multicast, CGR module 3.12: consistent multicast plus totality. If one
+/// correct process delivers a message, all correct processes do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ByzantineReliable;
 

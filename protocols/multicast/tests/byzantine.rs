@@ -45,8 +45,8 @@ fn eager() -> EagerMulticast<Text> {
     EagerMulticast::new(Originator::Immediate, None)
 }
 
-/// Runs four processes, of which node 0 multicasts once. Returns the violated properties and the outcome. The checkers
-/// know that node 0 may be Byzantine.
+/// Runs four processes, of which node 0 multicasts once. Returns the violated properties and the
+/// outcome. The checkers know that node 0 may be Byzantine.
 fn run<P: Node<Offers = Port>>(program: impl Fn(NodeId) -> P) -> (Vec<&'static str>, SimOutcome) {
     let mut sim = Sim::new(Setup::new(4, 1), program);
     sim.request(SimDuration::from_millis(1), NodeId(0), Multicast("yes".into()));
@@ -89,8 +89,8 @@ fn wrapper_does_not_affect_honest_process() {
     assert_eq!(wrapped.counters, plain.counters);
 }
 
-/// A crash-tolerant multicast identifies messages by ID, and an equivocating sender gives two messages the same ID.
-/// Properties that exempt Byzantine processes must still hold.
+/// A crash-tolerant multicast identifies messages by ID, and an equivocating sender gives two
+/// messages the same ID. Properties that exempt Byzantine processes must still hold.
 #[test]
 fn equivocation_violates_consistency_and_agreement_in_crash_model() {
     let equivocation = ByzantineBehavior::Equivocate {
@@ -103,7 +103,8 @@ fn equivocation_violates_consistency_and_agreement_in_crash_model() {
     assert_eq!(outcome.marks["byzantine_equivocated"].count, 1);
 }
 
-/// Eager multicast tolerates omissions and flooding by one process, because the others relay and deduplicate messages.
+/// Eager multicast tolerates omissions and flooding by one process, because the others relay and
+/// deduplicate messages.
 #[test]
 fn silence_and_floods_do_not_break_eager_multicast() {
     let silent = ByzantineBehavior::Silent { kinds: vec![], to: vec![NodeId(2), NodeId(3)] };

@@ -77,8 +77,8 @@ impl Cluster<'_> {
     }
 }
 
-/// Returns a behavior that sends "no" to the nodes in `to` and "yes" to the others. If `to` is empty, the second half
-/// of the nodes get "no".
+/// Returns a behavior that sends "no" to the nodes in `to` and "yes" to the others. If `to` is
+/// empty, the second half of the nodes get "no".
 fn equivocate(to: &[u32]) -> ByzantineBehavior {
     ByzantineBehavior::Equivocate {
         kinds: vec![],
@@ -100,7 +100,8 @@ fn signed_echo(f: u32, scheme: SignatureScheme) -> SignedEcho<Text> {
     SignedEcho::new(Quorums::new(Some(f), None), signatures)
 }
 
-/// Consistency (and totality, for Bracha) holds for any delays with one Byzantine node among four, or two among seven.
+/// Consistency (and totality, for Bracha) holds for any delays with one Byzantine node among four,
+/// or two among seven.
 #[test]
 fn consistency_holds_with_fewer_than_a_third_byzantine() {
     let behaviors =
@@ -136,7 +137,8 @@ fn consistency_holds_with_fewer_than_a_third_byzantine() {
     );
 }
 
-/// Returns the number of seeds that violate consistency, and asserts that no other property is violated.
+/// Returns the number of seeds that violate consistency, and asserts that no other property is
+/// violated.
 fn count_inconsistent_runs(
     nodes: u32,
     f: u32,
@@ -184,7 +186,8 @@ fn one_silent_node_of_three_blocks_progress() {
                 cluster.run(seed, || signed_echo(1, SignatureScheme::Symbolic)),
             ];
             for run in runs {
-                // The Byzantine node still receives messages, including its own, so it may deliver too.
+                // The Byzantine node still receives messages, including its own, so it may deliver
+                // too.
                 let delivered = run.outcome.counters.indications;
                 assert!((deliveries..=deliveries + 1).contains(&delivered), "{seed}");
                 assert_eq!(run.violations, violations, "{nodes} nodes, seed {seed}");
@@ -193,8 +196,8 @@ fn one_silent_node_of_three_blocks_progress() {
     }
 }
 
-/// The Byzantine sender sends nothing to node 1. Without amplification, node 1 receives READY messages but never sends
-/// its own, which violates totality.
+/// The Byzantine sender sends nothing to node 1. Without amplification, node 1 receives READY
+/// messages but never sends its own, which violates totality.
 #[test]
 fn missing_amplification_violates_only_totality() {
     let cluster = Cluster { nodes: 4, byzantine_nodes: &[0], behavior: &silent(&[1]) };
@@ -239,10 +242,12 @@ impl Protocol for FabricatingLayer {
     }
 }
 
-/// Integrity mutant. Nodes may deliver any payload from a Byzantine sender, provided that all deliver the same one.
+/// Integrity mutant. Nodes may deliver any payload from a Byzantine sender, provided that all
+/// deliver the same one.
 #[test]
 fn fabricated_message_violates_only_integrity() {
-    // There is no node 9, so a Byzantine node that withholds messages only from node 9 behaves correctly.
+    // There is no node 9, so a Byzantine node that withholds messages only from node 9 behaves
+    // correctly.
     for (byzantine_nodes, ignored, violations) in
         [(&[][..], 9, &["integrity"][..]), (&[3], 9, &["integrity"]), (&[3], 1, &[])]
     {
@@ -253,7 +258,8 @@ fn fabricated_message_violates_only_integrity() {
     }
 }
 
-/// Failure-free message counts match the literature, both with and without the messages that nodes send to themselves.
+/// Failure-free message counts match the literature, both with and without the messages that nodes
+/// send to themselves.
 #[test]
 fn multicast_cost_matches_literature() {
     let count = |result: RunResult| {
@@ -289,8 +295,8 @@ fn real_signatures_change_only_byte_counts() {
         let real_outcome = real.outcome;
         assert_eq!(symbolic_outcome.counters.messages, real_outcome.counters.messages);
         assert_eq!(symbolic_outcome.counters.indications, real_outcome.counters.indications);
-        // Two signature checks fail. The sender rejects the signature of node 3, which signed "no". Node 3 rejects the
-        // signatures for "yes", which arrive with the payload "no".
+        // Two signature checks fail. The sender rejects the signature of node 3, which signed "no".
+        // Node 3 rejects the signatures for "yes", which arrive with the payload "no".
         assert_eq!(symbolic_outcome.marks["signature_rejected"].count, 2);
         assert_eq!(real_outcome.marks["signature_rejected"].count, 2);
     }

@@ -1,5 +1,5 @@
-//! Tests how logical and physical clocks relate to causality, and checks that the timestamp properties detect broken
-//! clocks.
+//! Tests how logical and physical clocks relate to causality, and checks that the timestamp
+//! properties detect broken clocks.
 
 use clocks::{
     AnyClock, Clock, ClockKind, HybridClock, HybridTime, LamportClock, LamportTime, Timestamp,
@@ -64,8 +64,8 @@ impl Clock for NoTickClock {
     }
 }
 
-/// Runs a workload with `clock` and returns the violated properties. The workload has a question, two concurrent
-/// replies and a follow-up message. The wall clock of node 1 lags by `lag`.
+/// Runs a workload with `clock` and returns the violated properties. The workload has a question,
+/// two concurrent replies and a follow-up message. The wall clock of node 1 lags by `lag`.
 fn violated_properties<C: Clock>(clock: C, lag: SimDuration) -> Vec<&'static str> {
     let mut setup = Setup::new(3, 1);
     setup.fault_count = 1;
@@ -128,14 +128,16 @@ fn vector_clocks_characterize_causality_and_scalar_clocks_respect_it() {
         assert_eq!(violations_for(ClockKind::Lamport), [CHARACTERIZES]);
         assert_eq!(violations_for(ClockKind::Hybrid), [CHARACTERIZES]);
     }
-    // If a wall clock lags by more than the message delay, the reply has an earlier timestamp than the question.
+    // If a wall clock lags by more than the message delay, the reply has an earlier timestamp than
+    // the question.
     let wall = |lag| violated_properties(AnyClock::new(ClockKind::Wall), lag);
     assert_eq!(wall(SimDuration::from_millis(9)), [CHARACTERIZES]);
     assert_eq!(wall(SimDuration::from_millis(11)), [CONSISTENT, CHARACTERIZES]);
     assert_eq!(wall(LARGE_LAG), [CONSISTENT, CHARACTERIZES]);
 }
 
-/// A clock that violates the clock condition also fails to characterize causality, which is the stronger property.
+/// A clock that violates the clock condition also fails to characterize causality, which is the
+/// stronger property.
 #[test]
 fn clock_without_merge_or_tick_violates_clock_condition() {
     let both = [CONSISTENT, CHARACTERIZES];
@@ -192,7 +194,8 @@ proptest! {
         prop_assert_eq!(one.compare(&two) == Some(std::cmp::Ordering::Equal), one == two);
     }
 
-    /// A hybrid clock increases for any input, and is never behind the wall clock or a received timestamp.
+    /// A hybrid clock increases for any input, and is never behind the wall clock or a received
+    /// timestamp.
     #[test]
     fn hybrid_clock_is_monotonic(
         events in proptest::collection::vec((-50..50_i64, any::<Option<(i8, u8)>>()), 1..20),

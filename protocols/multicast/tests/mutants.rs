@@ -21,7 +21,8 @@ enum Bug {
     DeliversTwice,
     /// Every node also delivers a message that was never sent.
     FabricatesMessage,
-    /// Every node delivers two messages for one multicast by node 0, which is known to be Byzantine.
+    /// Every node delivers two messages for one multicast by node 0, which is known to be
+    /// Byzantine.
     DeliversConflictingPayloads,
     /// Rearms a timer forever.
     NeverQuiesces,
@@ -62,7 +63,8 @@ impl Protocol for Mutant {
                     }
                     Bug::FabricatesMessage | Bug::DeliversConflictingPayloads if !self.done => {
                         self.done = true;
-                        // Node 3 sends nothing, so one payload attributed to it does not violate consistency.
+                        // Node 3 sends nothing, so one payload attributed to it does not violate
+                        // consistency.
                         let origin = if self.bug == Bug::FabricatesMessage { 3 } else { 0 };
                         fx.indicate(Deliver { origin: NodeId(origin), payload: 99 });
                         fx.indicate(delivery);
@@ -113,7 +115,8 @@ fn violations_for_bug(bug: Bug) -> Vec<&'static str> {
     })
 }
 
-/// Runs the program and returns the violated properties. The checkers treat the `byzantine` node, if any, as Byzantine.
+/// Runs the program and returns the violated properties. The checkers treat the `byzantine` node,
+/// if any, as Byzantine.
 fn violated_properties<P>(
     crash: Option<Fault>,
     byzantine: Option<NodeId>,
@@ -161,8 +164,9 @@ fn each_mutant_is_caught_by_exactly_its_property() {
     assert_eq!(violations_for_bug(Bug::DropsDelivery), ["agreement", "uniform_agreement"]);
 }
 
-/// Unmodified eager multicast violates uniform agreement if the sender delivers immediately and crashes before sending.
-/// Only the faulty process has then delivered, so regular agreement still holds.
+/// Unmodified eager multicast violates uniform agreement if the sender delivers immediately and
+/// crashes before sending. Only the faulty process has then delivered, so regular agreement still
+/// holds.
 #[test]
 fn delivery_by_crashed_process_violates_only_uniform_agreement() {
     let crash = Fault::crash(0, NodeId(0), Trigger::AfterSends(NodeId(0), 0));

@@ -1,5 +1,5 @@
-//! Tests ordered multicast. Each mutant violates its property, and each ordering holds for any delays. If the ordering
-//! layer is removed, the ordering is violated at the expected rate.
+//! Tests ordered multicast. Each mutant violates its property, and each ordering holds for any
+//! delays. If the ordering layer is removed, the ordering is violated at the expected rate.
 
 use engine::sim::{Setup, Sim};
 use kernel::prelude::*;
@@ -22,7 +22,8 @@ const ORDERS: [&str; 3] = ["fifo_order", "causal_order", "total_order"];
 
 const MS: SimDuration = SimDuration::from_millis(1);
 
-/// Returns the orderings that a run violates. `multicasts` lists the time, sender and payload of each multicast.
+/// Returns the orderings that a run violates. `multicasts` lists the time, sender and payload of
+/// each multicast.
 fn violated_orderings<P, G>(
     setup: Setup,
     multicasts: &[(SimDuration, u32, u32)],
@@ -94,8 +95,8 @@ impl Protocol for Mutant {
     }
 }
 
-/// Returns the orderings that a mutant violates. The workload has concurrent multicasts by nodes 0 and 1, two
-/// multicasts by node 0, and a question from node 0 that node 1 answers.
+/// Returns the orderings that a mutant violates. The workload has concurrent multicasts by nodes 0
+/// and 1, two multicasts by node 0, and a question from node 0 that node 1 answers.
 fn violations_for_bug(bug: Bug) -> Vec<&'static str> {
     let mut setup = Setup::new(4, 1);
     setup.network.default_channel.latency =
@@ -113,13 +114,15 @@ fn each_mutant_is_caught_by_exactly_its_order() {
     assert_eq!(violations_for_bug(Bug::None), [""; 0]);
     assert_eq!(violations_for_bug(Bug::SwapsDifferentSenders), ["total_order"]);
     assert_eq!(violations_for_bug(Bug::DropsCause), ["causal_order"]);
-    // Multicasts by one process are causally related, so a FIFO violation is also a causal order violation.
+    // Multicasts by one process are causally related, so a FIFO violation is also a causal order
+    // violation.
     assert_eq!(violations_for_bug(Bug::SwapsSameSender), ["fifo_order", "causal_order"]);
 }
 
 const NODES: u32 = 4;
 
-/// Returns the orderings violated when every node multicasts ten times at random and delays vary by a factor of ten.
+/// Returns the orderings violated when every node multicasts ten times at random and delays vary by
+/// a factor of ten.
 fn run_random_workload<P, G>(seed: u64, fifo: bool, program: impl Fn() -> P) -> Vec<&'static str>
 where
     P: Node<Offers = MulticastPort<u32, G>>,

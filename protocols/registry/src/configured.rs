@@ -85,8 +85,8 @@ pub struct ConfiguredProtocol {
 }
 
 impl ConfiguredProtocol {
-    /// Configures a protocol that a [selector](super::Registry::with_selector) has chosen. Conflicts between the names that it
-    /// declares are reported to `reader`.
+    /// Configures a protocol that a [selector](super::Registry::with_selector) has chosen.
+    /// Conflicts between the names that it declares are reported to `reader`.
     pub fn select<R: ProtocolSpec<Port: PortSpec, Links: LinkRequirement>>(
         spec: R,
         reader: &dyn Reader,
@@ -112,7 +112,8 @@ impl ConfiguredProtocol {
         }
     }
 
-    /// Returns the program that the nodes would need, if they may not start it. A run then has no verdict.
+    /// Returns the program that the nodes would need, if they may not start it. A run then has no
+    /// verdict.
     #[must_use]
     pub fn forbidden_program(&self) -> Option<&ExternalProgram> {
         if self.permit.is_none() { self.hosting.program.as_ref() } else { None }
@@ -129,7 +130,8 @@ impl ConfiguredProtocol {
         self.spec.grant(permit);
     }
 
-    /// Checks a recorded history. Returns a verdict for each property, followed by one for each metric.
+    /// Checks a recorded history. Returns a verdict for each property, followed by one for each
+    /// metric.
     #[must_use]
     pub fn check_history(
         &self,
@@ -156,7 +158,8 @@ impl fmt::Debug for ConfiguredProtocol {
 
 /// The operations that need the types of a protocol.
 pub trait AnySpec: Any + fmt::Debug + Send + Sync {
-    /// Parses a workload operation and appends its request. `index` is its position in `RegistryEntry::operations`.
+    /// Parses a workload operation and appends its request. `index` is its position in
+    /// `RegistryEntry::operations`.
     fn read_operation(&mut self, index: usize, operation: &mut dyn Reader);
     /// Returns the payload of the last parsed operation, if it has one.
     fn last_payload(&mut self) -> Option<&mut Text>;

@@ -1,4 +1,5 @@
-//! Builds a type-erased engine from a concrete protocol type and the protocol-independent configuration of a scenario.
+//! Builds a type-erased engine from a concrete protocol type and the protocol-independent
+//! configuration of a scenario.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -35,14 +36,15 @@ pub type Keys = Rc<dyn Fn(NodeId) -> Keyring>;
 pub struct Experiment {
     /// Network, faults and limits.
     pub setup: Setup,
-    /// The behaviors of each node that becomes Byzantine during the run. Bit `i` of a node's behavior mask enables
-    /// entry `i` of its list.
+    /// The behaviors of each node that becomes Byzantine during the run. Bit `i` of a node's
+    /// behavior mask enables entry `i` of its list.
     pub behaviors: BTreeMap<NodeId, Vec<ByzantineBehavior>>,
     /// The layers between the protocol and the network.
     pub links: Links,
     /// Whether a message can reach the protocol more than once.
     pub may_duplicate: bool,
-    /// The position of the settings in `ProtocolSpec::doubled_capacities` that replace those of the scenario.
+    /// The position of the settings in `ProtocolSpec::doubled_capacities` that replace those of the
+    /// scenario.
     pub doubled_capacity: Option<usize>,
     /// The keyring of each node.
     pub keys: Keys,
@@ -50,13 +52,15 @@ pub struct Experiment {
     pub jobs: Vec<ScheduledJob>,
     /// The properties to check and the metrics to collect.
     pub monitor_config: MonitorConfig,
-    /// In a real-time run, the part of the cluster that this instance of the program runs. `None` in a simulation.
+    /// In a real-time run, the part of the cluster that this instance of the program runs. `None`
+    /// in a simulation.
     pub instance: Option<InstanceConfig>,
     /// If set, the history in which to record every observation passed to the checkers.
     pub history: Option<SharedHistory>,
     /// Receives the [`RunEnd`] when the run finishes, but only if `history` is set.
     pub recorded_end: Rc<RefCell<Option<RunEnd>>>,
-    /// The terminal for the prints and the debugger of third-party code, if a user watches this execution.
+    /// The terminal for the prints and the debugger of third-party code, if a user watches this
+    /// execution.
     pub terminal: Option<Arc<dyn Terminal>>,
 }
 
@@ -125,7 +129,8 @@ pub enum NodeScope {
     None,
     /// The listed nodes, in ascending order.
     Only(Vec<NodeId>),
-    /// Any sufficiently large subset of the nodes. Holds the minimum size, in thousandths of the cluster size.
+    /// Any sufficiently large subset of the nodes. Holds the minimum size, in thousandths of the
+    /// cluster size.
     Most(u32),
 }
 
@@ -213,8 +218,8 @@ pub enum EncodedObservation {
 /// The observations that an instance has recorded so far.
 pub type SharedHistory = Rc<RefCell<Vec<RecordedObservation>>>;
 
-/// Stacks a protocol's layers on the links and attaches the workload and checkers. Byzantine behavior is injected above
-/// the links, because a Byzantine node holds its own keys.
+/// Stacks a protocol's layers on the links and attaches the workload and checkers. Byzantine
+/// behavior is injected above the links, because a Byzantine node holds its own keys.
 pub(crate) fn assemble_engine<'s, R: RunnableSpec>(
     spec: &R,
     requests: &[Req<R::Port>],
@@ -304,10 +309,11 @@ enum Monitor<'w, P: Port> {
 }
 
 impl MonitorConfig {
-    /// Returns the checkers in property order, followed by the observers for the requested metrics. `known` has the
-    /// properties that the protocol adds to those of its port.
+    /// Returns the checkers in property order, followed by the observers for the requested metrics.
+    /// `known` has the properties that the protocol adds to those of its port.
     ///
-    /// This function is compiled once per port, so it uses loops where iterator adapters would generate much more code.
+    /// This function is compiled once per port, so it uses loops where iterator adapters would
+    /// generate much more code.
     fn monitors<P: PortSpec>(&self, mut known: Vec<PropertySpec<P>>) -> Vec<Monitor<'_, P>> {
         known.append(&mut property_specs());
         let overlay = &self.overlay;
@@ -412,8 +418,8 @@ fn remove_metrics(names: &mut Vec<&str>, metrics: &[Metric]) {
 #[derive(Clone)]
 struct HistoryRecorder(SharedHistory, Rc<RefCell<Option<RunEnd>>>);
 
-/// Hashes nothing. Memory use is measured by hashing, and the history belongs to the caller, so it must not count
-/// against the memory limit.
+/// Hashes nothing. Memory use is measured by hashing, and the history belongs to the caller, so it
+/// must not count against the memory limit.
 impl Hash for HistoryRecorder {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
@@ -454,7 +460,8 @@ impl<P: Port> Property<P> for HistoryRecorder {
 }
 
 impl EncodedObservation {
-    /// Decodes the observation and passes it to `observe`. Returns `None` if the payload is invalid for the port `P`.
+    /// Decodes the observation and passes it to `observe`. Returns `None` if the payload is invalid
+    /// for the port `P`.
     pub(crate) fn decode<P: Port, T>(
         &self,
         observe: impl FnOnce(&Observation<'_, P>) -> T,
@@ -504,8 +511,8 @@ impl fmt::Debug for Experiment {
     }
 }
 
-/// Returns the port's properties plus the built-in `quiescent` property. Every protocol that offers the port can use
-/// them.
+/// Returns the port's properties plus the built-in `quiescent` property. Every protocol that offers
+/// the port can use them.
 pub(crate) fn property_specs<P: PortSpec>() -> Vec<PropertySpec<P>> {
     let mut specs = P::properties();
     specs.push(PropertySpec::new(Quiescence::INFO, |_| Quiescence::default()));

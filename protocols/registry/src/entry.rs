@@ -20,8 +20,8 @@ use crate::engine_builder::{AnyExplainer, EncodedObservation, property_specs};
 use crate::protocol_spec::RunnableSpec;
 use crate::{LinkGuarantee, LinkRequirement, PortEvent, marks, metrics};
 
-/// A function that reads the settings of a protocol and chooses its implementation. It returns `None` if the settings are invalid, or
-/// if it lacks a [permit](Reader::request_permit).
+/// A function that reads the settings of a protocol and chooses its implementation. It returns
+/// `None` if the settings are invalid, or if it lacks a [permit](Reader::request_permit).
 pub type Selector = fn(&mut dyn Reader) -> Option<ConfiguredProtocol>;
 
 /// The family of a protocol that was not assigned to one.
@@ -116,7 +116,8 @@ impl RegistryEntry {
         entry
     }
 
-    /// Adds the gauges and the invariants. A layer that appears twice contributes its invariants once.
+    /// Adds the gauges and the invariants. A layer that appears twice contributes its invariants
+    /// once.
     fn add_layers(&mut self, invariants: &[Invariant]) {
         self.metrics.extend(self.info.gauges);
         let first = self.properties.len();
@@ -246,12 +247,14 @@ impl RegistryEntry {
         self.marks.iter().chain(marks::common()).map(|mark| mark.name).collect()
     }
 
-    /// Returns the message kinds of the protocol without those of its links, or `None` if they are unknown.
+    /// Returns the message kinds of the protocol without those of its links, or `None` if they are
+    /// unknown.
     pub fn own_message_kinds(&self) -> Option<Vec<&'static str>> {
         self.declared_message_kinds.map(<[_]>::to_vec).or_else(self.probe_message_kinds)
     }
 
-    /// Returns the message kinds of the protocol followed by those of its links, or `None` if they are unknown.
+    /// Returns the message kinds of the protocol followed by those of its links, or `None` if they
+    /// are unknown.
     #[must_use]
     pub fn message_kinds(&self) -> Option<Vec<&'static str>> {
         let own = self.own_message_kinds()?;
@@ -304,8 +307,8 @@ pub fn is_frame_kind(kind: &str) -> bool {
     kind == "Sealed" || LINK_KINDS[1].as_ref().is_some_and(|it| it.contains(&kind))
 }
 
-/// Returns the message kinds of the link layers. The kind of the frame that carries the protocol's payload is included
-/// only if `payload_has_no_kind` is set.
+/// Returns the message kinds of the link layers. The kind of the frame that carries the protocol's
+/// payload is included only if `payload_has_no_kind` is set.
 fn link_message_kinds(payload_has_no_kind: bool) -> Option<Vec<&'static str>> {
     #[derive(Deserialize)]
     struct Named;

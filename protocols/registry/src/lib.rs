@@ -45,15 +45,16 @@ impl Registry {
     /// Adds the protocol `R`.
     ///
     /// # Panics
-    /// Panics if a port metric has the same name as a common metric, if two properties have the same name, or if
-    /// `R::INFO` names a property or a mark that does not exist.
+    /// Panics if a port metric has the same name as a common metric, if two properties have the
+    /// same name, or if `R::INFO` names a property or a mark that does not exist.
     #[must_use]
     pub fn with<R: ProtocolSpec<Port: PortSpec, Links: LinkRequirement>>(mut self) -> Registry {
         self.entries.push(RegistryEntry::new::<R>());
         self
     }
 
-    /// Adds a protocol whose port depends on its settings. `R` supplies its name and its documentation.
+    /// Adds a protocol whose port depends on its settings. `R` supplies its name and its
+    /// documentation.
     ///
     /// # Panics
     /// Panics in the same cases as [`Registry::with`].
@@ -68,7 +69,8 @@ impl Registry {
         self
     }
 
-    /// Assigns the protocols that have no family yet to `family`, the heading under which lists show them.
+    /// Assigns the protocols that have no family yet to `family`, the heading under which lists
+    /// show them.
     #[must_use]
     pub fn in_family(mut self, family: &'static str) -> Registry {
         self.entries
@@ -78,7 +80,8 @@ impl Registry {
         self
     }
 
-    /// Adds a function that releases the resources that a protocol shares between runs, such as child processes.
+    /// Adds a function that releases the resources that a protocol shares between runs, such as
+    /// child processes.
     #[must_use]
     pub fn with_cleanup(mut self, cleanup: fn()) -> Registry {
         self.cleanups.push(cleanup);
@@ -90,7 +93,8 @@ impl Registry {
         self.cleanups.iter().for_each(|it| it());
     }
 
-    /// Adds the protocols and scenarios of `others`. If names conflict, the existing entry takes precedence.
+    /// Adds the protocols and scenarios of `others`. If names conflict, the existing entry takes
+    /// precedence.
     #[must_use]
     pub fn and(mut self, others: &Registry) -> Registry {
         self.entries.extend_from_slice(&others.entries);
@@ -118,7 +122,8 @@ impl Registry {
         &self.entries
     }
 
-    /// Returns the metrics of all registered protocols. A name that two ports define differently appears twice.
+    /// Returns the metrics of all registered protocols. A name that two ports define differently
+    /// appears twice.
     #[must_use]
     pub fn metrics(&self) -> Vec<MetricInfo> {
         let mut all_port_metrics: Vec<Metric> = Vec::new();

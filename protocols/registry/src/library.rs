@@ -1,4 +1,5 @@
-//! Built-in scenarios. If a scenario name does not match a file on disk, it is looked up among these.
+//! Built-in scenarios. If a scenario name does not match a file on disk, it is looked up among
+//! these.
 
 /// A built-in file: a scenario, or a graph that a scenario references.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,13 +17,15 @@ impl LibraryFile {
         self.path.rsplit('/').nth(1).unwrap_or_default()
     }
 
-    /// Returns the scenario's name, such as `eager`. Returns `None` if this file is a graph rather than a scenario.
+    /// Returns the scenario's name, such as `eager`. Returns `None` if this file is a graph rather
+    /// than a scenario.
     #[must_use]
     pub fn scenario_name(&self) -> Option<&'static str> {
         self.path.rsplit('/').next()?.strip_suffix(".ron")
     }
 
-    /// Returns whether `query` refers to this file. Accepts `eager`, `eager.ron`, `multicast/eager` or the full path.
+    /// Returns whether `query` refers to this file. Accepts `eager`, `eager.ron`, `multicast/eager`
+    /// or the full path.
     #[must_use]
     pub fn matches_name(&self, query: &str) -> bool {
         let query = query.replace('\\', "/");

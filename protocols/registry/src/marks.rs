@@ -80,7 +80,8 @@ const FAULTS: &[MarkInfo] = &[
     mark(UNSYNCED_WRITES_LOST, "a crash lost or tore file writes that were not synced"),
 ];
 
-/// The marks at which a link has given up on a message or discarded it, so that it may break its guarantee.
+/// The marks at which a link has given up on a message or discarded it, so that it may break its
+/// guarantee.
 pub const LINK_FAILURES: [&str; 11] = [
     "link_retries_exhausted",
     "link_backlog_full",

@@ -23,14 +23,16 @@ pub struct PortEvent {
 pub struct Indication {
     /// The name of the type or variant, such as `Committed`.
     pub kind: &'static str,
-    /// The contents, in serde's representation. It is `null` if there are none, or if JSON cannot represent them.
+    /// The contents, in serde's representation. It is `null` if there are none, or if JSON cannot
+    /// represent them.
     pub value: Value,
     /// The text in traces.
     pub text: String,
 }
 
 impl PortEvent {
-    /// Converts an observation of a run of `protocol`. Returns `None` if it belongs to another port.
+    /// Converts an observation of a run of `protocol`. Returns `None` if it belongs to another
+    /// port.
     #[must_use]
     pub fn new(protocol: &RegistryEntry, observation: &EncodedObservation) -> Option<PortEvent> {
         (protocol.port_event)(observation)

@@ -1,8 +1,8 @@
 //! The requirements for a protocol to be usable in scenarios.
 //!
-//! A [`ProtocolSpec`] defines one protocol: its settings, its layer stack and its documentation. A [`PortSpec`] defines
-//! the operations and properties of a port, and is shared by all protocols that offer that port. A
-//! [`Registry`](crate::Registry) holds the available protocols.
+//! A [`ProtocolSpec`] defines one protocol: its settings, its layer stack and its documentation. A
+//! [`PortSpec`] defines the operations and properties of a port, and is shared by all protocols
+//! that offer that port. A [`Registry`](crate::Registry) holds the available protocols.
 
 use kernel::port::{Authenticated, FairLoss, Fifo, Guarantee, Logged, Reliable, Stubborn};
 use kernel::port_spec::PortSpec;
@@ -13,8 +13,8 @@ pub(crate) trait RunnableSpec: ProtocolSpec<Port: PortSpec, Links: LinkRequireme
 
 impl<R: ProtocolSpec<Port: PortSpec, Links: LinkRequirement>> RunnableSpec for R {}
 
-/// A guarantee that links provide or that a protocol requires. The numbers in parentheses are module numbers in the
-/// textbook by Cachin, Guerraoui and Rodrigues (CGR).
+/// A guarantee that links provide or that a protocol requires. The numbers in parentheses are
+/// module numbers in the textbook by Cachin, Guerraoui and Rodrigues (CGR).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LinkGuarantee {
     /// Messages may be lost, duplicated and reordered (2.1).

@@ -1,19 +1,22 @@
 //! A fully replicated last-writer-wins (LWW) register.
 //!
-//! Sources: Johnson and Thomas, RFC 677 (1975), for clock timestamps; Parker et al. 1983 for version vectors; Kulkarni
-//! et al. 2014 for hybrid logical clocks.
+//! Sources: Johnson and Thomas, RFC 677 (1975), for clock timestamps; Parker et al. 1983 for
+//! version vectors; Kulkarni et al. 2014 for hybrid logical clocks.
 //!
 //! * Works over any link. Provides a register.
-//! * Cost: N−1 messages per write, and none per read. A write completes immediately, and is visible at other replicas
-//!   after one message delay.
-//! * Fault model: any number of crashes, because no process waits for another. Replicas converge only if the link
-//!   delivers every update, because this layer does not retransmit. A restarted replica is empty until the next write.
+//! * Cost: N−1 messages per write, and none per read. A write completes immediately, and is visible
+//!   at other replicas after one message delay.
+//! * Fault model: any number of crashes, because no process waits for another. Replicas converge
+//!   only if the link delivers every update, because this layer does not retransmit. A restarted
+//!   replica is empty until the next write.
 //!
 //! # Limitations
 //!
-//! * With wall clocks, a write is silently dropped if the writer's clock is behind the timestamp of the stored value.
-//!   After a process's clock is set back, all of its writes are dropped until the clock catches up.
-//! * With hybrid logical clocks, the order of writes respects causality, but one of two concurrent writes is lost.
+//! * With wall clocks, a write is silently dropped if the writer's clock is behind the timestamp of
+//!   the stored value. After a process's clock is set back, all of its writes are dropped until the
+//!   clock catches up.
+//! * With hybrid logical clocks, the order of writes respects causality, but one of two concurrent
+//!   writes is lost.
 //! * Version vectors lose no writes, but the reader must merge concurrent values.
 
 use alloc::vec::Vec;
@@ -44,19 +47,21 @@ pub struct Update<V> {
 /// * `stale_write_ignored`: a local write was older than the stored value.
 /// * `older_update_dropped`: a remote write was older than the stored value.
 /// * `siblings_kept`: the replica stores concurrent values.
-/// * `timestamp_rejected`: the timestamp of an update was malformed, of the wrong kind or too far ahead.
+/// * `timestamp_rejected`: the timestamp of an update was malformed, of the wrong kind or too far
+///   ahead.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct LastWriterWins<V, Q> {
     timestamp_kind: TimestampKind,
     hybrid_clock: HybridClock,
-    /// The stored writes, sorted. With clock timestamps, at most one write is stored. With version vectors, one write
-    /// is stored per sibling.
+    /// The stored writes, sorted. With clock timestamps, at most one write is stored. With version
+    /// vectors, one write is stored per sibling.
     stored_writes: Vec<Update<V>>,
     link: PhantomData<fn() -> Q>,
 }
 
 impl<V, Q> LastWriterWins<V, Q> {
-    /// Creates a replica with no value. All replicas of a register must use the same kind of timestamp.
+    /// Creates a replica with no value. All replicas of a register must use the same kind of
+    /// timestamp.
     #[must_use]
     pub const fn new(timestamp_kind: TimestampKind) -> Self {
         LastWriterWins {
@@ -92,7 +97,8 @@ impl<V: Payload, Q: AtLeast<FairLoss>> LastWriterWins<V, Q> {
         let timestamp = self.next_timestamp(fx);
         let update = Update { timestamp, value };
         if !self.store_if_newer(update.clone(), fx) {
-            // The write still reports success. According to the timestamps, a newer write has simply replaced it.
+            // The write still reports success. According to the timestamps, a newer write has
+            // simply replaced it.
             fx.mark("stale_write_ignored");
         }
         fx.send(Group::Others, update.clone());
@@ -143,7 +149,8 @@ impl<V: Payload, Q: AtLeast<FairLoss>> LastWriterWins<V, Q> {
     /// Stores a write and removes older ones. Returns `false` if a stored write is at least as new.
     fn store_if_newer(&mut self, update: Update<V>, fx: &mut impl Effects<Self>) -> bool {
         let order = |left: &Update<V>, right: &Update<V>| {
-            // Two writes by one process have equal timestamps if its clock has not advanced. The larger value wins.
+            // Two writes by one process have equal timestamps if its clock has not advanced. The
+            // larger value wins.
             match left.timestamp.compare(&right.timestamp) {
                 Some(Ordering::Equal) => Some(left.value.cmp(&right.value)),
                 ordering => ordering,
@@ -192,7 +199,8 @@ pub struct LastWriterWinsSettings {
     /// Timestamps that order writes: wall clocks, hybrid logical clocks, or version vectors.
     #[setting(default = Wall, vary = [Hybrid])]
     timestamps: TimestampKind,
-    /// Maximum time by which a received hybrid timestamp may be ahead of the wall clock. Default: unlimited.
+    /// Maximum time by which a received hybrid timestamp may be ahead of the wall clock. Default:
+    /// unlimited.
     #[setting(positive)]
     max_offset: Option<SimDuration>,
 }

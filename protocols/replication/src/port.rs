@@ -32,15 +32,17 @@ impl Default for ReadId {
 
 /// An indication from a register.
 ///
-/// The *content* of a register at a process is a sorted list without duplicates. The list is empty before the first
-/// write and normally holds one value. It holds several values (siblings) if the register keeps concurrent writes.
+/// The *content* of a register at a process is a sorted list without duplicates. The list is empty
+/// before the first write and normally holds one value. It holds several values (siblings) if the
+/// register keeps concurrent writes.
 ///
-/// [`Reply::Changed`] reports every change of the content, including those from local writes. A read normally returns
-/// the local content. In a register that queries other processes before it responds, a read can return newer content.
+/// [`Reply::Changed`] reports every change of the content, including those from local writes. A
+/// read normally returns the local content. In a register that queries other processes before it
+/// responds, a read can return newer content.
 #[payload]
 pub enum Reply<V> {
-    /// The write of the given value completed. If the local content does not contain the value, the write had no local
-    /// effect.
+    /// The write of the given value completed. If the local content does not contain the value, the
+    /// write had no local effect.
     Wrote(V),
     /// The read with this ID completed and returned this content.
     Value(ReadId, Vec<V>),

@@ -1,18 +1,19 @@
-//! A quorum-based atomic register (ABD). Read and write quorums overlap, so every operation reaches a replica that has
-//! the latest value.
+//! A quorum-based atomic register (ABD). Read and write quorums overlap, so every operation reaches
+//! a replica that has the latest value.
 //!
-//! Sources: Attiya, Bar-Noy and Dolev 1995 ("Sharing memory robustly in message-passing systems") for a single writer;
-//! Lynch and Shvartsman 1997 for multiple writers; Cachin, Guerraoui and Rodrigues, chapter 4 (Read-Impose
-//! Write-Majority, Read-Impose Write-Consult-Majority).
+//! Sources: Attiya, Bar-Noy and Dolev 1995 ("Sharing memory robustly in message-passing systems")
+//! for a single writer; Lynch and Shvartsman 1997 for multiple writers; Cachin, Guerraoui and
+//! Rodrigues, chapter 4 (Read-Impose Write-Majority, Read-Impose Write-Consult-Majority).
 //!
 //! * Requires reliable links. Provides an atomic register.
-//! * Cost: 4(n−1) messages and four message delays per operation. A single-writer write, or a read without write-back,
-//!   takes 2(n−1) messages and two delays.
-//! * Fault model: crash-recovery with stable storage. A majority must eventually stay up. Reliable links do not
-//!   guarantee delivery to a process that crashes, so a replica announces its restart, and the others resend their
-//!   requests.
-//! * Limitations: an operation blocks while no quorum is available. If read and write quorums do not overlap (R + W ≤
-//!   n), reads can be stale. Without write-back, a later read can return an older value than an earlier read.
+//! * Cost: 4(n−1) messages and four message delays per operation. A single-writer write, or a read
+//!   without write-back, takes 2(n−1) messages and two delays.
+//! * Fault model: crash-recovery with stable storage. A majority must eventually stay up. Reliable
+//!   links do not guarantee delivery to a process that crashes, so a replica announces its restart,
+//!   and the others resend their requests.
+//! * Limitations: an operation blocks while no quorum is available. If read and write quorums do
+//!   not overlap (R + W ≤ n), reads can be stale. Without write-back, a later read can return an
+//!   older value than an earlier read.
 
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec;
@@ -68,8 +69,8 @@ pub enum QuorumMessage<V> {
 const MAX_COUNTER: u64 = 1 << 62;
 
 impl<V> QuorumMessage<V> {
-    /// Returns whether a replica in a cluster of `nodes` nodes could have sent this message. Replicas drop invalid
-    /// messages.
+    /// Returns whether a replica in a cluster of `nodes` nodes could have sent this message.
+    /// Replicas drop invalid messages.
     #[must_use]
     pub fn is_valid(&self, nodes: u32) -> bool {
         let is_valid_version = |versioned: &Versioned<V>| {
@@ -138,7 +139,8 @@ pub struct QuorumRegisterSettings {
     /// Whether there is a single writer, which then skips the query phase.
     #[setting(default = false)]
     pub single_writer: bool,
-    /// Replicas that an operation contacts: all of them, or a random quorum that includes the local node.
+    /// Replicas that an operation contacts: all of them, or a random quorum that includes the local
+    /// node.
     #[setting(default = All)]
     pub targets: RequestTargets,
 }
@@ -148,13 +150,13 @@ pub struct QuorumRegisterSettings {
 pub enum RequestTargets {
     /// All replicas. The first responses form the quorum.
     All,
-    /// Exactly one quorum: the local replica, and others chosen at random for each phase. A single crash can block the
-    /// operation.
+    /// Exactly one quorum: the local replica, and others chosen at random for each phase. A single
+    /// crash can block the operation.
     Quorum,
 }
 
-/// A replica of a register that holds a `V`, over links `Q`. It executes local operations one at a time, in request
-/// order.
+/// A replica of a register that holds a `V`, over links `Q`. It executes local operations one at a
+/// time, in request order.
 ///
 /// Marks `register_message_rejected` when it drops an invalid message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -165,7 +167,8 @@ pub struct QuorumRegister<V, Q> {
     /// Pending operations. The first one is in progress.
     pending: VecDeque<RegisterOperation<V>>,
     phase: Phase<V>,
-    /// ID of the current phase. The high 32 bits are the incarnation, so responses from before a restart never match.
+    /// ID of the current phase. The high 32 bits are the incarnation, so responses from before a
+    /// restart never match.
     phase_id: u64,
     /// The replicas that have responded in the current phase.
     responders: BTreeSet<NodeId>,

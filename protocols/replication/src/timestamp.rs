@@ -10,14 +10,14 @@ use macros::payload;
 /// The kind of timestamp that a register assigns to writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum TimestampKind {
-    /// The writer's wall clock. If that clock is behind, a write can get a lower timestamp than a value that the writer
-    /// has already seen.
+    /// The writer's wall clock. If that clock is behind, a write can get a lower timestamp than a
+    /// value that the writer has already seen.
     Wall,
-    /// A hybrid logical clock (Kulkarni et al. 2014): the wall clock, advanced past every timestamp that the writer has
-    /// seen.
+    /// A hybrid logical clock (Kulkarni et al. 2014): the wall clock, advanced past every timestamp
+    /// that the writer has seen.
     Hybrid,
-    /// A version vector. It distinguishes newer writes from concurrent ones, and the register keeps concurrent values
-    /// as siblings.
+    /// A version vector. It distinguishes newer writes from concurrent ones, and the register keeps
+    /// concurrent values as siblings.
     VersionVector,
 }
 
@@ -55,8 +55,8 @@ impl Timestamp {
         }
     }
 
-    /// Returns whether a correct process could have created this timestamp. Comparing malformed timestamps is
-    /// meaningless.
+    /// Returns whether a correct process could have created this timestamp. Comparing malformed
+    /// timestamps is meaningless.
     #[must_use]
     pub fn is_well_formed(&self) -> bool {
         match self {
@@ -65,8 +65,8 @@ impl Timestamp {
         }
     }
 
-    /// Compares two timestamps. Returns `None` if the writes are concurrent, which only version vectors can detect.
-    /// Clock timestamps are totally ordered.
+    /// Compares two timestamps. Returns `None` if the writes are concurrent, which only version
+    /// vectors can detect. Clock timestamps are totally ordered.
     #[must_use]
     pub fn compare(&self, other: &Timestamp) -> Option<Ordering> {
         match (self, other) {

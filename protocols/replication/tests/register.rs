@@ -1,4 +1,5 @@
-//! Register tests: lost writes under each kind of timestamp, and mutants that violate the register properties.
+//! Register tests: lost writes under each kind of timestamp, and mutants that violate the register
+//! properties.
 
 use engine::sim::{Setup, Sim};
 use kernel::prelude::*;
@@ -61,7 +62,8 @@ impl Protocol for Mutant {
     }
 }
 
-/// Runs the given writes, each a (time in ms, node, value) tuple, and returns the violated properties.
+/// Runs the given writes, each a (time in ms, node, value) tuple, and returns the violated
+/// properties.
 fn violated_properties(
     bug: Bug,
     timestamp_kind: TimestampKind,
@@ -92,8 +94,8 @@ fn violated_properties(
 const TIMESTAMP_KINDS: [TimestampKind; 3] =
     [TimestampKind::Wall, TimestampKind::Hybrid, TimestampKind::VersionVector];
 const HALF_SECOND: SimDuration = SimDuration::from_millis(500);
-/// Node 0 writes, and node 1 writes after it has seen that value. Node 0 writes again, and then both nodes write
-/// concurrently.
+/// Node 0 writes, and node 1 writes after it has seen that value. Node 0 writes again, and then
+/// both nodes write concurrently.
 const WRITES: [(u64, u32, u8); 5] =
     [(1_000, 0, 1), (1_200, 1, 2), (2_000, 0, 3), (3_000, 0, 4), (3_000, 1, 5)];
 
@@ -114,8 +116,8 @@ fn accurate_timestamps_lose_no_update() {
     }
 }
 
-/// The write at 1200 ms gets the timestamp 700 ms. It therefore loses to the write at 1000 ms, although node 1 had
-/// already seen that earlier write.
+/// The write at 1200 ms gets the timestamp 700 ms. It therefore loses to the write at 1000 ms,
+/// although node 1 had already seen that earlier write.
 #[test]
 fn lagging_clock_loses_an_update() {
     let violations =
@@ -125,8 +127,8 @@ fn lagging_clock_loses_an_update() {
     assert_eq!(violated_properties(small_offset, TimestampKind::Wall, &WRITES), [""; 0]);
 }
 
-/// After a clock jumps back, a process's new writes lose to its earlier ones. This violates both `own_writes` and the
-/// stronger property `no_lost_update`.
+/// After a clock jumps back, a process's new writes lose to its earlier ones. This violates both
+/// `own_writes` and the stronger property `no_lost_update`.
 #[test]
 fn backward_clock_jump_loses_own_writes() {
     let writes = [(1_000, 1, 1), (1_200, 1, 2)];

@@ -10,8 +10,8 @@ use crate::permille;
 /// Resolution of the jitter. The range of delays is divided into this many equal steps.
 const JITTER_STEPS: u32 = 1 << 24;
 
-/// A backoff schedule. The delays are `base`, `base·factor`, `base·factor²` and so on, capped at `max` and randomized
-/// by `jitter`.
+/// A backoff schedule. The delays are `base`, `base·factor`, `base·factor²` and so on, capped at
+/// `max` and randomized by `jitter`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Backoff {
     /// Initial delay.
@@ -34,7 +34,8 @@ pub enum Jitter {
     Full,
     /// Uniform between `v/2` and `v`.
     Equal,
-    /// Uniform between `base` and three times the previous delay, capped at `max`. Ignores the multiplier.
+    /// Uniform between `base` and three times the previous delay, capped at `max`. Ignores the
+    /// multiplier.
     Decorrelated,
 }
 
@@ -62,8 +63,8 @@ impl Backoff {
         delay
     }
 
-    /// Samples the delay before retry `n` (counted from 0), with jitter. `previous` is the delay before the previous
-    /// retry.
+    /// Samples the delay before retry `n` (counted from 0), with jitter. `previous` is the delay
+    /// before the previous retry.
     pub fn sample<P: Protocol>(
         &self,
         n: u32,
@@ -102,7 +103,8 @@ pub(super) enum BackoffKind {
         /// Maximum backoff.
         #[setting(default = "1s", positive)]
         max: SimDuration,
-        /// Jitter for a backoff of v: none, 0 to v, v/2 to v, or from the base to three times the previous backoff.
+        /// Jitter for a backoff of v: none, 0 to v, v/2 to v, or from the base to three times the
+        /// previous backoff.
         #[setting(default = Full)]
         jitter: Jitter,
     },
@@ -110,7 +112,8 @@ pub(super) enum BackoffKind {
         /// Backoff before each retry.
         #[setting(positive)]
         wait: SimDuration,
-        /// Jitter for a backoff of v: none, 0 to v, v/2 to v, or from the base to three times the previous backoff.
+        /// Jitter for a backoff of v: none, 0 to v, v/2 to v, or from the base to three times the
+        /// previous backoff.
         #[setting(default = Off)]
         jitter: Jitter,
     },

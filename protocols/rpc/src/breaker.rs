@@ -1,7 +1,8 @@
 //! A circuit breaker, which fails fast instead of calling an unresponsive server.
 //!
-//! Source: Nygard, *Release It!* (2007), ch. 5. A closed breaker counts failures. An open breaker rejects every
-//! attempt. A half-open breaker admits one probe at a time and closes after enough probes have succeeded.
+//! Source: Nygard, *Release It!* (2007), ch. 5. A closed breaker counts failures. An open breaker
+//! rejects every attempt. A half-open breaker admits one probe at a time and closes after enough
+//! probes have succeeded.
 
 use alloc::collections::VecDeque;
 
@@ -14,8 +15,8 @@ use super::policy::CircuitBreakerSettings;
 pub struct CircuitBreaker {
     settings: CircuitBreakerSettings,
     state: State,
-    /// Number of times the breaker has opened. The result of an attempt is ignored if the breaker has opened since the
-    /// attempt started.
+    /// Number of times the breaker has opened. The result of an attempt is ignored if the breaker
+    /// has opened since the attempt started.
     generation: u32,
 }
 
@@ -25,7 +26,8 @@ pub struct Permit(u32);
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum State {
-    /// Times of the recent failures, oldest first. The list is always shorter than the failure threshold.
+    /// Times of the recent failures, oldest first. The list is always shorter than the failure
+    /// threshold.
     Closed(VecDeque<LocalTime>),
     Open {
         since: LocalTime,
@@ -33,8 +35,8 @@ enum State {
     HalfOpen {
         /// Number of successful probes.
         successes: u32,
-        /// Send time of the probe in flight. If that probe never completes, the breaker admits another probe after the
-        /// reset timeout.
+        /// Send time of the probe in flight. If that probe never completes, the breaker admits
+        /// another probe after the reset timeout.
         probe_sent_at: Option<LocalTime>,
     },
 }
@@ -57,8 +59,8 @@ impl CircuitBreaker {
         since.is_none_or(|since| now.since(since) >= self.settings.reset_timeout)
     }
 
-    /// Returns a permit if the breaker admits an attempt now. The caller must then make the attempt, because a
-    /// half-open breaker treats it as the probe and waits for its result.
+    /// Returns a permit if the breaker admits an attempt now. The caller must then make the
+    /// attempt, because a half-open breaker treats it as the probe and waits for its result.
     pub fn try_acquire(&mut self, now: LocalTime) -> Option<Permit> {
         if !self.admits(now) {
             return None;
@@ -92,7 +94,8 @@ impl CircuitBreaker {
         }
     }
 
-    /// Records an attempt that was rejected or timed out. Returns `true` if the breaker opens as a result.
+    /// Records an attempt that was rejected or timed out. Returns `true` if the breaker opens as a
+    /// result.
     pub fn record_failure(&mut self, permit: Permit, now: LocalTime) -> bool {
         if permit != Permit(self.generation) {
             return false;

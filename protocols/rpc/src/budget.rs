@@ -1,8 +1,8 @@
-//! A retry budget, which limits retries to a fraction of all calls so that they cannot multiply the load on an
-//! overloaded server.
+//! A retry budget, which limits retries to a fraction of all calls so that they cannot multiply the
+//! load on an overloaded server.
 //!
-//! Source: Beyer et al., *Site Reliability Engineering* (2016), ch. 21, "client-side throttling"; Finagle's
-//! `RetryBudget`.
+//! Source: Beyer et al., *Site Reliability Engineering* (2016), ch. 21, "client-side throttling";
+//! Finagle's `RetryBudget`.
 
 use super::policy::RetryBudgetSettings;
 

@@ -1,16 +1,17 @@
 //! An RPC client, which makes calls, retries them and reports their outcomes.
 //!
-//! Source: Birrell and Nelson 1984; Coulouris, Dollimore, Kindberg and Blair, §5.3. The [policy](super::CallPolicy)
-//! module lists further sources. The client provides [`ClientPort`]. It requires only fair-loss links, because it
-//! retransmits its own requests.
+//! Source: Birrell and Nelson 1984; Coulouris, Dollimore, Kindberg and Blair, §5.3. The
+//! [policy](super::CallPolicy) module lists further sources. The client provides [`ClientPort`]. It
+//! requires only fair-loss links, because it retransmits its own requests.
 //!
 //! Cost without failures: 2 messages and two message delays per call.
 //!
-//! Fault model: crash-recovery. After a restart, the client has lost its pending calls and uses new idempotency keys.
+//! Fault model: crash-recovery. After a restart, the client has lost its pending calls and uses new
+//! idempotency keys.
 //!
-//! Limitations: the outcome of a call that times out is `Unknown`, never `Failed`, because the server may have executed
-//! the call or may still execute it. A server that does not deduplicate by idempotency key executes every attempt that
-//! it receives.
+//! Limitations: the outcome of a call that times out is `Unknown`, never `Failed`, because the
+//! server may have executed the call or may still execute it. A server that does not deduplicate by
+//! idempotency key executes every attempt that it receives.
 
 use alloc::collections::BTreeMap;
 use core::marker::PhantomData;
@@ -28,8 +29,8 @@ use crate::{Call, CallEvent, CallOutcome, ClientPort, FollowUp, IdempotencyKey, 
 /// A client of the service `S`, over links with the guarantee `Q`.
 ///
 /// Marks:
-/// * `timed_out` (once per attempt), `retry_succeeded`, `deadline_passed`, `hedged`, `retry_budget_empty` and
-///   `too_many_calls`.
+/// * `timed_out` (once per attempt), `retry_succeeded`, `deadline_passed`, `hedged`,
+///   `retry_budget_empty` and `too_many_calls`.
 /// * `breaker_opened`, `breaker_rejected` and `breaker_closed`.
 /// * `conflict`: an operation conflicted with another client's and must start over.
 /// * `rpc_message_rejected`: the client received an unexpected message.
@@ -49,7 +50,8 @@ pub struct Client<S: Service, Q> {
     link: PhantomData<fn() -> Q>,
 }
 
-/// An operation requested by the application. It may take several calls, such as a read followed by a compare-and-set.
+/// An operation requested by the application. It may take several calls, such as a read followed by
+/// a compare-and-set.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct PendingOperation<R> {
     first_request: R,

@@ -16,7 +16,8 @@ pub trait RpcLayer<S: Service>: Protocol<Timer: From<Timer>> {
     /// Returns the request that sends a message without a connection.
     fn datagram(to: NodeId, msg: MessageOf<S>) -> Req<Self::Needs>;
 
-    /// Returns the number and the size in bytes of the messages that the caller streams after a request.
+    /// Returns the number and the size in bytes of the messages that the caller streams after a
+    /// request.
     fn request_stream(_request: &S::Request) -> (u32, u32) {
         (0, 0)
     }
@@ -29,7 +30,8 @@ pub trait RpcLayer<S: Service>: Protocol<Timer: From<Timer>> {
     /// Returns the request that operates on a connection.
     ///
     /// # Panics
-    /// The default implementation panics. It is for layers whose policies include no connection pool.
+    /// The default implementation panics. It is for layers whose policies include no connection
+    /// pool.
     fn socket(_request: SocketRequest<MessageOf<S>>) -> Req<Self::Needs> {
         unreachable!("only a pool opens connections")
     }

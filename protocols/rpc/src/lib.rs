@@ -1,10 +1,11 @@
 //! Remote procedure calls (RPC) under message loss, delays and crashes.
 //!
-//! Source: Birrell and Nelson 1984; Coulouris, Dollimore, Kindberg and Blair (CDK) §5.3 for call semantics; Lee et al.
-//! 2015 (RIFL) for idempotency keys and completion records.
+//! Source: Birrell and Nelson 1984; Coulouris, Dollimore, Kindberg and Blair (CDK) §5.3 for call
+//! semantics; Lee et al. 2015 (RIFL) for idempotency keys and completion records.
 //!
-//! A client cannot distinguish a lost request from a lost reply, so it must retry. The server must therefore
-//! deduplicate requests to execute each operation only once. The possible call semantics are:
+//! A client cannot distinguish a lost request from a lost reply, so it must retry. The server must
+//! therefore deduplicate requests to execute each operation only once. The possible call semantics
+//! are:
 //!
 //! ```text
 //! maybe                no retries, no deduplication
@@ -13,9 +14,10 @@
 //! exactly-once effect  retries, completion records persisted atomically with the state change
 //! ```
 //!
-//! These guarantees hold between a client and a *single* [`Server`]. Servers do not share completion records, so a
-//! request that hedging or load balancing sends to a second server is executed again. A group of [`ReplicatedServer`]s
-//! acts as a single server, because it replicates both the state and the completion records through a log.
+//! These guarantees hold between a client and a *single* [`Server`]. Servers do not share
+//! completion records, so a request that hedging or load balancing sends to a second server is
+//! executed again. A group of [`ReplicatedServer`]s acts as a single server, because it replicates
+//! both the state and the completion records through a log.
 
 #![no_std]
 

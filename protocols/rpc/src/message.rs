@@ -8,8 +8,8 @@ use macros::payload;
 
 use crate::IdempotencyKey;
 
-/// The ID of a call between one caller and its servers. All attempts of a call share the ID, and the caller uses it to
-/// match replies to calls.
+/// The ID of a call between one caller and its servers. All attempts of a call share the ID, and
+/// the caller uses it to match replies to calls.
 #[payload(Copy)]
 pub struct CallId {
     /// The caller's incarnation. Sequence numbers start over after a restart.
@@ -53,7 +53,8 @@ pub enum CallResult<R> {
     Expired,
     /// The outcome is unknown, because a backend did not reply or the replica lost leadership.
     Unknown,
-    /// This replica is not the leader and did not execute the request. Contains the leader, if known.
+    /// This replica is not the leader and did not execute the request. Contains the leader, if
+    /// known.
     NotLeader(Option<NodeId>),
     /// The call failed, and a retry would fail as well.
     Permanent,
@@ -106,7 +107,8 @@ impl Waiter {
 pub enum Deadline {
     /// The caller propagates no deadline.
     None,
-    /// The remaining time, as in gRPC. It does not depend on clock skew, but ignores the time in transit.
+    /// The remaining time, as in gRPC. It does not depend on clock skew, but ignores the time in
+    /// transit.
     Relative(SimDuration),
     /// A time on the caller's wall clock. The server compares it with its own wall clock.
     Absolute(LocalTime),
@@ -133,8 +135,8 @@ pub enum Message<Q, R> {
         attempt: u32,
         /// Idempotency key of the operation.
         key: IdempotencyKey,
-        /// Sequence number of the client's oldest incomplete call (RIFL's `firstIncomplete`). The client no longer
-        /// needs the replies to calls with lower sequence numbers.
+        /// Sequence number of the client's oldest incomplete call (RIFL's `firstIncomplete`). The
+        /// client no longer needs the replies to calls with lower sequence numbers.
         first_incomplete: u32,
         /// The caller's deadline.
         deadline: Deadline,
@@ -209,7 +211,8 @@ impl<Q: fmt::Display, R: fmt::Display> fmt::Display for Message<Q, R> {
 /// A timer of a caller or a server.
 #[payload(Copy)]
 pub enum Timer {
-    /// Caller: an attempt of the given call timed out, or the call's deadline, backoff or hedging delay ended.
+    /// Caller: an attempt of the given call timed out, or the call's deadline, backoff or hedging
+    /// delay ended.
     #[display("call {_0}")]
     Attempt(u32),
     /// Caller: a message of a streaming response on the given connection has been processed.

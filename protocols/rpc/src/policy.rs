@@ -1,8 +1,9 @@
 //! Call policies: timeouts, deadlines, retries, circuit breakers, hedging and load balancing.
 //!
-//! Sources: Birrell and Nelson 1984 for retransmission; Brooker 2015 ("Exponential backoff and jitter") for jitter;
-//! Nygard, *Release It!* for circuit breakers and bulkheads; Beyer et al., *Site Reliability Engineering* (ch. 22) and
-//! Finagle for retry budgets; Dean and Barroso 2013 ("The tail at scale") for hedged and tied requests.
+//! Sources: Birrell and Nelson 1984 for retransmission; Brooker 2015 ("Exponential backoff and
+//! jitter") for jitter; Nygard, *Release It!* for circuit breakers and bulkheads; Beyer et al.,
+//! *Site Reliability Engineering* (ch. 22) and Finagle for retry budgets; Dean and Barroso 2013
+//! ("The tail at scale") for hedged and tied requests.
 
 use base::MAX_COUNT;
 use kernel::time::SimDuration;
@@ -65,30 +66,33 @@ pub struct CallPolicy {
     #[setting(range = 1..=MAX_COUNT, vary = [1, 2], forfeits = EXECUTION_PROPERTIES, from = u32)]
     #[setting(map = Some(max_in_flight), when = is_complete, otherwise = defaults.max_in_flight)]
     pub max_in_flight: Option<u32>,
-    /// Load balancing per attempt: the first server, round-robin, random, or the least loaded server of a random
-    /// sample. A retry goes to another server. By default, all attempts except hedged ones go to the first server.
+    /// Load balancing per attempt: the first server, round-robin, random, or the least loaded
+    /// server of a random sample. A retry goes to another server. By default, all attempts except
+    /// hedged ones go to the first server.
     #[setting(name = "balance", from = Option<BalancingKind>)]
     #[setting(map = load_balancing.map_or(defaults.load_balancing, LoadBalancing::from))]
     #[setting(when = is_complete, otherwise = defaults.load_balancing)]
     pub load_balancing: LoadBalancing,
-    /// Whether an attempt that times out is canceled and its late response ignored, as in HTTP and gRPC clients.
+    /// Whether an attempt that times out is canceled and its late response ignored, as in HTTP and
+    /// gRPC clients.
     #[setting(name = "cancel", default = { defaults.cancel_on_timeout }, vary = [true])]
     #[setting(forfeits = EXECUTION_PROPERTIES, when = is_complete)]
     #[setting(otherwise = defaults.cancel_on_timeout)]
     pub cancel_on_timeout: bool,
-    /// Whether the links can deliver a request twice. If so, a rejection does not prove that the call failed, because
-    /// the server may execute the other copy.
+    /// Whether the links can deliver a request twice. If so, a rejection does not prove that the
+    /// call failed, because the server may execute the other copy.
     #[setting(value = defaults.links_duplicate)]
     pub links_duplicate: bool,
 }
 
-/// The settings of a retry budget. Each call deposits a fraction of a token, and each retry or hedged request withdraws
-/// one token.
+/// The settings of a retry budget. Each call deposits a fraction of a token, and each retry or
+/// hedged request withdraws one token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub struct RetryBudgetSettings {
     /// Average number of retries allowed per call.
     ///
-    /// The field holds the deposit per call in thousandths of a token. For example, 100 allows one retry per ten calls.
+    /// The field holds the deposit per call in thousandths of a token. For example, 100 allows one
+    /// retry per ten calls.
     #[setting(name = "ratio", default = 0.1, range = 0.0..=1000.0, from = f64)]
     #[setting(map = permille(deposit_permille))]
     pub deposit_permille: u32,
@@ -142,10 +146,12 @@ pub enum LoadBalancing {
     RoundRobin,
     /// A random server.
     Random,
-    /// The least loaded server in a random sample of the given size (power of d choices, Mitzenmacher 2001). Load is
-    /// the number of attempts in flight from this caller. The sample size is at least 1.
+    /// The least loaded server in a random sample of the given size (power of d choices,
+    /// Mitzenmacher 2001). Load is the number of attempts in flight from this caller. The sample
+    /// size is at least 1.
     LeastRequest(u32),
-    /// The presumed leader of a group of replicas. After a failed attempt, the caller tries the next replica.
+    /// The presumed leader of a group of replicas. After a failed attempt, the caller tries the
+    /// next replica.
     Leader,
     /// The first server that has not failed.
     Failover,
@@ -156,7 +162,8 @@ pub enum LoadBalancing {
 }
 
 impl CallPolicy {
-    /// Creates a policy with only a timeout and retries. The backoff grows from 10 ms to 1 s, with full jitter.
+    /// Creates a policy with only a timeout and retries. The backoff grows from 10 ms to 1 s, with
+    /// full jitter.
     #[must_use]
     pub const fn retrying(timeout: SimDuration, max_retries: u32) -> CallPolicy {
         CallPolicy {

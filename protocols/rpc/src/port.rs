@@ -11,8 +11,8 @@ use super::service::Service;
 
 /// The idempotency key of a call. All attempts of a call use the same key.
 ///
-/// If a server calls other servers on behalf of a client, those calls carry the client's key, so they count as one
-/// operation.
+/// If a server calls other servers on behalf of a client, those calls carry the client's key, so
+/// they count as one operation.
 #[payload(Copy)]
 pub struct IdempotencyKey {
     /// The client that makes the call.
@@ -21,7 +21,8 @@ pub struct IdempotencyKey {
     pub incarnation: u32,
     /// The call's sequence number within that incarnation, starting at 1.
     pub seq: u32,
-    /// The number of the subcall if a server fans the call out to several other servers, and 0 otherwise.
+    /// The number of the subcall if a server fans the call out to several other servers, and 0
+    /// otherwise.
     pub subcall: u32,
 }
 
@@ -43,12 +44,14 @@ impl fmt::Display for IdempotencyKey {
 pub enum CallOutcome<R> {
     /// The server executed the call and returned this reply.
     Success(R),
-    /// The call was not executed: the server rejected every attempt. Over links that can duplicate a request, a client
-    /// reports [`Unknown`](Self::Unknown) instead, because the server may reject one copy and execute the other.
+    /// The call was not executed: the server rejected every attempt. Over links that can duplicate
+    /// a request, a client reports [`Unknown`](Self::Unknown) instead, because the server may
+    /// reject one copy and execute the other.
     Rejected,
     /// The call was not executed because the client never sent it.
     Failed(FailureCause),
-    /// The call may or may not have been executed: the server no longer keeps records of calls this old.
+    /// The call may or may not have been executed: the server no longer keeps records of calls this
+    /// old.
     Expired,
     /// The call may or may not have been executed: no response arrived in time.
     Unknown,
@@ -77,7 +80,8 @@ pub enum ErrorCause {
     /// The server did not execute the request, for example because it was overloaded (HTTP 503).
     #[display("rejected")]
     Rejected,
-    /// The server or one of its dependencies failed, and the request may have had an effect (HTTP 500).
+    /// The server or one of its dependencies failed, and the request may have had an effect (HTTP
+    /// 500).
     #[display("server error")]
     ServerError,
     /// The server returned an error that a retry cannot fix (HTTP 400).
@@ -142,7 +146,8 @@ pub struct Call<Q>(pub Q);
 /// An indication from a client that a call started or finished.
 #[payload]
 pub enum CallEvent<Q, R> {
-    /// A call started. It was either requested directly or is a [follow-up](Service::follow_up) to another call.
+    /// A call started. It was either requested directly or is a [follow-up](Service::follow_up) to
+    /// another call.
     #[display("{key} {request} started")]
     Started {
         /// The idempotency key of the call.
@@ -175,7 +180,8 @@ pub struct Executed<Q, R> {
     pub request: Q,
     /// The service's reply.
     pub reply: R,
-    /// The sequence number of the resulting state change, or `None` if the call did not change the state.
+    /// The sequence number of the resulting state change, or `None` if the call did not change the
+    /// state.
     pub effect: Option<EffectNumber>,
 }
 
@@ -185,11 +191,13 @@ pub struct Executed<Q, R> {
 pub enum EffectNumber {
     /// A change to the state of a single, unreplicated server.
     Local(u64),
-    /// A change to replicated state. If several replicas report the same number, it counts as one effect.
+    /// A change to replicated state. If several replicas report the same number, it counts as one
+    /// effect.
     Shared(u64),
 }
 
-/// The bit that marks [`EffectNumber::Shared`] in the encoding. Sequence numbers never grow large enough to use it.
+/// The bit that marks [`EffectNumber::Shared`] in the encoding. Sequence numbers never grow large
+/// enough to use it.
 const SHARED_BIT: u64 = 1 << 63;
 
 impl From<u64> for EffectNumber {

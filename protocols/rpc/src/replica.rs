@@ -1,20 +1,22 @@
-//! A replicated server. Clients see the replicas as a single server, which is available while a majority of them is up.
+//! A replicated server. Clients see the replicas as a single server, which is available while a
+//! majority of them is up.
 //!
-//! Source: Schneider 1990 (state machine approach); Ongaro's thesis 2014, §6; Lee et al. 2015 (RIFL) for exactly-once
-//! semantics. Requires a [replicated log](consensus::replicated_log) and fair-loss links, and provides [`ServerPort`].
+//! Source: Schneider 1990 (state machine approach); Ongaro's thesis 2014, §6; Lee et al. 2015
+//! (RIFL) for exactly-once semantics. Requires a [replicated log](consensus::replicated_log) and
+//! fair-loss links, and provides [`ServerPort`].
 //!
 //! Cost: 2 messages per call, plus the messages of the log.
 //!
-//! Fault model: the same as the log's. A replica persists nothing itself and rebuilds its state from the log after a
-//! restart.
+//! Fault model: the same as the log's. A replica persists nothing itself and rebuilds its state
+//! from the log after a restart.
 //!
-//! The leader appends each write to the log. Every replica applies the write and stores its completion record in the
-//! same step, so a later leader recognizes retries. If a call appears in the log twice, the second entry has no effect.
-//! Reads are not logged: the leader waits until the log confirms that a read is safe. Followers redirect clients to the
-//! leader.
+//! The leader appends each write to the log. Every replica applies the write and stores its
+//! completion record in the same step, so a later leader recognizes retries. If a call appears in
+//! the log twice, the second entry has no effect. Reads are not logged: the leader waits until the
+//! log confirms that a read is safe. Followers redirect clients to the leader.
 //!
-//! The leader reports each effect when it applies the write. After a leader change, the new leader may report the same
-//! effect again.
+//! The leader reports each effect when it applies the write. After a leader change, the new leader
+//! may report the same effect again.
 
 use alloc::collections::BTreeMap;
 use core::marker::PhantomData;
@@ -31,8 +33,9 @@ use crate::{EffectNumber, Executed, IdempotencyKey, ServerPort, Service};
 
 /// One replica of a server for the service `S`, over links with the guarantee `Q`.
 ///
-/// Records the marks `duplicate_suppressed`, `key_expired`, `load_shed` and `rpc_message_rejected`, as a [single
-/// server](super::Server) does. Records `call_redirected` when it redirects a call because it is not the leader.
+/// Records the marks `duplicate_suppressed`, `key_expired`, `load_shed` and `rpc_message_rejected`,
+/// as a [single server](super::Server) does. Records `call_redirected` when it redirects a call
+/// because it is not the leader.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ReplicatedServer<S: Service, Q> {
     /// Retention of completion records. If `None`, duplicate requests are executed again.
@@ -61,7 +64,8 @@ struct PendingRead<Q> {
 }
 
 impl<S: Service, Q> ReplicatedServer<S, Q> {
-    /// Creates a replica that takes a snapshot and compacts the log every `snapshot_interval` entries.
+    /// Creates a replica that takes a snapshot and compacts the log every `snapshot_interval`
+    /// entries.
     #[must_use]
     pub fn new(retention: Option<DedupRetention>, snapshot_interval: u64) -> Self {
         ReplicatedServer {
@@ -180,8 +184,8 @@ impl<S: Service, Q: AtLeast<FairLoss>> ReplicatedServer<S, Q> {
 
 /// Indications from the replicated log.
 impl<S: Service, Q: AtLeast<FairLoss>> ReplicatedServer<S, Q> {
-    /// Handles a leader change. If this replica is no longer the leader, it responds to its pending writes with
-    /// `CallResult::Unknown` and redirects its pending reads.
+    /// Handles a leader change. If this replica is no longer the leader, it responds to its pending
+    /// writes with `CallResult::Unknown` and redirects its pending reads.
     fn on_leader(&mut self, leader: Option<NodeId>, fx: &mut impl Effects<Self>) {
         self.is_leader = leader == Some(fx.me());
         self.leader = leader;
@@ -231,8 +235,8 @@ impl<S: Service, Q: AtLeast<FairLoss>> ReplicatedServer<S, Q> {
         }
     }
 
-    /// Rejects a call if its client has reached the limit on completion records. This check runs when the entry is
-    /// applied, so that all replicas reach the same decision.
+    /// Rejects a call if its client has reached the limit on completion records. This check runs
+    /// when the entry is applied, so that all replicas reach the same decision.
     fn reject_if_full(
         &mut self,
         commit: &CommitRecord<S::Request>,

@@ -49,7 +49,8 @@ pub struct ReplicatedServiceSettings {
     compact_every: u64,
     /// Raft settings of the servers.
     raft: RaftConfig,
-    /// Method for linearizable reads: ReadIndex confirms leadership with a majority, and Lease relies on clocks.
+    /// Method for linearizable reads: ReadIndex confirms leadership with a majority, and Lease
+    /// relies on clocks.
     #[setting(name = "reads", default = ReadIndex, vary = [Lease])]
     read_mode: ReadMode,
     /// Margin for clock drift: a leader lease ends this much before the election timeout.

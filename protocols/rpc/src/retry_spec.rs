@@ -34,8 +34,8 @@ use super::{
     rpc_message_rejected = "a node received an unexpected message"
 )]
 pub struct RetryRpcSettings {
-    /// Number of servers in each tier, starting at node 0. Clients call the first tier, each tier calls the next, and
-    /// the last tier executes the calls. The remaining nodes are clients.
+    /// Number of servers in each tier, starting at node 0. Clients call the first tier, each tier
+    /// calls the next, and the last tier executes the calls. The remaining nodes are clients.
     #[setting(default = [1], range = 1..=u32::MAX, map = fit_tiers(tiers, reader))]
     tiers: Vec<u32>,
     /// The total number of servers in all tiers.
@@ -53,8 +53,8 @@ pub struct RetryRpcSettings {
     /// Deduplication of calls at servers: none, or by idempotency key.
     #[setting(default = Keys())]
     idempotency: Idempotency,
-    /// Server data that survives a crash: the state and the reply table (written atomically), only the state, or
-    /// nothing.
+    /// Server data that survives a crash: the state and the reply table (written atomically), only
+    /// the state, or nothing.
     #[setting(default = Durable)]
     storage: Storage,
     /// Capacity of the servers in the last tier.
@@ -93,8 +93,8 @@ impl ProtocolSpec for RetryRpcSettings {
         self.inter_tier_policy.links_duplicate = true;
     }
 
-    /// Tolerates permanent crashes of clients, but not of servers. If a server crashes permanently, its pending calls
-    /// and its part of the state are lost.
+    /// Tolerates permanent crashes of clients, but not of servers. If a server crashes permanently,
+    /// its pending calls and its part of the state are lost.
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
         FaultTolerance {
             max_faulty: nodes.saturating_sub(self.servers),
@@ -144,7 +144,8 @@ impl ProtocolSpec for RetryRpcSettings {
     }
 }
 
-/// Returns `tiers`, or reports an error and returns a placeholder if the cluster is too small for them.
+/// Returns `tiers`, or reports an error and returns a placeholder if the cluster is too small for
+/// them.
 fn fit_tiers(tiers: Vec<u32>, reader: &dyn Reader) -> Vec<u32> {
     let servers = tiers.iter().copied().map(u64::from).sum();
     if reader.has_nodes("tiers", servers) { tiers } else { vec![1] }

@@ -1,9 +1,9 @@
 //! An RPC server, which executes calls with optional deduplication or forwards them to backends.
 //!
-//! Source: Coulouris, Dollimore, Kindberg and Blair, §5.3, for at-most-once semantics and saved replies; Lee et al.
-//! 2015 (RIFL) for the retention of completion records and for writing them atomically with the state change.
-//! [`Capacity`] describes the threading model. Requires fair-loss links and provides
-//! [`ServerPort`].
+//! Source: Coulouris, Dollimore, Kindberg and Blair, §5.3, for at-most-once semantics and saved
+//! replies; Lee et al. 2015 (RIFL) for the retention of completion records and for writing them
+//! atomically with the state change. [`Capacity`] describes the threading model. Requires fair-loss
+//! links and provides [`ServerPort`].
 //!
 //! Cost: 1 message per received request, plus a disk write if the request changes the state.
 //!
@@ -11,10 +11,12 @@
 //!
 //! Limitations:
 //! * Without [`DedupRetention`], the server executes every copy of a request.
-//! * If completion records are not persisted, the server may execute a request once per incarnation.
-//! * If records are discarded too early, the server may execute a request again each time its record is discarded.
-//! * A proxy holds a thread for every call that waits for a backend. Slow backends exhaust its threads, and the
-//!   exhaustion cascades to the servers that call the proxy.
+//! * If completion records are not persisted, the server may execute a request once per
+//!   incarnation.
+//! * If records are discarded too early, the server may execute a request again each time its
+//!   record is discarded.
+//! * A proxy holds a thread for every call that waits for a backend. Slow backends exhaust its
+//!   threads, and the exhaustion cascades to the servers that call the proxy.
 
 use alloc::vec::Vec;
 use core::marker::PhantomData;
@@ -57,9 +59,9 @@ pub struct Backends {
 
 /// A server for the service `S`, over links with the guarantee `Q`.
 ///
-/// Marks `duplicate_suppressed`, `key_expired`, `load_shed`, `expired_call_dropped` (a job was dropped because its deadline
-/// passed), `call_canceled` and `rpc_message_rejected`. A server that calls backends also emits the marks of a
-/// [client](super::Client).
+/// Marks `duplicate_suppressed`, `key_expired`, `load_shed`, `expired_call_dropped` (a job was
+/// dropped because its deadline passed), `call_canceled` and `rpc_message_rejected`. A server that
+/// calls backends also emits the marks of a [client](super::Client).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Server<S: Service, Q> {
     executor: Executor<S, Phase<S::Reply>>,
@@ -99,7 +101,8 @@ impl<S: Service, Q> Server<S, Q> {
         self
     }
 
-    /// Makes this server a backend that accepts calls only from `frontends`, which act on behalf of clients.
+    /// Makes this server a backend that accepts calls only from `frontends`, which act on behalf of
+    /// clients.
     #[must_use]
     pub fn with_frontends(self, frontends: Range<u32>) -> Self {
         Server { frontends, ..self }
@@ -117,7 +120,8 @@ impl<S: Service, Q> Server<S, Q> {
         self.executor.in_flight()
     }
 
-    /// Returns whether the node `from` may send `msg` to this server in a cluster of the given size.
+    /// Returns whether the node `from` may send `msg` to this server in a cluster of the given
+    /// size.
     fn accepts(&self, from: NodeId, msg: &MessageOf<S>, nodes: u32) -> bool {
         match msg {
             Message::Request { key, .. } if self.frontends.is_empty() => key.client == from,
@@ -167,7 +171,8 @@ impl<S: Service, Q: AtLeast<FairLoss>> ServerLayer<S> for Server<S, Q> {
     }
 }
 
-/// The handler of a [`Server`]. It computes, and then either calls its backends or executes the request after I/O.
+/// The handler of a [`Server`]. It computes, and then either calls its backends or executes the
+/// request after I/O.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Tier<S> {
     cpu: Option<Sampler>,
@@ -184,7 +189,8 @@ enum Phase<R> {
     Execute,
     /// Call the backend with this index.
     Call(u32),
-    /// Wait for the backend with this index in a sequential fan-out. Contains the reply of the first backend.
+    /// Wait for the backend with this index in a sequential fan-out. Contains the reply of the
+    /// first backend.
     Await(u32, Option<R>),
 }
 

@@ -1,14 +1,15 @@
 //! The state of a server: the service state and a completion record for each executed call.
 //!
-//! Source: Lee et al. 2015 (RIFL), §3. The server stores each reply atomically with the state change and keeps the
-//! reply until the client acknowledges it. Three mechanisms bound the number of records:
+//! Source: Lee et al. 2015 (RIFL), §3. The server stores each reply atomically with the state
+//! change and keeps the reply until the client acknowledges it. Three mechanisms bound the number
+//! of records:
 //! * Each client sends a watermark, and the server discards the records below it.
 //! * The server rejects the calls of a client that has reached its record limit.
 //! * Records have a time to live (TTL).
 //!
-//! If the server discards an unacknowledged record, it raises the client's watermark past that record. The server then
-//! responds to a late retry with [`CallResult::Expired`](super::message::CallResult::Expired) and never executes the
-//! call again.
+//! If the server discards an unacknowledged record, it raises the client's watermark past that
+//! record. The server then responds to a late retry with
+//! [`CallResult::Expired`](super::message::CallResult::Expired) and never executes the call again.
 
 use alloc::collections::BTreeMap;
 
@@ -25,8 +26,8 @@ use crate::{EffectNumber, Executed, IdempotencyKey, Service};
 pub enum Storage {
     /// The service state and the completion records, in one atomic write.
     Durable,
-    /// Only the service state, without the completion records. This setting demonstrates duplicate execution after a
-    /// crash.
+    /// Only the service state, without the completion records. This setting demonstrates duplicate
+    /// execution after a crash.
     VolatileTable,
     /// Nothing is persisted.
     Volatile,
@@ -42,7 +43,8 @@ pub struct DedupRetention {
     #[setting(name = "table", default = 1024, range = 1..=MAX_COUNT, vary = [1, 2])]
     #[setting(forfeits = EXECUTION_PROPERTIES)]
     pub max_per_client: u32,
-    /// Handling of a retry whose cached reply has expired: respond with Expired, or execute it as a new call.
+    /// Handling of a retry whose cached reply has expired: respond with Expired, or execute it as a
+    /// new call.
     #[setting(name = "on_expiry", default = Expire)]
     pub late_retry: LateRetry,
 }
@@ -53,8 +55,8 @@ pub enum LateRetry {
     /// The server replies that the call has expired.
     #[setting(name = "Expire")]
     Expired,
-    /// The server executes the retry as a new call. This is deliberately incorrect and demonstrates duplicate
-    /// execution.
+    /// The server executes the retry as a new call. This is deliberately incorrect and demonstrates
+    /// duplicate execution.
     #[setting(name = "Forget")]
     New,
 }
@@ -71,19 +73,21 @@ pub struct CommitRecord<Q> {
     pub executed_at: LocalTime,
     /// Whether to store a completion record.
     pub store_reply: bool,
-    /// The client's watermark. The client no longer needs the replies to calls with lower sequence numbers.
+    /// The client's watermark. The client no longer needs the replies to calls with lower sequence
+    /// numbers.
     pub first_incomplete: u32,
     /// Expiry cutoff for existing completion records.
     pub cutoff: ExpiryCutoff,
 }
 
-/// The cutoff time for completion records, and how to handle retries of calls whose records are older.
+/// The cutoff time for completion records, and how to handle retries of calls whose records are
+/// older.
 #[payload(Copy)]
 pub struct ExpiryCutoff {
     /// Execution time of the oldest records to keep. Earlier records are discarded.
     pub keep_since: LocalTime,
-    /// Whether a retry is reported as expired if its record was discarded. If `false`, the retry is treated as a new
-    /// call.
+    /// Whether a retry is reported as expired if its record was discarded. If `false`, the retry is
+    /// treated as a new call.
     pub report_expired: bool,
 }
 
@@ -99,7 +103,8 @@ impl DedupRetention {
     }
 }
 
-/// The state of a service and the completion records of its calls. A server keeps one copy in memory and one on disk.
+/// The state of a service and the completion records of its calls. A server keeps one copy in
+/// memory and one on disk.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct ServerState<S: Service> {
@@ -175,8 +180,8 @@ impl<S: Service> ServerState<S> {
         }
     }
 
-    /// Discards a client's records with sequence numbers below `watermark`, because the client has received those
-    /// replies.
+    /// Discards a client's records with sequence numbers below `watermark`, because the client has
+    /// received those replies.
     pub fn acknowledge(&mut self, key: &IdempotencyKey, watermark: u32) {
         let session = self.session(key);
         if key.incarnation == session.incarnation {
@@ -226,8 +231,8 @@ impl<S: Service> ServerState<S> {
         self.last_executed.as_ref()
     }
 
-    /// Returns `true` if the client has fewer than `max_per_client` records. If the client is at the limit, first
-    /// discards acknowledged and expired records.
+    /// Returns `true` if the client has fewer than `max_per_client` records. If the client is at
+    /// the limit, first discards acknowledged and expired records.
     pub fn has_capacity(&mut self, commit: &CommitRecord<S::Request>, max_per_client: u32) -> bool {
         let client = commit.key.client;
         if self.client_record_count(client) >= max_per_client as usize {

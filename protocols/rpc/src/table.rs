@@ -5,7 +5,8 @@ use alloc::collections::VecDeque;
 
 /// Values that are numbered from 1 in insertion order. All operations take constant time.
 ///
-/// The owner takes a value out of the table while working on it, and puts it back unless it is finished.
+/// The owner takes a value out of the table while working on it, and puts it back unless it is
+/// finished.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Table<T> {
     /// The number of the first slot.

@@ -239,7 +239,8 @@ fn slower_hedged_attempt_is_not_a_breaker_failure() {
     assert!(is_sent_to(&call(&mut client), 0));
 }
 
-/// A second call moves the round-robin cursor back to the server that fails, and every random choice selects it.
+/// A second call moves the round-robin cursor back to the server that fails, and every random
+/// choice selects it.
 #[test]
 fn retry_avoids_the_server_that_just_failed() {
     for load_balancing in [
@@ -534,8 +535,8 @@ fn server_drops_jobs_past_their_deadline() {
     assert_eq!(server.marks(), ["expired_call_dropped"]);
 }
 
-/// An event loop starts every job immediately. A job that is still waiting for a core can be canceled, and is dropped
-/// if its deadline passes.
+/// An event loop starts every job immediately. A job that is still waiting for a core can be
+/// canceled, and is dropped if its deadline passes.
 #[test]
 fn event_loop_drops_canceled_and_late_jobs() {
     let capacity = Capacity { cpu: Some(sampler()), ..instant_capacity() };

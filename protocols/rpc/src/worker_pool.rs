@@ -1,10 +1,12 @@
 //! The worker pool of a server: threads, cores and a queue of jobs that are waiting for a thread.
 //!
-//! A job holds a thread from start to finish, but holds a core only while it computes. While a job waits for a disk or
-//! another server, the job keeps its thread and releases its core. An event loop has no thread limit. A single-threaded
-//! process counts as one thread. Cores are not preempted.
+//! A job holds a thread from start to finish, but holds a core only while it computes. While a job
+//! waits for a disk or another server, the job keeps its thread and releases its core. An event
+//! loop has no thread limit. A single-threaded process counts as one thread. Cores are not
+//! preempted.
 //!
-//! If each job needs CPU time `D` and waiting time `Z`, the maximum throughput is as follows (Little 1961):
+//! If each job needs CPU time `D` and waiting time `Z`, the maximum throughput is as follows
+//! (Little 1961):
 //! * One thread: `1/(D+Z)`.
 //! * `c` threads on `m` cores: `min(c/(D+Z), m/D)`.
 //! * An event loop on one core: `1/D`.
@@ -28,7 +30,8 @@ pub struct Capacity {
     /// Number of CPU cores.
     #[setting(default = 1, range = 1..=MAX_COUNT, vary = [2])]
     pub cores: u32,
-    /// Maximum number of calls queued for a thread or held by an event loop; further calls are rejected.
+    /// Maximum number of calls queued for a thread or held by an event loop; further calls are
+    /// rejected.
     #[setting(name = "queue", default = 1000, range = 0..=MAX_COUNT, vary = [0, 1])]
     #[setting(forfeits = EXECUTION_PROPERTIES)]
     pub queue_limit: u32,
@@ -53,7 +56,8 @@ pub struct ServerModel {
     pub queue_limit: u32,
     /// CPU time that is added whenever a thread acquires a core.
     pub context_switch: SimDuration,
-    /// CPU time to create a thread, if each job gets a new one. Otherwise, all threads exist from the start.
+    /// CPU time to create a thread, if each job gets a new one. Otherwise, all threads exist from
+    /// the start.
     pub spawn: Option<SimDuration>,
     /// Memory without threads, in bytes.
     pub base_bytes: u64,
@@ -118,7 +122,8 @@ impl WorkerPool {
         self.queue.push_back(job);
     }
 
-    /// Starts the next queued job if a thread is free. Returns the job and the CPU time to create its thread.
+    /// Starts the next queued job if a thread is free. Returns the job and the CPU time to create
+    /// its thread.
     pub(super) fn start_next(&mut self) -> Option<(u32, SimDuration)> {
         let job = self.has_free_thread().then(|| self.queue.pop_front())??;
         self.busy_threads += 1;
@@ -141,7 +146,8 @@ impl WorkerPool {
         is_free
     }
 
-    /// Releases a core. If a job is waiting for a core, gives the core to that job and returns the job's number.
+    /// Releases a core. If a job is waiting for a core, gives the core to that job and returns the
+    /// job's number.
     pub(super) fn release_core(&mut self) -> Option<u32> {
         let next = self.ready.pop_front();
         if next.is_none() {

@@ -1,5 +1,5 @@
-//! RPC tests: one mutant per property, a crash after each server effect, swarm testing on unreliable networks, and
-//! bounded memory.
+//! RPC tests: one mutant per property, a crash after each server effect, swarm testing on
+//! unreliable networks, and bounded memory.
 
 use std::fmt::Write as _;
 
@@ -300,11 +300,12 @@ fn run(text: &str) -> Run {
     run::evaluate(&scenario(text), RunOptions::default())
 }
 
-/// Generates a random partition and random server crashes. Some crashes are triggered after a number of effects.
+/// Generates a random partition and random server crashes. Some crashes are triggered after a
+/// number of effects.
 fn random_faults(seed: u64) -> String {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
-    // The network settings are drawn from stream 0. Use another stream so that the faults are independent of the loss
-    // rate.
+    // The network settings are drawn from stream 0. Use another stream so that the faults are
+    // independent of the loss rate.
     rng.set_stream(1);
     let mut text = String::new();
     if rng.random() {
@@ -344,8 +345,8 @@ fn effects_are_exactly_once_on_unreliable_networks(seeds: u32) {
 
 in_both_tiers!(effects_are_exactly_once_on_unreliable_networks, 40, 1_000);
 
-/// The write, the indication and the reply are three separate effects, and the server may crash between any two of
-/// them.
+/// The write, the indication and the reply are three separate effects, and the server may crash
+/// between any two of them.
 #[test]
 fn effects_are_exactly_once_wherever_the_server_crashes() {
     for effect in 1..=150 {
@@ -375,9 +376,9 @@ fn run_library_scenario(path: &str, variant: &str, seed: u64) -> Run {
     run::evaluate(&scenario, RunOptions::default())
 }
 
-/// Exactly-once execution needs idempotency keys, a persistent deduplication table and a long enough retention time. If
-/// any of these is missing, some seed applies a call twice. This is checked both in the library scenarios and on
-/// unreliable networks.
+/// Exactly-once execution needs idempotency keys, a persistent deduplication table and a long
+/// enough retention time. If any of these is missing, some seed applies a call twice. This is
+/// checked both in the library scenarios and on unreliable networks.
 #[test]
 fn exactly_once_requires_keys_persistence_and_retention() {
     let applies_twice = |run: &Run| {
@@ -415,7 +416,8 @@ fn memory_is_bounded_in_a_million_calls() {
     check_bounded_memory(1_000_000);
 }
 
-/// Checks that client and server state does not grow with the number of calls, even if some replies are lost.
+/// Checks that client and server state does not grow with the number of calls, even if some replies
+/// are lost.
 fn check_bounded_memory(calls: u64) {
     let mut setup = Setup::new(5, 1);
     setup.network.default_channel.latency = Delay::Fixed(SimDuration::from_micros(100))
@@ -426,8 +428,8 @@ fn check_bounded_memory(calls: u64) {
     setup.limits.max_events = u64::MAX;
     setup.limits.max_time = SimDuration::MAX;
     setup.limits.max_memory = 1 << 20;
-    // While a call backs off, the server retains the replies to that client's later calls. A long backoff would
-    // therefore fill the deduplication table.
+    // While a call backs off, the server retains the replies to that client's later calls. A long
+    // backoff would therefore fill the deduplication table.
     let millisecond = SimDuration::from_millis(1);
     let policy = CallPolicy {
         backoff: Backoff::exponential(millisecond, millisecond),
@@ -459,8 +461,8 @@ fn check_bounded_memory(calls: u64) {
                 let in_flight = server.in_flight();
                 let retained_replies = server.completion_record_count();
                 assert_eq!(in_flight, 0);
-                // For each client, the server retains the last reply and any replies that the client has not yet
-                // acknowledged.
+                // For each client, the server retains the last reply and any replies that the
+                // client has not yet acknowledged.
                 assert!(retained_replies <= 4 * 4, "the server retains {retained_replies} replies");
             }
         }

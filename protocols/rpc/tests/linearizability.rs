@@ -1,5 +1,5 @@
-//! Differential tests of the linearizability checker against an independent brute-force search over all orders of the
-//! calls.
+//! Differential tests of the linearizability checker against an independent brute-force search over
+//! all orders of the calls.
 
 use base::linearizability::SequentialSpec;
 use base::linearizability::{Operation, Response, Verdict, check};
@@ -64,8 +64,8 @@ impl RandomService for KeyValue {
     }
 }
 
-/// A register without versions, so a write can leave the state unchanged. Request 0 is a read, and any other request
-/// writes its own value.
+/// A register without versions, so a write can leave the state unchanged. Request 0 is a read, and
+/// any other request writes its own value.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct PlainRegister;
 
@@ -98,8 +98,8 @@ impl RandomService for PlainRegister {
     }
 }
 
-/// Generates 1 to `max_calls` randomly overlapping calls. The replies come from an atomic object, and some are then
-/// dropped or altered.
+/// Generates 1 to `max_calls` randomly overlapping calls. The replies come from an atomic object,
+/// and some are then dropped or altered.
 fn random_history<S: RandomService>(rng: &mut ChaCha8Rng, max_calls: u64) -> Vec<Operation<S>> {
     let count = rng.random_range(1..=max_calls);
     let mut events: Vec<u64> = (0..2 * count).collect();
@@ -146,8 +146,8 @@ fn random_history<S: RandomService>(rng: &mut ChaCha8Rng, max_calls: u64) -> Vec
     requests.into_iter().zip(intervals).zip(replies).map(operation).collect()
 }
 
-/// Returns whether the history is linearizable, by trying every order of the completed calls with every subset of the
-/// pending calls.
+/// Returns whether the history is linearizable, by trying every order of the completed calls with
+/// every subset of the pending calls.
 fn is_linearizable_brute_force<S: Service>(history: &[Operation<S>]) -> bool {
     let may_have_executed = |response: &Response<_>| !matches!(response, Response::NotExecuted);
     let calls: Vec<&Operation<S>> =
@@ -155,7 +155,8 @@ fn is_linearizable_brute_force<S: Service>(history: &[Operation<S>]) -> bool {
     can_extend(&calls, &mut Vec::new())
 }
 
-/// Returns whether the prefix `order` can be extended to a valid linearization that respects real-time order.
+/// Returns whether the prefix `order` can be extended to a valid linearization that respects
+/// real-time order.
 fn can_extend<S: Service>(calls: &[&Operation<S>], order: &mut Vec<usize>) -> bool {
     let is_completed = |index: &usize| matches!(calls[*index].response, Response::Returned(..));
     let remaining: Vec<usize> = (0..calls.len()).filter(|index| !order.contains(index)).collect();
@@ -208,8 +209,8 @@ fn response_time<S: Service>(call: &Operation<S>) -> u64 {
     }
 }
 
-/// Asserts that the reported call is the first non-linearizable one, and that each suggested reply makes the history
-/// linearizable up to that call.
+/// Asserts that the reported call is the first non-linearizable one, and that each suggested reply
+/// makes the history linearizable up to that call.
 fn assert_correct_counterexample<S: Service>(
     history: &[Operation<S>],
     index: usize,
@@ -233,8 +234,8 @@ fn assert_correct_counterexample<S: Service>(
     }
 }
 
-/// Asserts that the checker and the brute-force search agree on random histories. Returns the number of linearizable
-/// histories.
+/// Asserts that the checker and the brute-force search agree on random histories. Returns the
+/// number of linearizable histories.
 fn compare_with_brute_force<S: RandomService>(histories: u64) -> u64 {
     let mut linearizable_count = 0;
     for seed in 0..histories {
@@ -277,8 +278,8 @@ fn matches_brute_force_with_repeated_values() {
     assert!((600..1_800).contains(&linearizable_count), "{linearizable_count}");
 }
 
-/// Any of the 2^30 subsets of the pending writes may have taken effect, but none of them explains a read that finds no
-/// value.
+/// Any of the 2^30 subsets of the pending writes may have taken effect, but none of them explains a
+/// read that finds no value.
 #[test]
 fn finds_stale_read_among_many_pending_writes() {
     let call = |request, invoked_at, response| Operation::<KeyValue> {
@@ -300,9 +301,9 @@ fn finds_stale_read_among_many_pending_writes() {
     assert_eq!(counterexample.index, 31);
 }
 
-/// Generates `count` calls to an atomic object, with about `concurrency` calls in flight at a time. If `lossy` is set,
-/// one in twenty calls gets no response. If `with_hints` is set, each executed call carries its true linearization
-/// point as a search hint.
+/// Generates `count` calls to an atomic object, with about `concurrency` calls in flight at a time.
+/// If `lossy` is set, one in twenty calls gets no response. If `with_hints` is set, each executed
+/// call carries its true linearization point as a search hint.
 fn long_history<S: RandomService>(
     rng: &mut ChaCha8Rng,
     count: u64,
@@ -410,8 +411,8 @@ fn finds_single_wrong_reply_in_long_history() {
     }
 }
 
-/// Feeds the history to the online checker, with a separate client for each call. On a violation, returns the index of
-/// the offending call.
+/// Feeds the history to the online checker, with a separate client for each call. On a violation,
+/// returns the index of the offending call.
 fn check_online<S: Service>(history: &[Operation<S>]) -> Result<(), usize> {
     let mut events = Vec::new();
     for (index, call) in history.iter().enumerate() {
@@ -459,8 +460,8 @@ fn check_online<S: Service>(history: &[Operation<S>]) -> Result<(), usize> {
     }
 }
 
-/// Asserts that the online checker, which discards old calls, agrees with the offline checker, which sees the whole
-/// history.
+/// Asserts that the online checker, which discards old calls, agrees with the offline checker,
+/// which sees the whole history.
 fn assert_online_matches_offline<S: RandomService>() {
     let mut linearizable_count = 0;
     for seed in 0..1_000 {

@@ -1,7 +1,8 @@
 //! A horizontal autoscaler, which runs on its own node.
 //!
-//! Source: the Kubernetes Horizontal Pod Autoscaler. Replicas report their busy time. Periodically, the autoscaler
-//! computes the number of replicas that would reach the target utilization, and announces the replicas that are ready.
+//! Source: the Kubernetes Horizontal Pod Autoscaler. Replicas report their busy time. Periodically,
+//! the autoscaler computes the number of replicas that would reach the target utilization, and
+//! announces the replicas that are ready.
 
 use alloc::collections::VecDeque;
 
@@ -17,7 +18,8 @@ pub(super) struct Autoscaler {
     pub ready: u32,
     /// The busy time that the replicas have reported since the last decision.
     pub busy: SimDuration,
-    /// The times at which further replicas will be ready, each with the total number of replicas at that time.
+    /// The times at which further replicas will be ready, each with the total number of replicas at
+    /// that time.
     starting: VecDeque<(LocalTime, u32)>,
     /// The recent results of the utilization formula, and their times.
     recommendations: VecDeque<(LocalTime, u32)>,

@@ -10,8 +10,8 @@ use super::graph::{Graph, ServiceInfo};
 use super::settings::Store;
 
 impl Graph {
-    /// Returns a copy of the graph for each doubled pool, cache and server limit, with a description. Replicas are not
-    /// doubled, because that would renumber the nodes.
+    /// Returns a copy of the graph for each doubled pool, cache and server limit, with a
+    /// description. Replicas are not doubled, because that would renumber the nodes.
     pub(super) fn doubled_capacities(&self) -> Vec<(String, Graph)> {
         let mut all = Vec::new();
         for (index, service) in self.services.iter().enumerate() {

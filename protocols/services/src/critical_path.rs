@@ -1,7 +1,7 @@
 //! Explains slow and failed calls in a service graph by where their time went.
 //!
-//! The run is repeated without a trace, so its length does not matter. Only the spans of the requests in progress and
-//! of the examples are kept.
+//! The run is repeated without a trace, so its length does not matter. Only the spans of the
+//! requests in progress and of the examples are kept.
 
 use alloc::borrow::ToOwned;
 use alloc::collections::{BTreeMap, VecDeque};
@@ -108,7 +108,8 @@ impl Explainer<ServiceGraph> for CriticalPath {
     }
 }
 
-/// Returns the span of a call, which has an even ID, or of a server's attempt to handle it, which has the next ID.
+/// Returns the span of a call, which has an even ID, or of a server's attempt to handle it, which
+/// has the next ID.
 pub(super) fn request_span(indication: &Indication) -> Option<RequestSpan> {
     let call_id = |subcall: u32| 2 * u64::from(subcall);
     let waited = |time: SimDuration, place| match time {
@@ -222,7 +223,8 @@ impl CriticalPath {
         }
     }
 
-    /// Lists the edges with the most failed calls: `api → db.read: 7 of 10 calls failed (5 timed out, 2 rejected)`.
+    /// Lists the edges with the most failed calls: `api → db.read: 7 of 10 calls failed (5 timed
+    /// out, 2 rejected)`.
     fn failures_by_edge(&self) -> Vec<String> {
         let describe = |((caller, endpoint), counts): (
             &(String, String),
@@ -272,7 +274,8 @@ struct CallTree<'a> {
 }
 
 impl CallTree<'_> {
-    /// Adds a line that ends with the nonzero parts of a span. Each part has a name, a duration and a phrase. A part without a phrase is broken down by later lines.
+    /// Adds a line that ends with the nonzero parts of a span. Each part has a name, a duration and
+    /// a phrase. A part without a phrase is broken down by later lines.
     fn add_line(&mut self, depth: usize, text: &str, parts: &[(&str, SimDuration, String)]) {
         let mut shown = Vec::new();
         for (name, time, place) in parts.iter().filter(|(_, time, _)| *time > SimDuration::ZERO) {
@@ -374,7 +377,8 @@ impl CallTree<'_> {
                 && during.contains(&start(it, it.span.total))
                 && during.contains(&it.end.at)
         };
-        // Overlapping attempts make the same calls, so each one takes the earliest that is still unassigned.
+        // Overlapping attempts make the same calls, so each one takes the earliest that is still
+        // unassigned.
         let mut nested: Vec<_> = spans
             .calls
             .iter()

@@ -41,7 +41,8 @@ pub enum Operation {
     Write,
     /// Stores a version that the primary assigned.
     Replicate(u64),
-    /// Returns at most this number of rows whose version is greater than [`Request::key`], oldest first.
+    /// Returns at most this number of rows whose version is greater than [`Request::key`], oldest
+    /// first.
     Changes(u32),
     /// Like `Invoke`, but the body is this number of separate messages, each of [`Request::size`].
     Stream(u32),
@@ -90,7 +91,8 @@ pub enum CacheAction {
     Get,
     /// Stores the entry.
     Set(Data),
-    /// Returns the entry, and creates one without a value if there is none, like `SET NX GET` in Redis.
+    /// Returns the entry, and creates one without a value if there is none, like `SET NX GET` in
+    /// Redis.
     Claim,
     /// Removes the entry.
     Delete,
@@ -103,7 +105,8 @@ pub struct Version {
     pub store: NodeId,
     /// The primary of the shard. Two shards can assign the same number.
     pub primary: NodeId,
-    /// The time of the write in nanoseconds, on the primary's wall clock. It is 0 if the row does not exist.
+    /// The time of the write in nanoseconds, on the primary's wall clock. It is 0 if the row does
+    /// not exist.
     pub number: u64,
 }
 
@@ -160,7 +163,8 @@ impl Data {
         extend(&mut self.program_order, other.program_order);
     }
 
-    /// Returns the content that other clients may see: the last read of each store. Writes belong to one session, so they are omitted.
+    /// Returns the content that other clients may see: the last read of each store. Writes belong
+    /// to one session, so they are omitted.
     #[must_use]
     pub fn shared(&self) -> Data {
         let is_last = |version: &Version| {
@@ -245,7 +249,8 @@ impl Table {
         self.keys.last_key_value().map_or(0, |(number, _)| *number)
     }
 
-    /// Returns at most `limit` pairs of key and version that were written after the version `after`, oldest first.
+    /// Returns at most `limit` pairs of key and version that were written after the version
+    /// `after`, oldest first.
     #[must_use]
     pub fn changes(&self, after: u64, limit: u32) -> Vec<(u64, u64)> {
         let rows = self.keys.range((Bound::Excluded(after), Bound::Unbounded));

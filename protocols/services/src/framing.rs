@@ -1,7 +1,8 @@
 //! Interleaves the bodies on multiplexed connections, as HTTP/2 does (RFC 9113, §5).
 //!
-//! The streams take turns, one frame at a time. The connection's window limits the frames in flight, so a new message
-//! waits behind at most that many bytes. The layer above does the flow control of each stream.
+//! The streams take turns, one frame at a time. The connection's window limits the frames in
+//! flight, so a new message waits behind at most that many bytes. The layer above does the flow
+//! control of each stream.
 
 use alloc::collections::{BTreeMap, VecDeque};
 

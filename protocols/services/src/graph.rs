@@ -53,7 +53,8 @@ pub(super) struct Endpoint {
     /// The full name, as in `db.read`.
     pub name: Text,
     pub service: usize,
-    /// The program before and after the service's upgrade. `None` if that version lacks the endpoint.
+    /// The program before and after the service's upgrade. `None` if that version lacks the
+    /// endpoint.
     pub programs: [Option<usize>; 2],
     pub needs_primary: bool,
 }
@@ -63,7 +64,8 @@ pub(super) struct Endpoint {
 pub(super) struct SharedGraph(pub Arc<Graph>);
 
 impl Graph {
-    /// Returns the index of a node's service. Nodes beyond the graph are further nodes of the last client.
+    /// Returns the index of a node's service. Nodes beyond the graph are further nodes of the last
+    /// client.
     pub(super) fn service_of(&self, node: NodeId) -> usize {
         let contains = |it: &ServiceInfo| it.nodes.contains(&node.0) || it.autoscaler == Some(node);
         let index = self.services.iter().position(contains);
@@ -105,7 +107,8 @@ impl Graph {
         })
     }
 
-    /// Returns the names of the endpoints that a `Call` can name. The commands of a cache are excluded.
+    /// Returns the names of the endpoints that a `Call` can name. The commands of a cache are
+    /// excluded.
     pub(super) fn callable_endpoints(&self) -> Vec<&str> {
         let endpoints = self.endpoints.iter();
         let callable = endpoints.filter(|it| self.services[it.service].cache_entries().is_none());
@@ -123,8 +126,8 @@ impl Graph {
         groups.collect()
     }
 
-    /// Returns the edge of the service `caller` that leads to an endpoint, and the hosts that can serve a key there.
-    /// `scale` has the number of replicas that each autoscaler last announced.
+    /// Returns the edge of the service `caller` that leads to an endpoint, and the hosts that can
+    /// serve a key there. `scale` has the number of replicas that each autoscaler last announced.
     pub(super) fn route<P: Protocol>(
         &self,
         (caller, endpoint): (usize, usize),

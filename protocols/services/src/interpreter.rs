@@ -43,7 +43,8 @@ pub(super) struct SharedState {
 }
 
 impl SharedState {
-    /// Discards the state of a process that has stopped. A new process would discover `scale` at startup.
+    /// Discards the state of a process that has stopped. A new process would discover `scale` at
+    /// startup.
     pub(super) fn clear(&mut self) {
         *self = SharedState { scale: core::mem::take(&mut self.scale), ..SharedState::default() };
     }
@@ -67,7 +68,8 @@ pub(super) struct Task {
     reply: Option<Box<Reply>>,
     /// The most recent error, if it is not [`CallResult::Unknown`].
     error: Option<Box<CallResult<Reply>>>,
-    /// Whether a write or a call of this branch may have had an effect, so that it can no longer count as rejected.
+    /// Whether a write or a call of this branch may have had an effect, so that it can no longer
+    /// count as rejected.
     has_effect: bool,
     /// The message that the job delivers.
     receipt: Option<Receipt>,
@@ -172,7 +174,8 @@ impl<'a> Run<'a, '_> {
         &self.graph.programs[self.task.program].instructions[self.task.pc]
     }
 
-    /// Returns the CPU time for the messages that were received and that the current instruction sends, if any is due.
+    /// Returns the CPU time for the messages that were received and that the current instruction
+    /// sends, if any is due.
     fn serialization_time(&mut self) -> Option<SimDuration> {
         let per_kib = self.graph.services[self.service].settings.server.costs.serialization;
         if per_kib == SimDuration::ZERO

@@ -5,7 +5,8 @@ use kernel::random::detmath::{exp, ln};
 
 use crate::Keys;
 
-/// Samples a key. The scenario has already replaced a `Sequential` distribution with a key, except in its first request.
+/// Samples a key. The scenario has already replaced a `Sequential` distribution with a key, except
+/// in its first request.
 pub(super) fn sample<P: Protocol>(keys: Keys, fx: &mut impl Effects<P>) -> u64 {
     u64::from(match keys {
         Keys::Constant { key } => key,
@@ -20,7 +21,8 @@ pub(super) fn sample<P: Protocol>(keys: Keys, fx: &mut impl Effects<P>) -> u64 {
 
 /// Samples a rank from 1 to `count` by rejection (Devroye 1986, §X.6).
 ///
-/// The envelope is 1 on [0, 1] and x^-s on [1, count]. On (k - 1, k], it is at least the weight k^-s of the rank k.
+/// The envelope is 1 on [0, 1] and x^-s on [1, count]. On (k - 1, k], it is at least the weight
+/// k^-s of the rank k.
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,

@@ -1,4 +1,5 @@
-//! The labels of a service graph's metrics, and the picture of the graph with its load, latency and errors.
+//! The labels of a service graph's metrics, and the picture of the graph with its load, latency and
+//! errors.
 
 use alloc::borrow::ToOwned;
 use alloc::string::{String, ToString};
@@ -43,7 +44,8 @@ impl SharedGraph {
 }
 
 impl MetricLabels for SharedGraph {
-    /// Returns services and endpoints, followed by edges for a metric of callers and nodes for a metric of servers.
+    /// Returns services and endpoints, followed by edges for a metric of callers and nodes for a
+    /// metric of servers.
     fn labels(&self, metric: &str) -> Vec<String> {
         let has = |metrics: &[Metric]| metrics.iter().any(|it| it.name == metric);
         let servers = self.services.iter().filter(|it| !it.is_client());

@@ -5,8 +5,9 @@
 //!  (scenario)     (validate, compile)       (one node)  └─▶ rpc::caller ──▶ datagrams or links::tcp
 //! ```
 //!
-//! Threads, retries and all other RPC mechanisms are those of the [`rpc`] crate. This crate adds the
-//! data plane (`cache.rs`, `instance/replication.rs`) and the operations (`rollout.rs`, `autoscaler.rs`).
+//! Threads, retries and all other RPC mechanisms are those of the [`rpc`] crate. This crate adds
+//! the data plane (`cache.rs`, `instance/replication.rs`) and the operations (`rollout.rs`,
+//! `autoscaler.rs`).
 //!
 //! Fault model: crash-recovery. Only the table of a database is durable.
 

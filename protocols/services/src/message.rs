@@ -12,7 +12,8 @@ use crate::Rows;
 /// A message that is sent without a connection.
 #[payload]
 #[derive(Display)]
-#[serde(rename = "Either")] // If a type's serde name is `Either`, the message kind is taken from the inner value.
+// If a type's serde name is `Either`, the message kind is taken from the inner value.
+#[serde(rename = "Either")]
 pub enum Datagram {
     /// A message of a call.
     Rpc(MessageOf<Rows>),
@@ -28,7 +29,8 @@ pub enum Control {
     Replicate {
         /// The version after which `rows` continues the log.
         after: u64,
-        /// Pairs of key and version, oldest first. If there are none, the primary is asking for the position.
+        /// Pairs of key and version, oldest first. If there are none, the primary is asking for the
+        /// position.
         rows: Vec<(u64, u64)>,
         /// The primary's latest version.
         latest: u64,
@@ -47,7 +49,8 @@ pub enum Control {
     /// From a node that has restarted: a request for a `Scale` message.
     #[display("GetScale")]
     GetScale,
-    /// From an autoscaler, or from a replica to its restarted autoscaler: the number of replicas that serve requests.
+    /// From an autoscaler, or from a replica to its restarted autoscaler: the number of replicas
+    /// that serve requests.
     #[display("Scale{{{_0}}}")]
     Scale(u32),
 }

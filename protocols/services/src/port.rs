@@ -8,7 +8,8 @@ use rpc::{IdempotencyKey, Rpc};
 
 use super::{CacheEvent, CallSpan, Capacity, Peak, Rows, ServerSpan, Usage};
 
-/// The port of every node in a service graph. Clients accept requests, and all nodes report telemetry.
+/// The port of every node in a service graph. Clients accept requests, and all nodes report
+/// telemetry.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ServiceGraph;
 
@@ -32,7 +33,8 @@ pub struct Invoke {
     /// The field holds bytes.
     #[setting(size, default = "0B")]
     pub size: u64,
-    /// Number of messages to stream, each of `size`. The handler reads them with `Receive`. Needs a multiplexed pool.
+    /// Number of messages to stream, each of `size`. The handler reads them with `Receive`. Needs a
+    /// multiplexed pool.
     #[setting(default = 0, range = 0..=100_000)]
     pub messages: u32,
 }

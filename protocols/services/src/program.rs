@@ -44,7 +44,8 @@ pub(super) enum Op {
     Receive,
     /// Stores the request in this node's queue.
     Enqueue,
-    /// Calls the consumer of this node's queue, and acknowledges the message if that succeeds. Each delivery starts here.
+    /// Calls the consumer of this node's queue, and acknowledges the message if that succeeds. Each
+    /// delivery starts here.
     Deliver {
         endpoint: usize,
     },
@@ -68,9 +69,11 @@ pub(super) enum Op {
         branches: Vec<Label>,
         join: Label,
     },
-    /// If another job with the same key has passed this instruction, waits for its `Publish` and jumps.
+    /// If another job with the same key has passed this instruction, waits for its `Publish` and
+    /// jumps.
     Coalesce(Label),
-    /// Passes the result, or the current error, to the jobs that wait at the `Coalesce` with this label.
+    /// Passes the result, or the current error, to the jobs that wait at the `Coalesce` with this
+    /// label.
     Publish {
         coalesce: Label,
         is_error: bool,
@@ -91,7 +94,8 @@ pub(super) enum Op {
 }
 
 impl Op {
-    /// Returns whether the instruction also runs in a job that was dropped. All others fail immediately.
+    /// Returns whether the instruction also runs in a job that was dropped. All others fail
+    /// immediately.
     pub(super) const fn is_cleanup(&self) -> bool {
         match self {
             Op::Cache { entry, command: Command::Delete, .. } => entry.is_per_call,

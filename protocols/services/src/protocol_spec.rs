@@ -50,7 +50,8 @@ const DEFAULT_CLIENT: &str = "client";
     scaled_down = "an autoscaler removed replicas",
 )]
 pub struct ServicesSettings {
-    /// The services by name. A service without handlers is a client. If there is none, one called `client` is added.
+    /// The services by name. A service without handlers is a client. If there is none, one called
+    /// `client` is added.
     #[setting(name = "services", from = Named<ServiceSettings>, map = build(graph, reader))]
     graph: SharedGraph,
     #[setting(value = false)]

@@ -1,7 +1,8 @@
 //! Embeds the broker of the `messaging` family in a service with `store: Queue`.
 //!
-//! The service is the broker's only producer and consumer. It receives and delivers the messages as calls, like a push
-//! subscription of Google Cloud Pub/Sub, so that call policies, metrics and spans apply to them.
+//! The service is the broker's only producer and consumer. It receives and delivers the messages as
+//! calls, like a push subscription of Google Cloud Pub/Sub, so that call policies, metrics and
+//! spans apply to them.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -28,7 +29,8 @@ const PREFETCH: u32 = 10;
 #[payload(Copy)]
 #[display("{call}")]
 pub(super) struct Content {
-    /// The call that published the message. Its deliveries continue that call, so a repeated write is a duplicate.
+    /// The call that published the message. Its deliveries continue that call, so a repeated write
+    /// is a duplicate.
     pub call: IdempotencyKey,
     pub key: u64,
     pub size: u32,
@@ -180,7 +182,8 @@ impl Protocol for QueueLayer {
         let is_timeout = matches!(event, Event::Timer(_));
         let fx = &mut BrokerEffects { contents: &self.contents, content, fx };
         broker.on(event, fx);
-        // After a timeout, the broker presumes that its consumer is dead, and would hold back all other messages.
+        // After a timeout, the broker presumes that its consumer is dead, and would hold back all
+        // other messages.
         if is_timeout {
             broker.on(arrival(Either::Right(ConsumerMessage::HeartbeatAck(0))), fx);
         }

@@ -1,12 +1,14 @@
 //! The times at which the nodes of a service are down or run a new version.
 //!
-//! These times are a function of the wall clock, so callers know which node is out of rotation without any messages.
+//! These times are a function of the wall clock, so callers know which node is out of rotation
+//! without any messages.
 
 use kernel::prelude::*;
 
 use super::settings::{Kill, ServiceSettings, Upgrade};
 
-/// The time for which a node finishes its requests after an upgrade or an autoscaler has taken it out of rotation.
+/// The time for which a node finishes its requests after an upgrade or an autoscaler has taken it
+/// out of rotation.
 pub(super) const DRAIN_TIME: SimDuration = SimDuration::from_secs(1);
 
 /// The state of a node's process at one time.
@@ -40,7 +42,8 @@ impl Upgrade {
 }
 
 impl ServiceSettings {
-    /// Returns the state of a node, and the time until it may change next. `stops_at` ends a removed replica.
+    /// Returns the state of a node, and the time until it may change next. `stops_at` ends a
+    /// removed replica.
     pub(super) fn lifecycle(
         &self,
         index: u32,

@@ -1,6 +1,7 @@
 //! Server models: the ways in which a server handles concurrent requests, and their costs.
 //!
-//! Source: van Steen and Tanenbaum, *Distributed Systems*, §3.1; Pai, Druschel and Zwaenepoel 1999 (Flash), §3.
+//! Source: van Steen and Tanenbaum, *Distributed Systems*, §3.1; Pai, Druschel and Zwaenepoel 1999
+//! (Flash), §3.
 
 use base::MAX_COUNT;
 use kernel::prelude::*;
@@ -20,10 +21,12 @@ pub(super) struct ServerSettings {
     /// Number of CPU cores per node.
     #[setting(default = 1, range = 1..=MAX_COUNT)]
     pub cores: u32,
-    /// Maximum number of requests that wait for a thread or are held by an event loop. Further requests are shed.
+    /// Maximum number of requests that wait for a thread or are held by an event loop. Further
+    /// requests are shed.
     #[setting(default = 1000, range = 0..=MAX_COUNT)]
     queue: u32,
-    /// Memory per node, which limits the number of threads and processes. A process needs 32MiB plus its threads.
+    /// Memory per node, which limits the number of threads and processes. A process needs 32MiB
+    /// plus its threads.
     /// Default: unlimited.
     #[setting(size)]
     memory: Option<u64>,
@@ -79,7 +82,8 @@ pub(super) struct Costs {
 }
 
 impl ServerSettings {
-    /// Returns a copy for each limit that can be doubled, with the name and the value of that limit.
+    /// Returns a copy for each limit that can be doubled, with the name and the value of that
+    /// limit.
     pub(super) fn doubled_limits(
         self,
     ) -> impl Iterator<Item = (&'static str, u32, ServerSettings)> {
@@ -114,7 +118,8 @@ impl ServerSettings {
         self.cores > 1 && matches!(self.kind, ServerKind::Prefork { .. })
     }
 
-    /// Returns the limits and overheads, or `None` if the memory does not suffice for a single thread.
+    /// Returns the limits and overheads, or `None` if the memory does not suffice for a single
+    /// thread.
     pub(super) fn model(&self) -> Option<ServerModel> {
         let thread_memory = self.costs.thread_memory;
         let pool = |threads: u32, processes: u32| ServerModel {

@@ -15,13 +15,14 @@ use super::step::Step;
 /// The maximum number of replicas or shards of a service.
 pub(super) const NODES_MAX: u32 = 10_000;
 
-/// A service. One that has no handlers, no store and no polling is a client, which issues the workload.
+/// A service. One that has no handlers, no store and no polling is a client, which issues the
+/// workload.
 #[derive(Clone, Debug, macros::Settings)]
 pub(super) struct ServiceSettings {
     /// Handlers: a list of steps for each endpoint.
     pub on: Named<Vec<Step>>,
-    /// Policies for the calls to each other service, outermost first. A list without a time limit gets `Timeout("15s")`,
-    /// and one without `Balance` gets `Balance(RoundRobin)`.
+    /// Policies for the calls to each other service, outermost first. A list without a time limit
+    /// gets `Timeout("15s")`, and one without `Balance` gets `Balance(RoundRobin)`.
     pub calls: Named<Vec<Policy>>,
     /// Number of nodes per shard.
     #[setting(default = 1, range = 1..=NODES_MAX)]
@@ -46,7 +47,8 @@ pub(super) struct ServiceSettings {
     pub autoscale: Option<AutoscaleSettings>,
     /// A rolling upgrade to a version with other handlers. Default: none.
     pub upgrade: Option<Upgrade>,
-    /// Processes that are killed while their hosts stay up. Unlike after a `Crash`, connections are reset and refused.
+    /// Processes that are killed while their hosts stay up. Unlike after a `Crash`, connections are
+    /// reset and refused.
     pub kill: Vec<Kill>,
 }
 
@@ -82,21 +84,23 @@ pub(super) enum Sharding {
 #[derive(Clone, Debug, macros::Settings)]
 #[settings(example = "")]
 pub(super) enum Store {
-    /// An in-memory cache on each node, which evicts the least recently used entry. The optional handlers `get` and
-    /// `set` define the cost of its commands.
+    /// An in-memory cache on each node, which evicts the least recently used entry. The optional
+    /// handlers `get` and `set` define the cost of its commands.
     Lru {
         /// Maximum number of entries per node.
         #[setting(range = 1..=u32::MAX)]
         entries: u32,
     },
-    /// A durable table. The first replica of each shard is the primary, and the others are asynchronous read replicas.
+    /// A durable table. The first replica of each shard is the primary, and the others are
+    /// asynchronous read replicas.
     Database {
-        /// Time until a read replica applies a write that it has received. Writes are applied in order.
+        /// Time until a read replica applies a write that it has received. Writes are applied in
+        /// order.
         #[setting(default = Fixed("0s"))]
         lag: Sampler,
     },
-    /// A durable queue on each node, which delivers each message at least once, with up to ten unacknowledged at a time.
-    /// The optional handler `publish` defines its cost.
+    /// A durable queue on each node, which delivers each message at least once, with up to ten
+    /// unacknowledged at a time. The optional handler `publish` defines its cost.
     Queue {
         /// Endpoint that consumes the messages. A successful response acknowledges a message.
         to: SpannedText,
@@ -150,7 +154,8 @@ pub(super) struct AutoscaleSettings {
     pub stabilization: SimDuration,
 }
 
-/// A rolling upgrade. One node at a time leaves the rotation, drains for one second, stops, and restarts with the new version.
+/// A rolling upgrade. One node at a time leaves the rotation, drains for one second, stops, and
+/// restarts with the new version.
 #[derive(Clone, Debug, macros::Settings)]
 pub(super) struct Upgrade {
     /// Start time.

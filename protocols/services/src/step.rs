@@ -33,7 +33,8 @@ pub(super) enum Step {
         /// Service with `store: Queue(..)`.
         to: SpannedText,
     },
-    /// Waits for the next message of a streaming request. Fails if the request has no more messages.
+    /// Waits for the next message of a streaming request. Fails if the request has no more
+    /// messages.
     Receive,
     /// Runs several steps concurrently and waits for all of them.
     Parallel {
@@ -79,7 +80,8 @@ pub(super) enum Step {
         /// Whether concurrent misses for a key on one node share a single computation.
         #[setting(default = false)]
         coalesce: bool,
-        /// Name that lets other steps share or invalidate the entries. By default, each step has its own entries.
+        /// Name that lets other steps share or invalidate the entries. By default, each step has
+        /// its own entries.
         prefix: Option<SpannedText>,
     },
     /// Removes the key from a cache.
@@ -95,7 +97,8 @@ pub(super) enum Step {
         /// Service with `store: Lru(..)` that holds the idempotency keys.
         #[setting(name = "in")]
         cache: SpannedText,
-        /// The steps to protect. A duplicate receives their result, or a retryable error while there is none.
+        /// The steps to protect. A duplicate receives their result, or a retryable error while
+        /// there is none.
         run: Vec<Step>,
         /// Retention time of an idempotency key. Default: unlimited.
         #[setting(positive)]
@@ -117,7 +120,8 @@ pub(super) enum Step {
         #[setting(size)]
         size: u64,
     },
-    /// Sends one message of a streaming response. Blocks while the stream's window or the send buffer is full.
+    /// Sends one message of a streaming response. Blocks while the stream's window or the send
+    /// buffer is full.
     Stream {
         /// Size of the message.
         #[setting(size)]

@@ -1,7 +1,8 @@
 //! Spans and resource usage, from which all metrics of a service graph are computed.
 //!
-//! Source: Sigelman et al. 2010 (Dapper). The spans of one request share the client's idempotency key, and the subcall
-//! number identifies a call within the request. Durations are measured on the node's monotonic clock.
+//! Source: Sigelman et al. 2010 (Dapper). The spans of one request share the client's idempotency
+//! key, and the subcall number identifies a call within the request. Durations are measured on the
+//! node's monotonic clock.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -136,7 +137,8 @@ impl fmt::Display for CacheEvent {
     }
 }
 
-/// The identity and the resources of a node. A node reports them at startup and whenever they change.
+/// The identity and the resources of a node. A node reports them at startup and whenever they
+/// change.
 #[payload]
 pub struct Capacity {
     /// The name of the node's service.
@@ -185,6 +187,7 @@ pub struct Peak {
 }
 
 impl Usage {
-    /// The interval between reports. Reports are aligned to it, so they do not straddle typical time windows.
+    /// The interval between reports. Reports are aligned to it, so they do not straddle typical
+    /// time windows.
     pub const INTERVAL: SimDuration = SimDuration::from_millis(50);
 }

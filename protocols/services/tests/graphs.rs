@@ -1,4 +1,5 @@
-//! Service graphs: diagnostics, the order of policies, explanations of slow calls, sweeps and bounded memory.
+//! Service graphs: diagnostics, the order of policies, explanations of slow calls, sweeps and
+//! bounded memory.
 
 use std::ops::ControlFlow;
 
@@ -71,8 +72,8 @@ fn invalid_graphs_are_reported_at_their_location() {
     }
 }
 
-/// A client makes ten calls, one at a time, to two replicas that take 30 ms. Each row has the client's policies and the
-/// assertions.
+/// A client makes ten calls, one at a time, to two replicas that take 30 ms. Each row has the
+/// client's policies and the assertions.
 #[test]
 fn order_of_policies_matters() {
     let healthy = r#"
@@ -98,7 +99,8 @@ fn order_of_policies_matters() {
     }
 }
 
-/// Five concurrent calls pass through `api` to `db`. Each row has the settings of `db` and the policies of `api`.
+/// Five concurrent calls pass through `api` to `db`. Each row has the settings of `db` and the
+/// policies of `api`.
 #[test]
 fn explanation_attributes_latency_to_its_largest_part() {
     let table = r#"

@@ -1,7 +1,8 @@
-//! Parses the values of a sweep axis: `[4, 8, 16..=64]`, `0..=7`, `Lin(0.0, 0.2, 5)`, `["ring", "star"]`.
+//! Parses the values of a sweep axis: `[4, 8, 16..=64]`, `0..=7`, `Lin(0.0, 0.2, 5)`,
+//! `["ring", "star"]`.
 //!
-//! A range that follows two or more numbers continues their progression, which must be exactly arithmetic or geometric.
-//! A range by itself has a step of 1.
+//! A range that follows two or more numbers continues their progression, which must be exactly
+//! arithmetic or geometric. A range by itself has a step of 1.
 
 use std::collections::BTreeSet;
 
@@ -73,8 +74,8 @@ fn equality_key(value: &Value) -> (&str, Option<u8>, Option<u64>) {
     }
 }
 
-/// Splits a command-line axis such as `4,8,16..=64` into items. On the command line, an axis needs no brackets or
-/// quotes.
+/// Splits a command-line axis such as `4,8,16..=64` into items. On the command line, an axis needs
+/// no brackets or quotes.
 fn split_unquoted_items(raw: RawRon<'_>) -> Vec<RawRon<'_>> {
     let mut items = Vec::new();
     let mut start = 0;
@@ -120,8 +121,8 @@ impl AxisParser<'_> {
         None
     }
 
-    /// Returns whether the parameter is numeric, with or without a unit. For other parameters, `"1-2"` is a plain
-    /// string, such as a rack name, rather than a range.
+    /// Returns whether the parameter is numeric, with or without a unit. For other parameters,
+    /// `"1-2"` is a plain string, such as a rack name, rather than a range.
     fn is_number(&self) -> bool {
         let params = self.cx.params.borrow();
         let value = params.get(self.name).and_then(|param| param.value.as_ref());
@@ -237,7 +238,8 @@ impl AxisParser<'_> {
                 return None;
             }
             number = step.next(number);
-            // Products with many digits accumulate rounding errors, which must not exclude the bound.
+            // Products with many digits accumulate rounding errors, which must not exclude the
+            // bound.
             if matches!(step, Step::Multiply(_)) && (number / last - 1.0).abs() < 1e-14 {
                 number = last;
             }
@@ -303,7 +305,8 @@ impl AxisParser<'_> {
         None
     }
 
-    /// Expands `Lin(from, to, count)` or `Log(from, to, count)` into evenly spaced values that include both bounds.
+    /// Expands `Lin(from, to, count)` or `Log(from, to, count)` into evenly spaced values that
+    /// include both bounds.
     fn expand_spaced(
         &self,
         raw: RawRon<'_>,
@@ -400,7 +403,8 @@ fn round_decimals(number: f64, decimals: usize) -> f64 {
     format!("{number:.decimals$}").parse().unwrap_or(number) + 0.0
 }
 
-/// The step of a progression. Terms are rounded as decimal numbers, so that 0.3 follows 0.1 and 0.2.
+/// The step of a progression. Terms are rounded as decimal numbers, so that 0.3 follows 0.1 and
+/// 0.2.
 #[derive(Clone, Copy)]
 enum Step {
     Add { difference: f64, decimals: usize },

@@ -13,11 +13,14 @@ pub use kernel::protocol_spec::FaultFamily;
 /// The settings for the random faults that a search injects.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChaosSettings {
-    /// Whether the families were listed explicitly. If so, they are injected regardless of the protocol's fault model.
+    /// Whether the families were listed explicitly. If so, they are injected regardless of the
+    /// protocol's fault model.
     pub is_explicit: bool,
-    /// The enabled fault families. A search skips those that do not apply to the protocol and its links.
+    /// The enabled fault families. A search skips those that do not apply to the protocol and its
+    /// links.
     pub families: Vec<FaultFamily>,
-    /// The maximum number of faulty nodes. `None` uses the number that the protocol claims to tolerate.
+    /// The maximum number of faulty nodes. `None` uses the number that the protocol claims to
+    /// tolerate.
     pub max_faulty: Option<u32>,
 }
 

@@ -33,7 +33,8 @@ pub(super) fn check_mtu(f: &mut Fields<'_>, scenario: &Scenario) {
     }
 }
 
-/// Estimates the number of distinct payloads of a workload entry. Returns `None` if only a run can determine it.
+/// Estimates the number of distinct payloads of a workload entry. Returns `None` if only a run can
+/// determine it.
 pub(super) fn distinct_payloads(scenario: &Scenario, entry: &WorkloadEntry) -> Option<u64> {
     match &entry.schedule {
         RequestSchedule::Repeated { every, from, until, count, .. } if entry.is_numbered => {
@@ -53,7 +54,8 @@ pub(super) fn distinct_payloads(scenario: &Scenario, entry: &WorkloadEntry) -> O
     }
 }
 
-/// Rejects a workload whose distinct payloads exceed the memory limit, because the checkers keep all of them.
+/// Rejects a workload whose distinct payloads exceed the memory limit, because the checkers keep
+/// all of them.
 pub(super) fn check_payload_memory(f: &mut Fields<'_>, scenario: &Scenario) {
     let mut total = 0_u64;
     for entry in &scenario.workload {

@@ -10,10 +10,12 @@ use super::triggers::Repetition;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
 
-/// Maximum number of activations of repeating faults per run. All of them are scheduled before the run starts.
+/// Maximum number of activations of repeating faults per run. All of them are scheduled before the
+/// run starts.
 const ACTIVATIONS_MAX: u64 = 1_000_000;
 
-/// Number of samples used to estimate the mean length of a churn cycle (one session plus one downtime).
+/// Number of samples used to estimate the mean length of a churn cycle (one session plus one
+/// downtime).
 const SAMPLES: u64 = 4_096;
 
 /// The time for which a run can continue after `stop.at`, unless `stop.at` is longer.
@@ -91,10 +93,11 @@ fn estimate_activations(fault: &FaultSpec, scenario: &Scenario) -> u64 {
     nodes.saturating_mul(duration / period.max(1))
 }
 
-/// Returns the mean time between two departures of a node, with each sample truncated at `horizon` nanoseconds.
+/// Returns the mean time between two departures of a node, with each sample truncated at `horizon`
+/// nanoseconds.
 ///
-/// For any pair of distributions, the expected number of departures within `horizon` is between `horizon / mean` and
-/// twice that value (Erickson 1973).
+/// For any pair of distributions, the expected number of departures within `horizon` is between
+/// `horizon / mean` and twice that value (Erickson 1973).
 fn mean_cycle(session_length: &Delay, downtime: &Delay, horizon: u64) -> u64 {
     let (Ok(session_length), Ok(downtime)) = (session_length.sampler(), downtime.sampler()) else {
         return horizon; // The invalid distribution has already been reported.

@@ -14,7 +14,8 @@ use crate::syntax::units::Offset;
 pub enum Skew {
     /// A fixed, nonzero offset.
     By(Offset),
-    /// A random offset for each node, in either direction. Holds the maximum offset, which is positive.
+    /// A random offset for each node, in either direction. Holds the maximum offset, which is
+    /// positive.
     Within(SimDuration),
 }
 
@@ -32,7 +33,8 @@ impl FaultValue for Skew {
 pub enum Drift {
     /// A fixed, nonzero rate. It is greater than -1,000,000, so the clock never stops.
     Ppm(i32),
-    /// A random rate for each node, in either direction, up to this bound. The bound is from 1 to 999,999.
+    /// A random rate for each node, in either direction, up to this bound. The bound is from 1 to
+    /// 999,999.
     Within(u32),
 }
 
@@ -82,8 +84,8 @@ pub(super) fn parse_drift(f: &mut Fields<'_>) -> Drift {
     }
 }
 
-/// Checks that exactly one of two fields is present: the field named by `first`, or `within`. Returns `true` if the
-/// check passes and no earlier field had an error.
+/// Checks that exactly one of two fields is present: the field named by `first`, or `within`.
+/// Returns `true` if the check passes and no earlier field had an error.
 fn require_exactly_one(f: &mut Fields<'_>, errors_before: usize, first: &'static str) -> bool {
     if f.is_describing() || f.cx.diagnostic_count() != errors_before {
         return false;

@@ -1,8 +1,9 @@
 //! The `confidentiality` property, which every protocol has.
 //!
-//! Encryption is symbolic, as in the model of Dolev and Yao (1983): an attacker without the key learns nothing from an
-//! encrypted message, and everything from any other message. An `Eavesdrop` fault has no keys, and fires once for each
-//! message that it captures. The verdict therefore follows from the links and the fault counts, and needs no checker.
+//! Encryption is symbolic, as in the model of Dolev and Yao (1983): an attacker without the key
+//! learns nothing from an encrypted message, and everything from any other message. An `Eavesdrop`
+//! fault has no keys, and fires once for each message that it captures. The verdict therefore
+//! follows from the links and the fault counts, and needs no checker.
 
 use engine::sim::{FaultCount, PropertyVerdict};
 use kernel::property::{CheckResult, Moment, PropertyInfo, PropertyKind, Violation};
@@ -18,7 +19,8 @@ pub const INFO: PropertyInfo = PropertyInfo::new(
     "An eavesdropper without keys cannot read any message that it captures.",
 );
 
-/// Returns whether `name` refers to this property. A protocol's own property with the same name takes precedence.
+/// Returns whether `name` refers to this property. A protocol's own property with the same name
+/// takes precedence.
 pub fn is_named(scenario: &Scenario, name: &str) -> bool {
     name == INFO.name && scenario.protocol.entry.properties.iter().all(|info| info.name != name)
 }
@@ -32,7 +34,8 @@ fn eavesdroppers<'a>(
     faults.filter_map(|(fault, it)| matches!(fault.kind, FaultKind::Eavesdrop { .. }).then_some(it))
 }
 
-/// Returns the send event of the first captured message, and the number of the fault that captured it.
+/// Returns the send event of the first captured message, and the number of the fault that captured
+/// it.
 pub(crate) fn first_capture(scenario: &Scenario, counts: &[FaultCount]) -> Option<(Moment, u32)> {
     let first = |(fault, count): (u32, &FaultCount)| Some((count.first?, fault));
     eavesdroppers(scenario, counts).filter_map(first).min()

@@ -6,8 +6,8 @@ use crate::syntax::vocabulary::Word;
 /// The options that only real servers accept.
 pub(super) const SERVER_OPTIONS: [&str; 4] = ["Kill", "CorruptFile", "FlipBit", "Truncate"];
 
-/// Returns the examples as pairs of an option path and a complete scenario. Each scenario runs `EagerMulticast` on
-/// eight nodes. `Kill` is omitted, because that protocol does not support it.
+/// Returns the examples as pairs of an option path and a complete scenario. Each scenario runs
+/// `EagerMulticast` on eight nodes. `Kill` is omitted, because that protocol does not support it.
 pub fn examples() -> impl Iterator<Item = (String, String)> {
     let mut seen: Vec<&Word> = Vec::new();
     let mut examples = Vec::new();

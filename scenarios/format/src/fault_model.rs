@@ -1,4 +1,5 @@
-//! The fault model that a scenario claims. Searches and warnings follow the claim, and never the behavior of the code under test.
+//! The fault model that a scenario claims. Searches and warnings follow the claim, and never the
+//! behavior of the code under test.
 
 use kernel::protocol_spec::{FaultAssumptions, FaultFamily, FaultModel, FaultTolerance};
 use registry::{LinkGuarantee, NodeKind};
@@ -46,13 +47,15 @@ pub(super) fn parse_fault_model(f: &mut Fields<'_>) -> Option<StatedFaultModel> 
 }
 
 impl Scenario {
-    /// Returns the way in which nodes may fail: the scenario's `fault_model`, or else the protocol's claim.
+    /// Returns the way in which nodes may fail: the scenario's `fault_model`, or else the
+    /// protocol's claim.
     #[must_use]
     pub fn fault_model(&self) -> FaultModel {
         self.stated_fault_model.map_or_else(|| self.declared_fault_model(), |it| it.model)
     }
 
-    /// Returns the model that the protocol declares. If it leaves the default, its types may imply another one.
+    /// Returns the model that the protocol declares. If it leaves the default, its types may imply
+    /// another one.
     fn declared_fault_model(&self) -> FaultModel {
         let entry = &self.protocol.entry;
         let has_tolerance = || self.protocol.spec.fault_assumptions(self.nodes).tolerance.is_some();
@@ -69,13 +72,15 @@ impl Scenario {
         }
     }
 
-    /// Returns whether the protocol or its links declare stable storage. The `Disk` type of third-party code is its adapter's.
+    /// Returns whether the protocol or its links declare stable storage. The `Disk` type of
+    /// third-party code is its adapter's.
     pub fn declares_disk(&self) -> bool {
         self.protocol.nodes == NodeKind::Native && self.protocol.entry.has_disk
             || matches!(self.links.layer(), Some(LinkLayerSpec::Logged(_)))
     }
 
-    /// Returns the limits on the faults of this cluster. The scenario's `fault_model` overrides those of the protocol.
+    /// Returns the limits on the faults of this cluster. The scenario's `fault_model` overrides
+    /// those of the protocol.
     #[must_use]
     pub fn fault_assumptions(&self) -> FaultAssumptions {
         let mut assumptions = self.protocol.spec.fault_assumptions(self.nodes);

@@ -11,8 +11,8 @@ use crate::syntax::resolved::RonValue;
 use crate::syntax::scalars::{to_quoted_ron, to_unquoted_ron};
 use crate::syntax::units::Offset;
 
-/// A callback that receives the name of a field and a node set in it. It may edit the set, and returns whether to keep
-/// it.
+/// A callback that receives the name of a field and a node set in it. It may edit the set, and
+/// returns whether to keep it.
 pub(crate) type NodeFilter<'f> = dyn FnMut(&'static str, &mut NodeSet) -> bool + 'f;
 
 /// The type of a field of a fault.
@@ -20,14 +20,16 @@ pub(crate) trait FaultValue {
     /// Adds the value to `parent` in scenario syntax, usually as the field `name`.
     fn write(&self, name: &'static str, parent: &mut RonValue);
 
-    /// Passes each node set in the value to the filter. Returns `false` if the value is meaningless without the sets
-    /// that the filter rejects. Every type that contains node IDs must override this method.
+    /// Passes each node set in the value to the filter. Returns `false` if the value is meaningless
+    /// without the sets that the filter rejects. Every type that contains node IDs must override
+    /// this method.
     fn retain_nodes(&mut self, _name: &'static str, _filter: &mut NodeFilter<'_>) -> bool {
         true
     }
 }
 
-/// Implements [`FaultValue`] for types without node IDs, given a function that converts each to RON.
+/// Implements [`FaultValue`] for types without node IDs, given a function that converts each to
+/// RON.
 macro_rules! plain_values {
     ($($type:ty => $to_ron:expr,)+) => {$(
         impl $crate::fault_value::FaultValue for $type {
@@ -88,10 +90,12 @@ impl FaultValue for NodeId {
     }
 }
 
-/// Declares an enum whose variants are keywords of the scenario format, and the table of their examples and parsers.
+/// Declares an enum whose variants are keywords of the scenario format, and the table of their
+/// examples and parsers.
 ///
-/// A variant is written as `Name("example", metadata) { fields }`. A field is written as `name: Type = form`, or as
-/// `name: Type => parser` if a custom parser declares its syntax. Each docstring is the help text.
+/// A variant is written as `Name("example", metadata) { fields }`. A field is written as
+/// `name: Type = form`, or as `name: Type => parser` if a custom parser declares its syntax. Each
+/// docstring is the help text.
 ///
 /// The order of the fields is that of the positional arguments.
 macro_rules! declare_keywords {

@@ -35,8 +35,8 @@ use crate::syntax::units::{Offset, format_size};
 /// A fault of a scenario. Its ID is `faults[index]`. Dereferences to its [`FaultDefinition`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct FaultSpec {
-    /// The zero-based index in the file's `faults` list. Removing a fault with `--without` does not renumber the
-    /// others.
+    /// The zero-based index in the file's `faults` list. Removing a fault with `--without` does not
+    /// renumber the others.
     pub index: usize,
     /// The kind and timing of the fault.
     pub definition: FaultDefinition,
@@ -54,15 +54,16 @@ impl Deref for FaultSpec {
     }
 }
 
-/// A kind of fault with its timing. The parser reads these values, and a search generates and edits them.
+/// A kind of fault with its timing. The parser reads these values, and a search generates and edits
+/// them.
 #[derive(Clone, Debug, PartialEq)]
 pub struct FaultDefinition {
     /// The kind of fault and its parameters.
     pub kind: FaultKind,
     /// The repetition of the fault, if any.
     pub repetition: Option<Repetition>,
-    /// The trigger that activates the fault, or `None` if it is active from the start. [`FaultInfo`] describes which
-    /// kinds take a trigger.
+    /// The trigger that activates the fault, or `None` if it is active from the start.
+    /// [`FaultInfo`] describes which kinds take a trigger.
     pub trigger: Option<TriggerSpec>,
     /// The duration or end time of the fault.
     pub end: FaultDuration,
@@ -144,12 +145,14 @@ declare_keywords! {
     Crash("Crash(node: 0, at: \"5ms\", for: \"1s\")", timing(OnTrigger, Restart)) {
         /// Nodes to crash
         node: NodeSet = fault_targets(),
-        /// State of the disks after the crash. It is parsed after the timing, because it requires a restart.
+        /// State of the disks after the crash. It is parsed after the timing, because it requires a
+        /// restart.
         disk: DiskAfterCrash => |_| DiskAfterCrash::Durable,
         /// Receivers that get none of the node's undelivered messages. Default: none.
         loses: LostReceivers => |_| LostReceivers(None),
     }
-    /// The processes of a real server are killed, but its machine keeps their writes and refuses connections
+    /// The processes of a real server are killed, but its machine keeps their writes and refuses
+    /// connections
     Kill("Kill(node: 0, at: \"5s\", for: \"1s\")", timing(OnTrigger, Restart)) {
         /// Nodes whose processes are killed
         node: NodeSet = fault_targets(),
@@ -158,7 +161,8 @@ declare_keywords! {
     CorruptFile("CorruptFile(node: 0, at: \"5s\", path: \"wal\", damage: Truncate)", timing(OnTrigger, Instant)) {
         /// Nodes whose files are damaged
         node: NodeSet = fault_targets(),
-        /// A file, or a directory from which a random file is chosen. A relative path starts at `/data`.
+        /// A file, or a directory from which a random file is chosen. A relative path starts at
+        /// `/data`.
         path: String = crate::syntax::scalars::text().or("/data".to_owned()),
         /// The change, which is at a random position
         damage: FileDamage = FILE_DAMAGES.choice().or(FileDamage::FlipBit),
@@ -188,7 +192,8 @@ declare_keywords! {
         session_length: Delay = delay_distribution(),
         /// Distribution of downtimes
         downtime: Delay = delay_distribution(),
-        /// Probability that a node crashes instead of leaving gracefully, so that its peers must detect the failure
+        /// Probability that a node crashes instead of leaving gracefully, so that its peers must
+        /// detect the failure
         crashes: Probability = probability().or(Probability::NEVER),
     }
     /// A node stops processing events temporarily, and incoming events are queued
@@ -313,9 +318,11 @@ declare_keywords! {
         from: NodeSet = fault_targets().or(NodeSet::All),
         /// Receivers of the affected channels
         to: NodeSet = nodes().or(NodeSet::All),
-        /// Probability that a packet is lost, in addition to the loss of `network`. Assumed links allow no loss.
+        /// Probability that a packet is lost, in addition to the loss of `network`. Assumed links
+        /// allow no loss.
         loss: Probability = probability().or(Probability::NEVER),
-        /// Distribution of the delay that is added to each message, even beyond the bound of partial synchrony
+        /// Distribution of the delay that is added to each message, even beyond the bound of
+        /// partial synchrony
         delay: Option<Delay> = optional(delay_distribution()),
     }
     // Requires at least 3 nodes.
@@ -324,7 +331,8 @@ declare_keywords! {
         /// Node that both halves can reach
         node: NodeId = node(),
     }
-    // The nodes form a ring, and each can reach only its nearest neighbors. Requires at least 4 nodes.
+    // The nodes form a ring, and each can reach only its nearest neighbors. Requires at least 4
+    // nodes.
     /// Every node can reach a majority, but no two nodes reach the same majority
     MajorityRing("MajorityRing(at: \"1s\", until: \"3s\")", PARTITION) {
     }
@@ -420,7 +428,8 @@ impl FaultKind {
         })
     }
 
-    /// Returns the family of random faults that this one belongs to, if any. `end` is the end of the fault.
+    /// Returns the family of random faults that this one belongs to, if any. `end` is the end of
+    /// the fault.
     pub fn family(&self, end: FaultDuration) -> Option<FaultFamily> {
         Some(match self {
             FaultKind::Crash { .. } if end == FaultDuration::Forever => FaultFamily::Crashes,
@@ -477,8 +486,8 @@ pub struct FaultTraits {
     pub delays_receipt: bool,
     /// Whether a crash of the target can lose acknowledged writes.
     pub(crate) loses_writes: bool,
-    /// Whether the shrinker keeps the fault in an explicit schedule. The schedule replaces the other faults with the
-    /// times of deliveries, timers and crashes.
+    /// Whether the shrinker keeps the fault in an explicit schedule. The schedule replaces the
+    /// other faults with the times of deliveries, timers and crashes.
     pub stays_in_schedule: bool,
 }
 
@@ -621,8 +630,8 @@ pub(super) fn parse_faults(
     faults
 }
 
-/// Reports an error if a fault follows `Chaos`. The generated faults replace `Chaos` in the list, which would change
-/// the index of any later fault.
+/// Reports an error if a fault follows `Chaos`. The generated faults replace `Chaos` in the list,
+/// which would change the index of any later fault.
 fn check_chaos_is_last(f: &Fields<'_>, faults: &[FaultSpec]) {
     let mut rest = faults.iter().skip_while(|fault| fault.kind.chaos().is_none());
     if let (Some(chaos), Some(next)) = (rest.next(), rest.next()) {
@@ -634,12 +643,12 @@ fn check_chaos_is_last(f: &Fields<'_>, faults: &[FaultSpec]) {
     }
 }
 
-/// Maximum number of copies of one message. With several `Flood` behaviors, the total is the product of their `copies`
-/// values.
+/// Maximum number of copies of one message. With several `Flood` behaviors, the total is the
+/// product of their `copies` values.
 const COPIES_MAX: u64 = 10_000;
 
-/// Checks the limits on `Flood` copies and on the number of behaviors. The behavior limit covers all faults, because a
-/// process tracks its behaviors in one bit mask.
+/// Checks the limits on `Flood` copies and on the number of behaviors. The behavior limit covers
+/// all faults, because a process tracks its behaviors in one bit mask.
 fn check_behavior_limits(f: &mut Fields<'_>, faults: &[FaultSpec]) {
     let mut behavior_count = 0;
     let mut copies = 1_u64;
@@ -681,7 +690,8 @@ fn parse_fault(
     }
     let mut info = kind.info();
     if let Some(mark) = kind.target_mark() {
-        // The target is unknown until the fault fires, so the trigger cannot depend on the target's own events.
+        // The target is unknown until the fault fires, so the trigger cannot depend on the target's
+        // own events.
         info.start = FaultStart::Simultaneous;
         check_mark_exists(f, &mark, marks);
     }
@@ -711,8 +721,8 @@ fn parse_fault(
     }
 }
 
-/// Checks the constraints that the forms of the fields cannot express. Unless `is_valid` is set, some fields are
-/// placeholders.
+/// Checks the constraints that the forms of the fields cannot express. Unless `is_valid` is set,
+/// some fields are placeholders.
 fn check_fields(f: &mut Fields<'_>, kind: &FaultKind, is_valid: bool) {
     let error = |code, field, title| Diagnostic::error(code, f.span_of(field), title);
     match kind {

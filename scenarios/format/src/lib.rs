@@ -5,10 +5,11 @@
 //!                 ▲ overrides: variant, -p, --set                  └─▶ all diagnostics
 //! ```
 //!
-//! The `ron` crate checks the syntax. All diagnostics are reported together, including those that appear only after a suggested fix.
+//! The `ron` crate checks the syntax. All diagnostics are reported together, including those that
+//! appear only after a suggested fix.
 //!
-//! **Each field is declared once.** The call that reads a field also supplies its default and its description, so the
-//! parser, the resolved scenario and `stormglass explain` always agree.
+//! **Each field is declared once.** The call that reads a field also supplies its default and its
+//! description, so the parser, the resolved scenario and `stormglass explain` always agree.
 
 mod axis;
 mod byzantine;

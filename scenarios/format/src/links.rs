@@ -24,14 +24,16 @@ use crate::syntax::units::format_size;
 pub enum LinkSpec {
     /// A simulated link layer that meets the protocol's requirements. Its messages are counted.
     Simulated(LinkLayerSpec),
-    /// No link layer. The network is assumed to provide the guarantee, so message counts match the textbook.
+    /// No link layer. The network is assumed to provide the guarantee, so message counts match the
+    /// textbook.
     #[display("Assumed({_0:?})")]
     Assumed(AssumedGuarantee),
     /// A simulated link layer that is deliberately weaker than the protocol requires.
     #[display("Weaker({_0})")]
     Weaker(LinkLayerSpec),
-    /// A simulated link layer on top of authenticated encryption. The encryption is symbolic and has no cost: the
-    /// network drops forged and corrupted messages, and an eavesdropper cannot read any.
+    /// A simulated link layer on top of authenticated encryption. The encryption is symbolic and
+    /// has no cost: the network drops forged and corrupted messages, and an eavesdropper cannot
+    /// read any.
     #[display("Encrypted({_0})")]
     Encrypted(LinkLayerSpec),
 }
@@ -65,7 +67,8 @@ pub enum LinkLayerSpec {
 /// The retransmission settings of a link.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RetransmitSettings {
-    /// A fixed, positive retransmission timeout. `None` adapts the timeout to the measured round-trip time.
+    /// A fixed, positive retransmission timeout. `None` adapts the timeout to the measured
+    /// round-trip time.
     pub rto: Option<SimDuration>,
     /// The maximum number of transmissions per message, at least 1. `None` means unlimited.
     pub attempts: Option<u32>,
@@ -149,7 +152,8 @@ impl LinkLayerSpec {
         }
     }
 
-    /// Returns the guarantee that this layer provides over a network that may lose, duplicate and reorder messages.
+    /// Returns the guarantee that this layer provides over a network that may lose, duplicate and
+    /// reorder messages.
     #[must_use]
     pub const fn guarantee(&self) -> LinkGuarantee {
         match self {
@@ -281,7 +285,8 @@ options! {
         let doc = "Guarantee that is assumed to hold without extra messages";
         LinkSpec::Assumed(f.field("guarantee", GUARANTEES.choice(), doc))
     },
-    /// Any link type on top of authenticated encryption: senders cannot be forged, and eavesdroppers cannot read messages
+    /// Any link type on top of authenticated encryption: senders cannot be forged, and
+    /// eavesdroppers cannot read messages
     "Encrypted(Reliable)" => |f| {
         f.omit_names();
         LinkSpec::Encrypted(f.field("layer", LAYERS.form().or("Reliable"), "Link type whose messages are encrypted"))

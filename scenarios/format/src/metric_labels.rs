@@ -1,4 +1,5 @@
-//! Labeled metrics, such as `success_ratio(api)`. The whole text, without whitespace, is the name of the metric.
+//! Labeled metrics, such as `success_ratio(api)`. The whole text, without whitespace, is the name
+//! of the metric.
 
 use kernel::property::Metric;
 use registry::ConfiguredProtocol;
@@ -7,8 +8,8 @@ use registry::metrics::{MARK_COUNT, canonical_name, split_label};
 use crate::syntax::message_text::{join_names_or_none, sanitize_input};
 use crate::{Code, Diagnostic, SourceSpan, closest_match};
 
-/// Returns the metric `base(label)`, which has the kind and the windowing of `base`. Returns `None` if `text` has no
-/// label or `base` is not a metric of the protocol.
+/// Returns the metric `base(label)`, which has the kind and the windowing of `base`. Returns `None`
+/// if `text` has no label or `base` is not a metric of the protocol.
 pub fn labeled_metric(
     protocol: &ConfiguredProtocol,
     text: &str,

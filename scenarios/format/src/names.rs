@@ -39,7 +39,8 @@ pub(super) fn parse_names(f: &mut Fields<'_>) {
     }
 }
 
-/// Defines a name for each node group of the protocol that `field` configures. Returns their total size.
+/// Defines a name for each node group of the protocol that `field` configures. Returns their total
+/// size.
 pub(super) fn define_groups(
     f: &Fields<'_>,
     protocol: Option<&ConfiguredProtocol>,
@@ -72,8 +73,8 @@ fn check_unused(cx: &Context<'_>, name: &str, span: SourceSpan) {
     }
 }
 
-/// Replaces the `node` of each fault in a scenario with a name that resolves to the same text. Draws are keyed by that
-/// text, so they do not change.
+/// Replaces the `node` of each fault in a scenario with a name that resolves to the same text.
+/// Draws are keyed by that text, so they do not change.
 pub fn name_fault_targets(mut tree: RonValue, names: &NodeNames) -> RonValue {
     let sets = names
         .sets()

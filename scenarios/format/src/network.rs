@@ -31,7 +31,8 @@ use crate::syntax::source_span::SourceSpan;
 pub enum Routing {
     /// Messages reach only direct neighbors. A message to any other node is dropped.
     Direct,
-    /// The topology is a physical network that forwards each message along the path with the lowest median latency.
+    /// The topology is a physical network that forwards each message along the path with the lowest
+    /// median latency.
     ShortestPath,
     /// Each node forwards a message the first time that it receives it.
     Flooding {
@@ -72,11 +73,13 @@ pub struct NetworkSpec {
     pub downlink: Option<Rate>,
     /// The maximum size of a packet in bytes, if it is explicit.
     pub mtu: Option<u64>,
-    /// Overrides for specific channels. If two entries match the same link, the later one takes precedence.
+    /// Overrides for specific channels. If two entries match the same link, the later one takes
+    /// precedence.
     pub overrides: Vec<ChannelOverride>,
     /// The placement of nodes in regions, and the latencies between regions.
     pub regions: Option<Regions>,
-    /// An explicit delivery script. If the script is set, only the messages that it lists are delivered.
+    /// An explicit delivery script. If the script is set, only the messages that it lists are
+    /// delivered.
     pub delivery_script: Option<Vec<ScriptedDelivery>>,
     /// Individual messages with an extra delay.
     pub delayed_messages: Vec<DelayedMessage>,
@@ -117,7 +120,8 @@ pub struct ChannelSpec {
     pub fifo: bool,
     /// The bandwidth, or `None` if it is unlimited.
     pub bandwidth: Option<Rate>,
-    /// The queue capacity in bytes. Messages that do not fit are dropped. Used only if the bandwidth is limited.
+    /// The queue capacity in bytes. Messages that do not fit are dropped. Used only if the
+    /// bandwidth is limited.
     pub queue_bytes: u64,
 }
 
@@ -322,7 +326,8 @@ fn script_entry<T: FromStr + Display + Clone + 'static>(
     })
 }
 
-/// Parses one entry of `between`. `may_be_limited` is true if the default channel may have a bandwidth limit.
+/// Parses one entry of `between`. `may_be_limited` is true if the default channel may have a
+/// bandwidth limit.
 fn parse_channel_override(f: &mut Fields<'_>, may_be_limited: bool) -> ChannelOverride {
     let errors_before = f.cx.diagnostic_count();
     let from = f.field("from", nodes(), "Senders");
@@ -353,8 +358,8 @@ fn parse_channel_override(f: &mut Fields<'_>, may_be_limited: bool) -> ChannelOv
     }
 }
 
-/// Parses the settings of a channel. If `is_default_channel` is true, omitted fields get their default values. If it is
-/// false, omitted fields are `None`.
+/// Parses the settings of a channel. If `is_default_channel` is true, omitted fields get their
+/// default values. If it is false, omitted fields are `None`.
 fn parse_channel(f: &mut Fields<'_>, is_default_channel: bool) -> ChannelChanges {
     fn channel_field<F: Form>(
         f: &mut Fields<'_>,

@@ -42,24 +42,24 @@ pub enum NodeSet {
         /// The nodes to exclude, in ascending order.
         except: Vec<u32>,
     },
-    /// A fraction of the nodes, sampled randomly in each run. The count is rounded to the nearest integer, with halves
-    /// rounded up.
+    /// A fraction of the nodes, sampled randomly in each run. The count is rounded to the nearest
+    /// integer, with halves rounded up.
     Fraction {
         /// The fraction of all nodes, including the excluded ones.
         fraction: Probability,
         /// The nodes to exclude, in ascending order.
         except: Vec<u32>,
     },
-    /// The node that most recently emitted this mark, such as the current leader. The node is selected when the fault
-    /// fires, so this set is valid only in faults.
+    /// The node that most recently emitted this mark, such as the current leader. The node is
+    /// selected when the fault fires, so this set is valid only in faults.
     Marked(String),
 }
 
 impl NodeSet {
     /// Returns the members of the set in ascending order, for a cluster of size `nodes`.
     ///
-    /// A random set uses one value from `draws` per member, starting at lane 0. A `Marked` set resolves to an empty
-    /// list because its member is not known before the run.
+    /// A random set uses one value from `draws` per member, starting at lane 0. A `Marked` set
+    /// resolves to an empty list because its member is not known before the run.
     #[must_use]
     pub fn resolve(&self, nodes: u32, draws: impl FnOnce() -> Draws) -> Vec<NodeId> {
         match self {
@@ -81,7 +81,8 @@ impl NodeSet {
         matches!(self, NodeSet::Count { .. } | NodeSet::Fraction { .. })
     }
 
-    /// Returns the members as inclusive ranges, or `None` if the set is random or is selected by a mark.
+    /// Returns the members as inclusive ranges, or `None` if the set is random or is selected by a
+    /// mark.
     pub fn static_ranges(&self, nodes: u32) -> Option<Vec<(u32, u32)>> {
         Some(match self {
             NodeSet::One(node) => vec![(*node, *node)],
@@ -159,7 +160,8 @@ fn fraction_of(fraction: Probability, nodes: u32) -> u32 {
     u32::try_from(share).unwrap_or(nodes)
 }
 
-/// Samples `count` nodes uniformly from those not in `except`. Uses Floyd's algorithm, which needs O(`count`) memory.
+/// Samples `count` nodes uniformly from those not in `except`. Uses Floyd's algorithm, which needs
+/// O(`count`) memory.
 fn sample(nodes: u32, count: u32, except: &[u32], draws: Draws) -> Vec<NodeId> {
     let except = &except[..except.partition_point(|node| *node < nodes)];
     let eligible = nodes - u32::try_from(except.len()).unwrap_or(nodes).min(nodes);
@@ -171,7 +173,8 @@ fn sample(nodes: u32, count: u32, except: &[u32], draws: Draws) -> Vec<NodeId> {
             ranks.insert(top);
         }
     }
-    // A rank is an index among the eligible nodes. Convert it to a node ID by skipping the excluded nodes.
+    // A rank is an index among the eligible nodes. Convert it to a node ID by skipping the excluded
+    // nodes.
     let mut skipped = 0;
     let mut exclusions = except.iter().peekable();
     let node = |rank: u32| {
@@ -215,8 +218,8 @@ fn node_or_name() -> Leaf<Members> {
     })
 }
 
-/// The names of the node set constructors. `Marked` must come last: it is resolved during a run, so [`nodes`] leaves it
-/// out.
+/// The names of the node set constructors. `Marked` must come last: it is resolved during a run, so
+/// [`nodes`] leaves it out.
 const CONSTRUCTOR_NAMES: [&str; 4] = ["All", "First", "Random", "Marked"];
 
 /// Returns a parser for a node set, such as `3`, `[1, 4]` or `All`.
@@ -225,7 +228,8 @@ pub fn nodes() -> Leaf<NodeSet> {
     node_set_parser(&CONSTRUCTOR_NAMES[..3])
 }
 
-/// Returns a parser for the targets of a fault. It accepts any node set, and also `Marked("leader_elected")`.
+/// Returns a parser for the targets of a fault. It accepts any node set, and also
+/// `Marked("leader_elected")`.
 pub(super) fn fault_targets() -> Leaf<NodeSet> {
     let mut leaf = node_set_parser(&CONSTRUCTOR_NAMES);
     let marked = "Marked(\"leader_elected\")".to_owned();
@@ -295,13 +299,13 @@ fn node_set_parser(names: &'static [&'static str]) -> Leaf<NodeSet> {
     leaf
 }
 
-/// Maximum number of nodes in all ranges that appear inside lists, as in `[0..=9, 20]`. The limit applies to the whole
-/// scenario.
+/// Maximum number of nodes in all ranges that appear inside lists, as in `[0..=9, 20]`. The limit
+/// applies to the whole scenario.
 const EXPANDED_NODES_MAX: u64 = 1_000_000;
 
 impl<'r> FieldContext<'_, 'r> {
-    /// Counts `count` nodes toward [`EXPANDED_NODES_MAX`]. If the total exceeds that limit, reports an error
-    /// and returns `None`.
+    /// Counts `count` nodes toward [`EXPANDED_NODES_MAX`]. If the total exceeds that limit, reports
+    /// an error and returns `None`.
     fn count_expansion(self, raw: RawRon<'_>, count: u64) -> Option<()> {
         let total = self.parent.cx.expanded_nodes.get() + count;
         if total > EXPANDED_NODES_MAX {
@@ -318,8 +322,8 @@ impl<'r> FieldContext<'_, 'r> {
         Some(())
     }
 
-    /// Parses the name of a node or a node set. Returns `None` if `raw` is not a name, and `Some(None)` after reporting
-    /// an error.
+    /// Parses the name of a node or a node set. Returns `None` if `raw` is not a name, and
+    /// `Some(None)` after reporting an error.
     fn parse_name(self, raw: RawRon<'_>) -> Option<Option<Members>> {
         // A shell removes the quotes in `--set faults.0.node="db"`.
         let is_name = |word| {
@@ -433,14 +437,15 @@ fn range_bounds(raw: RawRon<'_>) -> Option<(u64, u64)> {
     parse_range(raw.text.trim_matches('"'))
 }
 
-/// Returns whether `raw` is a range: either `0..=3`, or `0-3` in a string or on the command line. `0-3` is not treated
-/// as a subtraction because the result would be negative.
+/// Returns whether `raw` is a range: either `0..=3`, or `0-3` in a string or on the command line.
+/// `0-3` is not treated as a subtraction because the result would be negative.
 fn is_range(raw: RawRon<'_>) -> bool {
     raw.text.contains("..") || range_bounds(raw).is_some()
 }
 
 impl Fields<'_> {
-    /// Returns whether the cluster has at least `count` nodes. If it has fewer, reports an error on the field `name`.
+    /// Returns whether the cluster has at least `count` nodes. If it has fewer, reports an error on
+    /// the field `name`.
     pub fn has_nodes(&self, name: &str, count: u64) -> bool {
         let nodes = self.cluster_size();
         let is_enough = count <= u64::from(nodes);
@@ -452,8 +457,8 @@ impl Fields<'_> {
         is_enough
     }
 
-    /// Checks the node count like [`Fields::has_nodes`], but does not count node 0. `role` describes node 0 in the
-    /// error message, as in `the broker`.
+    /// Checks the node count like [`Fields::has_nodes`], but does not count node 0. `role`
+    /// describes node 0 in the error message, as in `the broker`.
     pub fn has_nodes_excluding(&self, role: &str, name: &str, count: u64) -> bool {
         let others = u64::from(self.cluster_size()).saturating_sub(1);
         let is_enough = count <= others;
@@ -474,7 +479,8 @@ impl Fields<'_> {
         total.as_ref().map_or(u32::MAX, |total| total.nodes)
     }
 
-    /// Reports a diagnostic that depends on the cluster size, with labels that show where the size is defined.
+    /// Reports a diagnostic that depends on the cluster size, with labels that show where the size
+    /// is defined.
     pub(super) fn report_with_cluster_size(&self, mut diagnostic: Diagnostic) {
         if let Some(total) = &*self.cx.cluster_size.borrow() {
             diagnostic = diagnostic.secondary_label(total.span, format!("{} nodes", total.nodes));
@@ -543,8 +549,8 @@ fn read_constructor(f: &mut Fields<'_>) -> Option<NodeSet> {
     }
 }
 
-/// Resolves `text`, which is at `span`, as a name or as a parameter whose value is a name. Returns `None` if it is an
-/// expression or a range instead.
+/// Resolves `text`, which is at `span`, as a name or as a parameter whose value is a name. Returns
+/// `None` if it is an expression or a range instead.
 pub(super) fn resolve_name(
     cx: &Context<'_>,
     text: &str,

@@ -36,8 +36,8 @@ use crate::syntax::source_span::SourceSpan;
 use crate::syntax::units::{format_size, format_size_rounded};
 use crate::syntax::vocabulary::{NOTHING, Vocabulary};
 
-/// Parses all fields. `extra_assertions` holds the assertions from the command line. If no scenario can be built,
-/// reports an error and returns `None`.
+/// Parses all fields. `extra_assertions` holds the assertions from the command line. If no scenario
+/// can be built, reports an error and returns `None`.
 pub(super) fn parse_scenario(
     f: &mut Fields<'_>,
     variant: Option<&str>,
@@ -90,7 +90,8 @@ pub(super) fn parse_scenario(
             format!("{protocol_name}({protocol_field}: {})", ron.to_line()),
             protocol_name.to_owned(),
         ),
-        // The settings of a black box describe a whole deployment, which is too long for a headline.
+        // The settings of a black box describe a whole deployment, which is too long for a
+        // headline.
         Some(ron)
             if protocol.as_ref().is_some_and(|it| it.nodes == registry::NodeKind::BlackBox) =>
         {
@@ -216,8 +217,8 @@ fn parse_name(f: &mut Fields<'_>, variant: Option<&str>) -> String {
     f.field("name", name, doc)
 }
 
-/// Returns whether `name` is a valid `name` or `name/variant`. No component may be empty, be hidden or escape the
-/// parent directory.
+/// Returns whether `name` is a valid `name` or `name/variant`. No component may be empty, be hidden
+/// or escape the parent directory.
 pub(super) fn is_valid_scenario_name(name: &str) -> bool {
     name.len() <= 100
         && name.split('/').count() <= 2
@@ -300,8 +301,8 @@ fn warn_unchecked_violations(
     violations: &[(SourceSpan, String)],
     expect: &[Assertion],
 ) {
-    // Skip the warning if there are earlier diagnostics, because an assertion that failed to parse may have named the
-    // property.
+    // Skip the warning if there are earlier diagnostics, because an assertion that failed to parse
+    // may have named the property.
     if f.cx.diagnostic_count() > 0 {
         return;
     }
@@ -358,6 +359,7 @@ options! {
     "Summary" => TraceLevel::Summary,
     /// Record requests, messages, deliveries, faults and marks
     "Messages" => TraceLevel::Messages,
-    /// Also record timers and storage, with no event limit in simulated runs (2 million with `--check-determinism`)
+    /// Also record timers and storage, with no event limit in simulated runs (2 million with
+    /// `--check-determinism`)
     "Full" => TraceLevel::Full,
 }

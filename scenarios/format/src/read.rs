@@ -1,4 +1,5 @@
-//! Reads a scenario file: checks the syntax, applies overrides, and selects one variant or validates all of them.
+//! Reads a scenario file: checks the syntax, applies overrides, and selects one variant or
+//! validates all of them.
 
 mod overrides;
 mod variants;
@@ -39,7 +40,8 @@ pub struct ReadResult {
     pub variants: Vec<Variant>,
     /// Errors and warnings, sorted by source location.
     pub diagnostics: Vec<Diagnostic>,
-    /// The files of code that the protocol could not load without a permit. If there are any, there is no scenario.
+    /// The files of code that the protocol could not load without a permit. If there are any, there
+    /// is no scenario.
     pub unloaded_files: Vec<PathBuf>,
 }
 
@@ -56,8 +58,8 @@ pub fn read(
     read_variant(sources, file, overrides, registry, selected_variant)
 }
 
-/// Reads a scenario from a modified RON tree as if it were the file at `path`. Returns `None` if the scenario is
-/// invalid.
+/// Reads a scenario from a modified RON tree as if it were the file at `path`. Returns `None` if
+/// the scenario is invalid.
 ///
 /// A tree always serializes to valid RON, so the syntax is not checked.
 pub fn read_tree(
@@ -71,8 +73,8 @@ pub fn read_tree(
     let file = sources.add_with_trust(path, tree.without_defaults().to_line(), trust);
     let raw =
         RawRon { text: sources.text(file), span: sources.full_span(file), origin: Origin::Source };
-    // The pretty-printed scenario must fit the file size limit. Pretty-printing expands the text by less than a factor
-    // of eight, so only long scenarios need to be checked.
+    // The pretty-printed scenario must fit the file size limit. Pretty-printing expands the text by
+    // less than a factor of eight, so only long scenarios need to be checked.
     if raw.text.len() > parse_errors::BYTES_MAX / 8
         && tree.without_defaults().to_file_text().len() > parse_errors::BYTES_MAX
     {
@@ -117,7 +119,8 @@ pub fn validate(
     diagnostics
 }
 
-/// Returns the documentation of every scenario field, including the parameters and operations of each protocol.
+/// Returns the documentation of every scenario field, including the parameters and operations of
+/// each protocol.
 #[must_use]
 pub fn describe(registry: &[RegistryEntry]) -> Vec<FieldDoc> {
     let mut sources = Sources::new();
@@ -129,11 +132,12 @@ pub fn describe(registry: &[RegistryEntry]) -> Vec<FieldDoc> {
     cx.docs.map(std::cell::RefCell::into_inner).unwrap_or_default()
 }
 
-/// Evaluates a sweep's `where` condition at the point defined by `overrides`. Returns whether the sweep includes that
-/// point.
+/// Evaluates a sweep's `where` condition at the point defined by `overrides`. Returns whether the
+/// sweep includes that point.
 ///
 /// # Errors
-/// Returns the diagnostics if the point's parameters are invalid or the condition cannot be evaluated.
+/// Returns the diagnostics if the point's parameters are invalid or the condition cannot be
+/// evaluated.
 pub fn includes_point(
     sources: &Sources,
     file: SourceId,
@@ -308,7 +312,8 @@ fn read_scenario<'s>(
     Some(scenario)
 }
 
-/// If `diagnostic` reports an unknown name in `-p` or `--set`, adds a note with the path of the field that the user may have meant.
+/// If `diagnostic` reports an unknown name in `-p` or `--set`, adds a note with the path of the
+/// field that the user may have meant.
 fn suggest_set_flag(
     sources: &Sources,
     overrides: &Overrides,
@@ -336,8 +341,8 @@ fn suggest_set_flag(
     })
 }
 
-/// Returns the path of the first field called `name`, such as `network.loss` for `loss`. Ignores constructor arguments
-/// and the fields of list items.
+/// Returns the path of the first field called `name`, such as `network.loss` for `loss`. Ignores
+/// constructor arguments and the fields of list items.
 fn find_field_path(name: &str) -> Option<String> {
     let docs = describe(&[]);
     let is_plain = |path: &str| {
@@ -354,8 +359,8 @@ fn find_field_path(name: &str) -> Option<String> {
     Some(matching_path.trim_start_matches("scenario.").to_owned())
 }
 
-/// Returns the top-level value of a file, without the byte order mark, leading attributes, and surrounding whitespace
-/// and comments.
+/// Returns the top-level value of a file, without the byte order mark, leading attributes, and
+/// surrounding whitespace and comments.
 pub(crate) fn file_value(sources: &Sources, file: SourceId) -> Result<RawRon<'_>, Box<Diagnostic>> {
     let text = sources.text(file);
     let start = if text.starts_with('\u{feff}') { '\u{feff}'.len_utf8() } else { 0 };

@@ -1,5 +1,5 @@
-//! Declares `network.regions`, a matrix of inter-region latencies like those that cloud providers and measurement
-//! studies publish.
+//! Declares `network.regions`, a matrix of inter-region latencies like those that cloud providers
+//! and measurement studies publish.
 
 use std::collections::BTreeMap;
 
@@ -56,8 +56,8 @@ pub(super) fn parse_regions(f: &mut Fields<'_>) -> Option<Regions> {
     if node_regions.is_empty() {
         node_regions = (0..).take(names.len()).collect();
     }
-    // Published latency tables often have empty cells. An empty cell is an error only if both of its regions contain
-    // nodes.
+    // Published latency tables often have empty cells. An empty cell is an error only if both of
+    // its regions contain nodes.
     let mut occupied_regions: Vec<usize> =
         node_regions.iter().map(|region| *region as usize).collect();
     occupied_regions.sort();
@@ -85,7 +85,8 @@ type Matrix = (Vec<String>, Vec<Option<SimDuration>>);
 
 /// Parses a latency table. An error is a line number and a message.
 ///
-/// A region for which `is_used` returns `false` may lack its row or its column, and its cells may be invalid.
+/// A region for which `is_used` returns `false` may lack its row or its column, and its cells may
+/// be invalid.
 fn parse_matrix(
     text: &str,
     unit: SimDuration,
@@ -107,8 +108,8 @@ fn parse_matrix(
     let is_latency =
         |cell: &str| cell.is_empty() || parse_latency(cell, unit, round_trip).is_some();
     let labels: Vec<String> = rows.iter().skip(1).map(|(_, row)| row[0].to_string()).collect();
-    // Region names can be numbers, so a header can look like a row of latencies. Such a header is recognized because
-    // it repeats the row labels in the first column.
+    // Region names can be numbers, so a header can look like a row of latencies. Such a header is
+    // recognized because it repeats the row labels in the first column.
     let repeats_labels = !labels.is_empty() && first[1..].iter().eq(&labels);
     let starts_with_latency = parse_latency(&first[0], unit, round_trip).is_some();
     let has_header =
@@ -137,7 +138,8 @@ fn parse_matrix(
     if indexes.len() < names.len() {
         return Err((first_line, "two regions have the same name".to_owned()));
     }
-    // Allocate each row only when it is read. A small file with a wide header would otherwise allocate a huge matrix.
+    // Allocate each row only when it is read. A small file with a wide header would otherwise
+    // allocate a huge matrix.
     let mut delays: Vec<Vec<Option<SimDuration>>> = vec![Vec::new(); names.len()];
     for (position, (line, row)) in rows.iter().enumerate() {
         let (from, cells) = match indexes.get(&*row[0]) {

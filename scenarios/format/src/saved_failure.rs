@@ -1,7 +1,8 @@
 //! Replays a saved failure against the current version of the scenario that was searched.
 //!
-//! The saved file supplies the environment: the nodes, network, workload and faults, which shrinking has reduced together. The
-//! current scenario supplies the system under test, which may contain a fix.
+//! The saved file supplies the environment: the nodes, network, workload and faults, which
+//! shrinking has reduced together. The current scenario supplies the system under test, which may
+//! contain a fix.
 
 use kernel::protocol_spec::ExternalProgram;
 
@@ -18,7 +19,8 @@ impl Scenario {
     pub fn applied_to(&self, current: &Scenario) -> RonValue {
         let mut tree = current.tree();
         let saved = self.tree();
-        // Shrinking replaces a link layer with its guarantee, and the saved schedule fits only those links.
+        // Shrinking replaces a link layer with its guarantee, and the saved schedule fits only
+        // those links.
         let is_abstraction = matches!(self.links, LinkSpec::Assumed(..))
             && self.links.guarantee() == current.links.guarantee();
         for name in ENVIRONMENT_FIELDS.into_iter().chain(is_abstraction.then_some("links")) {
@@ -58,7 +60,8 @@ impl Scenario {
         tree
     }
 
-    /// Lets this scenario start its program if `other` may start the same one, with the same settings.
+    /// Lets this scenario start its program if `other` may start the same one, with the same
+    /// settings.
     pub fn inherit_permit(&mut self, other: &Scenario) {
         if let Some(permit) = other.protocol.permit()
             && self.has_protocol_of(other)
@@ -71,10 +74,12 @@ impl Scenario {
         self.protocol_identity(&self.tree()) == other.protocol_identity(&other.tree())
     }
 
-    /// Returns a value that identifies the protocol and its settings in `tree`, which is a version of this scenario.
+    /// Returns a value that identifies the protocol and its settings in `tree`, which is a version
+    /// of this scenario.
     pub fn protocol_identity(&self, tree: &RonValue) -> (Option<String>, Option<&ExternalProgram>) {
         let shorthand = self.protocol.entry.info.shorthand.and_then(|it| tree.field(it.field));
-        // The text of the settings does not identify a directory, but the program has its absolute path.
+        // The text of the settings does not identify a directory, but the program has its absolute
+        // path.
         let settings = shorthand.or(tree.field("protocol")).map(canonical);
         (settings, self.protocol.hosting.program.as_ref())
     }

@@ -36,7 +36,8 @@ use crate::syntax::variation::FreeSetting;
 /// All inputs of a run.
 #[derive(Clone, Debug)]
 pub struct Scenario {
-    /// The scenario name, or `name/variant` if a variant is selected. Safe to use as a relative path.
+    /// The scenario name, or `name/variant` if a variant is selected. Safe to use as a relative
+    /// path.
     pub name: String,
     /// A one-sentence description. May be empty.
     pub description: String,
@@ -94,11 +95,13 @@ pub struct Scenario {
     pub measure: Vec<String>,
     /// The source locations of fields that a report may refer to.
     pub spans: FieldSpans,
-    /// The scenario as it was parsed. [`Scenario::tree`] adds the later changes of the other fields.
+    /// The scenario as it was parsed. [`Scenario::tree`] adds the later changes of the other
+    /// fields.
     pub parsed: Option<Arc<Parsed>>,
 }
 
-/// A file that is bundled with a scenario: its path relative to the scenario's directory, and its content.
+/// A file that is bundled with a scenario: its path relative to the scenario's directory, and its
+/// content.
 pub type BundledFile = (String, Vec<u8>);
 
 impl Scenario {
@@ -118,13 +121,14 @@ impl Scenario {
             && !(self.overlay.is_complete() && has_equal_edges)
     }
 
-    /// Returns the number of nodes that faults can affect. They precede the node that is exempt from faults, if any.
+    /// Returns the number of nodes that faults can affect. They precede the node that is exempt
+    /// from faults, if any.
     pub fn faultable_nodes(&self) -> u32 {
         self.protocol.roles.fault_exempt.map_or(self.nodes, |node| node.0)
     }
 
-    /// Returns the name of each process, such as `api.0`, or else its role, such as `broker`. Returns an empty list if
-    /// none has a name and all have the same role.
+    /// Returns the name of each process, such as `api.0`, or else its role, such as `broker`.
+    /// Returns an empty list if none has a name and all have the same role.
     #[must_use]
     pub fn roles(&self) -> Vec<String> {
         let role = |node| self.protocol.roles.of(NodeId(node));
@@ -158,8 +162,8 @@ impl Scenario {
         Some(diagnostic.label("only `stormglass check` injects random faults"))
     }
 
-    /// Returns the syntax tree after `edit` has changed the faults. It receives each fault with its number in a trace,
-    /// and returns whether to keep the fault.
+    /// Returns the syntax tree after `edit` has changed the faults. It receives each fault with its
+    /// number in a trace, and returns whether to keep the fault.
     pub fn with_edited_faults(
         &self,
         mut edit: impl FnMut(u32, &mut FaultDefinition) -> bool,
@@ -175,7 +179,8 @@ impl Scenario {
         tree
     }
 
-    /// Returns the resolved scenario as RON. Parsing the result yields the same scenario and the same resolved text.
+    /// Returns the resolved scenario as RON. Parsing the result yields the same scenario and the
+    /// same resolved text.
     #[must_use]
     pub fn resolved_text(&self) -> String {
         self.named_tree().to_file_text()
@@ -185,14 +190,15 @@ impl Scenario {
         name_fault_targets(self.tree(), &self.names)
     }
 
-    /// Returns the resolved scenario with file paths relative to the given directory, which must exist.
+    /// Returns the resolved scenario with file paths relative to the given directory, which must
+    /// exist.
     #[must_use]
     pub fn resolved_text_in(&self, directory: &Path) -> String {
         self.named_tree().map_file_names(&|file| file.path_from(directory)).to_file_text()
     }
 
-    /// Returns the resolved scenario and the files that it references, for writing to a self-contained directory. The
-    /// file paths are relative to that directory.
+    /// Returns the resolved scenario and the files that it references, for writing to a
+    /// self-contained directory. The file paths are relative to that directory.
     ///
     /// # Errors
     /// Fails if a file has changed since the scenario was read.
@@ -224,8 +230,9 @@ impl Scenario {
         collect(&self.tree())
     }
 
-    /// Returns a string that identifies the inputs of a run. It is the resolved scenario, with each file name replaced
-    /// by a hash of the file's content, and with the hash of the protocol's code if that is loaded at run time.
+    /// Returns a string that identifies the inputs of a run. It is the resolved scenario, with each
+    /// file name replaced by a hash of the file's content, and with the hash of the protocol's code
+    /// if that is loaded at run time.
     #[must_use]
     pub fn identity(&self) -> String {
         let text = self.tree().map_file_names(&FileReference::content_hash).to_file_text();
@@ -235,8 +242,8 @@ impl Scenario {
 
     /// Sets the seed as if it had been given in the file.
     ///
-    /// Returns `false` and changes nothing if the topology is random. A random graph depends on the seed, so the caller
-    /// must read the scenario again with the new seed.
+    /// Returns `false` and changes nothing if the topology is random. A random graph depends on the
+    /// seed, so the caller must read the scenario again with the new seed.
     #[must_use = "a scenario with a random topology cannot be reseeded"]
     pub fn reseed(&mut self, seed: u64) -> bool {
         let can_reseed = !self.topology.is_random();
@@ -272,7 +279,8 @@ impl Scenario {
             true => pairs.saturating_add(arcs.saturating_mul(8)).saturating_mul(4),
             false => 0,
         };
-        // These factors are the measured peaks of generating a graph, parsing a file and copying payloads.
+        // These factors are the measured peaks of generating a graph, parsing a file and copying
+        // payloads.
         let parts = [self.minimum_memory(), routes, 3 * overlay, 16 * file];
         payloads.map(|it| it.saturating_mul(3)).chain(parts).fold(0, u64::saturating_add)
     }
@@ -301,8 +309,8 @@ impl Scenario {
         metrics
     }
 
-    /// Parses a metric expression like [`MetricExpr::parse`], and accepts every label of the protocol. To measure the
-    /// metric, add its name to [`Scenario::measure`].
+    /// Parses a metric expression like [`MetricExpr::parse`], and accepts every label of the
+    /// protocol. To measure the metric, add its name to [`Scenario::measure`].
     ///
     /// # Errors
     /// Returns an error message if the expression is invalid.
@@ -379,7 +387,8 @@ pub enum TraceLevel {
 }
 
 impl Scenario {
-    /// Returns the maximum size of a packet in bytes, or `None` if messages do not travel in datagrams.
+    /// Returns the maximum size of a packet in bytes, or `None` if messages do not travel in
+    /// datagrams.
     pub fn mtu(&self) -> Option<u32> {
         let is_stream = self.links.is_assumed() || self.links.is_tcp();
         let mtu = self.network.mtu.map_or(DEFAULT_MTU, |it| u32::try_from(it).unwrap_or(u32::MAX));

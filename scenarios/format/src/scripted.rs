@@ -1,12 +1,14 @@
-//! References to individual messages and timers, for scenarios that script deliveries, delays and timeouts.
+//! References to individual messages and timers, for scenarios that script deliveries, delays and
+//! timeouts.
 
 use std::fmt;
 use std::str::FromStr;
 
 use kernel::time::SimDuration;
 
-/// A reference to one message. For example, `0->2 Vote #1` is the first `Vote` from node 0 to node 2. The reference
-/// stays valid when messages of other kinds or on other channels are added or removed.
+/// A reference to one message. For example, `0->2 Vote #1` is the first `Vote` from node 0 to
+/// node 2. The reference stays valid when messages of other kinds or on other channels are added or
+/// removed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct MessageSelector {
     /// The sender.
@@ -89,7 +91,8 @@ impl FromStr for ScriptedTimer {
 pub struct ScriptedDelivery {
     /// The message to deliver.
     pub message: MessageSelector,
-    /// The delivery time, measured from the start of the run. If `None`, the network model determines it.
+    /// The delivery time, measured from the start of the run. If `None`, the network model
+    /// determines it.
     pub at: Option<SimDuration>,
 }
 
@@ -118,7 +121,8 @@ impl FromStr for ScriptedDelivery {
 pub struct DelayedMessage {
     /// The message to delay.
     pub message: MessageSelector,
-    /// The extra delay. [`SimDuration::MAX`] loses the message, and is written as in `0->2 Vote #1 lost`.
+    /// The extra delay. [`SimDuration::MAX`] loses the message, and is written as in
+    /// `0->2 Vote #1 lost`.
     pub extra_delay: SimDuration,
 }
 

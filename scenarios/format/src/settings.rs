@@ -195,7 +195,8 @@ struct Field<'a, 'r> {
 }
 
 impl Field<'_, '_> {
-    /// Reads a scalar or a list of scalars. `parse` converts the unquoted default, or each of its items.
+    /// Reads a scalar or a list of scalars. `parse` converts the unquoted default, or each of its
+    /// items.
     fn leaf<T: Clone + 'static>(
         &mut self,
         leaf: Leaf<T>,
@@ -318,8 +319,8 @@ impl Form for AnyForm<'_> {
     }
 }
 
-/// Reads the arguments of one variant of the enum with the options `names`. In describe mode, an enum that is nested in
-/// itself is described only by its names.
+/// Reads the arguments of one variant of the enum with the options `names`. In describe mode, an
+/// enum that is nested in itself is described only by its names.
 fn read_variant(
     f: &mut Fields<'_>,
     names: &[&'static str],
@@ -363,7 +364,8 @@ fn vocabulary(choices: &'static Choices) -> Option<&'static Vocabulary> {
     Some(with_words(&Vocabulary::new(choices.example?, &[]), choices))
 }
 
-/// Returns `template` with the words of `choices`. Vocabularies are compared by address, so each one is created once.
+/// Returns `template` with the words of `choices`. Vocabularies are compared by address, so each
+/// one is created once.
 pub(super) fn with_words(template: &Vocabulary, choices: &'static Choices) -> &'static Vocabulary {
     static KNOWN: Mutex<Vec<(&Choices, &Vocabulary)>> = Mutex::new(Vec::new());
     let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);

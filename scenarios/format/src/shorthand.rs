@@ -8,7 +8,8 @@ use crate::syntax::context::ClusterSize;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::{FieldType, Fields};
 
-/// Declares all shorthands. Returns the one that is present, if any, and the protocol that it configures.
+/// Declares all shorthands. Returns the one that is present, if any, and the protocol that it
+/// configures.
 pub(super) fn parse_shorthand(
     f: &mut Fields<'_>,
     registry: &[RegistryEntry],
@@ -31,7 +32,8 @@ pub(super) fn parse_shorthand(
     found
 }
 
-/// Declares `protocol` in a scenario that has the shorthand `field`, and reports an error if it is present.
+/// Declares `protocol` in a scenario that has the shorthand `field`, and reports an error if it is
+/// present.
 pub(super) fn reject_protocol(f: &mut Fields<'_>, field: &str) {
     if f.take("protocol", FieldType::optional(""), "").is_specified() {
         let title = format!("`{field}` and `protocol` are mutually exclusive");
@@ -41,8 +43,8 @@ pub(super) fn reject_protocol(f: &mut Fields<'_>, field: &str) {
     }
 }
 
-/// Sets the cluster size to `total`, the number of nodes that the shorthand `field` needs. The size is not part of the resolved
-/// scenario, so it follows later changes to that field.
+/// Sets the cluster size to `total`, the number of nodes that the shorthand `field` needs. The size
+/// is not part of the resolved scenario, so it follows later changes to that field.
 pub(super) fn implied_node_count(f: &Fields<'_>, field: &str, total: u32) -> u32 {
     let span = f.span_of(field);
     if u64::from(total) > NODES_MAX {

@@ -1,5 +1,5 @@
-//! A parameter sweep, as specified in a scenario: its axes, the seeds for each point, and its assertions. A point is
-//! one combination of axis values.
+//! A parameter sweep, as specified in a scenario: its axes, the seeds for each point, and its
+//! assertions. A point is one combination of axis values.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -29,8 +29,8 @@ use crate::syntax::source_span::SourceSpan;
 pub struct Sweep {
     /// The axes in file order. The last axis varies fastest.
     pub axes: Vec<SweepAxis>,
-    /// The names of axes that vary in lockstep. They act as a single axis, which takes the position of the first of
-    /// them in `axes`.
+    /// The names of axes that vary in lockstep. They act as a single axis, which takes the position
+    /// of the first of them in `axes`.
     pub zip: Vec<String>,
     /// A Boolean expression that selects the points to run.
     pub condition: Option<String>,
@@ -40,7 +40,8 @@ pub struct Sweep {
     pub expect: Vec<SweepAssertion>,
     /// Per-run metrics to measure in addition to those that assertions use.
     pub measure: Vec<String>,
-    /// Requested expressions that need their own column, such as `messages(Ack)` or `p95(call_latency)`.
+    /// Requested expressions that need their own column, such as `messages(Ack)` or
+    /// `p95(call_latency)`.
     pub extra_columns: Vec<(MetricExpr, MetricUnit)>,
     /// Predictions from the literature, shown next to the measurements.
     pub theory: Vec<Prediction>,
@@ -62,7 +63,8 @@ pub struct Prediction {
 pub enum PredictedValues {
     /// An expression over the parameters of a point.
     Formula(String),
-    /// A table: the name of the first axis, and pairs that map a value of that axis to a prediction.
+    /// A table: the name of the first axis, and pairs that map a value of that axis to a
+    /// prediction.
     Table(String, Vec<(f64, f64)>),
 }
 
@@ -95,7 +97,8 @@ impl SweepAxis {
 /// The seeds for the runs at each point.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SweepSeeds {
-    /// The number of runs. Their seeds are derived from the scenario's seed and the values of the point.
+    /// The number of runs. Their seeds are derived from the scenario's seed and the values of the
+    /// point.
     Derived(u32),
     /// An explicit list of seeds, used at every point.
     Explicit(Vec<u64>),
@@ -118,8 +121,8 @@ impl SweepSeeds {
     }
 }
 
-/// Maximum number of runs per point, where a point is one combination of axis values. A larger number is probably a
-/// typo.
+/// Maximum number of runs per point, where a point is one combination of axis values. A larger
+/// number is probably a typo.
 const SEEDS_MAX: u64 = 1_000_000;
 
 /// Maximum number of axes. Each can expand to thousands of values.
@@ -197,7 +200,8 @@ fn parse_axes(f: &mut Fields<'_>, shorthand: Option<Shorthand>) -> Vec<SweepAxis
     axes
 }
 
-/// The top-level fields that a sweep can vary, in whole or in part. Nested paths are validated when each point is read.
+/// The top-level fields that a sweep can vary, in whole or in part. Nested paths are validated when
+/// each point is read.
 const SWEEPABLE_FIELDS: [&str; 11] = [
     "names", "nodes", "topology", "routing", "network", "timing", "protocol", "links", "workload",
     "faults", "stop",
@@ -324,7 +328,8 @@ fn parse_seeds(f: &mut Fields<'_>) -> SweepSeeds {
     f.field("seeds", seeds.or(SweepSeeds::default()), doc)
 }
 
-/// Returns whether `text` is a list of seeds, such as `100..=119` or `5, 7, 9`, rather than an expression.
+/// Returns whether `text` is a list of seeds, such as `100..=119` or `5, 7, 9`, rather than an
+/// expression.
 fn is_seed_list(text: &str) -> bool {
     parse_range(text).is_some() || text.contains(',') && parse_ranges(text).is_some()
 }
@@ -390,8 +395,8 @@ fn parse_measure(f: &mut Fields<'_>, vocabulary: Option<&AssertionVocabulary<'_>
     names.into_iter().filter_map(known).collect()
 }
 
-/// Parses `theory`, which maps each metric to a prediction. A prediction is either a formula or a table that is indexed
-/// by the values of the first axis.
+/// Parses `theory`, which maps each metric to a prediction. A prediction is either a formula or a
+/// table that is indexed by the values of the first axis.
 fn parse_theory(
     f: &mut Fields<'_>,
     axes: &[SweepAxis],

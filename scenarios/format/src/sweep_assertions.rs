@@ -4,9 +4,10 @@
 //! exponent(METRIC, PARAMETER) in A..=B           mean(METRIC) op EXPR          p05(METRIC) op EXPR
 //! ```
 //!
-//! `METRIC` is a per-run metric, such as `messages` or `p99(delivery_latency)`. The statistics `mean`, `min`, `max`,
-//! `p1` to `p99` and `p999` aggregate the runs of one point, and the assertion is checked at every point. Any assertion
-//! may end with `where EXPR`, a condition on the parameters of the point.
+//! `METRIC` is a per-run metric, such as `messages` or `p99(delivery_latency)`. The statistics
+//! `mean`, `min`, `max`, `p1` to `p99` and `p999` aggregate the runs of one point, and the
+//! assertion is checked at every point. Any assertion may end with `where EXPR`, a condition on the
+//! parameters of the point.
 
 use std::ops::Range;
 
@@ -31,8 +32,8 @@ pub struct SweepAssertion {
 /// The kind of a sweep assertion, with its operands.
 #[derive(Clone, Debug, PartialEq)]
 pub enum SweepAssertionKind {
-    /// A bound on how fast a metric grows as a parameter increases. The exponent is the slope of a line fitted to the
-    /// metric's means on a log-log scale.
+    /// A bound on how fast a metric grows as a parameter increases. The exponent is the slope of a
+    /// line fitted to the metric's means on a log-log scale.
     Exponent {
         /// The dependent metric.
         metric: SweepMetric,
@@ -61,8 +62,8 @@ pub enum SweepAssertionKind {
 pub struct SweepMetric {
     /// The metric name.
     pub name: String,
-    /// The statistic that reduces the samples of one run to a single value. `None` if the metric has only one value per
-    /// run.
+    /// The statistic that reduces the samples of one run to a single value. `None` if the metric
+    /// has only one value per run.
     pub statistic: Option<String>,
 }
 
@@ -196,7 +197,8 @@ impl<'t> SweepAssertionParser<'t> {
     }
 }
 
-/// Evaluates a threshold to a number, with durations in nanoseconds. `resolve` looks up the names in the expression.
+/// Evaluates a threshold to a number, with durations in nanoseconds. `resolve` looks up the names
+/// in the expression.
 #[must_use]
 #[expect(
     clippy::cast_precision_loss,

@@ -90,7 +90,8 @@ fn one_tenth() -> Probability {
     Probability::ratio(1, 10).unwrap_or(Probability::NEVER)
 }
 
-/// Returns the number of nodes in the graph file, or `None` for other topologies. Used when the scenario omits `nodes`.
+/// Returns the number of nodes in the graph file, or `None` for other topologies. Used when the
+/// scenario omits `nodes`.
 pub(super) fn graph_node_count(f: &mut Fields<'_>, shape: &TopologySpec) -> Option<u32> {
     let TopologySpec::File { text, .. } = shape else {
         return None;
@@ -108,7 +109,8 @@ pub(super) fn graph_node_count(f: &mut Fields<'_>, shape: &TopologySpec) -> Opti
 /// The propagation delay of each channel, derived from the edge weights in a graph file.
 pub(super) type EdgeDelays = BTreeMap<(NodeId, NodeId), SimDuration>;
 
-/// Builds the graph and its edge delays. If that fails, reports an error and returns a complete graph.
+/// Builds the graph and its edge delays. If that fails, reports an error and returns a complete
+/// graph.
 pub(super) fn build_overlay(
     f: &mut Fields<'_>,
     shape: &TopologySpec,
@@ -167,7 +169,8 @@ options! {
     }
     /// Messages reach only direct neighbors, and all other messages are dropped
     "Direct" => |_| Routing::Direct,
-    /// The graph is a physical network that forwards each message along its fastest path, so all nodes are neighbors
+    /// The graph is a physical network that forwards each message along its fastest path, so all
+    /// nodes are neighbors
     "ShortestPath" => |_| Routing::ShortestPath,
     /// Each node forwards a message the first time that it receives it
     "Flooding(ttl: 3)" => |f| {

@@ -1,8 +1,9 @@
 //! Derives the syntax tree of a scenario from its typed fields.
 //!
-//! Only the typed fields of a [`Scenario`] are mutable. A search changes the seed, the limits, the timing, the network
-//! and the faults, and the tree reflects those changes. `trace` and `measure` affect only the output of a run, so their
-//! changes are not part of the tree. Any other change is made by parsing an edited copy of the tree.
+//! Only the typed fields of a [`Scenario`] are mutable. A search changes the seed, the limits, the
+//! timing, the network and the faults, and the tree reflects those changes. `trace` and `measure`
+//! affect only the output of a run, so their changes are not part of the tree. Any other change is
+//! made by parsing an edited copy of the tree.
 
 use std::sync::Arc;
 

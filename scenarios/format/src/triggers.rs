@@ -20,10 +20,11 @@ use crate::syntax::scalars::{integer, positive_time, text, time, to_quoted_ron, 
 pub enum TriggerSpec {
     /// A fixed time.
     At(SimDuration),
-    /// A random time between the two bounds. The time is sampled separately for each target node. For a partition, it
-    /// is sampled only once.
+    /// A random time between the two bounds. The time is sampled separately for each target node.
+    /// For a partition, it is sampled only once.
     Between(SimDuration, SimDuration),
-    /// An event. Each target node reacts to its own events, and a partition reacts to an event on any node.
+    /// An event. Each target node reacts to its own events, and a partition reacts to an event on
+    /// any node.
     When(TriggerEvent),
 }
 
@@ -143,7 +144,8 @@ fn parse_count(f: &mut Fields<'_>) -> u64 {
 /// The trigger events that are allowed for faults that start on all nodes simultaneously.
 const CLUSTER_WIDE_EVENTS: [&str; 2] = ["AfterRecv", "Mark"];
 
-/// Parses the trigger of a fault. `marks` lists the protocol's marks. It is `None` if the protocol is unknown.
+/// Parses the trigger of a fault. `marks` lists the protocol's marks. It is `None` if the protocol
+/// is unknown.
 pub(super) fn parse_trigger(
     f: &mut Fields<'_>,
     info: &FaultInfo,
@@ -254,7 +256,8 @@ fn parse_event(f: &mut Fields<'_>, marks: Option<&[&'static str]>) -> TriggerEve
     event
 }
 
-/// Reports an error if the protocol never emits the mark `name`. `marks` is `None` if the protocol is unknown.
+/// Reports an error if the protocol never emits the mark `name`. `marks` is `None` if the protocol
+/// is unknown.
 pub(super) fn check_mark_exists(f: &mut Fields<'_>, name: &str, marks: Option<&[&'static str]>) {
     if let Some(marks) = marks
         && !f.is_describing()
@@ -432,7 +435,8 @@ pub enum FaultStart {
     OnTrigger,
     /// Requires a time as its trigger.
     AtTime,
-    /// Requires a trigger, and starts on all nodes simultaneously. The trigger is a time or an event on any node.
+    /// Requires a trigger, and starts on all nodes simultaneously. The trigger is a time or an
+    /// event on any node.
     Simultaneous,
     /// Starts on a trigger if one is given, and otherwise at the start of the run.
     OptionalTrigger,
@@ -442,7 +446,8 @@ pub enum FaultStart {
     AtStart,
 }
 
-/// The ways in which a kind of fault can end. An end is either a time in `until` or a duration in `for`.
+/// The ways in which a kind of fault can end. An end is either a time in `until` or a duration in
+/// `for`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FaultEnd {
     /// Requires an end, and can repeat.

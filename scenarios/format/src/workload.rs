@@ -70,8 +70,8 @@ pub enum RequestSchedule {
         every: RequestInterval,
         /// An optional linear change of the request rate.
         ramp: Option<Ramp>,
-        /// The time of the first request. If the intervals are random, the first request comes one interval after this
-        /// time.
+        /// The time of the first request. If the intervals are random, the first request comes one
+        /// interval after this time.
         from: SimDuration,
         /// The time at which requests stop.
         until: Option<SimDuration>,
@@ -85,10 +85,11 @@ pub enum RequestSchedule {
 pub enum RequestInterval {
     /// A fixed, positive period.
     Period(SimDuration),
-    /// A random interval, sampled independently for each node. The distribution must be able to produce a nonzero
-    /// interval.
+    /// A random interval, sampled independently for each node. The distribution must be able to
+    /// produce a nonzero interval.
     Random(Delay),
-    /// Poisson arrivals with this positive mean interval for the whole entry, divided evenly among its nodes.
+    /// Poisson arrivals with this positive mean interval for the whole entry, divided evenly among
+    /// its nodes.
     Poisson(SimDuration),
     /// The time until the response, plus a think time.
     ClosedLoop {
@@ -115,7 +116,8 @@ static OPERATIONS: Vocabulary =
 const OPERATION_DOC: &str =
     "Operation to request. Operations depend on the protocol; see `stormglass explain PROTOCOL`.";
 
-/// Parses the `do` field of a workload entry. Returns the name of the operation, unless it is invalid.
+/// Parses the `do` field of a workload entry. Returns the name of the operation, unless it is
+/// invalid.
 pub(super) fn parse_operation(
     f: &mut Fields<'_>,
     protocol: &mut ConfiguredProtocol,
@@ -259,7 +261,8 @@ fn warn_if_no_node_accepts(f: &mut Fields<'_>, protocol: &ConfiguredProtocol, no
     }
 }
 
-/// Describes the role of each node in a cluster of size `nodes`, and names the role that accepts requests.
+/// Describes the role of each node in a cluster of size `nodes`, and names the role that accepts
+/// requests.
 fn describe_roles(protocol: &ConfiguredProtocol, nodes: u32) -> String {
     // Group consecutive nodes that have the same role.
     let mut groups: Vec<(&str, u32, u32)> = Vec::new();
@@ -380,7 +383,8 @@ fn request_interval() -> impl Form<Value = RequestInterval> {
     })
 }
 
-/// The accepted values of `rate`, per second. The mean interval is rounded to nanoseconds, which limits the rate.
+/// The accepted values of `rate`, per second. The mean interval is rounded to nanoseconds, which
+/// limits the rate.
 const RATES: RangeInclusive<f64> = 1e-6..=1e7;
 
 /// Returns a parser for a number of requests per second, such as `"500/s"` or `"2*load/s"`.
@@ -412,8 +416,8 @@ fn request_rate() -> Leaf<f64> {
     })
 }
 
-/// Returns whether the interval is always zero. Returns `false` for an invalid distribution, which is reported
-/// elsewhere.
+/// Returns whether the interval is always zero. Returns `false` for an invalid distribution, which
+/// is reported elsewhere.
 fn is_always_zero(every: &RequestInterval) -> bool {
     match every {
         RequestInterval::Period(mean) | RequestInterval::Poisson(mean) => {

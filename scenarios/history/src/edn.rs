@@ -1,6 +1,7 @@
 //! Parses the events of a history into JSON values. Supports three formats:
 //! * JSON, with one event per line or in an array.
-//! * EDN, the Clojure notation that Jepsen writes: `{:process 0, :type :invoke, :f :read, :value nil}`.
+//! * EDN, the Clojure notation that Jepsen writes:
+//!   `{:process 0, :type :invoke, :f :read, :value nil}`.
 //! * Jepsen log output, with one event per line.
 
 use std::iter::Peekable;
@@ -56,8 +57,8 @@ pub(super) fn parse_events(text: &str) -> Result<Vec<(usize, Value)>, HistoryErr
     Ok(events)
 }
 
-/// Returns the length of the first line up to its last brace, if that is one event of the nemesis. Its value can be any
-/// printed Clojure object, which need not be EDN.
+/// Returns the length of the first line up to its last brace, if that is one event of the nemesis.
+/// Its value can be any printed Clojure object, which need not be EDN.
 fn nemesis_event_len(text: &str) -> Option<usize> {
     let line = text.lines().next()?;
     let mut processes = line.split(":process").skip(1);
@@ -88,9 +89,9 @@ struct Reader<'t> {
 /// Maximum nesting depth of a value. Real histories are much shallower.
 const DEPTH_MAX: u32 = 32;
 
-/// Maximum size of a map key after conversion to JSON, as a multiple of the map's size in the input. If a key is a map,
-/// it is stored as an escaped JSON string. Each level of such nesting doubles the number of backslashes, so without a
-/// limit the key could grow exponentially.
+/// Maximum size of a map key after conversion to JSON, as a multiple of the map's size in the
+/// input. If a key is a map, it is stored as an escaped JSON string. Each level of such nesting
+/// doubles the number of backslashes, so without a limit the key could grow exponentially.
 const KEY_GROWTH_MAX: usize = 16;
 
 impl Reader<'_> {
@@ -123,7 +124,8 @@ impl Reader<'_> {
         false
     }
 
-    /// Parses a log line such as `INFO  jepsen.util - 0 :invoke :read nil`. Returns `None` if the line is not an event of a client.
+    /// Parses a log line such as `INFO  jepsen.util - 0 :invoke :read nil`. Returns `None` if the
+    /// line is not an event of a client.
     fn parse_log_line(&mut self) -> Result<Option<Value>, HistoryError> {
         let line = self.text[self.offset()..].lines().next().unwrap_or_default();
         let end = self.offset() + line.len();
@@ -206,7 +208,8 @@ impl Reader<'_> {
             Some('#') => {
                 self.next();
                 if self.chars.peek().is_some_and(|(_, c)| *c == '{') {
-                    // Sort the elements, so that their order in the input does not affect comparisons of sets.
+                    // Sort the elements, so that their order in the input does not affect
+                    // comparisons of sets.
                     let mut elements = self.parse_items('}', depth)?;
                     elements.sort_by_cached_key(Value::to_string);
                     return Ok(Value::Array(elements));

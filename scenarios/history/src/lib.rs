@@ -1,8 +1,9 @@
 //! Linearizability checking of recorded histories, in the formats of Jepsen and Porcupine.
 //!
-//! A process starts an operation with `invoke`, and completes it with `ok`, `fail` (it had no effect) or `info` (its
-//! outcome is unknown). Events must either be in chronological order or all have a `time`. If one operation completes
-//! at the same time as another is invoked, the two are concurrent. Each key is checked separately.
+//! A process starts an operation with `invoke`, and completes it with `ok`, `fail` (it had no
+//! effect) or `info` (its outcome is unknown). Events must either be in chronological order or all
+//! have a `time`. If one operation completes at the same time as another is invoked, the two are
+//! concurrent. Each key is checked separately.
 
 mod edn;
 mod models;
@@ -21,12 +22,12 @@ use models::{Function, Mutex, Queue, Register, Set};
 use operations::{Call, CompletionType};
 pub use transactions::{TransactionReport, check_transactions};
 
-/// Maximum number of search steps per key. The limit is lower when fuzzing, because a fuzzer would report a long search
-/// as a timeout.
+/// Maximum number of search steps per key. The limit is lower when fuzzing, because a fuzzer would
+/// report a long search as a timeout.
 const STEPS_MAX: u64 = if cfg!(fuzzing) { 2_000 } else { 100 * STEPS };
 
-/// The step budgets of the successive rounds over all undecided keys, as divisors of the full budget. A hard key then
-/// does not delay a violation that is easy to find in another key.
+/// The step budgets of the successive rounds over all undecided keys, as divisors of the full
+/// budget. A hard key then does not delay a violation that is easy to find in another key.
 const BUDGET_DIVISORS: [u64; 3] = [256, 16, 1];
 
 /// Options for interpreting and checking a history.
@@ -34,11 +35,11 @@ const BUDGET_DIVISORS: [u64; 3] = [256, 16, 1];
 pub struct Options {
     /// The data type.
     pub model: Model,
-    /// The initial value of every register. `None` means that registers start as `nil`. Queues, mutexes and sets ignore
-    /// this option.
+    /// The initial value of every register. `None` means that registers start as `nil`. Queues,
+    /// mutexes and sets ignore this option.
     pub initial: Option<InitialValue>,
-    /// The meaning of two-element values. If `None`, the meaning is inferred from the history, and an ambiguous history
-    /// is rejected.
+    /// The meaning of two-element values. If `None`, the meaning is inferred from the history, and
+    /// an ambiguous history is rejected.
     pub pairs: Option<PairMeaning>,
     /// Approximate memory limit of the search, in bytes.
     pub memory: u64,
@@ -89,7 +90,8 @@ pub struct HistoryError {
 pub struct HistoryReport {
     /// Number of operations.
     pub operations: usize,
-    /// Number of operations that completed successfully. If there are none, there is nothing to check.
+    /// Number of operations that completed successfully. If there are none, there is nothing to
+    /// check.
     pub completed: usize,
     /// Number of keys.
     pub keys: usize,
@@ -106,8 +108,8 @@ pub struct Counterexample {
     pub key: String,
     /// A one-line description of the violation.
     pub description: String,
-    /// Related operations, one per line: the most recent preceding updates and the concurrent operations, followed by
-    /// the violating operation.
+    /// Related operations, one per line: the most recent preceding updates and the concurrent
+    /// operations, followed by the violating operation.
     pub context: Vec<String>,
     /// A value that was read but never written. It may be the register's initial value.
     pub unwritten_value: Option<String>,
@@ -175,8 +177,8 @@ const INITIAL_LINE: usize = 0;
 
 type KeyResult = (Option<Counterexample>, bool);
 
-/// Checks the operations on one key. Returns a counterexample, if any, and whether the search finished within its
-/// limits.
+/// Checks the operations on one key. Returns a counterexample, if any, and whether the search
+/// finished within its limits.
 fn check_key<S: models::HistoryModel>(
     key: &str,
     calls: &[Call],
@@ -217,8 +219,8 @@ fn check_key<S: models::HistoryModel>(
     })
 }
 
-/// Returns the value that `culprit` observed, if it could be the register's initial value. That is the case if no
-/// operation wrote the value and no operation completed before `culprit` started.
+/// Returns the value that `culprit` observed, if it could be the register's initial value. That is
+/// the case if no operation wrote the value and no operation completed before `culprit` started.
 fn unwritten_value(calls: &[Call], culprit: &Call) -> Option<String> {
     let observed = match (&culprit.function, &culprit.completion) {
         (Function::Read, Some((.., value))) => models::canonical_string(value),

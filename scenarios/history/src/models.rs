@@ -83,7 +83,8 @@ impl Function {
 
 /// A sequential specification that histories can be checked against.
 pub(super) trait HistoryModel: SequentialSpec {
-    /// Converts `function` to a request. `function` must be one that [`Function::parse`] returned for this model.
+    /// Converts `function` to a request. `function` must be one that [`Function::parse`] returned
+    /// for this model.
     fn request(function: &Function) -> Self::Request;
 
     /// Converts the value of an `ok` completion to a reply.

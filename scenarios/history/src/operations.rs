@@ -8,8 +8,8 @@ use serde_json::Value;
 use super::models::{Function, canonical_string};
 use super::{HistoryError, Options, PairMeaning};
 
-/// An operation. Its times are ranks rather than timestamps: the earliest event in the history has time 1, the next has
-/// time 2, and so on.
+/// An operation. Its times are ranks rather than timestamps: the earliest event in the history has
+/// time 1, the next has time 2, and so on.
 #[derive(Clone, Debug)]
 pub(super) struct Call {
     pub(super) process: String,
@@ -187,8 +187,8 @@ pub(super) fn group_by_key(
 
 /// Sorts the events by time if they have timestamps, and returns the rank of each event.
 ///
-/// Among events with equal times, invocations rank before completions. An operation that starts just as another
-/// completes is therefore concurrent with it.
+/// Among events with equal times, invocations rank before completions. An operation that starts
+/// just as another completes is therefore concurrent with it.
 fn sort_and_rank(events: &mut [Event<'_>]) -> Result<Vec<u64>, HistoryError> {
     let mut ranks: Vec<u64> = (1..).take(events.len()).collect();
     let Some(timed_event) = events.iter().find(|event| !event.fields["time"].is_null()) else {
@@ -219,8 +219,8 @@ fn sort_and_rank(events: &mut [Event<'_>]) -> Result<Vec<u64>, HistoryError> {
     Ok(ranks)
 }
 
-/// Compares two timestamps, each of which may be an integer or a float. The comparison must be a total order, because
-/// sorting may panic if it is not.
+/// Compares two timestamps, each of which may be an integer or a float. The comparison must be a
+/// total order, because sorting may panic if it is not.
 pub(super) fn compare_times(left: &Value, right: &Value) -> Ordering {
     let as_float = |time: &Value| time.as_f64().unwrap_or_default();
     // Breaks ties between large integers that round to the same float.
@@ -236,13 +236,15 @@ pub(super) fn compare_times(left: &Value, right: &Value) -> Ordering {
     rounded.then_with(|| integer(left).cmp(&integer(right)))
 }
 
-/// Infers whether two-element values are key-value pairs, as in the histories that `jepsen.independent` writes.
+/// Infers whether two-element values are key-value pairs, as in the histories that
+/// `jepsen.independent` writes.
 fn infer_pairs(events: &[Event<'_>]) -> Result<PairMeaning, HistoryError> {
     let invocations = || events.iter().filter(|event| event.completion_type.is_none());
     let Some(pair) = invocations().find(|event| event.pair().is_some()) else {
         return Ok(PairMeaning::Value);
     };
-    // These functions take no argument. If one of them is invoked with a pair, the pair must be `[key value]`.
+    // These functions take no argument. If one of them is invoked with a pair, the pair must be
+    // `[key value]`.
     let has_no_argument = |event: &Event<'_>| {
         matches!(
             event.function(),

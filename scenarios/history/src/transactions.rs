@@ -1,4 +1,5 @@
-//! Reads Jepsen's transactional histories, whose values are lists such as `[[:append 1 7] [:r 2 [3 4]]]`.
+//! Reads Jepsen's transactional histories, whose values are lists such as
+//! `[[:append 1 7] [:r 2 [3 4]]]`.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,5 @@
-//! Merges the results of a run that was distributed over several OS processes, and checks them as one run.
+//! Merges the results of a run that was distributed over several OS processes, and checks them as
+//! one run.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -21,7 +22,8 @@ pub struct PartRun {
     pub observations: Vec<RecordedObservation>,
 }
 
-/// The parts of a run. The observations of each part come from the `history` argument of [`super::real_time_engine`].
+/// The parts of a run. The observations of each part come from the `history` argument of
+/// [`super::real_time_engine`].
 #[derive(Clone, Debug)]
 pub struct DistributedRun {
     /// One part for each OS process.
@@ -57,8 +59,8 @@ pub(super) fn merge_parts(
     let traces: Vec<Trace> =
         parts.iter().map(|part| part.outcome.trace.clone().unwrap_or_default()).collect();
     let (trace, event_numbers) = merge_traces(traces);
-    // Some observations, such as the crash of a killed process, have no trace event. Attach each of them to the last
-    // event that is not later than the observation.
+    // Some observations, such as the crash of a killed process, have no trace event. Attach each of
+    // them to the last event that is not later than the observation.
     let times: Vec<SimTime> = trace.events.iter().map(|record| record.at).collect();
     let last_event_at = |end_time: SimTime| times.partition_point(|time| *time <= end_time) as u64;
     let renumber = |moment: Moment| Moment {
@@ -68,8 +70,8 @@ pub(super) fn merge_parts(
         },
         ..moment
     };
-    // The order of events is unknown after the point where a trace is truncated, so later observations are not
-    // checked.
+    // The order of events is unknown after the point where a trace is truncated, so later
+    // observations are not checked.
     let is_truncated = trace.unrecorded_events > 0;
     let is_in_trace = |observed: &&RecordedObservation| {
         !is_truncated || event_numbers.contains_key(&observed.moment.event)
@@ -165,8 +167,8 @@ pub(super) fn merge_parts(
 
 /// Adds a `Disrupted` observation for each crash. The disruption lasts until the node recovers.
 ///
-/// The planned downtime cannot be used: a real process restarts later than planned, and an external kill is not planned
-/// at all.
+/// The planned downtime cannot be used: a real process restarts later than planned, and an external
+/// kill is not planned at all.
 fn add_downtimes(observed: &mut Vec<RecordedObservation>) {
     let mut recoveries = BTreeMap::new();
     for index in (0..observed.len()).rev() {
@@ -192,7 +194,8 @@ fn add_downtimes(observed: &mut Vec<RecordedObservation>) {
 
 /// Counts the messages to crashed nodes that the trace shows neither as received nor as dropped.
 ///
-/// These messages arrived while the receiver was down, or were waiting in the receiver's queue when it crashed.
+/// These messages arrived while the receiver was down, or were waiting in the receiver's queue when
+/// it crashed.
 fn count_lost_to_crashes(trace: &Trace, observed: &[RecordedObservation]) -> u64 {
     let crashed_nodes = observed.iter().filter_map(|observed| match observed.observation {
         EncodedObservation::Crashed(node) => Some(node),
@@ -231,7 +234,8 @@ fn crashed_at_end(observed: &[RecordedObservation]) -> BTreeMap<NodeId, Moment> 
     down
 }
 
-/// Merges traces in time order, except where clock skew between hosts would put an effect before its cause.
+/// Merges traces in time order, except where clock skew between hosts would put an effect before
+/// its cause.
 ///
 /// Events and messages are renumbered. Also returns the map from old to new event numbers.
 fn merge_traces(traces: Vec<Trace>) -> (Trace, BTreeMap<u64, u64>) {
@@ -265,7 +269,8 @@ fn merge_traces(traces: Vec<Trace>) -> (Trace, BTreeMap<u64, u64>) {
     loop {
         let head = |(index, (records, _)): (usize, &(VecDeque<TraceEvent>, Vec<StringId>))| {
             let record = records.front()?;
-            // An event must wait until its cause has been merged, unless no part recorded that cause.
+            // An event must wait until its cause has been merged, unless no part recorded that
+            // cause.
             let is_blocked = all.contains(&record.cause) && !events.contains_key(&record.cause);
             Some((is_blocked, record.at, index))
         };

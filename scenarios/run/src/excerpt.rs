@@ -12,8 +12,9 @@ use super::execute::{Probes, Variation, execute};
 use super::plan;
 use super::playback::{Capture, Playback};
 
-/// Runs a scenario and records `length` consecutive events, of which half precede `center` if possible. The trace
-/// also has the events that start or end a fault, and the last event of the run.
+/// Runs a scenario and records `length` consecutive events, of which half precede `center` if
+/// possible. The trace also has the events that start or end a fault, and the last event of the
+/// run.
 #[must_use]
 pub fn excerpt(scenario: &Scenario, center: SimTime, length: usize) -> Playback {
     let mut sink =

@@ -6,7 +6,8 @@ use registry::engine_builder::RecordedObservation;
 
 use super::execute::{Variation, observe};
 
-/// Simulates a scenario and returns the input of the property checkers: the history and the end of the run.
+/// Simulates a scenario and returns the input of the property checkers: the history and the end of
+/// the run.
 ///
 /// # Panics
 /// If the protocol panics.
@@ -18,7 +19,8 @@ pub fn record_history(scenario: &Scenario) -> (Vec<RecordedObservation>, RunEnd)
     })
 }
 
-/// Runs a scenario, and returns its fingerprint and the lines of its history in Jepsen's EDN format.
+/// Runs a scenario, and returns its fingerprint and the lines of its history in Jepsen's EDN
+/// format.
 ///
 /// # Errors
 /// Returns the reason if the port has no such history, or if the protocol panics.

@@ -4,7 +4,8 @@
 //! Scenario ──plan──▶ configuration ──execute──▶ Execution ──judge──▶ Run ──diagnose──▶ Run with causes
 //! ```
 //!
-//! Each stage imports only the earlier ones. A rerun is a value of `Variation`, which `diagnose` passes to the earlier stages.
+//! Each stage imports only the earlier ones. A rerun is a value of `Variation`, which `diagnose`
+//! passes to the earlier stages.
 
 mod diagnose;
 mod distributed;
@@ -75,7 +76,8 @@ pub use step::ExplanationStep;
 pub struct RunOptions {
     /// Runs the scenario twice and compares the runs event by event.
     pub check_determinism: bool,
-    /// Makes the run inconclusive if a fault never fired, because the run then does not test that fault.
+    /// Makes the run inconclusive if a fault never fired, because the run then does not test that
+    /// fault.
     pub strict: bool,
     /// Records messages even if the scenario does not request a trace.
     pub record: bool,
@@ -89,7 +91,8 @@ pub struct RunOptions {
     pub record_types: bool,
     /// Attributes the time of [`Replications`] to their checkers.
     pub profile: Option<Arc<CheckerProfile>>,
-    /// Shows the prints of third-party code, and lets it start a debugger. It applies only to the first execution.
+    /// Shows the prints of third-party code, and lets it start a debugger. It applies only to the
+    /// first execution.
     pub terminal: Option<Arc<dyn Terminal>>,
 }
 
@@ -101,7 +104,8 @@ pub fn run(scenario: &Scenario, options: RunOptions) -> Run {
     run
 }
 
-/// Runs a scenario and evaluates its assertions. [`diagnose()`] explains the violations, which takes many more executions.
+/// Runs a scenario and evaluates its assertions. [`diagnose()`] explains the violations, which
+/// takes many more executions.
 #[must_use]
 pub fn evaluate(scenario: &Scenario, options: RunOptions) -> Run {
     options.evaluate(scenario, None)
@@ -109,7 +113,8 @@ pub fn evaluate(scenario: &Scenario, options: RunOptions) -> Run {
 
 /// Like [`evaluate`], but streams the trace to `sink`, so that a full trace has no length limit.
 ///
-/// If the run is nondeterministic, the first differing event is not reported, because that requires a trace in memory.
+/// If the run is nondeterministic, the first differing event is not reported, because that requires
+/// a trace in memory.
 pub fn evaluate_into(scenario: &Scenario, options: RunOptions, sink: &mut dyn TraceSink) -> Run {
     if Policy::of(scenario).can_repeat {
         return options.evaluate(scenario, Some(sink));
@@ -129,8 +134,8 @@ pub fn run_with_only(scenario: &Scenario, causes: &[Cause]) -> Run {
 
 /// Evaluates the outcome of a real-time run and explains violations from its full trace.
 ///
-/// `steps` is the number of communication steps. It must come from a simulation, because it is defined on a network
-/// where all messages have the same latency.
+/// `steps` is the number of communication steps. It must come from a simulation, because it is
+/// defined on a network where all messages have the same latency.
 #[must_use]
 pub fn evaluate_outcome(
     scenario: &Scenario,
@@ -204,7 +209,8 @@ impl RunOptions {
 
 /// Independent replications: runs of one scenario with different seeds, which reuse one engine.
 ///
-/// Each run is identical to a run on a new engine. It has no explanations, recovery times or fault descriptions.
+/// Each run is identical to a run on a new engine. It has no explanations, recovery times or fault
+/// descriptions.
 pub struct Replications {
     scenario: Scenario,
     variation: Variation,
@@ -236,8 +242,8 @@ impl Replications {
         &mut self.scenario
     }
 
-    /// Switches to another seed. Returns `None` if the topology is random, in which case the scenario must be parsed
-    /// again.
+    /// Switches to another seed. Returns `None` if the topology is random, in which case the
+    /// scenario must be parsed again.
     #[must_use]
     pub fn with_seed(mut self, seed: u64) -> Option<Replications> {
         self.scenario.reseed(seed).then_some(self)

@@ -33,8 +33,8 @@ pub(crate) fn missing_value_reason(name: &str) -> &'static str {
     }
 }
 
-/// Returns the standard summary statistics of a histogram, each with its name. Durations are in nanoseconds. If the
-/// histogram is empty, every statistic except `count` is `None`.
+/// Returns the standard summary statistics of a histogram, each with its name. Durations are in
+/// nanoseconds. If the histogram is empty, every statistic except `count` is `None`.
 #[must_use]
 pub fn statistics(histogram: &Histogram) -> [(&'static str, Option<u64>); 7] {
     let nanos = |statistic| histogram_statistic(histogram, statistic).map(SimDuration::as_nanos);
@@ -78,7 +78,8 @@ pub fn gauge_statistic(gauge: &GaugeStats, statistic: Statistic) -> Option<Metri
     }
 }
 
-/// Subtracts `earlier` from `quantity`, so that `quantity` covers only what was measured after `earlier`.
+/// Subtracts `earlier` from `quantity`, so that `quantity` covers only what was measured after
+/// `earlier`.
 fn subtract(quantity: &mut MeasuredValue, earlier: &MeasuredValue) {
     match (quantity, earlier) {
         (MeasuredValue::Count(count), MeasuredValue::Count(before)) => {
@@ -135,12 +136,14 @@ pub(crate) fn final_measurements(outcome: &SimOutcome) -> impl Iterator<Item = M
 pub struct Metrics {
     /// The engine's counters.
     pub counters: Counters,
-    /// Latency of the last delivery in message delays. `None` if the latency was not computed, because it was not
-    /// requested or the run was too large.
+    /// Latency of the last delivery in message delays. `None` if the latency was not computed,
+    /// because it was not requested or the run was too large.
     pub steps: Option<u32>,
-    /// The messages that the protocol sends without its workload. `None` if they are unknown, or need a second run that was not requested.
+    /// The messages that the protocol sends without its workload. `None` if they are unknown, or
+    /// need a second run that was not requested.
     pub background: Option<Background>,
-    /// Whether the memory limit ended the run, its continuation or a second run that a metric needs.
+    /// Whether the memory limit ended the run, its continuation or a second run that a metric
+    /// needs.
     pub is_memory_limited: bool,
     /// Number of events, as numbered in the trace.
     pub events: u64,
@@ -154,7 +157,8 @@ pub struct Metrics {
     pub port_metrics: Vec<Metric>,
     /// The requested measurements from the port.
     pub measurements: Vec<Measurement>,
-    /// The operations behind the ratios and latencies. Empty in charts over time, which go by the ends of the operations.
+    /// The operations behind the ratios and latencies. Empty in charts over time, which go by the
+    /// ends of the operations.
     pub operations: Vec<(&'static str, Totals)>,
     /// The gauges that nodes reported, if any gauge was requested.
     pub gauges: Vec<(&'static str, GaugeStats)>,
@@ -216,7 +220,8 @@ impl Metrics {
         }
     }
 
-    /// Returns the metrics accumulated since the snapshot `earlier`; see [`Windowing`]. Gauges are unchanged.
+    /// Returns the metrics accumulated since the snapshot `earlier`; see [`Windowing`]. Gauges are
+    /// unchanged.
     pub(crate) fn since(mut self, earlier: &Metrics) -> Metrics {
         self.counters.subtract(&earlier.counters);
         for (name, mark) in &mut self.marks {
@@ -287,7 +292,8 @@ impl Metrics {
         }
     }
 
-    /// Returns the histogram of each requested sampled metric, with the name that the metric has in JSON output.
+    /// Returns the histogram of each requested sampled metric, with the name that the metric has in
+    /// JSON output.
     pub fn histograms(&self) -> impl Iterator<Item = (String, &Histogram)> {
         self.measurements.iter().filter_map(|measure| match &measure.value {
             MeasuredValue::Durations(histogram) => {
@@ -315,14 +321,15 @@ impl Metrics {
         }
     }
 
-    /// Returns the time at which the gauge `name` started rising toward its maximum, and the moment at which it first
-    /// reached that maximum.
+    /// Returns the time at which the gauge `name` started rising toward its maximum, and the moment
+    /// at which it first reached that maximum.
     pub(crate) fn gauge_peak(&self, name: &str) -> Option<(SimTime, Moment)> {
         let (_, gauge) = self.gauges.iter().find(|(entry, _)| *entry == name)?;
         gauge.peak
     }
 
-    /// Returns a statistic of a metric's samples, or `None` if there are none. Durations are in nanoseconds.
+    /// Returns a statistic of a metric's samples, or `None` if there are none. Durations are in
+    /// nanoseconds.
     #[must_use]
     pub fn statistic(&self, name: &str, statistic: Statistic) -> Option<MetricValue> {
         if let Some((_, gauge)) = self.gauges.iter().find(|(entry, _)| *entry == name) {
@@ -335,7 +342,8 @@ impl Metrics {
         histogram_statistic(histogram, statistic).map(|time| time.as_nanos().into())
     }
 
-    /// Returns the value of the metric `name`, or `None` if it is unknown. Durations are in nanoseconds.
+    /// Returns the value of the metric `name`, or `None` if it is unknown. Durations are in
+    /// nanoseconds.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<MetricValue> {
         if let Some(entry) = BUILTIN_METRICS.iter().find(|entry| entry.name == name) {
@@ -350,7 +358,8 @@ impl Metrics {
         };
         self.measured_value(name).or_else(|| match name {
             "deliveries" => Some(self.counters.indications.into()),
-            // For a protocol without explicit rounds, each communication step counts as a round, as in textbooks.
+            // For a protocol without explicit rounds, each communication step counts as a round, as
+            // in textbooks.
             "rounds" => self.steps.map(|steps| u64::from(steps).into()),
             "messages_per_entry" => messages_per("entries"),
             "messages_per_operation" => messages_per("operations"),
@@ -368,14 +377,16 @@ impl Metrics {
         self.operations.iter().find(|it| it.0 == metric).map(|it| &it.1)
     }
 
-    /// Returns the number of failed or unfinished operations that the value of an expression leaves out.
+    /// Returns the number of failed or unfinished operations that the value of an expression leaves
+    /// out.
     pub fn omitted_operations(&self, expr: &MetricExpr) -> u64 {
         let totals = self.totals(&expr.metric).filter(|it| it.provisional.is_none());
         totals.map_or(0, |it| it.failed + it.open + it.abandoned.count())
     }
 
-    /// Returns the number of unfinished operations, and the lowest and the highest value that their outcomes can give an
-    /// expression. Any of them may also fail and leave no sample. Returns `None` if there are no such operations.
+    /// Returns the number of unfinished operations, and the lowest and the highest value that their
+    /// outcomes can give an expression. Any of them may also fail and leave no sample. Returns
+    /// `None` if there are no such operations.
     pub(crate) fn unfinished_range(&self, expr: &MetricExpr) -> Option<(u64, [f64; 2])> {
         let totals = self.totals(&expr.metric)?;
         let count = Some(totals.open + totals.abandoned.count()).filter(|it| *it > 0)?;
@@ -414,16 +425,16 @@ impl Metrics {
         }
     }
 
-    /// Returns the value of the metric `name`, counting only messages of the given `kind`. Returns `None` if the metric
-    /// is not a sum over messages.
+    /// Returns the value of the metric `name`, counting only messages of the given `kind`. Returns
+    /// `None` if the metric is not a sum over messages.
     #[must_use]
     pub fn value_for_kind(&self, name: &str, kind: &str) -> Option<MetricValue> {
         let entry = BUILTIN_METRICS.iter().find(|entry| entry.name == name)?;
         Some(entry.extract_for_kind?(self.counters.kinds.get(kind)).into())
     }
 
-    /// Returns all values by column name, in a fixed order: scalar metrics first, then the statistics of sampled
-    /// metrics, such as `delivery_latency_ns.p99`.
+    /// Returns all values by column name, in a fixed order: scalar metrics first, then the
+    /// statistics of sampled metrics, such as `delivery_latency_ns.p99`.
     #[must_use]
     pub fn columns(&self) -> Vec<(String, Option<MetricValue>)> {
         let scalars = self.scalars().into_iter();
@@ -439,8 +450,8 @@ impl Metrics {
         scalars.chain(sampled).chain(gauges).collect()
     }
 
-    /// Returns the scalar metrics in a fixed order, with the names that they have in JSON output. `None` is serialized
-    /// as null.
+    /// Returns the scalar metrics in a fixed order, with the names that they have in JSON output.
+    /// `None` is serialized as null.
     #[must_use]
     pub fn scalars(&self) -> Vec<(&'static str, Option<MetricValue>)> {
         let json = |name| match name {

@@ -1,7 +1,8 @@
-//! Playback data for the trace viewer: all events of a run, and their effect on node states and assertion statuses.
+//! Playback data for the trace viewer: all events of a run, and their effect on node states and
+//! assertion statuses.
 //!
-//! Runs are deterministic, so none of this data has to be recorded in the original run. Instead, the scenario is run
-//! again and inspected after every event.
+//! Runs are deterministic, so none of this data has to be recorded in the original run. Instead,
+//! the scenario is run again and inspected after every event.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,13 +23,14 @@ use super::execute::{
 use super::judge::AssertionStatus;
 use crate::policy::Policy;
 
-/// States are captured only if the run has at most this many events. For longer runs, the playback contains only the
-/// events.
+/// States are captured only if the run has at most this many events. For longer runs, the playback
+/// contains only the events.
 const EVENTS_MAX: u64 = 20_000;
-/// States are captured only if events × nodes is at most this value. Every property is evaluated after each event, and
-/// most properties keep state for each node.
+/// States are captured only if events × nodes is at most this value. Every property is evaluated
+/// after each event, and most properties keep state for each node.
 const NODE_CHECKS_MAX: u64 = 20_000_000;
-/// Maximum total size of the compared states, including their cached parts, in bytes. It limits the time of a capture.
+/// Maximum total size of the compared states, including their cached parts, in bytes. It limits the
+/// time of a capture.
 const STATE_BYTES_MAX: usize = 256 << 20;
 /// The number of times at which phases are sampled outside the window of an excerpt.
 const PHASE_SAMPLES: u64 = 2_000;
@@ -50,9 +52,11 @@ pub struct Playback {
     pub statuses: Vec<StatusChange>,
     /// The changes of node states, in event order. Empty for long runs.
     pub states: Vec<StateDiff>,
-    /// The first event that `states` does not cover, if the states are too large to capture until the end.
+    /// The first event that `states` does not cover, if the states are too large to capture until
+    /// the end.
     pub states_end: Option<u64>,
-    /// The changes of state summaries: the number of the event (0 at the start), the node, its new summary and the time.
+    /// The changes of state summaries: the number of the event (0 at the start), the node, its new
+    /// summary and the time.
     pub summaries: Vec<(u64, NodeId, StateSummary, SimTime)>,
     /// The spans of the requests that ended within the trace, each with its node and its end.
     pub spans: Vec<(NodeId, Moment, RequestSpan)>,
@@ -73,8 +77,9 @@ pub struct StatusChange {
     pub status: AssertionStatus,
 }
 
-/// Reruns a scenario once and captures its playback data. If `events`, the length of the run, is given and small enough, that
-/// includes the states and statuses. Returns `None` if the trace does not fit in memory, or if the run cannot be repeated.
+/// Reruns a scenario once and captures its playback data. If `events`, the length of the run, is
+/// given and small enough, that includes the states and statuses. Returns `None` if the trace does
+/// not fit in memory, or if the run cannot be repeated.
 #[must_use]
 pub fn playback(scenario: &Scenario, events: Option<u64>) -> Option<Playback> {
     if !Policy::of(scenario).can_repeat {
@@ -87,8 +92,8 @@ pub fn playback(scenario: &Scenario, events: Option<u64>) -> Option<Playback> {
     Some(Playback { trace, ..capture.playback })
 }
 
-/// Returns the state of `node` before and after the step that the event `input` starts, and the status of each property
-/// after that step. Returns `None` if the protocol panics.
+/// Returns the state of `node` before and after the step that the event `input` starts, and the
+/// status of each property after that step. Returns `None` if the protocol panics.
 #[must_use]
 pub fn inspect(
     scenario: &Scenario,
@@ -176,7 +181,8 @@ impl<'a> Capture<'a> {
         execution.outcome.trace
     }
 
-    /// Keeps the spans of the requests that end within the window. A server can finish long after its client has timed out.
+    /// Keeps the spans of the requests that end within the window. A server can finish long after
+    /// its client has timed out.
     fn capture_span(&mut self, record: RecordedObservation) -> Option<()> {
         let EncodedObservation::Indicated(node, bytes) = record.observation else { return None };
         let span = self.scenario.protocol.entry.decode_span?(&bytes)?;
@@ -243,7 +249,8 @@ impl Inspector for Capture<'_> {
         observations.into_iter().for_each(|it| _ = self.capture_span(it));
         let now = engine.position().event;
         let excerpt = &self.playback.trace.events;
-        // A step is atomic: the engine has also executed the immediate effects of the event. Outside an excerpt, it is sampled.
+        // A step is atomic: the engine has also executed the immediate effects of the event.
+        // Outside an excerpt, it is sampled.
         let next = excerpt.last().map_or(now + 1, |last| {
             let stride = (last.id / PHASE_SAMPLES).max(self.scenario.nodes.into());
             let recorded = excerpt.get(excerpt.partition_point(|it| it.id <= now));
@@ -270,8 +277,8 @@ impl Inspector for Capture<'_> {
     }
 }
 
-/// Returns the current status of a property. An overdue obligation counts as pending, because a fault that ends later
-/// in the run would restart its deadline.
+/// Returns the current status of a property. An overdue obligation counts as pending, because a
+/// fault that ends later in the run would restart its deadline.
 fn status(verdict: &PropertyVerdict) -> AssertionStatus {
     match verdict.result {
         property::CheckResult::Held(_) => AssertionStatus::Held,

@@ -6,15 +6,18 @@ use registry::NodeKind;
 /// The policy for one kind of nodes.
 #[derive(Clone, Copy)]
 pub(super) struct Policy {
-    /// Whether a run can be repeated. If not, it is recorded in full and explained from its own trace.
+    /// Whether a run can be repeated. If not, it is recorded in full and explained from its own
+    /// trace.
     pub(super) can_repeat: bool,
     /// The number of reruns in the search for the causes of one failure.
     pub(super) reruns_max: u64,
-    /// Whether the nodes are state machines, with a declared fault model, a visible state and no messages outside the trace.
+    /// Whether the nodes are state machines, with a declared fault model, a visible state and no
+    /// messages outside the trace.
     pub(super) has_state_machines: bool,
     /// Whether comparing a state with an earlier copy is cheaper than formatting it.
     pub(super) caches_states: bool,
-    /// Whether explanations show messages and timers. If not, they show operations and logs, and a crash is a power loss.
+    /// Whether explanations show messages and timers. If not, they show operations and logs, and a
+    /// crash is a power loss.
     pub(super) shows_messages: bool,
 }
 

@@ -6,9 +6,10 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::channel;
 use std::thread;
 
-/// Runs the tasks `0..task_count` on up to `jobs` workers, each of which may keep state between tasks. `consume`
-/// receives the results in task order, not completion order. If `consume` returns `Break`, no new tasks start. Tasks
-/// that are already in progress finish, and their results are discarded.
+/// Runs the tasks `0..task_count` on up to `jobs` workers, each of which may keep state between
+/// tasks. `consume` receives the results in task order, not completion order. If `consume` returns
+/// `Break`, no new tasks start. Tasks that are already in progress finish, and their results are
+/// discarded.
 pub fn run_in_order<T: Send, W: FnMut(u64) -> T>(
     task_count: u64,
     jobs: usize,
@@ -64,9 +65,9 @@ pub fn run_in_order<T: Send, W: FnMut(u64) -> T>(
     });
 }
 
-/// Returns the number of tasks that a worker claims at once, given that `started` tasks have already started. Batches
-/// grow with `started`: if there are thousands of tasks, each is usually short, so batching amortizes the cost of
-/// passing results between threads.
+/// Returns the number of tasks that a worker claims at once, given that `started` tasks have
+/// already started. Batches grow with `started`: if there are thousands of tasks, each is usually
+/// short, so batching amortizes the cost of passing results between threads.
 fn batch_size(started: u64) -> u64 {
     (started / 64).clamp(1, 64)
 }

@@ -8,7 +8,8 @@ use format::Scenario;
 
 use super::property_assertions;
 
-/// Counts how often each checker is found running. The caller decides when to sample, so runs never read the host's clock.
+/// Counts how often each checker is found running. The caller decides when to sample, so runs never
+/// read the host's clock.
 #[derive(Debug, Default)]
 pub struct CheckerProfile(Mutex<Samples>);
 

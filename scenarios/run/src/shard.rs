@@ -133,15 +133,16 @@ impl Shard {
         Ok(Shard { index, count })
     }
 
-    /// Returns whether the run at this plan index belongs to the shard. Runs are assigned round-robin to spread
-    /// expensive points across shards.
+    /// Returns whether the run at this plan index belongs to the shard. Runs are assigned
+    /// round-robin to spread expensive points across shards.
     #[must_use]
     pub fn contains(self, run_index: usize) -> bool {
         run_index as u64 % u64::from(self.count) == u64::from(self.index - 1)
     }
 
-    /// Detects the shard from `STORMGLASS_SHARD`. If that variable is not set, uses the first supported scheduler whose
-    /// variables are set. `shards` supplies the shard count if the scheduler does not.
+    /// Detects the shard from `STORMGLASS_SHARD`. If that variable is not set, uses the first
+    /// supported scheduler whose variables are set. `shards` supplies the shard count if the
+    /// scheduler does not.
     ///
     /// # Errors
     /// Fails if no variable identifies the shard, or if two sources conflict.
@@ -158,7 +159,8 @@ impl Shard {
             };
             match found {
                 None => found = Some((scheduler, shard)),
-                // A count of 1 is not a conflict, because `srun` starts a single MPI rank inside each array task.
+                // A count of 1 is not a conflict, because `srun` starts a single MPI rank inside
+                // each array task.
                 Some((first, other)) if shard != other && shard.count > 1 && other.count > 1 => {
                     return Err(format!(
                         "{} specifies shard {other}, but {} specifies shard {shard} (set \

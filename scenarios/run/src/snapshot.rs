@@ -1,8 +1,9 @@
 //! Snapshots: the text of a run that a test compares with a stored copy.
 //!
-//! A snapshot has two header lines, followed by the trace. Messages are numbered per channel, so an added or removed
-//! message does not change the lines of other channels. Faults are named by kind instead of by index. After the first [`FULL_LINES`] events, each event is reduced to
-//! a checksum of two characters, which is enough to locate the first difference in a trace of any length.
+//! A snapshot has two header lines, followed by the trace. Messages are numbered per channel, so an
+//! added or removed message does not change the lines of other channels. Faults are named by kind
+//! instead of by index. After the first [`FULL_LINES`] events, each event is reduced to a checksum
+//! of two characters, which is enough to locate the first difference in a trace of any length.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -30,12 +31,14 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
-    /// Runs a scenario and returns its snapshot. If the scenario records no trace, the snapshot has only the header.
+    /// Runs a scenario and returns its snapshot. If the scenario records no trace, the snapshot has
+    /// only the header.
     #[must_use]
     pub fn of(scenario: &Scenario) -> Snapshot {
         let mut body = String::new();
         let mut events = 0;
-        // The checksum covers all earlier lines too. If two lines collide, the next line still reveals the difference.
+        // The checksum covers all earlier lines too. If two lines collide, the next line still
+        // reveals the difference.
         let mut checksum = crc32fast::Hasher::new();
         let mut rows: Vec<(SimTime, String)> = Vec::new();
         let run = for_each_line(scenario, |at, line| {
@@ -78,8 +81,9 @@ impl Snapshot {
         self.events
     }
 
-    /// Returns the index of the first trace line that differs from the snapshot `stored`, or `None` if the traces are
-    /// equal. The index is [`Snapshot::events`] if this trace ends before the stored one.
+    /// Returns the index of the first trace line that differs from the snapshot `stored`, or `None`
+    /// if the traces are equal. The index is [`Snapshot::events`] if this trace ends before the
+    /// stored one.
     #[must_use]
     pub fn first_difference(&self, stored: &str) -> Option<usize> {
         let mut ours = self.text.lines().skip(HEADER_LINES);
@@ -108,7 +112,8 @@ impl fmt::Display for Snapshot {
     }
 }
 
-/// Runs a scenario and returns the trace lines whose indexes are in `range`, formatted as in a snapshot.
+/// Runs a scenario and returns the trace lines whose indexes are in `range`, formatted as in a
+/// snapshot.
 #[must_use]
 pub fn trace_lines(scenario: &Scenario, range: Range<usize>) -> Vec<String> {
     let mut lines = Vec::new();
@@ -143,7 +148,8 @@ struct LineSink<'a> {
 }
 
 impl LineSink<'_> {
-    /// Gives the event's message its number on its channel. Returns the sender of the message, if there is one.
+    /// Gives the event's message its number on its channel. Returns the sender of the message, if
+    /// there is one.
     fn renumber(&mut self, event: &mut TraceEvent) -> Option<NodeId> {
         let index = usize::try_from(*event.kind.msg_mut()?).ok()?;
         if let TraceEventKind::Send { to, .. } = event.kind {

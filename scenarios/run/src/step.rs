@@ -14,7 +14,8 @@ pub struct ExplanationStep {
     pub event: u64,
     /// The time of the step's event.
     pub at: Option<SimTime>,
-    /// Whether the step elaborates on the preceding statement, for example with an event of another run.
+    /// Whether the step elaborates on the preceding statement, for example with an event of another
+    /// run.
     pub is_nested: bool,
     /// The description of the step.
     pub text: String,

@@ -23,7 +23,8 @@ use crate::{Run, RunOptions, Verdict, evaluate, run};
 /// The node count above which a scenario runs only in release builds.
 pub const LARGE_NODE_COUNT: u32 = 20_000;
 
-/// Returns whether a scenario file is too large for the regular library tests. The slow tier runs such scenarios.
+/// Returns whether a scenario file is too large for the regular library tests. The slow tier runs
+/// such scenarios.
 ///
 /// # Panics
 /// Panics if the file cannot be read or is not a valid scenario for these protocols.
@@ -47,8 +48,8 @@ pub struct TestRun {
     run: Run,
 }
 
-/// Runs a scenario file and all its variants with the protocols in `registry`. If `path` is a directory, runs all
-/// scenario files in that directory in name order.
+/// Runs a scenario file and all its variants with the protocols in `registry`. If `path` is a
+/// directory, runs all scenario files in that directory in name order.
 ///
 /// # Panics
 /// Panics if a file cannot be read or is invalid, or if an assertion fails.
@@ -134,7 +135,8 @@ impl TestRun {
         &self.run
     }
 
-    /// Returns the text of the run's [`Snapshot`]: a line of metrics, the fingerprint and the trace.
+    /// Returns the text of the run's [`Snapshot`]: a line of metrics, the fingerprint and the
+    /// trace.
     #[must_use]
     pub fn snapshot(&self) -> String {
         Snapshot::of(&self.scenario).to_string()

@@ -1,4 +1,5 @@
-//! Finds the results of a distributed run that are uncertain because of clock offsets or an interruption.
+//! Finds the results of a distributed run that are uncertain because of clock offsets or an
+//! interruption.
 
 use engine::sim::{SimOutcome, StopReason};
 use format::{Assertion, AssertionKind, Scenario, Threshold};
@@ -13,11 +14,12 @@ use super::judge::{self, AssertionResult, AssertionStatus, Doubt, Run, Verdict};
 const UNBOUNDED: SimDuration = SimDuration::from_secs(365 * 24 * 3_600);
 
 impl DistributedRun {
-    /// Makes each assertion of `run` inconclusive if an offset of up to `uncertainty` between two clocks could change its
-    /// result. `None` means that the offset has no known bound.
+    /// Makes each assertion of `run` inconclusive if an offset of up to `uncertainty` between two
+    /// clocks could change its result. `None` means that the offset has no known bound.
     ///
-    /// This affects deadlines and bounds on durations. It also affects a safety violation that disappears if one clock is
-    /// shifted, because a property such as linearizability orders events by time.
+    /// This affects deadlines and bounds on durations. It also affects a safety violation that
+    /// disappears if one clock is shifted, because a property such as linearizability orders events
+    /// by time.
     pub fn apply_clock_uncertainty(
         &self,
         scenario: &Scenario,
@@ -70,8 +72,9 @@ impl DistributedRun {
         update_verdict(scenario, run);
     }
 
-    /// Makes each violation inconclusive if stopping a process at the time `at` may have caused it. A stopped process
-    /// cannot meet a deadline or contribute to a metric. Safety violations remain.
+    /// Makes each violation inconclusive if stopping a process at the time `at` may have caused it.
+    /// A stopped process cannot meet a deadline or contribute to a metric. Safety violations
+    /// remain.
     pub fn apply_interruption(&self, scenario: &Scenario, at: SimTime, run: &mut Run) {
         if self.idle_since.is_some_and(|idle_since| idle_since < at) {
             return;
@@ -95,7 +98,8 @@ impl DistributedRun {
         update_verdict(scenario, run);
     }
 
-    /// Returns the outcomes in which the clock of one part is `offset` ahead of or behind all other clocks.
+    /// Returns the outcomes in which the clock of one part is `offset` ahead of or behind all other
+    /// clocks.
     fn shifted_outcomes(
         &self,
         scenario: &Scenario,
@@ -117,7 +121,8 @@ impl DistributedRun {
     }
 }
 
-/// Returns each enabled assertion, the index of its verdict if it checks a property, and its result.
+/// Returns each enabled assertion, the index of its verdict if it checks a property, and its
+/// result.
 fn results<'a>(
     scenario: &'a Scenario,
     run: &'a mut Run,

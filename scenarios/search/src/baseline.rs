@@ -1,4 +1,5 @@
-//! Profiles a run without injected faults: its timer durations, which set the protocol's time scale, and its sends.
+//! Profiles a run without injected faults: its timer durations, which set the protocol's time
+//! scale, and its sends.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -17,10 +18,12 @@ const MULTICASTS_MAX: usize = 32;
 /// The longest timer that sets a time scale: one year. A longer one is not meant to fire.
 const TIMER_MAX: SimDuration = SimDuration::from_secs(365 * 24 * 60 * 60);
 
-/// The assumed length of a timeout that a protocol counts in ticks. This is the default of etcd and raft-rs.
+/// The assumed length of a timeout that a protocol counts in ticks. This is the default of etcd and
+/// raft-rs.
 const TICKS_PER_TIMEOUT: u64 = 10;
 
-/// A trace sink that collects the shortest and longest duration of each timer kind, and the activity of each node.
+/// A trace sink that collects the shortest and longest duration of each timer kind, and the
+/// activity of each node.
 #[derive(Default)]
 pub(super) struct Baseline {
     timers: BTreeMap<String, (SimDuration, SimDuration)>,
@@ -35,7 +38,8 @@ pub(super) struct Activity {
     pub(super) sends: u64,
     /// The number of effects of any kind.
     pub(super) effects: u64,
-    /// The first steps that sent several messages, each with its time and the value of `sends` after it.
+    /// The first steps that sent several messages, each with its time and the value of `sends`
+    /// after it.
     pub(super) multicasts: Vec<(SimTime, u64)>,
     /// The input of the last step that sent a message, and the number of its messages.
     last_step: (u64, u64),

@@ -30,26 +30,28 @@ pub struct Chaos {
     pub(super) nodes: u32,
     /// Maximum number of faulty nodes.
     pub(super) max_faulty: u32,
-    /// The nodes that the scenario's own faults make faulty. They count toward the protocol's fault tolerance, so this
-    /// is empty if the tolerance is overridden or already exceeded.
+    /// The nodes that the scenario's own faults make faulty. They count toward the protocol's fault
+    /// tolerance, so this is empty if the tolerance is overridden or already exceeded.
     pub(super) already_faulty: Vec<u32>,
-    /// Whether the user overrode the protocol's fault tolerance. If so, faulty nodes may also lose their disks or be
-    /// isolated permanently.
+    /// Whether the user overrode the protocol's fault tolerance. If so, faulty nodes may also lose
+    /// their disks or be isolated permanently.
     pub(super) overrides_tolerance: bool,
-    /// Whether the scenario's own faults already exceed the protocol's fault tolerance. If so, runs that exceed the
-    /// tolerance are not discarded.
+    /// Whether the scenario's own faults already exceed the protocol's fault tolerance. If so, runs
+    /// that exceed the tolerance are not discarded.
     baseline_exceeds_tolerance: bool,
     /// The inclusive range of nodes that may be faulty.
     pub(super) faulty_range: (u32, u32),
-    /// The time by which all faults except crashes end. It equals the duration of the baseline run, but is at least 1
-    /// ms.
+    /// The time by which all faults except crashes end. It equals the duration of the baseline run,
+    /// but is at least 1 ms.
     pub(super) horizon: SimDuration,
-    /// A longer horizon that some runs use, so that faults can last until long timers fire and trigger retries.
+    /// A longer horizon that some runs use, so that faults can last until long timers fire and
+    /// trigger retries.
     pub(super) extended_horizon: SimDuration,
-    /// A later stop time, if the scenario's stop time leaves too little time to recover after the last fault.
+    /// A later stop time, if the scenario's stop time leaves too little time to recover after the
+    /// last fault.
     extended_stop: Option<SimDuration>,
-    /// The event limit that stops runaway executions. It is a large multiple of the number of events in the baseline
-    /// run.
+    /// The event limit that stops runaway executions. It is a large multiple of the number of
+    /// events in the baseline run.
     event_limit: u64,
     /// The upper bound on message latency after the global stabilization time.
     pub(super) latency_bound: SimDuration,
@@ -64,7 +66,8 @@ pub struct Chaos {
     /// The largest numbers of sends and of effects of one node in the baseline run.
     pub(super) sends_max: u64,
     pub(super) effects_max: u64,
-    /// The message kinds and the marks of the profiled runs, each with its largest count in one run.
+    /// The message kinds and the marks of the profiled runs, each with its largest count in one
+    /// run.
     pub(super) kinds: Vec<(&'static str, u64)>,
     pub(super) marks: Vec<(&'static str, u64)>,
     /// The protocol's message kinds that no profiled run sent.
@@ -80,8 +83,8 @@ pub struct Chaos {
 }
 
 impl Chaos {
-    /// Creates a generator for the given fault families. Skips the families that the protocol does not have to tolerate
-    /// with this scenario's links.
+    /// Creates a generator for the given fault families. Skips the families that the protocol does
+    /// not have to tolerate with this scenario's links.
     ///
     /// `max_faulty` overrides the number of faulty nodes that the protocol tolerates.
     #[must_use]
@@ -97,8 +100,8 @@ impl Chaos {
 
     /// Creates a generator from the settings of a scenario's `Chaos(..)` or of the command line.
     ///
-    /// The fault model decides which faults are injected. A run without faults and a few runs with faults only show where
-    /// and when to inject them.
+    /// The fault model decides which faults are injected. A run without faults and a few runs with
+    /// faults only show where and when to inject them.
     #[must_use]
     pub fn new(scenario: &Scenario, settings: &ChaosSettings) -> Chaos {
         Chaos::profile(scenario, settings, Policy::of(scenario).profiled_runs)
@@ -116,7 +119,8 @@ impl Chaos {
         let options = RunOptions { record_all: true, record_types: true, ..RunOptions::default() };
         let baseline = evaluate_into(scenario, options, &mut profile);
         let is_authenticated = scenario.links.is_authenticated();
-        // A protocol guarantees nothing under message loss if its links are weaker than it requires.
+        // A protocol guarantees nothing under message loss if its links are weaker than it
+        // requires.
         let may_lose = !matches!(scenario.links, LinkSpec::Weaker(_));
         let tolerance = scenario.fault_assumptions().tolerance;
         let nodes = scenario.faultable_nodes();
@@ -199,7 +203,8 @@ impl Chaos {
             }
         }
         let mut timers = profile.timers();
-        // The timers of a program include those of its runtime and its clients, so they reveal no time scale.
+        // The timers of a program include those of its runtime and its clients, so they reveal no
+        // time scale.
         if Policy::of(scenario).has_processes {
             timers.clear();
         }
@@ -211,7 +216,8 @@ impl Chaos {
             false => horizon,
         };
         let max_latency = scenario.network.latency.sampler();
-        // The maximum of a distribution with a long tail is not a latency with which a protocol can make progress.
+        // The maximum of a distribution with a long tail is not a latency with which a protocol can
+        // make progress.
         let max_latency = max_latency.map_or(SimDuration::ZERO, |it| {
             it.upper_bound().min(percentile(&it, 98).saturating_mul(2))
         });
@@ -296,15 +302,16 @@ impl Chaos {
         self.writes = self.writes.max(counters.writes);
     }
 
-    /// Makes the search vary protocol settings and workloads in addition to faults. It samples the settings that the
-    /// scenario leaves unset, and adds operations to the workload.
+    /// Makes the search vary protocol settings and workloads in addition to faults. It samples the
+    /// settings that the scenario leaves unset, and adds operations to the workload.
     #[must_use]
     pub fn vary_settings(mut self) -> Chaos {
         self.varies_settings = true;
         self
     }
 
-    /// Returns the requested fault families that do not apply to this scenario, each with the reason.
+    /// Returns the requested fault families that do not apply to this scenario, each with the
+    /// reason.
     #[must_use]
     pub fn skipped_families(&self) -> &[(FaultFamily, &'static str)] {
         &self.skipped_families
@@ -322,8 +329,8 @@ impl Chaos {
         self.writes > 0
     }
 
-    /// Removes the random crashes that made more nodes faulty than the protocol tolerates, because others had not recovered yet, and
-    /// the aimed faults of a black box that started too late.
+    /// Removes the random crashes that made more nodes faulty than the protocol tolerates, because
+    /// others had not recovered yet, and the aimed faults of a black box that started too late.
     /// Returns whether `scenario` has changed, so that its `run` must be repeated.
     pub(super) fn remove_excess_faults(
         &self,
@@ -361,14 +368,16 @@ impl Chaos {
 
     /// Returns whether the run counts as a test of the protocol.
     ///
-    /// A run does not count if the scenario's faults and the injected faults together exceed the protocol's fault
-    /// tolerance. This can happen if a fault of the scenario hits other nodes than in the baseline run.
+    /// A run does not count if the scenario's faults and the injected faults together exceed the
+    /// protocol's fault tolerance. This can happen if a fault of the scenario hits other nodes than
+    /// in the baseline run.
     pub(super) fn is_within_fault_model(&self, run: &Run) -> bool {
         self.overrides_tolerance || self.baseline_exceeds_tolerance || run.too_many_faulty.is_none()
     }
 
-    /// Turns `scenario`, a copy of `base` or an earlier run of it, into the run for its seed. Random faults replace
-    /// `Chaos(..)`. Returns whether the result is known to be valid, so that the parser need not check it.
+    /// Turns `scenario`, a copy of `base` or an earlier run of it, into the run for its seed.
+    /// Random faults replace `Chaos(..)`. Returns whether the result is known to be valid, so that
+    /// the parser need not check it.
     pub(super) fn inject(&self, base: &Scenario, scenario: &mut Scenario) -> bool {
         self.apply(self.generate(scenario.seed), base, scenario)
     }
@@ -403,7 +412,8 @@ impl Chaos {
     }
 }
 
-/// Returns how long a run continues after the last fault: long enough for every liveness deadline to expire.
+/// Returns how long a run continues after the last fault: long enough for every liveness deadline
+/// to expire.
 fn recovery_time(scenario: &Scenario) -> SimDuration {
     let enabled = scenario.expect.iter().filter(|it| it.is_enabled());
     let deadlines = enabled.filter_map(|assertion| match assertion.kind {

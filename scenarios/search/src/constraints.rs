@@ -1,7 +1,7 @@
 //! Keeps the shrinker from replacing a failure with an unrelated violation of the same property.
 //!
-//! Almost any property can be violated outside the protocol's fault model. A candidate may therefore leave the fault
-//! model only in the ways in which the original run did.
+//! Almost any property can be violated outside the protocol's fault model. A candidate may
+//! therefore leave the fault model only in the ways in which the original run did.
 
 use std::collections::BTreeSet;
 
@@ -20,18 +20,20 @@ const TIMING_FAMILIES: [FaultFamily; 4] =
 /// The conditions that a candidate must meet in addition to reproducing the failure.
 #[derive(Default)]
 pub(super) struct Constraints {
-    /// Whether timers may fire late: either the protocol guarantees the property regardless of timing, or the original
-    /// scenario already delays timers.
+    /// Whether timers may fire late: either the protocol guarantees the property regardless of
+    /// timing, or the original scenario already delays timers.
     pub(super) allows_late_timers: bool,
     pub(super) policy: Policy,
     /// Whether the original run exceeded the protocol's fault tolerance.
     allows_too_many_faulty: bool,
-    /// The number of nodes that each faulty node requires, if the original run had that many and its fault tolerance is a claim
-    /// that does not shrink with the cluster. No protocol tolerates more faulty nodes than that.
+    /// The number of nodes that each faulty node requires, if the original run had that many and
+    /// its fault tolerance is a claim that does not shrink with the cluster. No protocol tolerates
+    /// more faulty nodes than that.
     nodes_per_faulty: usize,
     /// Whether the property is guaranteed only in fault-free runs, and the original run was one.
     requires_fault_free_run: bool,
-    /// The marks of the original run. A new warning mark, such as an expired timeout, indicates a different cause.
+    /// The marks of the original run. A new warning mark, such as an expired timeout, indicates a
+    /// different cause.
     marks: BTreeSet<&'static str>,
     /// Set if the failure is an obligation that was never met.
     stall: Option<Stall>,
@@ -39,10 +41,12 @@ pub(super) struct Constraints {
 
 /// A liveness violation in which an obligation is never met.
 ///
-/// A slow network can make a correct protocol miss the same deadline, so a candidate must stall as well.
+/// A slow network can make a correct protocol miss the same deadline, so a candidate must stall as
+/// well.
 struct Stall {
     property: String,
-    /// The maximum latency of the original network. If the run ends early, a late response looks like a missing one.
+    /// The maximum latency of the original network. If the run ends early, a late response looks
+    /// like a missing one.
     latency_max: SimDuration,
 }
 

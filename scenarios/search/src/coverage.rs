@@ -11,7 +11,8 @@ use super::Search;
 /// The number of runs that reached each fault family, message kind and mark.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Coverage {
-    /// The injected fault families, by their command-line names. A run counts if a fault of the family had an effect.
+    /// The injected fault families, by their command-line names. A run counts if a fault of the
+    /// family had an effect.
     pub fault_families: BTreeMap<String, u64>,
     /// The message kinds that the protocol declares, and any others that were sent.
     pub message_kinds: BTreeMap<String, u64>,

@@ -1,4 +1,5 @@
-//! Explores every execution of a scenario within bounds, and turns a counterexample into a scenario.
+//! Explores every execution of a scenario within bounds, and turns a counterexample into a
+//! scenario.
 
 use std::ops::ControlFlow;
 
@@ -26,7 +27,8 @@ const DEFAULT_TIMER_FIRINGS: u8 = 2;
 pub enum ExploredStatus {
     /// The property holds in every execution within the bounds.
     Proven,
-    /// No execution violated the property, but the executions do not cover all cases, for the given reason.
+    /// No execution violated the property, but the executions do not cover all cases, for the given
+    /// reason.
     Searched(String),
     /// An execution violates the property.
     Violated,
@@ -49,8 +51,8 @@ pub struct ExploredScenario {
     pub counterexample: Option<MinimizedScenario>,
 }
 
-/// Returns the smallest bounds that include the scenario's own crashes and restarts. They allow one loss and one
-/// duplicate if the network can lose or duplicate messages.
+/// Returns the smallest bounds that include the scenario's own crashes and restarts. They allow one
+/// loss and one duplicate if the network can lose or duplicate messages.
 #[must_use]
 pub fn default_bounds(scenario: &Scenario) -> Bounds {
     let count = |needs_restart: bool| {
@@ -100,12 +102,13 @@ fn has_random_workload(scenario: &Scenario) -> bool {
     })
 }
 
-/// Explores every execution of a scenario within `bounds`, starting after event `from` of its simulated run. If `from`
-/// is 0, the exploration starts before the nodes boot. `progress` is called regularly and can stop the exploration.
+/// Explores every execution of a scenario within `bounds`, starting after event `from` of its
+/// simulated run. If `from` is 0, the exploration starts before the nodes boot. `progress` is
+/// called regularly and can stop the exploration.
 ///
 /// # Errors
-/// Returns a diagnostic if the scenario has a feature that the explorer does not support, or if the run has fewer than
-/// `from` events.
+/// Returns a diagnostic if the scenario has a feature that the explorer does not support, or if the
+/// run has fewer than `from` events.
 pub fn explore(
     loader: ScenarioLoader<'_>,
     scenario: &Scenario,
@@ -161,7 +164,8 @@ pub fn explore(
     Ok(evaluate(loader, &explored, &assertions, exploration, &gap))
 }
 
-/// Returns the best status that an assertion can have, if `bounds` exclude some executions of the scenario.
+/// Returns the best status that an assertion can have, if `bounds` exclude some executions of the
+/// scenario.
 fn coverage_gap(
     scenario: &Scenario,
     own_run: &Run,
@@ -296,7 +300,8 @@ fn check_support(
     Ok(())
 }
 
-/// Returns the result of each of the `assertions`, of which `scenario` has only those that were explored.
+/// Returns the result of each of the `assertions`, of which `scenario` has only those that were
+/// explored.
 fn evaluate(
     loader: ScenarioLoader<'_>,
     scenario: &Scenario,
@@ -429,8 +434,8 @@ fn status(
     }
 }
 
-/// Writes a counterexample into the scenario, and returns the result if the timed engine reproduces the violation.
-/// `violated` is `None` for a panic.
+/// Writes a counterexample into the scenario, and returns the result if the timed engine reproduces
+/// the violation. `violated` is `None` for a panic.
 fn confirm(
     loader: ScenarioLoader<'_>,
     scenario: &Scenario,

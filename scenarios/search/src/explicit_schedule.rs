@@ -1,10 +1,11 @@
-//! Shrinks failures using an explicit schedule of message deliveries and timer firings, which does not depend on
-//! randomness.
+//! Shrinks failures using an explicit schedule of message deliveries and timer firings, which does
+//! not depend on randomness.
 //!
-//! Many events in a run only suppress other events. For example, a leader's heartbeats postpone the next election. As
-//! long as timers fire automatically, removing such an event changes the rest of the run, so few events can be removed.
-//! Once every timer firing is scheduled explicitly, all events that the failure does not need can be removed. Scott et
-//! al. (2016) control the timers of real systems in the same way.
+//! Many events in a run only suppress other events. For example, a leader's heartbeats postpone the
+//! next election. As long as timers fire automatically, removing such an event changes the rest of
+//! the run, so few events can be removed. Once every timer firing is scheduled explicitly, all
+//! events that the failure does not need can be removed. Scott et al. (2016) control the timers of
+//! real systems in the same way.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,7 +34,8 @@ const FIRST_ATTEMPT_STEPS_MAX: usize = 400;
 /// Maximum length of a schedule, in steps, for which the shrinker tries to remove pairs of steps.
 const PAIRS_MAX: usize = 24;
 
-/// Maximum length of a schedule, in steps, for which the shrinker tries to replace deliveries with alternative events.
+/// Maximum length of a schedule, in steps, for which the shrinker tries to replace deliveries with
+/// alternative events.
 const REPLACEMENT_STEPS_MAX: usize = 48;
 
 /// Maximum length of a list of deliveries, if the constraints limit it.
@@ -49,11 +51,12 @@ enum CrashPoint {
 }
 
 impl Shrinker<'_> {
-    /// Runs a scenario and returns three things: the schedule up to the violation, the trace, and the number of the
-    /// violating event.
+    /// Runs a scenario and returns three things: the schedule up to the violation, the trace, and
+    /// the number of the violating event.
     ///
-    /// Returns `None` if the schedule is too long or no event caused the failure, as in a liveness violation. Such
-    /// failures are excluded because an explicit schedule could reproduce them trivially, by delivering no messages.
+    /// Returns `None` if the schedule is too long or no event caused the failure, as in a liveness
+    /// violation. Such failures are excluded because an explicit schedule could reproduce them
+    /// trivially, by delivering no messages.
     fn record_schedule(&mut self, scenario: &mut Scenario) -> Option<(RunSchedule, Trace, u64)> {
         scenario.trace = Level::Full;
         let run = self.run(scenario, true)?;
@@ -63,9 +66,11 @@ impl Shrinker<'_> {
         (schedule.len() <= STEPS_MAX).then_some((schedule, trace, until))
     }
 
-    /// Lists all deliveries before the violation in `network.deliver`. Returns `None` if the failure disappears.
+    /// Lists all deliveries before the violation in `network.deliver`. Returns `None` if the
+    /// failure disappears.
     ///
-    /// If `with_times` is false, the entries have no delivery times, so the messages use the network's latency.
+    /// If `with_times` is false, the entries have no delivery times, so the messages use the
+    /// network's latency.
     fn with_explicit_deliveries(&mut self, tree: &RonValue, with_times: bool) -> Option<RonValue> {
         let mut scenario = self.loader.read(tree)?;
         let (schedule, ..) = self.record_schedule(&mut scenario)?;
@@ -87,11 +92,12 @@ impl Shrinker<'_> {
         self.test_equivalent(&tree)
     }
 
-    /// Lists the deliveries explicitly, if that preserves the failure, and then reduces the scenario.
+    /// Lists the deliveries explicitly, if that preserves the failure, and then reduces the
+    /// scenario.
     pub(super) fn reduce_deliveries(&mut self, tree: &mut RonValue) {
-        // Explicit times can fail to reproduce a run with pauses, because the trace records when a paused node
-        // received a message, not when the message arrived. In that case, reduce without times, which may remove the
-        // pauses, and then try with times again.
+        // Explicit times can fail to reproduce a run with pauses, because the trace records when a
+        // paused node received a message, not when the message arrived. In that case, reduce
+        // without times, which may remove the pauses, and then try with times again.
         let original = tree.clone();
         for with_times in [true, false, true] {
             if let Some(explicit) = self.with_explicit_deliveries(tree, with_times) {
@@ -118,10 +124,11 @@ impl Shrinker<'_> {
             && self.count_deliveries(tree) > Some(LISTED_DELIVERIES_MAX)
     }
 
-    /// Converts the run to an explicit schedule and reduces it. Keeps the result and returns `true` if it has fewer
-    /// deliveries.
+    /// Converts the run to an explicit schedule and reduces it. Keeps the result and returns `true`
+    /// if it has fewer deliveries.
     ///
-    /// Skips runs with fewer than `min_steps` steps. Uses the first factor in `stretches` that preserves the failure.
+    /// Skips runs with fewer than `min_steps` steps. Uses the first factor in `stretches` that
+    /// preserves the failure.
     pub(super) fn reduce_schedule(
         &mut self,
         tree: &mut RonValue,
@@ -131,8 +138,8 @@ impl Shrinker<'_> {
         let Some(mut explicit) = self.with_explicit_schedule(tree, min_steps, stretches) else {
             return false;
         };
-        // If the first attempt removes little, the steps depend on each other, and thousands of further runs would not
-        // help.
+        // If the first attempt removes little, the steps depend on each other, and thousands of
+        // further runs would not help.
         self.with_budget(FIRST_ATTEMPT_RUNS, |shrinker| shrinker.remove_steps(&mut explicit));
         if self.schedule_of(&explicit).is_some_and(|it| it.len() > FIRST_ATTEMPT_STEPS_MAX) {
             self.backtrack();
@@ -187,8 +194,8 @@ impl Shrinker<'_> {
                 let mut tree = scenario.tree();
                 let explicit = schedule.without_steps(&BTreeSet::new(), stretch);
                 apply_schedule(&mut tree, explicit);
-                // The last attempt (`crash` is `None`) keeps the original faults. If `stretch` is 1, it also keeps the
-                // original workload.
+                // The last attempt (`crash` is `None`) keeps the original faults. If `stretch` is
+                // 1, it also keeps the original workload.
                 if stretch > 1 || crash.is_some() {
                     let Some(workload) = expand_workload(&scenario, &trace, until, stretch) else {
                         continue;
@@ -214,8 +221,8 @@ impl Shrinker<'_> {
         None
     }
 
-    /// Replaces deliveries with alternative events and then removes steps. Keeps the result and returns `true` if it
-    /// has fewer deliveries.
+    /// Replaces deliveries with alternative events and then removes steps. Keeps the result and
+    /// returns `true` if it has fewer deliveries.
     fn replace_deliveries(&mut self, tree: &mut RonValue) -> bool {
         let mut other = tree.clone();
         let Some(mut schedule) = self.schedule_of(tree) else {
@@ -235,8 +242,8 @@ impl Shrinker<'_> {
         self.keep_if_smaller(tree, other)
     }
 
-    /// Eliminates a message that only forwards a request, by issuing the request directly at the message's receiver.
-    /// Returns whether a message was eliminated.
+    /// Eliminates a message that only forwards a request, by issuing the request directly at the
+    /// message's receiver. Returns whether a message was eliminated.
     fn bypass_forwarding(&mut self, tree: &mut RonValue) -> bool {
         let Some(schedule) = self.schedule_of(tree).filter(|it| it.len() <= REPLACEMENT_STEPS_MAX)
         else {
@@ -261,8 +268,9 @@ impl Shrinker<'_> {
         false
     }
 
-    /// Removes a node together with one step. A smaller cluster has a smaller quorum, so a failure that needs a minority
-    /// disappears unless the minority shrinks too. Returns `None` if no such pair can be removed.
+    /// Removes a node together with one step. A smaller cluster has a smaller quorum, so a failure
+    /// that needs a minority disappears unless the minority shrinks too. Returns `None` if no such
+    /// pair can be removed.
     fn shrink_quorum(&mut self, tree: &mut RonValue) -> Option<()> {
         let schedule = self.schedule_of(tree).filter(|it| it.len() <= PAIRS_MAX)?;
         *tree = (0..schedule.len()).rev().find_map(|step| {
@@ -356,7 +364,8 @@ impl Shrinker<'_> {
     }
 }
 
-/// Writes an edited schedule into the scenario, deletes the jobs of removed requests, and adjusts the crashes that count sends.
+/// Writes an edited schedule into the scenario, deletes the jobs of removed requests, and adjusts
+/// the crashes that count sends.
 fn apply_schedule(tree: &mut RonValue, edited: EditedSchedule) {
     let messages = RonValue::texts(&edited.messages);
     let timers = RonValue::texts(&edited.timers);
@@ -406,8 +415,8 @@ fn stretch_times(value: &mut RonValue, stretch: u64) {
     }
 }
 
-/// Returns the fault list for an explicit schedule: each recorded crash at its time, and the faults that do more than
-/// delay events.
+/// Returns the fault list for an explicit schedule: each recorded crash at its time, and the faults
+/// that do more than delay events.
 fn explicit_faults(scenario: &Scenario, events: &[&TraceEvent], point: CrashPoint) -> RonValue {
     let faults = scenario.faults.iter();
     let kept = faults.filter(|fault| fault.kind.traits().stays_in_schedule);

@@ -13,7 +13,8 @@ pub struct Failure {
     pub property: String,
     /// The kind of failure.
     pub kind: FailureKind,
-    /// The classes of fault that the failure needs, in ascending order. Only a search determines them.
+    /// The classes of fault that the failure needs, in ascending order. Only a search determines
+    /// them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub needs: Vec<FaultClass>,
 }
@@ -22,11 +23,13 @@ pub struct Failure {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum FailureKind {
-    /// An event violated the property. Holds the name of the violation's kind, which is empty if the checker has only one.
+    /// An event violated the property. Holds the name of the violation's kind, which is empty if
+    /// the checker has only one.
     Safety(String),
     /// An obligation was not met by its deadline.
     Liveness,
-    /// A metric violated its bound. Such a bound is set by the scenario and is not a protocol guarantee.
+    /// A metric violated its bound. Such a bound is set by the scenario and is not a protocol
+    /// guarantee.
     Metric,
     /// The protocol panicked. Holds the source location, if it is known.
     Panic(Option<String>),
@@ -41,7 +44,8 @@ impl Failure {
         Failure { property: property.to_owned(), kind, needs: Vec::new() }
     }
 
-    /// Returns the unexpected violations of a run, earliest first, because an earlier violation may cause later ones.
+    /// Returns the unexpected violations of a run, earliest first, because an earlier violation may
+    /// cause later ones.
     #[must_use]
     pub fn from_run(run: &Run) -> Vec<Failure> {
         if run.verdict == Verdict::Nondeterministic {
@@ -73,7 +77,8 @@ impl Failure {
             && self.needs.iter().all(|it| other.needs.contains(it))
     }
 
-    /// Describes [`Failure::needs`] as a suffix, such as `, triggered by a restart`. It is empty if there are none.
+    /// Describes [`Failure::needs`] as a suffix, such as `, triggered by a restart`. It is empty if
+    /// there are none.
     #[must_use]
     pub fn describe_needs(&self) -> String {
         let prefixes = std::iter::once(", triggered by").chain(std::iter::repeat(" and"));

@@ -1,7 +1,8 @@
-//! Determines which classes of fault a failure needs, so that a frequent bug does not hide a rare one.
+//! Determines which classes of fault a failure needs, so that a frequent bug does not hide a rare
+//! one.
 //!
-//! Lost and delayed messages have no class. A protocol cannot distinguish a partition from a pause or from random loss, so
-//! one bug usually has all of these causes.
+//! Lost and delayed messages have no class. A protocol cannot distinguish a partition from a pause
+//! or from random loss, so one bug usually has all of these causes.
 
 use format::Scenario;
 use run::{CheckSelection, FaultClass, FaultSelection, Run, Trials, Variation, Weakening};
@@ -56,8 +57,8 @@ fn classes_in(scenario: &Scenario, run: &Run) -> Vec<FaultClass> {
     classes
 }
 
-/// Returns whether a run has `failure` and still needs its classes of fault, so that shrinking cannot turn a rare bug
-/// into a frequent one.
+/// Returns whether a run has `failure` and still needs its classes of fault, so that shrinking
+/// cannot turn a rare bug into a frequent one.
 pub(super) fn fails_for_same_reason(scenario: &Scenario, run: &Run, failure: &Failure) -> bool {
     failure.occurs_in(run) && remaining_needs(scenario, run, failure) == failure.needs
 }
@@ -68,7 +69,8 @@ pub(super) fn remaining_needs(
     run: &Run,
     failure: &Failure,
 ) -> Vec<FaultClass> {
-    // Any fault changes the timing of a black box, so its failure can appear to need more than it does.
+    // Any fault changes the timing of a black box, so its failure can appear to need more than it
+    // does.
     if failure.needs.is_empty() || Policy::of(scenario).uses_only_timed_faults {
         return failure.needs.clone();
     }

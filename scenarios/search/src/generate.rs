@@ -1,4 +1,5 @@
-//! Generates the random faults of a run: a few faults from a random subset of the families, a fault storm, or rounds of faults.
+//! Generates the random faults of a run: a few faults from a random subset of the families, a fault
+//! storm, or rounds of faults.
 
 use format::{
     BehaviorSpec, Delay, DelayedMessage, DiskAfterCrash, Drift, FaultDefinition, FaultFamily,
@@ -12,8 +13,8 @@ use super::chaos::Chaos;
 use super::perturbation::{LinkLatency, Perturbation};
 use super::rng::FaultRng;
 
-/// The shares of the runs that have rounds of faults, and a fault storm. The others have a few faults. Each kind of run finds
-/// bugs that the other two miss.
+/// The shares of the runs that have rounds of faults, and a fault storm. The others have a few
+/// faults. Each kind of run finds bugs that the other two miss.
 const ROUNDS_PERCENT: u64 = 35;
 const STORMS_PERCENT: u64 = 40;
 
@@ -33,7 +34,8 @@ impl Chaos {
         self.generate_within_horizon(run, &mut rng)
     }
 
-    /// Selects the receivers that get none of a crashed node's undelivered messages: none, all or a random subset.
+    /// Selects the receivers that get none of a crashed node's undelivered messages: none, all or a
+    /// random subset.
     fn lost_receivers(&self, rng: &mut FaultRng) -> LostReceivers {
         LostReceivers(match rng.below(3) {
             0 => None,
@@ -93,7 +95,8 @@ impl Chaos {
         perturbation.stabilization = Some((self.horizon, self.latency_bound));
     }
 
-    /// Selects the nodes that may be faulty in this run. Together with `already_faulty`, they are at most `max_faulty`.
+    /// Selects the nodes that may be faulty in this run. Together with `already_faulty`, they are
+    /// at most `max_faulty`.
     fn select_faulty_nodes(&self, rng: &mut FaultRng) -> Vec<u32> {
         let count = match self.max_faulty {
             0 => 0,
@@ -164,7 +167,8 @@ impl Chaos {
                 }
             }
             FaultFamily::Delays => {
-                // Delay either all messages or only those on a few links, which reorders them relative to the others.
+                // Delay either all messages or only those on a few links, which reorders them
+                // relative to the others.
                 if rng.one_in(2) {
                     return self.delay_all(rng, perturbation);
                 }
@@ -214,9 +218,10 @@ impl Chaos {
         }
     }
 
-    /// Crashes the first of `nodes` within a multicast that reaches only the second, which crashes within its next multicast,
-    /// and so on. This is the execution from the lower bound of f + 1 rounds (Lynch 1996, section 6.7). The chain ends early at
-    /// a node that has no later multicast in the baseline run.
+    /// Crashes the first of `nodes` within a multicast that reaches only the second, which crashes
+    /// within its next multicast, and so on. This is the execution from the lower bound of f + 1
+    /// rounds (Lynch 1996, section 6.7). The chain ends early at a node that has no later multicast
+    /// in the baseline run.
     fn crash_chain(&self, nodes: &[u32], rng: &mut FaultRng) -> Vec<FaultDefinition> {
         let mut previous = None;
         let link = |(index, &node): (usize, &u32)| {
@@ -243,8 +248,8 @@ impl Chaos {
         nodes.iter().enumerate().map_while(link).collect()
     }
 
-    /// Generates loss until the horizon, either independent or in bursts. If the user overrode the fault tolerance, a faulty
-    /// node may omit messages instead.
+    /// Generates loss until the horizon, either independent or in bursts. If the user overrode the
+    /// fault tolerance, a faulty node may omit messages instead.
     fn loss(&self, faulty_nodes: &[u32], rng: &mut FaultRng) -> FaultDefinition {
         let node = if rng.one_in(3) { NodeSet::All } else { NodeSet::One(rng.node(self.nodes)) };
         let p = rng.probability();
@@ -274,7 +279,8 @@ impl Chaos {
         FaultDefinition::new(kind).starting(TriggerSpec::At(SimDuration::ZERO)).until(self.horizon)
     }
 
-    /// Splits at least three nodes into two random groups or, less often, into any number of groups.
+    /// Splits at least three nodes into two random groups or, less often, into any number of
+    /// groups.
     pub(super) fn random_groups(&self, rng: &mut FaultRng) -> Vec<NodeSet> {
         let mut nodes: Vec<u32> = (0..self.nodes).collect();
         let count = if rng.one_in(4) { rng.log_uniform(3, self.nodes.into()) } else { 2 };
@@ -288,8 +294,8 @@ impl Chaos {
         groups.into_iter().map(NodeSet::List).collect()
     }
 
-    /// Generates a temporary partition. If the user overrode the fault tolerance, a faulty node may also be isolated
-    /// permanently.
+    /// Generates a temporary partition. If the user overrode the fault tolerance, a faulty node may
+    /// also be isolated permanently.
     fn partition(&self, faulty_nodes: &[u32], rng: &mut FaultRng) -> FaultDefinition {
         let node = rng.node(self.nodes);
         let other = rng.node(self.nodes);
@@ -362,8 +368,9 @@ impl Chaos {
                     0 => NodeSet::All,
                     _ => NodeSet::One(rng.node(self.nodes)),
                 };
-                // A slow write that starts just before the fault ends completes afterward, when liveness deadlines are
-                // already running. Limit the latency so that this write does not use up a deadline.
+                // A slow write that starts just before the fault ends completes afterward, when
+                // liveness deadlines are already running. Limit the latency so that this write does
+                // not use up a deadline.
                 let latency = up_to(self.random_duration(rng).min(self.percent_of_horizon(10)));
                 let fault = FaultDefinition::new(FaultKind::SlowDisk { node, latency });
                 vec![fault.until(self.horizon)]
@@ -407,7 +414,8 @@ impl Chaos {
         [text.as_str(), *rng.choose(&others)].map(str::to_owned)
     }
 
-    /// Makes all Byzantine nodes collude by sending the same false value to the same half of the other nodes.
+    /// Makes all Byzantine nodes collude by sending the same false value to the same half of the
+    /// other nodes.
     ///
     /// Together they can complete a quorum that none of them could complete alone.
     fn collusion(&self, faulty_nodes: &[u32], rng: &mut FaultRng) -> Option<FaultDefinition> {
@@ -432,10 +440,12 @@ impl Chaos {
         Some(byzantine(sorted(faulty_nodes.to_vec()), behavior))
     }
 
-    /// Assigns random priorities to nodes, as in probabilistic concurrency testing (Burckhardt et al. 2010).
+    /// Assigns random priorities to nodes, as in probabilistic concurrency testing (Burckhardt et
+    /// al. 2010).
     ///
-    /// Messages from a node have a quarter of the latency of messages from the node with the next lower priority. The
-    /// messages that `delay_message` delays play the role of the paper's priority change points.
+    /// Messages from a node have a quarter of the latency of messages from the node with the next
+    /// lower priority. The messages that `delay_message` delays play the role of the paper's
+    /// priority change points.
     fn random_priorities(&self, rng: &mut FaultRng) -> Vec<LinkLatency> {
         let mut nodes: Vec<u32> = (0..self.nodes).collect();
         let mut nanos = self.latency_bound.min(self.percent_of_horizon(10)).as_nanos();
@@ -449,8 +459,8 @@ impl Chaos {
         links.collect()
     }
 
-    /// Delays one copy of a message, or all copies except one. In the second case, a single node receives the message
-    /// before the others.
+    /// Delays one copy of a message, or all copies except one. In the second case, a single node
+    /// receives the message before the others.
     pub(super) fn delay_message(&self, rng: &mut FaultRng, perturbation: &mut Perturbation) {
         let from = rng.node(self.nodes);
         let to = self.other_node(from, rng);
@@ -488,7 +498,8 @@ impl Chaos {
         (node + 1 + rng.node(self.nodes - 1)) % self.nodes
     }
 
-    /// Selects the target of a fault: a random node, or whichever node emits the triggering mark, such as a new leader.
+    /// Selects the target of a fault: a random node, or whichever node emits the triggering mark,
+    /// such as a new leader.
     fn random_target(&self, trigger: &TriggerSpec, rng: &mut FaultRng) -> NodeSet {
         match trigger {
             TriggerSpec::When(TriggerEvent::Mark { .. }) if rng.one_in(2) => NodeSet::All,
@@ -513,7 +524,8 @@ impl Chaos {
         event.map_or_else(|| TriggerSpec::At(self.random_time(rng)), TriggerSpec::When)
     }
 
-    /// Returns a message kind and its count in a run. A few of the kinds are those that no profiled run has sent.
+    /// Returns a message kind and its count in a run. A few of the kinds are those that no profiled
+    /// run has sent.
     fn random_kind(&self, rng: &mut FaultRng) -> Option<(&'static str, u64)> {
         if !self.unseen_kinds.is_empty() && rng.one_in(8) {
             return Some((*rng.choose(&self.unseen_kinds), 0));
@@ -521,15 +533,17 @@ impl Chaos {
         self.kinds.get(rng.index(&self.kinds)).copied()
     }
 
-    /// Samples a time within the horizon, with a bias toward time zero, when the system is still starting.
+    /// Samples a time within the horizon, with a bias toward time zero, when the system is still
+    /// starting.
     fn random_time(&self, rng: &mut FaultRng) -> SimDuration {
         self.percent_of_horizon(rng.below(90) * u64::from(rng.below(6) > 0))
     }
 
     /// Samples the duration of a fault.
     ///
-    /// Half of the samples are close to a timer duration, because most bugs appear when a fault lasts about as long as
-    /// a timeout. The others are roughly log-uniform between the message latency and half the horizon.
+    /// Half of the samples are close to a timer duration, because most bugs appear when a fault
+    /// lasts about as long as a timeout. The others are roughly log-uniform between the message
+    /// latency and half the horizon.
     pub(super) fn random_duration(&self, rng: &mut FaultRng) -> SimDuration {
         if !self.timers.is_empty() && rng.one_in(2) {
             let half = rng.choose(&self.timers).as_nanos() / 2;

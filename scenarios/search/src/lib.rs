@@ -4,9 +4,9 @@
 //! Scenario ──search (seeds, random faults)──▶ distinct Failures ──shrink──▶ minimized scenario for each Failure
 //! ```
 //!
-//! The search changes the typed fields of a scenario, from which its syntax tree (`RonValue`) is derived. The
-//! shrinker's reductions edit a copy of that tree, so they can remove anything that a scenario file can express.
-//! The scenario parser rejects invalid edits.
+//! The search changes the typed fields of a scenario, from which its syntax tree (`RonValue`) is
+//! derived. The shrinker's reductions edit a copy of that tree, so they can remove anything that a
+//! scenario file can express. The scenario parser rejects invalid edits.
 
 mod baseline;
 mod chaos;
@@ -62,7 +62,8 @@ pub use shrink::{MinimizedScenario, ProgressCallback, ShrinkOptions, shrink};
 pub enum ReplayError {
     /// The file is not a valid scenario.
     Invalid,
-    /// Its faults, requests or assertion do not fit the current scenario, for example because a message kind was removed.
+    /// Its faults, requests or assertion do not fit the current scenario, for example because a
+    /// message kind was removed.
     Incompatible,
 }
 
@@ -80,8 +81,9 @@ pub struct ScenarioLoader<'s> {
 }
 
 impl ScenarioLoader<'_> {
-    /// Runs the faults and workload of a saved failure against the `current` scenario, which may contain a fix. `text` is the
-    /// content of the file at `path`. That file may come from someone else, so it never supplies the protocol.
+    /// Runs the faults and workload of a saved failure against the `current` scenario, which may
+    /// contain a fix. `text` is the content of the file at `path`. That file may come from someone
+    /// else, so it never supplies the protocol.
     ///
     /// # Errors
     /// Fails if there is no such run.
@@ -92,7 +94,8 @@ impl ScenarioLoader<'_> {
         text: String,
     ) -> Result<Verdict, ReplayError> {
         let received = ScenarioLoader { trust: Trust::Received, ..*self };
-        // A received file cannot load other code than the current scenario has loaded, and its protocol is replaced anyway.
+        // A received file cannot load other code than the current scenario has loaded, and its
+        // protocol is replaced anyway.
         let with_current_protocol = || {
             current.protocol.hosting.program.as_ref()?;
             let directory = Path::new(path).parent()?;
@@ -127,7 +130,8 @@ impl ScenarioLoader<'_> {
         if verdict != Verdict::Inconclusive && !may_fail_later {
             return Ok(verdict);
         }
-        // The saved run stops right after its violation, which can be too early to decide anything else.
+        // The saved run stops right after its violation, which can be too early to decide anything
+        // else.
         scenario.stop.at = scenario.stop.at.saturating_add(current.stop.at);
         Ok(failure_verdict(&run_without_explanations(&scenario, false)))
     }

@@ -37,8 +37,8 @@ impl Perturbation {
         self.latency.is_some() || self.duplicate.is_some() || !self.links.is_empty()
     }
 
-    /// Returns whether the result is valid for any values, so that the parser need not check it. Byzantine behaviors
-    /// count toward a limit, and a delivery script excludes delayed messages.
+    /// Returns whether the result is valid for any values, so that the parser need not check it.
+    /// Byzantine behaviors count toward a limit, and a delivery script excludes delayed messages.
     pub(super) fn is_always_valid(&self, base: &Scenario) -> bool {
         let is_byzantine = |kind: &FaultKind| matches!(kind, FaultKind::Byzantine { .. });
         !self.faults.iter().any(|fault| is_byzantine(&fault.kind))

@@ -12,14 +12,16 @@ use super::failure::Failure;
 const REDUCIBLE_FIELDS: [&str; 7] =
     ["nodes", "network", "timing", "workload", "faults", "interleaving", "expect"];
 
-/// Maximum number of candidate nodes to try when the shrinker removes a node or replaces a random node selection.
+/// Maximum number of candidate nodes to try when the shrinker removes a node or replaces a random
+/// node selection.
 pub(super) const NODES_MAX: usize = 9;
 
-/// Maximum length of a list for which the shrinker tries to remove pairs of items. Pairs matter because one item is
-/// often the response to another.
+/// Maximum length of a list for which the shrinker tries to remove pairs of items. Pairs matter
+/// because one item is often the response to another.
 const PAIRS_MAX: usize = 24;
 
-/// One reduction of a syntax tree. It stores only the edit, because a large tree has many reductions.
+/// One reduction of a syntax tree. It stores only the edit, because a large tree has many
+/// reductions.
 #[derive(Clone, Debug)]
 pub(super) struct Reduction {
     /// The path from the root to the edited value, as field or item indices.
@@ -77,9 +79,10 @@ impl Reduction {
 
 /// Returns all reductions that remove or simplify one part of a scenario, larger removals first.
 ///
-/// If `failure` is a failed metric assertion, the nodes and the workload are kept, because changing them would change
-/// the meaning of the metric. If it is a liveness violation, the end of each fault is kept, because liveness is not
-/// guaranteed under permanent faults. `node_fields` are the fields in which the faults refer to nodes.
+/// If `failure` is a failed metric assertion, the nodes and the workload are kept, because changing
+/// them would change the meaning of the metric. If it is a liveness violation, the end of each
+/// fault is kept, because liveness is not guaranteed under permanent faults. `node_fields` are the
+/// fields in which the faults refer to nodes.
 pub(super) fn reductions(
     tree: &RonValue,
     failure: &Failure,
@@ -140,7 +143,8 @@ impl ReductionCollector<'_> {
 
     fn visit_child(&mut self, index: usize, value: &RonValue) {
         self.path.push(index);
-        // Editing the start of a job changes which nodes it selects at random, so first try a fixed node.
+        // Editing the start of a job changes which nodes it selects at random, so first try a fixed
+        // node.
         if matches!(
             value,
             RonValue::Leaf(name) | RonValue::Struct(name, _)
@@ -158,8 +162,9 @@ impl ReductionCollector<'_> {
             RonValue::Struct(name, fields) => {
                 self.add_replacements(without_repetition(name, fields));
                 for (index, (key, value)) in fields.iter().enumerate() {
-                    // Keep `do`, whose values are meaningful to the reader. Keep `fifo`, because removing it could
-                    // produce a failure that the original network rules out. Without `think`, clients issue more requests.
+                    // Keep `do`, whose values are meaningful to the reader. Keep `fifo`, because
+                    // removing it could produce a failure that the original network rules out.
+                    // Without `think`, clients issue more requests.
                     if value.is_default() || matches!(*key, "do" | "fifo" | "think") {
                         continue;
                     }
@@ -239,8 +244,9 @@ impl ReductionCollector<'_> {
         }
     }
 
-    /// Adds reductions that replace a delivered message with an earlier message of the same kind. An earlier message
-    /// that is already in the list is skipped, because it would be delivered twice.
+    /// Adds reductions that replace a delivered message with an earlier message of the same kind.
+    /// An earlier message that is already in the list is skipped, because it would be delivered
+    /// twice.
     fn add_earlier_messages(&mut self, items: &[RonValue]) {
         let read =
             |item: &RonValue| item.to_line().trim_matches('"').parse::<ScriptedDelivery>().ok();
@@ -272,7 +278,8 @@ impl ReductionCollector<'_> {
     }
 }
 
-/// Converts a repeated job into a single request, or a repeated fault into a single activation. Returns `None` for any other value.
+/// Converts a repeated job into a single request, or a repeated fault into a single activation.
+/// Returns `None` for any other value.
 fn without_repetition(name: &str, fields: &[(&'static str, RonValue)]) -> Option<RonValue> {
     let find_field = |name: &str| fields.iter().find(|(key, _)| *key == name);
     if find_field("every").is_some() && find_field("do").is_none() {
@@ -373,8 +380,8 @@ mod tests {
         assert_eq!(shorter.len(), 13);
     }
 
-    /// A list of 10,000 messages has tens of thousands of reductions, so a reduction must not contain a copy of the
-    /// list.
+    /// A list of 10,000 messages has tens of thousands of reductions, so a reduction must not
+    /// contain a copy of the list.
     #[test]
     fn reductions_do_not_copy_the_tree() {
         let items = (0..2_000).map(|item| RonValue::text(&format!("0->1 Vote #{item}")));

@@ -1,7 +1,9 @@
-//! Removes a fault from a scenario that lists its deliveries, while the same messages arrive at the same times.
+//! Removes a fault from a scenario that lists its deliveries, while the same messages arrive at the
+//! same times.
 //!
-//! A list refers to a message by its number. A fault that causes an extra message shifts the later numbers, so that it
-//! appears to be needed. The messages are therefore matched by their content and by the step that sent them.
+//! A list refers to a message by its number. A fault that causes an extra message shifts the later
+//! numbers, so that it appears to be needed. The messages are therefore matched by their content
+//! and by the step that sent them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +16,8 @@ use super::shrink::Shrinker;
 /// Maximum number of deliveries that are matched.
 const DELIVERIES_MAX: usize = 100;
 
-/// Maximum number of deliveries for which a fault is also removed together with a request, and the number of such pairs.
+/// Maximum number of deliveries for which a fault is also removed together with a request, and the
+/// number of such pairs.
 const PAIRED_DELIVERIES_MAX: usize = 30;
 const PAIRS_MAX: usize = 24;
 
@@ -55,7 +58,8 @@ fn match_deliveries(
             let candidates = sent.iter().filter(|(number, it)| {
                 class(it) == class(old) && it.at <= at && !taken.contains(*number)
             });
-            // A restart can change the content, for example an incarnation number, and a retransmission the time.
+            // A restart can change the content, for example an incarnation number, and a
+            // retransmission the time.
             let ranked = candidates
                 .map(|(number, it)| ((it.at != old.at, it.content != old.content), *number));
             let (_, number) =
@@ -79,7 +83,8 @@ fn without_job(tree: &RonValue, job: usize) -> Option<RonValue> {
 }
 
 impl Shrinker<'_> {
-    /// Removes the duplicates or one fault, if the failure does not need it. Returns whether it did.
+    /// Removes the duplicates or one fault, if the failure does not need it. Returns whether it
+    /// did.
     pub(super) fn remove_fault_by_content(&mut self, tree: &mut RonValue) -> bool {
         self.without_fault(tree).map(|smaller| *tree = smaller).is_some()
     }
@@ -116,7 +121,8 @@ impl Shrinker<'_> {
         let mut candidates = Vec::from_iter(
             pairs.into_iter().chain(without_faults).map(|it| (it, arrivals.clone())),
         );
-        // A duplicate can also be the copy that arrives after a restart, so try to keep the first and the last copy.
+        // A duplicate can also be the copy that arrives after a restart, so try to keep the first
+        // and the last copy.
         let first = Vec::from_iter(arrivals.iter().copied().filter(|it| seen.insert(it.0)));
         let mut last =
             Vec::from_iter(arrivals.iter().rev().copied().filter(|it| seen.remove(&it.0)));

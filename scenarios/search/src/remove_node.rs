@@ -2,11 +2,11 @@
 
 use format::{MessageSelector, NodeSet, RonValue, Scenario, Timing};
 
-/// Removes a node and all references to it. Returns `None` if the scenario has only one node, or if the
-/// node belongs to a group of the protocol.
+/// Removes a node and all references to it. Returns `None` if the scenario has only one node, or if
+/// the node belongs to a group of the protocol.
 ///
-/// Higher node IDs are decremented, which changes the keyed draws of those nodes. The other nodes' draws therefore all
-/// stay the same only if the removed node has the highest ID.
+/// Higher node IDs are decremented, which changes the keyed draws of those nodes. The other nodes'
+/// draws therefore all stay the same only if the removed node has the highest ID.
 pub(super) fn without_node(scenario: &Scenario, removed: u32) -> Option<RonValue> {
     let remaining = scenario.nodes.checked_sub(1).filter(|count| *count > 0)?;
     let groups = scenario.protocol.roles.groups.clone();
@@ -67,7 +67,8 @@ pub(super) fn without_node(scenario: &Scenario, removed: u32) -> Option<RonValue
     Some(tree)
 }
 
-/// Decrements `node` if it is higher than the removed node. Returns `false` if it is the removed node.
+/// Decrements `node` if it is higher than the removed node. Returns `false` if it is the removed
+/// node.
 const fn renumber_node(node: &mut u32, removed: u32) -> bool {
     let is_kept = *node != removed;
     if *node > removed {

@@ -28,10 +28,12 @@ pub struct SearchReport {
     pub first_failing_run: Option<u64>,
     /// The first inconclusive run, and the reason.
     pub first_inconclusive: Option<(u64, String)>,
-    /// The first run whose third-party code could not run to the end, and the reason. Such a search never passes.
+    /// The first run whose third-party code could not run to the end, and the reason. Such a search
+    /// never passes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_hosting_error: Option<(u64, String)>,
-    /// The first run that left the protocol's implied property undecided, and the reason. Such a search never passes.
+    /// The first run that left the protocol's implied property undecided, and the reason. Such a
+    /// search never passes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_suspect: Option<(u64, String)>,
     /// Whether the search checks at least one assertion.
@@ -94,8 +96,8 @@ pub struct Occurrences {
     shortest_runs: Vec<(u64, u64)>,
 }
 
-/// A main failure, and the failures that occurred only in runs that also had the main failure. All of them usually
-/// have the same cause.
+/// A main failure, and the failures that occurred only in runs that also had the main failure. All
+/// of them usually have the same cause.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FailureGroup {
     /// The main failure.
@@ -152,7 +154,8 @@ impl SearchReport {
         }
     }
 
-    /// Adds the report of another shard of the same search. The order of the shards does not matter.
+    /// Adds the report of another shard of the same search. The order of the shards does not
+    /// matter.
     pub fn merge(&mut self, other: &SearchReport) {
         let skipped_runs = self.skipped_runs.saturating_add(other.skipped_runs);
         if self.runs == 0 {
@@ -176,7 +179,8 @@ impl SearchReport {
         self.skipped_runs = skipped_runs;
     }
 
-    /// Replaces a failure in all runs with the `new` ones, because shrinking has shown that it needs other classes of fault.
+    /// Replaces a failure in all runs with the `new` ones, because shrinking has shown that it
+    /// needs other classes of fault.
     pub fn reclassify(&mut self, old: &Failure, new: &[Failure]) {
         self.failed_runs = 0;
         for (failures, occurrences) in std::mem::take(&mut self.failure_patterns) {
@@ -198,8 +202,8 @@ impl SearchReport {
         }
     }
 
-    /// Returns the reason why the search is inconclusive if it found no failure, or `None` if it then passes.
-    /// `max_inconclusive` is the maximum percentage of inconclusive runs.
+    /// Returns the reason why the search is inconclusive if it found no failure, or `None` if it
+    /// then passes. `max_inconclusive` is the maximum percentage of inconclusive runs.
     #[must_use]
     pub fn inconclusive_reason(&self, max_inconclusive: u64) -> Option<InconclusiveReason> {
         Some(if self.runs == 0 {
@@ -221,8 +225,8 @@ impl SearchReport {
         })
     }
 
-    /// Groups the failures that occur in the same runs. The groups are sorted by frequency, and then by how early
-    /// their failure occurs within a run.
+    /// Groups the failures that occur in the same runs. The groups are sorted by frequency, and
+    /// then by how early their failure occurs within a run.
     #[must_use]
     pub fn failure_groups(&self) -> Vec<FailureGroup> {
         let mut totals: BTreeMap<&Failure, (Occurrences, u64)> = BTreeMap::new();
@@ -262,8 +266,8 @@ impl SearchReport {
         groups
     }
 
-    /// Returns whether every run with `effect` also had `cause`. A violated metric bound and a violated property never
-    /// explain each other.
+    /// Returns whether every run with `effect` also had `cause`. A violated metric bound and a
+    /// violated property never explain each other.
     fn explains(&self, cause: &Failure, effect: &Failure) -> bool {
         let mut patterns = self.failure_patterns.iter();
         cause.is_metric() == effect.is_metric()
@@ -293,8 +297,8 @@ impl FailureGroup {
         self.occurrences.shortest_runs.iter().map(|(_, run)| *run)
     }
 
-    /// Returns whether a minimized scenario with this failure shows the group's bug: the failure is the main one, or the
-    /// violation of another property in some of the same runs.
+    /// Returns whether a minimized scenario with this failure shows the group's bug: the failure is
+    /// the main one, or the violation of another property in some of the same runs.
     #[must_use]
     pub fn is_shown_by(&self, failure: &Failure) -> bool {
         *failure == self.failure

@@ -1,12 +1,13 @@
-//! Expands the workload of a run into one job per request, so that requests can be removed individually.
+//! Expands the workload of a run into one job per request, so that requests can be removed
+//! individually.
 
 use engine::trace::{RequestOrigin, Trace, TraceEventKind};
 use format::{RonValue, Scenario, ScriptedDelivery};
 use kernel::summary::MAX_SUMMARY_CHARS;
 use kernel::time::SimDuration;
 
-/// Returns one job for each request up to the event `until`, with all times multiplied by the stretch factor.
-/// Returns `None` if no job issued one of the requests.
+/// Returns one job for each request up to the event `until`, with all times multiplied by the
+/// stretch factor. Returns `None` if no job issued one of the requests.
 pub(super) fn expand_workload(
     scenario: &Scenario,
     trace: &Trace,
@@ -54,7 +55,8 @@ pub(super) fn expand_workload(
     Some(RonValue::List(all))
 }
 
-/// Removes the delivery at index `message` and sends the request of `job` directly to that message's receiver.
+/// Removes the delivery at index `message` and sends the request of `job` directly to that
+/// message's receiver.
 ///
 /// Returns `None` if the job does not target the sender of the message.
 pub(super) fn redirect_request(

@@ -1,7 +1,8 @@
 //! Searches for a different, shorter run that fails in the same way.
 //!
-//! In a long run, every message may depend on all earlier ones. Nothing can then be removed, even though a short
-//! failing run exists. Scott et al. (2016) explore alternative schedules for the same reason.
+//! In a long run, every message may depend on all earlier ones. Nothing can then be removed, even
+//! though a short failing run exists. Scott et al. (2016) explore alternative schedules for the
+//! same reason.
 
 use format::{LinkLayerSpec, LinkSpec, RonValue, TriggerSpec};
 use kernel::time::SimDuration;
@@ -16,8 +17,8 @@ const SEEDS: u64 = 200;
 const SINGLE_FAULT_SEEDS: u64 = 30;
 
 impl Shrinker<'_> {
-    /// Searches for a seed that reproduces the failure of a long run with fewer messages. Tries halving the request
-    /// rate first.
+    /// Searches for a seed that reproduces the failure of a long run with fewer messages. Tries
+    /// halving the request rate first.
     pub(super) fn with_another_seed(&mut self, tree: &RonValue) -> Option<RonValue> {
         self.count_deliveries(tree).filter(|count| *count > LONG_RUN_MESSAGES)?;
         let jobs = self.loader.read(tree)?.workload.len();
@@ -25,7 +26,8 @@ impl Shrinker<'_> {
         slower.chain([tree.clone()]).find_map(|candidate| self.find_shorter_run(tree, candidate))
     }
 
-    /// Searches for a seed with which one of the faults suffices. The others may only have shifted the timing.
+    /// Searches for a seed with which one of the faults suffices. The others may only have shifted
+    /// the timing.
     pub(super) fn with_single_fault(
         &mut self,
         tree: &RonValue,
@@ -41,8 +43,8 @@ impl Shrinker<'_> {
         })
     }
 
-    /// Replaces the link layer with an assumed link, which has no acknowledgments or retransmissions. Returns `None`
-    /// unless the failure still occurs, and after fewer messages.
+    /// Replaces the link layer with an assumed link, which has no acknowledgments or
+    /// retransmissions. Returns `None` unless the failure still occurs, and after fewer messages.
     pub(super) fn with_assumed_links(&mut self, tree: &RonValue) -> Option<RonValue> {
         let links = self.loader.read(tree)?.links;
         let LinkSpec::Simulated(
@@ -51,8 +53,8 @@ impl Shrinker<'_> {
         else {
             return None;
         };
-        // Convert event triggers to times, because a fault may be triggered by an acknowledgment, which an assumed
-        // link never sends.
+        // Convert event triggers to times, because a fault may be triggered by an acknowledgment,
+        // which an assumed link never sends.
         let mut candidate = self
             .replace_triggers_with_times(tree, |it| matches!(it, TriggerSpec::When(_)))
             .unwrap_or_else(|| tree.clone());
@@ -63,8 +65,8 @@ impl Shrinker<'_> {
         self.find_shorter_run(tree, candidate)
     }
 
-    /// Returns `candidate` with the seed that fails after the fewest messages, or `None` if no seed needs fewer
-    /// messages than `original`.
+    /// Returns `candidate` with the seed that fails after the fewest messages, or `None` if no seed
+    /// needs fewer messages than `original`.
     fn find_shorter_run(
         &mut self,
         original: &RonValue,

@@ -26,14 +26,16 @@ impl FaultRng {
         self.below(n) == 0
     }
 
-    /// Returns a number from `min` to `max` whose logarithm is roughly uniform. Returns `min`, or 1, if `max` is smaller.
+    /// Returns a number from `min` to `max` whose logarithm is roughly uniform. Returns `min`, or
+    /// 1, if `max` is smaller.
     pub(super) fn log_uniform(&mut self, min: u64, max: u64) -> u64 {
         let min = min.max(1);
         let upper = max.max(min) >> self.below(u64::from((max.max(min) / min).ilog2()) + 1);
         (upper - self.below(upper.div_ceil(2))).max(min)
     }
 
-    /// Returns a count from 1 to `total`. Half of the counts are at most `early`, because the first events of a run matter most.
+    /// Returns a count from 1 to `total`. Half of the counts are at most `early`, because the first
+    /// events of a run matter most.
     pub(super) fn count(&mut self, early: u64, total: u64) -> u64 {
         let max = if self.one_in(2) { early } else { total.max(early) };
         1 + self.below(max)

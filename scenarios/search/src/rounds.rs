@@ -1,5 +1,5 @@
-//! Generates runs that are faulty from start to end: a latency tail, loss, and rounds of directed cuts, short restarts and
-//! clock steps without gaps between them.
+//! Generates runs that are faulty from start to end: a latency tail, loss, and rounds of directed
+//! cuts, short restarts and clock steps without gaps between them.
 //!
 //! Such runs expose bugs that need several view changes, or a message that is several rounds late.
 
@@ -33,7 +33,8 @@ enum Component {
 }
 
 impl Component {
-    /// Returns the share of the runs that enable this component, in quarters. Heavy loss prevents the progress that most bugs need.
+    /// Returns the share of the runs that enable this component, in quarters. Heavy loss prevents
+    /// the progress that most bugs need.
     fn quarters(self) -> u64 {
         match self {
             Component::Cuts => 3,
@@ -57,7 +58,8 @@ impl Chaos {
         (!enabled.is_empty()).then(|| self.rounds(&enabled, self.round_length(rng), rng))
     }
 
-    /// Generates the faults of a run from which the search learns how the protocol reacts to faults. Its rounds outlast the timers.
+    /// Generates the faults of a run from which the search learns how the protocol reacts to
+    /// faults. Its rounds outlast the timers.
     pub(super) fn generate_profiled_run(&self, number: u64) -> Perturbation {
         let longer = self.with_extended_horizon();
         let mut components = self.components();
@@ -184,7 +186,8 @@ impl Chaos {
         perturbation
     }
 
-    /// Returns a latency distribution in which most messages are on time, and the others are late by a log-uniform time.
+    /// Returns a latency distribution in which most messages are on time, and the others are late
+    /// by a log-uniform time.
     fn latency_tail(&self, rng: &mut FaultRng) -> Delay {
         let latency = self.latency_bound.as_nanos();
         let late = *rng.choose(&[2, 4, 8, 16]);
@@ -195,7 +198,8 @@ impl Chaos {
         Delay::Empirical((0..LATENCY_SAMPLES).map(sample).map(round_duration).collect())
     }
 
-    /// Returns the cuts of one round: none, the isolation of the victim, random groups, or random directed links.
+    /// Returns the cuts of one round: none, the isolation of the victim, random groups, or random
+    /// directed links.
     fn cuts(&self, victim: u32, rng: &mut FaultRng) -> Vec<FaultDefinition> {
         match rng.below(4) {
             0 => Vec::new(),

@@ -31,15 +31,17 @@ pub struct Search<'h> {
     pub scenario: &'h Scenario,
     /// The generator of random faults, if any are injected in addition to the scenario's own.
     pub chaos: Option<&'h Chaos>,
-    /// The source text of the assertions that the user requested explicitly. These are always checked.
+    /// The source text of the assertions that the user requested explicitly. These are always
+    /// checked.
     ///
-    /// With random faults, the search skips two kinds of unrequested assertions: metric bounds, which apply only to the
-    /// unmodified scenario, and properties that the protocol guarantees only in fault-free runs.
+    /// With random faults, the search skips two kinds of unrequested assertions: metric bounds,
+    /// which apply only to the unmodified scenario, and properties that the protocol guarantees
+    /// only in fault-free runs.
     pub requested: &'h [String],
 }
 
-/// Number of consecutive seeds that share one combination of sampled settings. Seeds share a combination because each
-/// new one needs extra runs to calibrate the fault generator.
+/// Number of consecutive seeds that share one combination of sampled settings. Seeds share a
+/// combination because each new one needs extra runs to calibrate the fault generator.
 const RUNS_PER_COMBINATION: u64 = 10;
 
 /// A scenario with sampled settings, and the fault generator calibrated for it.
@@ -58,28 +60,34 @@ pub struct Trial {
     pub fingerprint: u64,
     /// The failures of the run.
     pub failures: Vec<Failure>,
-    /// The number of events up to the first violation, or the total number of events if no event caused a violation.
-    /// Shorter runs are preferred for shrinking.
+    /// The number of events up to the first violation, or the total number of events if no event
+    /// caused a violation. Shorter runs are preferred for shrinking.
     pub events_to_failure: u64,
-    /// The reason why the run was inconclusive, if it was: the assertion, its result and how the run ended.
+    /// The reason why the run was inconclusive, if it was: the assertion, its result and how the
+    /// run ended.
     pub inconclusive: Option<String>,
-    /// Whether the reason is that third-party code could not run to the end, for example because it hangs.
+    /// Whether the reason is that third-party code could not run to the end, for example because it
+    /// hangs.
     pub has_hosting_error: bool,
-    /// Whether the reason is that the protocol's implied property is undecided, for example because a cluster has not recovered.
+    /// Whether the reason is that the protocol's implied property is undecided, for example because
+    /// a cluster has not recovered.
     pub is_suspect: bool,
     /// The goals that this run reached. See [`Search::goals`].
     pub reached_goals: Vec<String>,
     /// The fault families, message kinds and marks of the run.
     pub reached: Reached,
-    /// The IDs of the scenario's own faults that should have fired but did not, such as `faults[0]`.
+    /// The IDs of the scenario's own faults that should have fired but did not, such as
+    /// `faults[0]`.
     pub unfired_faults: Vec<String>,
 }
 
 impl Search<'_> {
-    /// Executes the runs, at most `jobs` in parallel, and passes the results to the callback in seed order.
+    /// Executes the runs, at most `jobs` in parallel, and passes the results to the callback in
+    /// seed order.
     ///
-    /// `progress` is called before each run. Either callback can stop the search. Returns the number of runs that were
-    /// skipped because their random faults were invalid, for example because there are too many Byzantine behaviors.
+    /// `progress` is called before each run. Either callback can stop the search. Returns the
+    /// number of runs that were skipped because their random faults were invalid, for example
+    /// because there are too many Byzantine behaviors.
     ///
     /// The results depend only on the seeds, not on the number of jobs.
     pub fn run(
@@ -139,8 +147,9 @@ impl Search<'_> {
 
     /// Returns whether the search checks this assertion.
     ///
-    /// If the search injects faults, it skips metric and `outputs` assertions, and the properties that the protocol guarantees only in
-    /// fault-free runs. Assertions in `requested` are never skipped.
+    /// If the search injects faults, it skips metric and `outputs` assertions, and the properties
+    /// that the protocol guarantees only in fault-free runs. Assertions in `requested` are never
+    /// skipped.
     #[must_use]
     pub fn checks(&self, assertion: &Assertion) -> bool {
         let needs_fault_free_run = match &assertion.kind {
@@ -156,8 +165,8 @@ impl Search<'_> {
         assertion.is_enabled() && (!is_skipped || self.requested.contains(&assertion.text))
     }
 
-    /// Returns the assertions that need to be satisfied in only one run of the search: `sometimes` assertions and
-    /// expected violations.
+    /// Returns the assertions that need to be satisfied in only one run of the search: `sometimes`
+    /// assertions and expected violations.
     #[must_use]
     pub fn goals(&self) -> Vec<Goal> {
         let expects_violation = !self.scenario.expect_violation.is_empty();
@@ -176,7 +185,8 @@ impl Search<'_> {
         checked.filter(is_goal).map(goal).collect()
     }
 
-    /// Runs the current scenario, without the random crashes that the protocol cannot tolerate while other nodes recover.
+    /// Runs the current scenario, without the random crashes that the protocol cannot tolerate
+    /// while other nodes recover.
     fn run_within_fault_model(&self, replications: &mut Replications, options: &RunOptions) -> Run {
         loop {
             let run = replications.run_with(options);
@@ -244,7 +254,8 @@ impl Search<'_> {
         trial
     }
 
-    /// Returns the scenario for a seed, including its random faults, or `None` if that scenario is invalid.
+    /// Returns the scenario for a seed, including its random faults, or `None` if that scenario is
+    /// invalid.
     #[must_use]
     pub fn scenario(&self, seed: u64) -> Option<Scenario> {
         let combination = self.combination(seed);
@@ -263,7 +274,8 @@ impl Search<'_> {
         self.loader.read(&scenario.tree())
     }
 
-    /// Returns the scenario of a failed run, with only those sampled settings that the failure needs.
+    /// Returns the scenario of a failed run, with only those sampled settings that the failure
+    /// needs.
     #[must_use]
     pub fn scenario_to_shrink(&self, seed: u64, failure: &Failure) -> Option<Scenario> {
         let still_fails = |scenario: &Scenario| {
@@ -273,8 +285,9 @@ impl Search<'_> {
         Some(settings::reset_unneeded(self.loader, self.scenario, failed, still_fails))
     }
 
-    /// Returns the options for shrinking a failure of this search. If it delays no messages, the shrinker must not either, unless
-    /// the protocol runs on fair-loss links. It would otherwise make a correct synchronous protocol fail.
+    /// Returns the options for shrinking a failure of this search. If it delays no messages, the
+    /// shrinker must not either, unless the protocol runs on fair-loss links. It would otherwise
+    /// make a correct synchronous protocol fail.
     #[must_use]
     pub fn shrink_options(&self) -> ShrinkOptions<'static> {
         use FaultFamily::{Delays, Losses, Partitions, Pauses, TargetedDelays};
@@ -288,8 +301,8 @@ impl Search<'_> {
         ShrinkOptions { keeps_timing, ..ShrinkOptions::default() }
     }
 
-    /// Returns the smallest number of nodes at which the protocol tolerates two faulty ones, if it tolerates fewer now and the
-    /// scenario is valid at that size.
+    /// Returns the smallest number of nodes at which the protocol tolerates two faulty ones, if it
+    /// tolerates fewer now and the scenario is valid at that size.
     #[must_use]
     pub fn larger_cluster(&self) -> Option<u32> {
         const ADDED_MAX: u32 = 4;
@@ -316,7 +329,8 @@ impl Search<'_> {
         Some(Combination { number, chaos: Chaos::profile(&scenario, faults, 1), scenario })
     }
 
-    /// Returns a copy of this search that uses the scenario and fault generator of `combination`, if given.
+    /// Returns a copy of this search that uses the scenario and fault generator of `combination`,
+    /// if given.
     fn with_combination<'c>(&'c self, combination: Option<&'c Combination>) -> Search<'c> {
         Search {
             scenario: combination.map_or(self.scenario, |it| &it.scenario),
@@ -325,8 +339,8 @@ impl Search<'_> {
         }
     }
 
-    /// Returns the run for `seed`, or `None` if it is invalid. Reuses the scenario and the engine of the previous run if
-    /// possible, because parsing takes several times as long as a short run.
+    /// Returns the run for `seed`, or `None` if it is invalid. Reuses the scenario and the engine
+    /// of the previous run if possible, because parsing takes several times as long as a short run.
     fn replication(&self, previous: Option<Replications>, seed: u64) -> Option<Replications> {
         let reused = previous.and_then(|it| it.with_seed(seed));
         let checked = || self.scenario.expect.iter().filter(|it| self.checks(it));

@@ -1,8 +1,9 @@
-//! The schedule of a run: its requests, message deliveries and timer firings, and the messages sent in each of these
-//! steps.
+//! The schedule of a run: its requests, message deliveries and timer firings, and the messages sent
+//! in each of these steps.
 //!
-//! Removing a step also removes the messages that it sent and their deliveries, and renumbers later messages of the
-//! same kind. All other steps stay the same, because the schedule lists them explicitly.
+//! Removing a step also removes the messages that it sent and their deliveries, and renumbers later
+//! messages of the same kind. All other steps stay the same, because the schedule lists them
+//! explicitly.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -51,7 +52,8 @@ pub(super) struct EditedSchedule {
     pub(super) timers: Vec<ScriptedTimer>,
     /// For each request, whether it is kept.
     pub(super) requests: Vec<bool>,
-    /// For each crash, the number of its fault and the number of messages that its node has sent by then.
+    /// For each crash, the number of its fault and the number of messages that its node has sent by
+    /// then.
     pub(super) crashes: Vec<(u32, u64)>,
 }
 
@@ -60,7 +62,8 @@ pub(super) struct Replacement {
     /// The index of the delivery step to replace.
     step: usize,
     kind: StepKind,
-    /// A step of the same kind as the replacement. The replacement is assumed to send the same messages.
+    /// A step of the same kind as the replacement. The replacement is assumed to send the same
+    /// messages.
     similar_step: Option<usize>,
 }
 
@@ -76,16 +79,16 @@ impl RunSchedule {
         let mut entries = Vec::new();
         let mut steps = 0;
         let mut copies = 0;
-        // The timers that each node has set, by kind. If a node has set several timers of one kind, the schedule must
-        // use their full names.
+        // The timers that each node has set, by kind. If a node has set several timers of one kind,
+        // the schedule must use their full names.
         let mut armed: BTreeMap<(NodeId, &str), BTreeSet<&str>> = BTreeMap::new();
         let mut in_flight = BTreeMap::new();
         // The current step. All sends of a step are recorded before the next step starts.
         let mut step = None;
         let mut last = 0;
         let mut push_step = |node, at: u64, step_kind, entries: &mut Vec<ScheduleEntry>| {
-            // A resumed node processes its queued events at the same instant. Make the times distinct to preserve
-            // their order.
+            // A resumed node processes its queued events at the same instant. Make the times
+            // distinct to preserve their order.
             last = at.max(last + 1);
             let at = SimDuration::from_nanos(last);
             entries.push(ScheduleEntry::Step(ScheduleStep { node, at, kind: step_kind }));
@@ -148,8 +151,8 @@ impl RunSchedule {
 
     /// Returns groups of similar steps, largest first.
     ///
-    /// A group contains the deliveries of one message kind on one link, the timers of one kind on one node, the
-    /// requests to one node, or all steps of one node.
+    /// A group contains the deliveries of one message kind on one link, the timers of one kind on
+    /// one node, the requests to one node, or all steps of one node.
     pub(super) fn similar_groups(&self) -> Vec<BTreeSet<usize>> {
         let sent = self.sent_messages();
         let mut groups: BTreeMap<(NodeId, Option<NodeId>, &str), BTreeSet<usize>> = BTreeMap::new();
@@ -170,8 +173,8 @@ impl RunSchedule {
         all
     }
 
-    /// Returns the possible replacements for each delivery: an extra firing of a timer on the same node, or an earlier
-    /// message to that node that was never delivered.
+    /// Returns the possible replacements for each delivery: an extra firing of a timer on the same
+    /// node, or an earlier message to that node that was never delivered.
     pub(super) fn replacements(&self) -> Vec<Replacement> {
         let sent = self.sent_messages();
         let steps = self.steps().collect::<Vec<_>>();
@@ -248,8 +251,8 @@ impl RunSchedule {
 
     /// Returns the schedule without the given steps and the steps that depend on them.
     ///
-    /// All times are multiplied by the stretch factor, which leaves room for timers that are longer than those of the
-    /// original run.
+    /// All times are multiplied by the stretch factor, which leaves room for timers that are longer
+    /// than those of the original run.
     pub(super) fn without_steps(&self, removed: &BTreeSet<usize>, stretch: u64) -> EditedSchedule {
         self.edit(removed, None, stretch)
     }
@@ -345,8 +348,9 @@ mod tests {
         ScheduleEntry::Step(ScheduleStep { node, at, kind })
     }
 
-    /// Returns a schedule in which node 0 receives two requests and sends `Ask` to node 1 for each. Node 1 responds and
-    /// finally times out. The first `Ask` is lost and the second is delivered twice.
+    /// Returns a schedule in which node 0 receives two requests and sends `Ask` to node 1 for each.
+    /// Node 1 responds and finally times out. The first `Ask` is lost and the second is delivered
+    /// twice.
     fn two_requests() -> RunSchedule {
         let timer = StepKind::Timer("patience".to_owned());
         let entries = vec![

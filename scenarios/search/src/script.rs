@@ -1,11 +1,14 @@
-//! Tests as programs: a script reacts to a paused run, and its actions are recorded as an ordinary scenario.
+//! Tests as programs: a script reacts to a paused run, and its actions are recorded as an ordinary
+//! scenario.
 //!
 //! Four rules make a plain run of the recording equal to the scripted run:
 //!
 //! 1. Each action takes effect in a nanosecond in which no other event is due.
 //! 2. Entries are only appended, so that no earlier entry changes its number or its draws.
-//! 3. The verdicts come from the plain run. The scripted run has no checkers, which would take an open fault to be permanent.
-//! 4. `stop.at` is the script's time limit. The run continues to it after the script, so that deadlines can expire.
+//! 3. The verdicts come from the plain run. The scripted run has no checkers, which would take an
+//!    open fault to be permanent.
+//! 4. `stop.at` is the script's time limit. The run continues to it after the script, so that
+//!    deadlines can expire.
 
 use std::sync::Arc;
 
@@ -66,23 +69,28 @@ pub struct ScriptFailure {
     pub at: SimTime,
     /// The panic message.
     pub message: String,
-    /// The source location as `file:line`, if the panic hook calls [`record_panic_location`](run::record_panic_location).
+    /// The source location as `file:line`, if the panic hook calls
+    /// [`record_panic_location`](run::record_panic_location).
     pub location: Option<String>,
 }
 
 /// The result of a script for one seed.
 #[derive(Clone, Debug)]
 pub struct Recording {
-    /// The scenario with the script's actions. After a failure of the script, it stops at that time.
+    /// The scenario with the script's actions. After a failure of the script, it stops at that
+    /// time.
     pub scenario: Scenario,
-    /// The fingerprint that a run of `scenario` has if the protocol is deterministic, or the failure of the script.
+    /// The fingerprint that a run of `scenario` has if the protocol is deterministic, or the
+    /// failure of the script.
     pub result: Result<u64, ScriptFailure>,
 }
 
-/// Runs a script on a scenario. `Chaos(..)` is ignored, as in a plain run. `terminal` shows the prints of third-party code.
+/// Runs a script on a scenario. `Chaos(..)` is ignored, as in a plain run. `terminal` shows the
+/// prints of third-party code.
 ///
 /// # Errors
-/// Fails if the scenario runs in real time or has an interleaving, or if the recording is too large.
+/// Fails if the scenario runs in real time or has an interleaving, or if the recording is too
+/// large.
 pub fn record(
     loader: ScenarioLoader<'_>,
     scenario: &Scenario,
@@ -143,19 +151,22 @@ impl Session {
         self.is_up(node).then(|| self.run.summary(node)).flatten()
     }
 
-    /// Returns the number of messages that a node has sent to other nodes, in all of its incarnations.
+    /// Returns the number of messages that a node has sent to other nodes, in all of its
+    /// incarnations.
     #[must_use]
     pub fn messages_from(&self, node: NodeId) -> u64 {
         self.run.messages_from(node).unwrap_or_default()
     }
 
-    /// Returns the size of a node's state in bytes, as in the `memory` gauge. Returns `None` if the node is down or its state is opaque.
+    /// Returns the size of a node's state in bytes, as in the `memory` gauge. Returns `None` if the
+    /// node is down or its state is opaque.
     #[must_use]
     pub fn state_size(&self, node: NodeId) -> Option<u64> {
         self.is_up(node).then(|| self.run.state_size(node)).flatten()
     }
 
-    /// Returns an index below `count`, which must be positive. It depends only on the seed and on the number of earlier choices.
+    /// Returns an index below `count`, which must be positive. It depends only on the seed and on
+    /// the number of earlier choices.
     pub fn choose(&mut self, count: usize) -> usize {
         let draws =
             DrawKey::new(self.scenario.seed, Purpose::Selection).at(SCRIPT_ENTITY, self.choices);
@@ -185,10 +196,12 @@ impl Session {
         self.run_until(next.map_or(deadline, |it| it.min(deadline)))
     }
 
-    /// Passes an operation in scenario syntax, such as `Append("x")`, to a node. Returns the encoded request.
+    /// Passes an operation in scenario syntax, such as `Append("x")`, to a node. Returns the
+    /// encoded request.
     ///
     /// # Errors
-    /// Fails if the operation is invalid, if the node accepts no requests, if a later entry of the workload has the same payload, or if the run has ended.
+    /// Fails if the operation is invalid, if the node accepts no requests, if a later entry of the
+    /// workload has the same payload, or if the run has ended.
     pub fn request(&mut self, node: NodeId, operation: &str) -> Result<Vec<u8>, ScriptError> {
         let at = self.run.reserve_instant()?;
         let fields = vec![
@@ -203,10 +216,12 @@ impl Session {
         self.run_until(SimTime::ZERO.after(at)).map(|()| request)
     }
 
-    /// Starts a fault in scenario syntax, such as `Crash(node: 1)`. Unless it has the field `for`, it lasts until [`Session::end`].
+    /// Starts a fault in scenario syntax, such as `Crash(node: 1)`. Unless it has the field `for`,
+    /// it lasts until [`Session::end`].
     ///
     /// # Errors
-    /// Fails if the fault is invalid, has its own start, would have no effect or must be known before the nodes boot, or if the run has ended.
+    /// Fails if the fault is invalid, has its own start, would have no effect or must be known
+    /// before the nodes boot, or if the run has ended.
     pub fn inject(&mut self, fault: &str) -> Result<FaultHandle, ScriptError> {
         if ["at", "when"].into_iter().any(|it| source_of(fault, None, &[it]).is_some()) {
             return Err(ScriptError::Unsupported(
@@ -275,7 +290,8 @@ impl Session {
         };
         let timed = with(fault, "at", at);
         parse(timed.clone()).or_else(|error| {
-            // The parser requires a restart for a lost disk, but the script has not chosen its time yet.
+            // The parser requires a restart for a lost disk, but the script has not chosen its time
+            // yet.
             let ended: Option<FaultSpec> =
                 parse(with(&timed, "for", SimDuration::from_secs(1))).ok();
             let is_open = source_of(fault, None, &["for"]).is_none();
@@ -313,7 +329,8 @@ impl Session {
                 *disk = DiskAfterCrash::Durable;
             }
         }
-        // A script that has failed leaves its faults open, which would violate liveness properties in the remaining time.
+        // A script that has failed leaves its faults open, which would violate liveness properties
+        // in the remaining time.
         let shortened =
             failure.as_ref().map(|_| at.since(SimTime::ZERO).max(SimDuration::from_nanos(1)));
 

@@ -20,7 +20,8 @@ pub fn varied_settings(scenario: &Scenario) -> Vec<&'static str> {
     eligible_settings(scenario).map(|it| it.name).collect()
 }
 
-/// Returns whether `scenario` has the protocol of `base`, apart from the settings that a search may sample.
+/// Returns whether `scenario` has the protocol of `base`, apart from the settings that a search may
+/// sample.
 pub(super) fn is_variation_of(scenario: &Scenario, base: &Scenario) -> bool {
     let [own, original] = [scenario, base].map(|scenario| {
         let mut tree = scenario.tree();
@@ -51,8 +52,9 @@ fn allows_variation(scenario: &Scenario, variation: &Variation) -> bool {
 
 /// Returns the scenario with settings and operations sampled from the seed `combination`.
 ///
-/// Each combination changes only some of the settings, as in swarm testing (Groce et al. 2012). A change
-/// is skipped if the protocol rejects it, for example because it conflicts with an earlier one.
+/// Each combination changes only some of the settings, as in swarm testing (Groce et al. 2012). A
+/// change is skipped if the protocol rejects it, for example because it conflicts with an earlier
+/// one.
 pub(super) fn sample(
     loader: ScenarioLoader<'_>,
     base: &Scenario,
@@ -122,7 +124,8 @@ fn parent<'t>(tree: &'t mut RonValue, setting: &FreeSetting) -> Option<&'t mut R
     parent_fields(setting).try_fold(tree, |parent, name| parent.field_mut(name))
 }
 
-/// Gives the settings that `current` leaves to the search their values from a `saved` failure of the same protocol.
+/// Gives the settings that `current` leaves to the search their values from a `saved` failure of
+/// the same protocol.
 pub(super) fn copy_sampled(saved: &Scenario, current: &Scenario, tree: &mut RonValue) {
     let mut sampled = saved.tree();
     let is_same = saved.protocol.entry.info.name == current.protocol.entry.info.name;

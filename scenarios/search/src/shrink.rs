@@ -1,8 +1,9 @@
 //! Minimizes a failing scenario by removing everything that the failure does not need.
 //!
-//! Random choices are keyed draws, so removing one part of a scenario does not change the choices for the rest. Most
-//! unrelated parts can therefore be removed on the first attempt. If an event caused the violation, the minimized
-//! scenario lists the required message deliveries explicitly, so that it no longer depends on network randomness.
+//! Random choices are keyed draws, so removing one part of a scenario does not change the choices
+//! for the rest. Most unrelated parts can therefore be removed on the first attempt. If an event
+//! caused the violation, the minimized scenario lists the required message deliveries explicitly,
+//! so that it no longer depends on network randomness.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
@@ -24,17 +25,19 @@ use super::policy::Policy;
 use super::reductions::{NODES_MAX, reductions};
 use super::remove_node::without_node;
 
-/// A run with at least this many steps is converted to an explicit schedule before other reductions are tried.
+/// A run with at least this many steps is converted to an explicit schedule before other reductions
+/// are tried.
 const LARGE_SCHEDULE_STEPS: usize = 100;
 
-/// A run with fewer steps than this keeps an explicit schedule only if that saves several messages, because its list of
-/// timers is harder to read than one more message.
+/// A run with fewer steps than this keeps an explicit schedule only if that saves several messages,
+/// because its list of timers is harder to read than one more message.
 const SMALL_SCHEDULE_STEPS: usize = 12;
 
 /// The number of events up to which the explanation of a run fits in the default number of rows.
 const SHORT_RUN_EVENTS: u64 = 120;
 
-/// The factor by which all times in an explicit schedule can be multiplied, so that longer timers have time to fire.
+/// The factor by which all times in an explicit schedule can be multiplied, so that longer timers
+/// have time to fire.
 const STRETCH_FACTOR: u64 = 4;
 
 /// Runs a scenario without explaining its violations.
@@ -50,10 +53,11 @@ pub struct MinimizedScenario {
     pub runs: u64,
     /// The number of messages received before the violation.
     pub deliveries: u64,
-    /// Whether no further reduction applies. If false, minimization stopped early, but the scenario still reproduces
-    /// the failure.
+    /// Whether no further reduction applies. If false, minimization stopped early, but the scenario
+    /// still reproduces the failure.
     pub is_minimal: bool,
-    /// The failure that the scenario reproduces. It may need fewer classes of fault than the original one.
+    /// The failure that the scenario reproduces. It may need fewer classes of fault than the
+    /// original one.
     pub failure: Failure,
     pub(super) tree: RonValue,
 }
@@ -65,8 +69,8 @@ impl MinimizedScenario {
         self.format(&self.tree)
     }
 
-    /// Returns the contents of a scenario file that will be saved in `directory`, which must exist. File references are
-    /// made relative to that directory.
+    /// Returns the contents of a scenario file that will be saved in `directory`, which must exist.
+    /// File references are made relative to that directory.
     #[must_use]
     pub fn text_in(&self, directory: &Path) -> String {
         self.format(&self.tree.map_file_names(&|file| file.path_from(directory)))
@@ -89,9 +93,11 @@ pub type ProgressCallback<'p> = dyn Fn() -> ControlFlow<()> + Sync + 'p;
 pub struct ShrinkOptions<'k> {
     /// Maximum number of runs. Default: 10,000.
     pub runs_max: u64,
-    /// The failures that are already minimized. The minimization stops if its failure turns out to be one of them.
+    /// The failures that are already minimized. The minimization stops if its failure turns out to
+    /// be one of them.
     pub known: &'k [Failure],
-    /// Whether the minimized scenario must not delay messages or timers, because the protocol may rely on their timing.
+    /// Whether the minimized scenario must not delay messages or timers, because the protocol may
+    /// rely on their timing.
     pub keeps_timing: bool,
 }
 
@@ -101,7 +107,8 @@ impl Default for ShrinkOptions<'_> {
     }
 }
 
-/// Minimizes a scenario while preserving `failure`, which can turn out to need fewer classes of fault.
+/// Minimizes a scenario while preserving `failure`, which can turn out to need fewer classes of
+/// fault.
 ///
 /// `progress` is called before each run and can stop the minimization.
 #[must_use]
@@ -138,7 +145,8 @@ pub fn shrink(
     tree = shrinker.stop_after_violation(&tree).unwrap_or(tree);
     tree = shrinker.pin_draws(&tree).unwrap_or(tree);
     tree = shrinker.pin_fault_targets(&tree).unwrap_or(tree);
-    // A program allows only a few hundred runs, so its faults come first, and a long schedule is never made explicit.
+    // A program allows only a few hundred runs, so its faults come first, and a long schedule is
+    // never made explicit.
     let is_program = Policy::of(scenario).has_processes;
     if is_program {
         shrinker.remove_faults(&mut tree);
@@ -195,8 +203,8 @@ pub fn shrink(
 }
 
 impl ScenarioLoader<'_> {
-    /// Removes `about` and the `where` conditions of the remaining assertions. Also removes `params`, whose values are
-    /// already substituted, unless an assertion refers to them.
+    /// Removes `about` and the `where` conditions of the remaining assertions. Also removes
+    /// `params`, whose values are already substituted, unless an assertion refers to them.
     fn without_params(&self, mut tree: RonValue) -> RonValue {
         let remove_field = |tree: &RonValue, name: &str| {
             let mut tree = tree.clone();
@@ -225,8 +233,8 @@ pub(super) struct Shrinker<'s> {
     pub(super) loader: ScenarioLoader<'s>,
     pub(super) failure: Failure,
     known: &'s [Failure],
-    /// The hash of each tested candidate, and whether it reproduced the failure. Hashes save memory, because scenarios
-    /// can be large.
+    /// The hash of each tested candidate, and whether it reproduced the failure. Hashes save
+    /// memory, because scenarios can be large.
     tested: BTreeMap<u64, bool>,
     pub(super) constraints: Constraints,
     runs: u64,
@@ -246,7 +254,8 @@ impl Shrinker<'_> {
             self.reduce(&mut tree);
             self.reduce_deliveries(&mut tree);
         }
-        // Try an explicit schedule again. Even if that failed for the original run, it may work for the reduced run.
+        // Try an explicit schedule again. Even if that failed for the original run, it may work for
+        // the reduced run.
         let is_small = self.schedule_of(&tree).is_some_and(|it| it.len() < SMALL_SCHEDULE_STEPS);
         let mut explicit = tree.clone();
         if self.reduce_schedule(&mut explicit, 0, &[STRETCH_FACTOR, 1]) {
@@ -263,7 +272,8 @@ impl Shrinker<'_> {
         tree
     }
 
-    /// Removes the faults that the failure does not need: first half of them at a time, then a quarter, and so on.
+    /// Removes the faults that the failure does not need: first half of them at a time, then a
+    /// quarter, and so on.
     fn remove_faults(&mut self, tree: &mut RonValue) -> Option<()> {
         let mut size = self.loader.read(tree)?.faults.len();
         while size > 1 {
@@ -280,7 +290,8 @@ impl Shrinker<'_> {
         Some(())
     }
 
-    /// Removes a fault that only makes another one appear necessary. Reductions keep it, because they preserve the classes of fault.
+    /// Removes a fault that only makes another one appear necessary. Reductions keep it, because
+    /// they preserve the classes of fault.
     fn without_redundant_fault(&mut self, tree: &RonValue) -> Option<RonValue> {
         let scenario = self
             .loader
@@ -326,8 +337,8 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Finds the protocol settings that the run's warnings depend on, and makes them explicit. The minimized scenario
-    /// then shows these settings even if they have their default values.
+    /// Finds the protocol settings that the run's warnings depend on, and makes them explicit. The
+    /// minimized scenario then shows these settings even if they have their default values.
     fn show_implicated_settings(&self, tree: &mut RonValue) {
         let Some(scenario) = self.loader.read(tree) else {
             return;
@@ -348,7 +359,8 @@ impl Shrinker<'_> {
             return None;
         }
         let scenario = self.loader.read(tree)?;
-        // Try only the nodes with the highest IDs. If none of them can be removed, the others rarely can.
+        // Try only the nodes with the highest IDs. If none of them can be removed, the others
+        // rarely can.
         let all = (0..scenario.nodes).rev().take(NODES_MAX);
         let mut smaller = all.filter_map(|node| Some((node, without_node(&scenario, node)?)));
         smaller.clone().find_map(|(_, tree)| self.test_candidate(&tree)).or_else(|| {
@@ -363,7 +375,8 @@ impl Shrinker<'_> {
         })
     }
 
-    /// Returns the number of messages received before the violation, or `None` if the scenario is invalid.
+    /// Returns the number of messages received before the violation, or `None` if the scenario is
+    /// invalid.
     pub(super) fn count_deliveries(&mut self, tree: &RonValue) -> Option<u64> {
         let mut scenario = self.loader.read(tree)?;
         self.runs += u64::from(!self.should_stop());
@@ -390,8 +403,8 @@ impl Shrinker<'_> {
         self.is_stopped || self.runs >= self.runs_max
     }
 
-    /// Tests a candidate and returns its parsed tree if it reproduces the failure. Returns `None` for a candidate that
-    /// was already tested.
+    /// Tests a candidate and returns its parsed tree if it reproduces the failure. Returns `None`
+    /// for a candidate that was already tested.
     pub(super) fn test_candidate(&mut self, tree: &RonValue) -> Option<RonValue> {
         let mut hasher = StableHasher::default();
         hasher.write_bytes(tree.without_defaults().to_line().as_bytes());
@@ -404,8 +417,8 @@ impl Shrinker<'_> {
         failed
     }
 
-    /// Allows candidates that reproduced the failure to be tested again. Call this after abandoning a sequence of
-    /// reductions.
+    /// Allows candidates that reproduced the failure to be tested again. Call this after abandoning
+    /// a sequence of reductions.
     pub(super) fn backtrack(&mut self) {
         self.tested.retain(|_, failed| !*failed);
     }
@@ -417,8 +430,8 @@ impl Shrinker<'_> {
         (is_match && self.constraints.allow(&scenario, &run)).then(|| scenario.tree())
     }
 
-    /// Tests a candidate that has the same steps as the current scenario. It is the same failure even if it needs fewer classes
-    /// of fault, because the others only affected the timing.
+    /// Tests a candidate that has the same steps as the current scenario. It is the same failure
+    /// even if it needs fewer classes of fault, because the others only affected the timing.
     pub(super) fn test_equivalent(&mut self, tree: &RonValue) -> Option<RonValue> {
         let scenario = self.loader.read(tree)?;
         let run = self
@@ -448,7 +461,8 @@ impl Shrinker<'_> {
         matching.find_map(|result| result.violating_event())
     }
 
-    /// Moves the stop time to just after the violation. Returns `None` if no event caused the failure.
+    /// Moves the stop time to just after the violation. Returns `None` if no event caused the
+    /// failure.
     pub(super) fn stop_after_violation(&mut self, tree: &RonValue) -> Option<RonValue> {
         let scenario = self.loader.read(tree)?;
         let run = self.run(&scenario, false)?;
@@ -456,8 +470,8 @@ impl Shrinker<'_> {
         self.with_stop_time(tree, violation.at.as_nanos() + 1)
     }
 
-    /// Halves the stop time repeatedly while a liveness violation persists. Skips scenarios with faults, which need
-    /// time to end.
+    /// Halves the stop time repeatedly while a liveness violation persists. Skips scenarios with
+    /// faults, which need time to end.
     fn halve_stop_time(&mut self, tree: &RonValue) -> Option<RonValue> {
         let scenario = self.loader.read(tree)?;
         if !self.failure.is_liveness() || !scenario.faults.is_empty() {
@@ -472,7 +486,8 @@ impl Shrinker<'_> {
         Some(self.halve_stop_time(&halved).unwrap_or(halved))
     }
 
-    /// Sets the stop time to `nanos`, rounded up to two significant digits, if the failure persists.
+    /// Sets the stop time to `nanos`, rounded up to two significant digits, if the failure
+    /// persists.
     fn with_stop_time(&mut self, tree: &RonValue, nanos: u64) -> Option<RonValue> {
         let unit = 10_u64.pow(nanos.ilog10().saturating_sub(1));
         let end = SimDuration::from_nanos(nanos.next_multiple_of(unit));
@@ -481,8 +496,8 @@ impl Shrinker<'_> {
         self.test_candidate(&tree)
     }
 
-    /// Resets the seed to its default, if the failure persists. If the protocol has random timeouts, the failure
-    /// depends on the seed, so a second attempt uses an explicit schedule.
+    /// Resets the seed to its default, if the failure persists. If the protocol has random
+    /// timeouts, the failure depends on the seed, so a second attempt uses an explicit schedule.
     fn without_seed(&mut self, tree: &RonValue) -> Option<RonValue> {
         let remove_seed = |mut tree: RonValue| {
             tree.set("seed", RonValue::Default(Box::new(RonValue::Leaf("0".to_owned()))));
@@ -506,14 +521,16 @@ impl Shrinker<'_> {
         self.test_candidate(&tree)
     }
 
-    /// Makes the draws of each entry independent of the edits that follow. Faults get the nodes and times that were sampled,
-    /// and workload entries that have an earlier twin get the number of their stream. Returns `None` if the failure disappears.
+    /// Makes the draws of each entry independent of the edits that follow. Faults get the nodes and
+    /// times that were sampled, and workload entries that have an earlier twin get the number of
+    /// their stream. Returns `None` if the failure disappears.
     fn pin_draws(&mut self, tree: &RonValue) -> Option<RonValue> {
         let scenario = self.loader.read(tree)?;
         let timed =
             self.replace_triggers_with_times(tree, |it| matches!(it, TriggerSpec::Between(..)));
         let timed = timed.and_then(|it| self.loader.read(&it));
-        // A fault with several targets samples a time for each, so that it may have to keep its range.
+        // A fault with several targets samples a time for each, so that it may have to keep its
+        // range.
         timed.iter().chain([&scenario]).find_map(|edited| {
             let mut tree = edited.with_edited_faults(|number, fault| {
                 fault.kind = with_sampled_nodes(&scenario, number as usize);
@@ -530,8 +547,8 @@ impl Shrinker<'_> {
         })
     }
 
-    /// Replaces each trigger that `is_selected` accepts with the time at which its fault first fired. Returns `None` if
-    /// no such fault fired.
+    /// Replaces each trigger that `is_selected` accepts with the time at which its fault first
+    /// fired. Returns `None` if no such fault fired.
     pub(super) fn replace_triggers_with_times(
         &mut self,
         tree: &RonValue,
@@ -564,8 +581,8 @@ impl Shrinker<'_> {
         changed.then_some(tree)
     }
 
-    /// Replaces `node: All` in each fault with the nodes that the fault affected, so that later reductions cannot
-    /// retarget it.
+    /// Replaces `node: All` in each fault with the nodes that the fault affected, so that later
+    /// reductions cannot retarget it.
     fn pin_fault_targets(&mut self, tree: &RonValue) -> Option<RonValue> {
         let mut scenario = self.loader.read(tree)?;
         scenario.trace = Level::Messages;
@@ -578,7 +595,8 @@ impl Shrinker<'_> {
         }
         let mut changed = false;
         let tree = scenario.with_edited_faults(|number, fault| {
-            // A partition affects the links to other nodes, so the trace does not identify its targets.
+            // A partition affects the links to other nodes, so the trace does not identify its
+            // targets.
             let is_partition = fault.kind.traits().is_partition;
             let mut affected = targets.remove(&number);
             if is_partition {

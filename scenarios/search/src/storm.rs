@@ -1,5 +1,5 @@
-//! Fault storms: the same fault repeated many times in one run, to trigger bugs that need several events in a specific
-//! order.
+//! Fault storms: the same fault repeated many times in one run, to trigger bugs that need several
+//! events in a specific order.
 
 use format::FaultFamily::{Partitions, Pauses, Restarts};
 use format::{FaultFamily, NodeSet, TriggerEvent, TriggerSpec};
@@ -10,8 +10,8 @@ use super::perturbation::Perturbation;
 use super::rng::FaultRng;
 
 impl Chaos {
-    /// Generates a storm: a fault that fires again after every few events of one kind. Most storms also raise message
-    /// latencies to about the length of the protocol's timers.
+    /// Generates a storm: a fault that fires again after every few events of one kind. Most storms
+    /// also raise message latencies to about the length of the protocol's timers.
     ///
     /// Returns `None` if no repeatable fault family is enabled or no event can serve as a trigger.
     pub(super) fn generate_storm(&self, rng: &mut FaultRng) -> Option<Perturbation> {
@@ -22,7 +22,8 @@ impl Chaos {
         }
         let mut perturbation = Perturbation::default();
         self.add_fault_series(&faults, rng, &mut perturbation);
-        // Some bugs need two kinds of fault, such as one node losing state while another misses a message.
+        // Some bugs need two kinds of fault, such as one node losing state while another misses a
+        // message.
         if rng.one_in(4) {
             self.add_fault_series(&faults, rng, &mut perturbation);
         }
@@ -38,7 +39,8 @@ impl Chaos {
         Some(perturbation)
     }
 
-    /// Adds a series of identical faults, triggered at evenly spaced counts of one kind of event, or by random sends.
+    /// Adds a series of identical faults, triggered at evenly spaced counts of one kind of event,
+    /// or by random sends.
     fn add_fault_series(
         &self,
         faults: &[FaultFamily],
@@ -77,7 +79,8 @@ impl Chaos {
                     count,
                 },
             });
-            // An event on any node can trigger an isolation. A crash or pause targets the node where the event occurs.
+            // An event on any node can trigger an isolation. A crash or pause targets the node
+            // where the event occurs.
             let fault = match (fault, target_mark) {
                 (Restarts, _) => crash(NodeSet::All),
                 (Pauses, _) => pause(NodeSet::All),

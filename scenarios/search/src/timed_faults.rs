@@ -1,7 +1,8 @@
 //! Generates the random faults of a [black box](kernel::protocol_spec::ProtocolInfo::is_black_box).
 //!
-//! Its messages reveal nothing about its state, so most faults start at random times, as with a Jepsen nemesis. They end with the main
-//! workload, which leaves the rest of the run for recovery and final reads. The others aim at the startup, at a sync or at a mark of the scenario.
+//! Its messages reveal nothing about its state, so most faults start at random times, as with a
+//! Jepsen nemesis. They end with the main workload, which leaves the rest of the run for recovery
+//! and final reads. The others aim at the startup, at a sync or at a mark of the scenario.
 
 use std::ops::Range;
 
@@ -18,13 +19,15 @@ use super::perturbation::Perturbation;
 use super::rng::FaultRng;
 
 const MILLISECOND: u64 = 1_000_000;
-/// Maximum number of faults of one family in a short run. A longer run can have one in each `SLOT_MIN`.
+/// Maximum number of faults of one family in a short run. A longer run can have one in each
+/// `SLOT_MIN`.
 const SERIES_MAX: u64 = 3;
 const SLOT_MIN: u64 = 2_000 * MILLISECOND;
 
 #[derive(Clone, Debug)]
 pub(super) struct TimedFaults {
-    /// The period of the first workload entry that has an end, or else the first half of the run, in nanoseconds.
+    /// The period of the first workload entry that has an end, or else the first half of the run,
+    /// in nanoseconds.
     window: Range<u64>,
     nodes: u32,
     /// The nodes that are not clients, or all nodes if each one accepts requests.
@@ -65,7 +68,8 @@ impl TimedFaults {
         }
     }
 
-    /// Returns whether a fault started after the window, because its mark came late. It would leave no time for recovery.
+    /// Returns whether a fault started after the window, because its mark came late. It would leave
+    /// no time for recovery.
     pub(super) fn is_late(&self, fault: &FaultReport) -> bool {
         fault.first.is_some_and(|it| it.at.as_nanos() > self.window.end)
     }
@@ -115,7 +119,8 @@ impl TimedFaults {
             let longest = (slot - offset) >> halvings;
             let duration = round_duration((longest - rng.below(longest / 2)).max(1));
             let start = self.window.start + index * slot / MILLISECOND * MILLISECOND + offset;
-            // The node that last logged a line such as "became leader" is a better target than a random one.
+            // The node that last logged a line such as "became leader" is a better target than a
+            // random one.
             let roles = Vec::from_iter(self.marks.iter().filter(|it| Some(it.0) != self.sync_mark));
             let mark = match roles.get(rng.index(&roles)) {
                 Some(role) if rng.one_in(2) => Some(role.0),
@@ -184,7 +189,8 @@ impl TimedFaults {
             (FaultFamily::Crashes, _) => return Some(crash(one)),
             (FaultFamily::Restarts, 0) => FaultKind::Kill { node },
             (FaultFamily::Restarts, _) => crash(node).kind,
-            // A client that pauses while it holds a lease or a lock is a classic cause of lost updates.
+            // A client that pauses while it holds a lease or a lock is a classic cause of lost
+            // updates.
             (FaultFamily::Pauses, 0 | 1) if mark.is_none() => {
                 pause(NodeSet::One(*self.clients.get(rng.index(&self.clients))?)).kind
             }

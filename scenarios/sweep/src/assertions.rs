@@ -54,8 +54,8 @@ pub struct SweepAssertionResult {
 
 /// Evaluates a complete sweep.
 ///
-/// First checks that each point reached every goal in at least one run. Then evaluates the sweep assertions on the base
-/// scenario, or on the first variant if the base scenario was not run.
+/// First checks that each point reached every goal in at least one run. Then evaluates the sweep
+/// assertions on the base scenario, or on the first variant if the base scenario was not run.
 #[must_use]
 pub fn evaluate_assertions(
     description: &SweepDescription,
@@ -100,8 +100,8 @@ fn inconclusive(text: &str, detail: impl Into<String>) -> SweepAssertionResult {
     }
 }
 
-/// Reports each goal that was missed by all runs of at least one sweep point. Goals are `sometimes` assertions and
-/// expected violations.
+/// Reports each goal that was missed by all runs of at least one sweep point. Goals are `sometimes`
+/// assertions and expected violations.
 fn missed_goals(
     description: &SweepDescription,
     points: &[SweepPoint<'_>],
@@ -296,8 +296,9 @@ impl Evaluator<'_> {
         self.check_exponents(series, param, skipped, [low, high])
     }
 
-    /// Checks the exponent of each series against the bounds and reports the worst one. If an exact formula matches the
-    /// series, the exponent is the degree of that formula. If none matches, it is the slope of a log-log fit.
+    /// Checks the exponent of each series against the bounds and reports the worst one. If an exact
+    /// formula matches the series, the exponent is the degree of that formula. If none matches, it
+    /// is the slope of a log-log fit.
     fn check_exponents(
         &self,
         series: Vec<(String, Vec<(f64, f64)>)>,
@@ -346,9 +347,9 @@ impl Evaluator<'_> {
     }
 }
 
-/// Describes the growth of a series. Prefers an exact formula that matches all points, then a power law or common
-/// complexity class that fits well. If neither exists, the description states that nothing fits. Returns `None` if
-/// there are fewer than two points.
+/// Describes the growth of a series. Prefers an exact formula that matches all points, then a power
+/// law or common complexity class that fits well. If neither exists, the description states that
+/// nothing fits. Returns `None` if there are fewer than two points.
 #[must_use]
 pub fn describe_fit(
     series: &str,
@@ -417,8 +418,8 @@ mod tests {
         RunRow::parse(&line).unwrap()
     }
 
-    /// Builds a table with two values of k. Each point has one run with k n^2 messages and a ratio that decreases with
-    /// n, and one run with no message count.
+    /// Builds a table with two values of k. Each point has one run with k n^2 messages and a ratio
+    /// that decreases with n, and one run with no message count.
     fn table() -> Vec<RunRow> {
         let mut rows = Vec::new();
         for (index, (n, k)) in

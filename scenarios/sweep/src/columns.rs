@@ -7,14 +7,16 @@ use run::Run;
 use run::metrics::GAUGE_STATISTICS;
 use serde::{Deserialize, Serialize};
 
-/// Column of the messages per request that the links add to those of the protocol: acknowledgments, retransmissions and
-/// forwarded messages. The value is negative if the links combine messages.
+/// Column of the messages per request that the links add to those of the protocol: acknowledgments,
+/// retransmissions and forwarded messages. The value is negative if the links combine messages.
 pub const LINK_OVERHEAD: &str = "link_overhead";
 
-/// Column of the operations that a measured ratio or latency omits, because they did not finish. Only runs with such operations have it.
+/// Column of the operations that a measured ratio or latency omits, because they did not finish.
+/// Only runs with such operations have it.
 pub const UNFINISHED: &str = "unfinished";
 
-/// Column of the longest wait of a closed-loop client. Only runs in which clients were blocked have it.
+/// Column of the longest wait of a closed-loop client. Only runs in which clients were blocked have
+/// it.
 pub const BLOCKED: &str = "blocked_ns";
 
 /// The statistics that a row records for each distribution.
@@ -71,7 +73,8 @@ impl Column {
         Column::new(&expr, TimeWindow::WholeRun, unit)
     }
 
-    /// Returns the names of the columns with the lowest and the highest possible value. Only runs with a doubt have them.
+    /// Returns the names of the columns with the lowest and the highest possible value. Only runs
+    /// with a doubt have them.
     pub(super) fn range_names(&self) -> [String; 2] {
         ["low", "high"].map(|end| format!("{}_{end}", self.name))
     }
@@ -85,8 +88,8 @@ impl Column {
     }
 }
 
-/// Returns every column that the rows of a scenario can have. A distribution or gauge is in the rows only if it is
-/// measured.
+/// Returns every column that the rows of a scenario can have. A distribution or gauge is in the
+/// rows only if it is measured.
 pub(super) fn metric_columns(scenario: &Scenario) -> Vec<Column> {
     let mut columns = vec![Column::of_metric(LINK_OVERHEAD, None, MetricUnit::Number)];
     for info in available_metrics(scenario.port_metrics()) {
@@ -102,7 +105,8 @@ pub(super) fn metric_columns(scenario: &Scenario) -> Vec<Column> {
     columns
 }
 
-/// Returns the column, the expression and the time window of each extra column and each enabled metric assertion.
+/// Returns the column, the expression and the time window of each extra column and each enabled
+/// metric assertion.
 pub(super) fn expression_columns(
     scenario: &Scenario,
 ) -> impl Iterator<Item = (Column, &MetricExpr, TimeWindow)> {
@@ -118,7 +122,8 @@ pub(super) fn expression_columns(
     extra.map(move |(expr, unit)| (Column::new(expr, window, *unit), expr, window)).chain(asserted)
 }
 
-/// Returns the columns of the sweep assertions whose value in a run is in doubt, each with its range.
+/// Returns the columns of the sweep assertions whose value in a run is in doubt, each with its
+/// range.
 pub(super) fn doubtful_columns(
     scenario: &Scenario,
     run: &Run,

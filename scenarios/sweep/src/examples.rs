@@ -1,4 +1,5 @@
-//! Example runs of a sweep. For each point, one passing and one non-passing run are saved as scenario files.
+//! Example runs of a sweep. For each point, one passing and one non-passing run are saved as
+//! scenario files.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};

@@ -11,12 +11,13 @@ use run::{Replications, Run};
 use super::plan::{Plan, PlannedRun};
 use super::row::RunRow;
 
-/// Executes the runs at the given plan indices, at most `jobs` at a time. `on_row` receives the rows in the order of
-/// `indices`, regardless of completion order. If `on_row` returns `Break`, runs in progress finish and their results
-/// are discarded.
+/// Executes the runs at the given plan indices, at most `jobs` at a time. `on_row` receives the
+/// rows in the order of `indices`, regardless of completion order. If `on_row` returns `Break`,
+/// runs in progress finish and their results are discarded.
 ///
-/// The jobs share one memory budget, which is `stop.memory`. A run that exceeds its share is repeated with a larger one, while
-/// fewer other runs execute. The rows therefore do not depend on `jobs`.
+/// The jobs share one memory budget, which is `stop.memory`. A run that exceeds its share is
+/// repeated with a larger one, while fewer other runs execute. The rows therefore do not depend on
+/// `jobs`.
 ///
 /// # Errors
 /// Returns the rendered diagnostics if the scenario of a run is invalid.
@@ -36,7 +37,8 @@ pub fn execute(
     let budget = &budget;
     let scenarios = &ScenarioCache::default();
     let worker = || {
-        // The runs of a point differ only in their seed, so reuse the resolved scenario and the engine.
+        // The runs of a point differ only in their seed, so reuse the resolved scenario and the
+        // engine.
         let mut previous = None;
         let mut cached = None::<Replications>;
         let mut names = Arc::default();
@@ -51,7 +53,8 @@ pub fn execute(
                 shares = budget.total.div_ceil(plan.concurrency_max(planned));
             }
             loop {
-                // The reservation also covers the scenario, whose overlay can be larger than the nodes.
+                // The reservation also covers the scenario, whose overlay can be larger than the
+                // nodes.
                 let _reservation = budget.reserve(shares);
                 let mut replications = match cached.take().and_then(|it| it.with_seed(planned.seed))
                 {
@@ -87,8 +90,8 @@ pub fn execute(
     outcome
 }
 
-/// The most recently resolved scenario, with its point and variant. A job drops its own copy after a large run, and parsing a
-/// topology file again can cost more than the run.
+/// The most recently resolved scenario, with its point and variant. A job drops its own copy after
+/// a large run, and parsing a topology file again can cost more than the run.
 #[derive(Default)]
 struct ScenarioCache(Mutex<Option<((usize, usize), Scenario)>>);
 
@@ -141,7 +144,8 @@ impl Budget {
         Reservation(self, shares)
     }
 
-    /// Executes a run within `shares`. Returns `None` if it needs more, unless it has the whole budget.
+    /// Executes a run within `shares`. Returns `None` if it needs more, unless it has the whole
+    /// budget.
     fn run_within(&self, shares: u64, replications: &mut Replications) -> Option<Run> {
         if shares == self.total {
             return Some(replications.run());

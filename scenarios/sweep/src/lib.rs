@@ -1,4 +1,5 @@
-//! Parameter sweeps: runs every point of a parameter grid with several seeds, on one core or across many machines.
+//! Parameter sweeps: runs every point of a parameter grid with several seeds, on one core or across
+//! many machines.
 //!
 //! ```text
 //! file ──plan──▶ Plan: runs in order, each with its id ──execute──▶ rows ──ShardFile──▶ part-<i>-of-<n>.jsonl
@@ -6,14 +7,15 @@
 //!                           runs.jsonl, runs.csv, sweep.json ◀──write_results── all rows, in the order of the plan
 //! ```
 //!
-//! **Invariant:** the merged output is byte-identical for any number of shards, any execution order, and any sequence
-//! of kills and retries. This holds because every stage is a pure function of its inputs. A run ID is a hash of
-//! everything the run depends on. A run's seed is derived from the base seed, the point and the replicate number. Shard
-//! files are append-only, and all later output is computed from their rows.
+//! **Invariant:** the merged output is byte-identical for any number of shards, any execution
+//! order, and any sequence of kills and retries. This holds because every stage is a pure function
+//! of its inputs. A run ID is a hash of everything the run depends on. A run's seed is derived from
+//! the base seed, the point and the replicate number. Shard files are append-only, and all later
+//! output is computed from their rows.
 //!
-//! Results also depend on the build of the executable. Run IDs do not include the build, so that directory names
-//! survive a rebuild. Instead, each row in a shard file records the build that produced it, and a resumed sweep reuses
-//! only rows from the current build.
+//! Results also depend on the build of the executable. Run IDs do not include the build, so that
+//! directory names survive a rebuild. Instead, each row in a shard file records the build that
+//! produced it, and a resumed sweep reuses only rows from the current build.
 
 mod assertions;
 mod columns;

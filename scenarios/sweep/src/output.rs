@@ -23,7 +23,8 @@ pub struct SweepResults {
     pub document: Value,
 }
 
-/// Evaluates the sweep assertions and writes `runs.jsonl`, `runs.csv`, `points.csv` and `sweep.json` to `directory`.
+/// Evaluates the sweep assertions and writes `runs.jsonl`, `runs.csv`, `points.csv` and
+/// `sweep.json` to `directory`.
 ///
 /// # Errors
 /// Returns any I/O error, with the path in its message.
@@ -122,8 +123,8 @@ fn split_columns<'r>(columns: &[&'r str]) -> (Vec<&'r str>, Vec<&'r str>) {
     (params[LEADING_COLUMNS.len()..].to_vec(), metrics)
 }
 
-/// Returns a JSON summary of each point: verdict counts, unmet assertions with their seeds, and the mean of each
-/// metric.
+/// Returns a JSON summary of each point: verdict counts, unmet assertions with their seeds, and the
+/// mean of each metric.
 #[must_use]
 pub fn point_summaries(description: &SweepDescription, rows: &[RunRow]) -> Value {
     let (_, metrics) = split_columns(&all_columns(rows));
@@ -200,7 +201,8 @@ fn points_csv(rows: &[RunRow], columns: &[&str]) -> csv::Result<csv::Writer<Vec<
     Ok(table)
 }
 
-/// Returns the cells of one `points.csv` line, starting at the `metric` column. Returns `None` if there are no samples.
+/// Returns the cells of one `points.csv` line, starting at the `metric` column. Returns `None` if
+/// there are no samples.
 fn statistics_cells(
     point: &SweepPoint<'_>,
     metric: &str,

@@ -1,5 +1,5 @@
-//! A list of short strings in a shared buffer. For a short run, allocating one `String` per table cell would take
-//! longer than the simulation.
+//! A list of short strings in a shared buffer. For a short run, allocating one `String` per table
+//! cell would take longer than the simulation.
 
 use std::fmt::{Display, Write};
 

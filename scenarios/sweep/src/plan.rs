@@ -1,4 +1,5 @@
-//! Expands a scenario file into a list of runs. The same file and overrides always produce the same list.
+//! Expands a scenario file into a list of runs. The same file and overrides always produce the same
+//! list.
 
 mod description;
 
@@ -83,8 +84,8 @@ pub fn directory(description: &SweepDescription) -> PathBuf {
     format!("{}/sweep-{hash}", description.scenario).into()
 }
 
-/// Builds the sweep plan for a scenario file. `variants` lists variant names, where `None` is the base scenario. The
-/// axis overrides are added to `sources`.
+/// Builds the sweep plan for a scenario file. `variants` lists variant names, where `None` is the
+/// base scenario. The axis overrides are added to `sources`.
 ///
 /// # Errors
 /// Returns the diagnostics if the file or one of its points is invalid.
@@ -141,8 +142,8 @@ pub fn plan(
     Ok(plan)
 }
 
-/// Adds the metrics requested in `overrides` to those listed in the file. Returns the expressions that need their own
-/// column, with their locations.
+/// Adds the metrics requested in `overrides` to those listed in the file. Returns the expressions
+/// that need their own column, with their locations.
 fn add_requested_metrics(
     sources: &Sources,
     overrides: &Overrides,
@@ -304,7 +305,8 @@ fn with_axis_overrides(overrides: &Overrides, settings: &[AxisOverride]) -> Over
     point_overrides
 }
 
-/// Adds a note with the point's axis values to each diagnostic, because a diagnostic may apply only to that point.
+/// Adds a note with the point's axis values to each diagnostic, because a diagnostic may apply only
+/// to that point.
 fn annotate_with_point(
     diagnostics: Vec<Diagnostic>,
     point: &[(String, String)],
@@ -327,7 +329,8 @@ impl Plan {
         expressions: &[(MetricExpr, format::SourceSpan)],
         registry: &[RegistryEntry],
     ) -> Result<(), Vec<Diagnostic>> {
-        // Variants can have different protocols, and only one of them needs to send a requested message kind.
+        // Variants can have different protocols, and only one of them needs to send a requested
+        // message kind.
         let mut kind_checks = vec![Ok(()); expressions.len()];
         let mut hash = StableHasher::default();
         let mut inputs = vec![StableHasher::default(); self.points.len()];
@@ -415,7 +418,8 @@ impl Plan {
             })?;
         }
         self.description.select_reported(base);
-        // Measured metrics and theoretical predictions appear in the rows, so the hash includes them.
+        // Measured metrics and theoretical predictions appear in the rows, so the hash includes
+        // them.
         for text in self.description.expect.iter().chain(&base.sweep.measure) {
             hash.write_bytes(text.as_bytes());
         }
@@ -495,13 +499,14 @@ impl Plan {
         self.theory.get(index).map_or(&[], Vec::as_slice)
     }
 
-    /// Returns how many runs like this one can execute concurrently before their [`Scenario::unmeasured_memory`] exceeds `stop.memory`.
+    /// Returns how many runs like this one can execute concurrently before their
+    /// [`Scenario::unmeasured_memory`] exceeds `stop.memory`.
     pub(super) fn concurrency_max(&self, run: &PlannedRun) -> u64 {
         self.concurrency_max[run.point * self.variants.len() + run.variant].max(1)
     }
 
-    /// Returns the axis values of a run as assignments such as `n=4`: first the parameters (for `-p`), then the fields
-    /// (for `--set`).
+    /// Returns the axis values of a run as assignments such as `n=4`: first the parameters (for
+    /// `-p`), then the fields (for `--set`).
     #[must_use]
     pub fn assignments(&self, run: &PlannedRun) -> [Vec<String>; 2] {
         let mut values = [vec![], vec![]];
@@ -518,8 +523,8 @@ impl Plan {
     }
 }
 
-/// Finds an axis whose parameter has a different value in `scenario` than in `point`. String values are not compared,
-/// because resolving the scenario evaluates them and may change their text.
+/// Finds an axis whose parameter has a different value in `scenario` than in `point`. String values
+/// are not compared, because resolving the scenario evaluates them and may change their text.
 fn find_overridden_axis<'a>(
     axes: &'a [format::SweepAxis],
     point: &[(String, String)],
@@ -537,8 +542,8 @@ fn find_overridden_axis<'a>(
     })
 }
 
-/// Computes a run ID by hashing the scenario identity (which includes the variant and all parameters), the seed and the
-/// model version.
+/// Computes a run ID by hashing the scenario identity (which includes the variant and all
+/// parameters), the seed and the model version.
 fn run_id(identity: StableHasher, seed: u64) -> u64 {
     let mut hasher = identity;
     hasher.write_word(seed);
@@ -546,8 +551,8 @@ fn run_id(identity: StableHasher, seed: u64) -> u64 {
     hasher.finish()
 }
 
-/// Derives the seed of a run. The seed does not depend on the variant, so variants are compared on common random
-/// numbers. The seed has 53 bits, so an `f64` represents it exactly.
+/// Derives the seed of a run. The seed does not depend on the variant, so variants are compared on
+/// common random numbers. The seed has 53 bits, so an `f64` represents it exactly.
 fn derive_seed(base_seed: u64, point: &[(String, String)], replicate: u32) -> u64 {
     let mut hasher = StableHasher::default();
     hasher.write_word(base_seed);

@@ -62,7 +62,8 @@ impl SweepPoint<'_> {
         RunRow::numbers(&self.rows, column)
     }
 
-    /// Returns the numeric values of several columns. Processes the rows in chunks that fit in the CPU cache.
+    /// Returns the numeric values of several columns. Processes the rows in chunks that fit in the
+    /// CPU cache.
     pub(super) fn columns(&self, names: &[&str]) -> Vec<Vec<f64>> {
         let mut columns = vec![Vec::new(); names.len()];
         for rows in self.rows.chunks(128) {
@@ -92,7 +93,8 @@ impl SweepPoint<'_> {
     }
 }
 
-/// Computes a statistic, using the nearest-rank method for percentiles. Returns `None` if `numbers` is empty.
+/// Computes a statistic, using the nearest-rank method for percentiles. Returns `None` if `numbers`
+/// is empty.
 #[must_use]
 pub fn statistic(numbers: &[f64], statistic: Statistic) -> Option<f64> {
     match statistic {

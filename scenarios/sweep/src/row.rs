@@ -25,8 +25,8 @@ pub(super) const LEADING_COLUMNS: [&str; 6] =
     ["run", "point", "replicate", "seed", "variant", "protocol"];
 /// First column after the parameters.
 pub(super) const VERDICT: &str = "verdict";
-/// Column that lists the `sometimes` goals and expected violations that the run did not reach. Each point must reach
-/// every goal in at least one run.
+/// Column that lists the `sometimes` goals and expected violations that the run did not reach. Each
+/// point must reach every goal in at least one run.
 pub(super) const UNREACHED: &str = "unreached";
 /// Column of the assertions that the run violated.
 pub(super) const VIOLATED: &str = "violated";
@@ -147,7 +147,8 @@ impl RunRow {
         row.push_string(LINKS, &scenario.links.to_string());
         row.push_json(STOP_REASON, serde_json::json!(run.stop_reason).to_string());
         for (name, metric_value) in metric_values {
-            // Random background traffic can make one run's cost negative. Omitting such runs would bias the mean.
+            // Random background traffic can make one run's cost negative. Omitting such runs would
+            // bias the mean.
             if let (MESSAGES_PER_REQUEST, None) = (name, metric_value)
                 && let Some(background) = run.metrics.background
                 && let Some(cost) = difference_per_request(
@@ -207,8 +208,9 @@ impl RunRow {
         row.build()
     }
 
-    /// Lets consecutive rows share one copy of their column names. `names` holds the previous row's column names. If
-    /// this row's names are equal, the row reuses them. If they differ, they replace `names`.
+    /// Lets consecutive rows share one copy of their column names. `names` holds the previous row's
+    /// column names. If this row's names are equal, the row reuses them. If they differ, they
+    /// replace `names`.
     pub(super) fn share_names(mut self, names: &mut Arc<PackedStrings>) -> RunRow {
         match self.names == *names {
             true => self.names = Arc::clone(names),
@@ -232,7 +234,8 @@ impl RunRow {
         self.values.iter().map(|json| unquoted(if json == "null" { "" } else { json }))
     }
 
-    /// Parses a JSON line. Returns `None` unless it is a single object of scalars that has all required columns.
+    /// Parses a JSON line. Returns `None` unless it is a single object of scalars that has all
+    /// required columns.
     #[must_use]
     pub fn parse(line: &str) -> Option<RunRow> {
         let mut json = serde_json::Deserializer::from_str(line);
@@ -272,7 +275,8 @@ impl RunRow {
         json
     }
 
-    /// Parses a shard file line into the row and its build. The build is empty if the line has none.
+    /// Parses a shard file line into the row and its build. The build is empty if the line has
+    /// none.
     pub(super) fn parse_with_build(line: &str) -> Option<(RunRow, String)> {
         let mut row = RunRow::parse(line)?;
         let has_build = row.names().next_back() == Some(BUILD);
@@ -382,7 +386,8 @@ fn difference_per_request(metrics: &Metrics, count: u64, baseline: u64) -> Optio
     Some(if count < baseline { -magnitude } else { magnitude })
 }
 
-/// Returns whether `text` has a character that JSON escapes. The loop has no early exit, so that it is vectorized.
+/// Returns whether `text` has a character that JSON escapes. The loop has no early exit, so that it
+/// is vectorized.
 fn needs_escaping(text: &str) -> bool {
     text.bytes().fold(false, |found, byte| found | (byte < b' ') | (byte == b'"') | (byte == b'\\'))
 }
@@ -450,8 +455,9 @@ impl UnmetAssertions {
     }
 }
 
-/// Returns the verdict for the row. A run that finished normally passes if its only unmet assertions are goals
-/// (`only_goals_unreached`), because other runs of the point may reach those goals.
+/// Returns the verdict for the row. A run that finished normally passes if its only unmet
+/// assertions are goals (`only_goals_unreached`), because other runs of the point may reach those
+/// goals.
 fn verdict(run: &Run, only_goals_unreached: bool) -> Verdict {
     let completed = matches!(run.stop_reason, StopReason::Quiescent | StopReason::Time);
     match run.verdict {
@@ -460,8 +466,8 @@ fn verdict(run: &Run, only_goals_unreached: bool) -> Verdict {
     }
 }
 
-/// Returns the name of the goal if `result` is a goal that this run missed. Another run of the same point can still
-/// reach such a goal.
+/// Returns the name of the goal if `result` is a goal that this run missed. Another run of the same
+/// point can still reach such a goal.
 fn deferrable_goal(result: &AssertionResult) -> Option<String> {
     let subject = &result.subject;
     match result.status {

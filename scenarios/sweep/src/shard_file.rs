@@ -1,13 +1,13 @@
 //! Shard files: append-only logs of the runs that a shard has completed.
 //!
-//! The first line identifies the sweep and lists all run IDs, so shard files from any machine can be merged. Each later
-//! line is one run. A killed shard may leave an unterminated line. Readers ignore that line, and the next process that
-//! resumes the shard truncates it.
+//! The first line identifies the sweep and lists all run IDs, so shard files from any machine can
+//! be merged. Each later line is one run. A killed shard may leave an unterminated line. Readers
+//! ignore that line, and the next process that resumes the shard truncates it.
 //!
-//! The header and each row record the build that wrote them, as a hash of the executable. When a different build
-//! resumes the file, that build appends a marker such as `{"build":"4f1a90c2"}`, becomes the file's current build, and
-//! repeats all runs. Rows from the earlier build remain in the file, and are reused if the earlier build resumes the
-//! file again.
+//! The header and each row record the build that wrote them, as a hash of the executable. When a
+//! different build resumes the file, that build appends a marker such as `{"build":"4f1a90c2"}`,
+//! becomes the file's current build, and repeats all runs. Rows from the earlier build remain in
+//! the file, and are reused if the earlier build resumes the file again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -21,8 +21,9 @@ use serde::{Deserialize, Serialize};
 use super::plan::{Plan, SweepDescription};
 use super::row::RunRow;
 
-/// Minimum number of rows per fsync. A shard that appends many rows probably has short runs, for which fsyncs would
-/// dominate the cost. The batch therefore grows to 1/16 of the rows appended so far.
+/// Minimum number of rows per fsync. A shard that appends many rows probably has short runs, for
+/// which fsyncs would dominate the cost. The batch therefore grows to 1/16 of the rows appended so
+/// far.
 const SYNC_BATCH: u32 = 32;
 
 /// The first line of the file.
@@ -124,7 +125,8 @@ pub struct ShardFile {
 }
 
 impl ShardFile {
-    /// Opens or creates the shard file at `path` for `build`, and returns it with the runs that it already contains.
+    /// Opens or creates the shard file at `path` for `build`, and returns it with the runs that it
+    /// already contains.
     ///
     /// # Errors
     /// Fails if the file belongs to another sweep or cannot be written.
@@ -228,7 +230,8 @@ impl ShardFile {
 pub enum BuildSelection<'a> {
     /// Uses only rows from this build and treats all others as missing.
     Only(&'a str),
-    /// Uses rows from the last build that resumed each file. All files must have the same last build.
+    /// Uses rows from the last build that resumed each file. All files must have the same last
+    /// build.
     Same,
     /// Uses rows from the last build that resumed each file, even if those builds differ.
     Mixed,
@@ -245,11 +248,13 @@ pub struct MergedSweep {
     pub rows: Vec<RunRow>,
     /// IDs of the runs that have no row, in plan order.
     pub missing: Vec<String>,
-    /// IDs of the runs that have a row from an excluded build. They may also have a row from a selected build.
+    /// IDs of the runs that have a row from an excluded build. They may also have a row from a
+    /// selected build.
     pub excluded: BTreeSet<String>,
 }
 
-/// Merges shard files, given as pairs of name and contents. Returns `None` if no file has a complete header.
+/// Merges shard files, given as pairs of name and contents. Returns `None` if no file has a
+/// complete header.
 ///
 /// # Errors
 /// Fails if a file is invalid or the files are incompatible.
@@ -395,7 +400,8 @@ mod tests {
             .map(|merged| merged.expect("at least one shard file should have a header"))
     }
 
-    /// The build is kept out of the row, because it would add a constant column to the final tables.
+    /// The build is kept out of the row, because it would add a constant column to the final
+    /// tables.
     #[test]
     fn build_is_stored_in_shard_file_but_not_in_row() {
         let line = row("a", 2).line_with_build("old");
@@ -407,7 +413,8 @@ mod tests {
         assert_eq!(read, Some((row("a", 2), String::new())));
     }
 
-    /// Rows from an earlier build are not reused, because they would hide the effect of a change to the protocol.
+    /// Rows from an earlier build are not reused, because they would hide the effect of a change to
+    /// the protocol.
     #[test]
     fn build_reuses_only_its_own_rows() {
         let shard = [
@@ -454,8 +461,8 @@ mod tests {
         assert_eq!(mixed.rows, [row("a", 2), row("b", 2), row("c", 2)]);
         assert_eq!(mixed.builds, ["new", "old"]);
 
-        // Builds with different results cannot be mixed. The error is `Incompatible`, because `ConflictingResults` applies
-        // only to rows from the same build.
+        // Builds with different results cannot be mixed. The error is `Incompatible`, because
+        // `ConflictingResults` applies only to rows from the same build.
         let other = ("two", header_line("new") + &rows("new", &["b", "c"], 3));
         let conflict = merge_files(&[one, other], BuildSelection::Mixed)
             .expect_err("the builds disagree on run b, so the merge should fail");

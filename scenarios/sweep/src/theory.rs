@@ -1,5 +1,5 @@
-//! Theoretical predictions for a sweep point, from the scenario file and from the protocol's documented message
-//! complexity.
+//! Theoretical predictions for a sweep point, from the scenario file and from the protocol's
+//! documented message complexity.
 
 use format::overlay::TopologySpec;
 use format::{
@@ -26,10 +26,11 @@ pub struct Theory {
     pub source: String,
 }
 
-/// Returns the predictions for a point, each with its value there. `cost` is the result of [`documented_cost`].
+/// Returns the predictions for a point, each with its value there. `cost` is the result of
+/// [`documented_cost`].
 ///
-/// A variant does not inherit the predictions of the `base` scenario, because it changes what they describe. The
-/// predictions in the file take precedence over the documented cost.
+/// A variant does not inherit the predictions of the `base` scenario, because it changes what they
+/// describe. The predictions in the file take precedence over the documented cost.
 pub(super) fn predictions(
     base: &Sweep,
     scenario: &Scenario,
@@ -86,9 +87,9 @@ fn param(scenario: &Scenario, name: &str) -> Option<Value> {
     Some(Value::parse(text))
 }
 
-/// Returns the formula and the value of the protocol's messages per request. Returns `None` unless the protocol
-/// documents an exact cost for the scenario's settings, the topology is a complete graph, and each workload entry is
-/// at a single node to which that cost applies.
+/// Returns the formula and the value of the protocol's messages per request. Returns `None` unless
+/// the protocol documents an exact cost for the scenario's settings, the topology is a complete
+/// graph, and each workload entry is at a single node to which that cost applies.
 pub(super) fn documented_cost(
     sources: &Sources,
     file: SourceId,
@@ -131,8 +132,8 @@ pub(super) fn documented_cost(
     Some((cost.to_others, evaluate_formula(cost.to_others, &lookup)?))
 }
 
-/// Returns the formula and the value of a run's message count, given the cost of one request. Returns `None` if the
-/// links add messages or the workload has repeated entries.
+/// Returns the formula and the value of a run's message count, given the cost of one request.
+/// Returns `None` if the links add messages or the workload has repeated entries.
 fn total_messages(scenario: &Scenario, formula: &str, value: f64) -> Option<(String, f64)> {
     let links = &scenario.links;
     let has_no_overhead =

@@ -17,8 +17,8 @@ pub struct VerdictCounts {
 /// An assertion that was violated or inconclusive in some runs of a point.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnmetAssertion<'r> {
-    /// The property name or the assertion text. If no assertion explains the outcome, this is the run verdict, such as
-    /// `panicked`.
+    /// The property name or the assertion text. If no assertion explains the outcome, this is the
+    /// run verdict, such as `panicked`.
     pub subject: String,
     /// Whether the assertion was violated rather than inconclusive.
     pub is_violation: bool,
@@ -66,7 +66,8 @@ impl<'r> SweepPoint<'r> {
 }
 
 impl RunRow {
-    /// Returns `Some(true)` if the run failed, `Some(false)` if it was inconclusive, and `None` if it passed.
+    /// Returns `Some(true)` if the run failed, `Some(false)` if it was inconclusive, and `None` if
+    /// it passed.
     fn is_failure(&self) -> Option<bool> {
         match self.get(VERDICT).as_deref() {
             Some("pass") => None,
@@ -74,8 +75,8 @@ impl RunRow {
         }
     }
 
-    /// Returns the run's unmet assertions. The flag of each one is `true` if it was violated and `false` if it was
-    /// inconclusive.
+    /// Returns the run's unmet assertions. The flag of each one is `true` if it was violated and
+    /// `false` if it was inconclusive.
     fn unmet_assertions(&self) -> Vec<(String, bool)> {
         let Some(is_failure) = self.is_failure() else {
             return Vec::new();

@@ -1,4 +1,5 @@
-//! Checks that the simulator does not allocate in steady state, when the number of messages in flight is constant.
+//! Checks that the simulator does not allocate in steady state, when the number of messages in
+//! flight is constant.
 
 use std::alloc::System;
 use std::fmt;
@@ -46,8 +47,8 @@ impl Protocol for Forwarder {
     }
 }
 
-/// Returns the number of allocations in a run of `events` events. Takes the minimum of several runs, because the test
-/// runner also allocates occasionally.
+/// Returns the number of allocations in a run of `events` events. Takes the minimum of several
+/// runs, because the test runner also allocates occasionally.
 fn min_allocations(events: u64) -> usize {
     (0..5).map(|_| count_allocations(events)).min().unwrap_or_default()
 }

@@ -1,9 +1,9 @@
-//! Parallel composition: two protocols that run on the same node and share one link, such as a failure detector and a
-//! multicast.
+//! Parallel composition: two protocols that run on the same node and share one link, such as a
+//! failure detector and a multicast.
 //!
-//! `Beside<A, B>` combines the two ports into one [`EitherPort`]. Every request, indication and message is wrapped in
-//! an [`Either`] that identifies its protocol. A layer that depends on two abstractions can therefore be stacked on a
-//! single port.
+//! `Beside<A, B>` combines the two ports into one [`EitherPort`]. Every request, indication and
+//! message is wrapped in an [`Either`] that identifies its protocol. A layer that depends on two
+//! abstractions can therefore be stacked on a single port.
 //!
 //! # Examples
 //!
@@ -28,7 +28,8 @@
 //! # }
 //! // `Increment` is a layer that adds one to every outgoing number.
 //! let mut harness = TestHarness::new(Increment.beside(Increment));
-//! let effects = harness.boot().request(Either::Right(Transmit { to: Group::All, msg: 5 })).effects();
+//! let effects =
+//!     harness.boot().request(Either::Right(Transmit { to: Group::All, msg: 5 })).effects();
 //! assert_eq!(effects, [Effect::Request(Transmit { to: Group::All, msg: Either::Right(6) })]);
 //! ```
 

@@ -1,7 +1,7 @@
 //! Platform-independent 64-bit hashing of serializable values.
 //!
-//! The hashes in `std` depend on pointer width and byte order, so fingerprints use a canonical encoding of a value's
-//! serde representation instead:
+//! The hashes in `std` depend on pointer width and byte order, so fingerprints use a canonical
+//! encoding of a value's serde representation instead:
 //!
 //! * An integer is one 64-bit word.
 //! * A string or byte string is its length followed by its little-endian words.
@@ -10,8 +10,8 @@
 //!
 //! Type, field and variant names do not affect the hash.
 //!
-//! Each word updates the state as `h ← fold((h ⊕ word) · K) + C`. The product has 128 bits, and `fold` XORs its two
-//! halves. The constant `C` keeps the state from getting stuck at zero.
+//! Each word updates the state as `h ← fold((h ⊕ word) · K) + C`. The product has 128 bits, and
+//! `fold` XORs its two halves. The constant `C` keeps the state from getting stuck at zero.
 //!
 //! # Examples
 //!
@@ -54,7 +54,8 @@ impl StableHasher {
         self.0 = (product as u64 ^ (product >> 64) as u64).wrapping_add(OFFSET);
     }
 
-    /// Adds a byte string to the hash: its length, then its little-endian words. The last word is zero-padded.
+    /// Adds a byte string to the hash: its length, then its little-endian words. The last word is
+    /// zero-padded.
     pub fn write_bytes(&mut self, bytes: &[u8]) {
         WordSink::write_bytes(self, bytes);
     }
@@ -65,8 +66,8 @@ impl StableHasher {
         self.0
     }
 
-    /// Creates a hasher that continues from an earlier `digest`. This allows hashing a pair without rehashing its first
-    /// element.
+    /// Creates a hasher that continues from an earlier `digest`. This allows hashing a pair without
+    /// rehashing its first element.
     #[must_use]
     pub const fn resume(digest: u64) -> StableHasher {
         StableHasher(digest)
@@ -78,13 +79,14 @@ impl StableHasher {
 pub struct Digest {
     /// The 64-bit hash of the canonical encoding.
     pub hash: u64,
-    /// The nominal size in bytes. Integers count at their declared width. Lengths and variant indices count as four
-    /// bytes.
+    /// The nominal size in bytes. Integers count at their declared width. Lengths and variant
+    /// indices count as four bytes.
     pub size: u32,
     /// The message kind: the serde name of the type or, for an enum, of the variant.
     ///
-    /// An [`Either`](super::either::Either), or any type with that serde name, has the kind of its content. A link
-    /// frame has the kind of the message in its `msg` field. Unnamed values, such as integers, have the kind `""`.
+    /// An [`Either`](super::either::Either), or any type with that serde name, has the kind of its
+    /// content. A link frame has the kind of the message in its `msg` field. Unnamed values, such
+    /// as integers, have the kind `""`.
     pub kind: &'static str,
 }
 
@@ -97,8 +99,8 @@ pub fn digest<T: Serialize + ?Sized>(value: &T) -> Digest {
     encode(value, StableHasher::default(), None).into_digest()
 }
 
-/// Like [`digest`], but the hash of a link frame covers only the messages in it, and not its sequence number or other
-/// headers.
+/// Like [`digest`], but the hash of a link frame covers only the messages in it, and not its
+/// sequence number or other headers.
 ///
 /// # Panics
 /// Panics if the value's `Serialize` implementation fails.
@@ -108,8 +110,8 @@ pub fn payload_digest<T: Serialize + ?Sized>(value: &T) -> Digest {
     encode(value, empty, Some(empty)).into_digest()
 }
 
-/// Returns the kind of the outermost frame of a message, such as `Msg` on a reliable link. For a message without a frame, it
-/// equals [`Digest::kind`].
+/// Returns the kind of the outermost frame of a message, such as `Msg` on a reliable link. For a
+/// message without a frame, it equals [`Digest::kind`].
 ///
 /// # Panics
 /// Panics if the value's `Serialize` implementation fails.
@@ -135,7 +137,8 @@ impl CanonicalEncoder<StableHasher> {
     }
 }
 
-/// The cached canonical encoding of a value, which can be spliced into the encoding of an enclosing value.
+/// The cached canonical encoding of a value, which can be spliced into the encoding of an enclosing
+/// value.
 ///
 /// A message that is sent in many frames then needs to be encoded only once.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -158,8 +161,8 @@ impl Encoding {
 
     /// Serializes the cached encoding in place of the original value.
     ///
-    /// The digest is the same as for the original value. The [`wire`](super::wire) bytes are also the same, provided
-    /// that `bytes` returns the wire bytes of the original value.
+    /// The digest is the same as for the original value. The [`wire`](super::wire) bytes are also
+    /// the same, provided that `bytes` returns the wire bytes of the original value.
     ///
     /// # Errors
     /// Returns any error from the serializer.
@@ -173,8 +176,8 @@ impl Encoding {
     }
 }
 
-/// Serializes a framed message so that the frame does not affect the digest. The digest is computed from `msg`, and the
-/// wire bytes are computed from `framed`.
+/// Serializes a framed message so that the frame does not affect the digest. The digest is computed
+/// from `msg`, and the wire bytes are computed from `framed`.
 ///
 /// # Errors
 /// Returns any error from the serializer.
@@ -189,7 +192,8 @@ pub fn serialize_framed<S: Serializer>(
 
 /// The number of bytes of a message that earlier packets have already carried, as in a byte stream.
 ///
-/// As the last field of a packet, it reduces the packet's nominal size by this number. It does not affect the hash.
+/// As the last field of a packet, it reduces the packet's nominal size by this number. It does not
+/// affect the hash.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Deserialize)]
 #[serde(transparent)]
 pub struct SentEarlier(pub u32);
@@ -203,7 +207,8 @@ impl Serialize for SentEarlier {
 
 /// A marker name that makes the canonical encoder subtract a variant's index from the size.
 const SENT_EARLIER_MARKER: &str = "$SentEarlier";
-/// A marker name that switches the canonical encoder to accept a cached encoding. Other serializers ignore names.
+/// A marker name that switches the canonical encoder to accept a cached encoding. Other serializers
+/// ignore names.
 const CACHED_MARKER: &str = "$Encoded";
 /// A marker name that switches the canonical encoder back to encoding the next value normally.
 const UNCACHED_MARKER: &str = "$Itself";
@@ -230,8 +235,8 @@ struct CachedValue<'a, F> {
 
 impl<F: Fn() -> Vec<u8>> Serialize for CachedValue<'_, F> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        // `is_human_readable` identifies the canonical encoder, which returns `true` directly after `CACHED_MARKER`
-        // and at no other time.
+        // `is_human_readable` identifies the canonical encoder, which returns `true` directly after
+        // `CACHED_MARKER` and at no other time.
         if serializer.is_human_readable() {
             let Encoding { words, size, kind } = self.encoding;
             let kind = kind.unwrap_or_default();
@@ -273,7 +278,8 @@ fn encode<T: Serialize + ?Sized, W: WordSink>(
 trait WordSink {
     fn write_word(&mut self, word: u64);
 
-    /// Writes a byte string: its length, then its little-endian words. The last word is zero-padded.
+    /// Writes a byte string: its length, then its little-endian words. The last word is
+    /// zero-padded.
     fn write_bytes(&mut self, bytes: &[u8]) {
         self.write_word(bytes.len() as u64);
         let (words, rest) = bytes.as_chunks();
@@ -311,7 +317,8 @@ struct CanonicalEncoder<W> {
     payload: Option<W>,
 }
 
-/// The serde name of `Either`. An `Either` only routes a message, so it does not affect the message kind.
+/// The serde name of `Either`. An `Either` only routes a message, so it does not affect the message
+/// kind.
 pub(super) const TRANSPARENT_TYPE: &str = "Either";
 /// The name of the field in which a frame carries its message.
 pub(super) const MESSAGE_FIELD: &str = "msg";
@@ -328,7 +335,8 @@ impl<W: WordSink> CanonicalEncoder<W> {
         }
     }
 
-    /// Handles the name of a newtype. If its contents go to `payload`, returns the words of the enclosing frame.
+    /// Handles the name of a newtype. If its contents go to `payload`, returns the words of the
+    /// enclosing frame.
     #[inline]
     fn enter_newtype(&mut self, name: &'static str) -> Option<W> {
         match name {
@@ -349,7 +357,8 @@ impl<W: WordSink> CanonicalEncoder<W> {
         }
     }
 
-    /// Records `name` as the message kind, unless a kind is already known or the type is an `Either`.
+    /// Records `name` as the message kind, unless a kind is already known or the type is an
+    /// `Either`.
     #[inline]
     fn record_kind(&mut self, type_name: &'static str, name: &'static str) {
         if self.kind.is_none() && type_name != TRANSPARENT_TYPE {
@@ -364,8 +373,8 @@ impl<W: WordSink> CanonicalEncoder<W> {
         Ok(())
     }
 
-    /// Splices in the words of a cached encoding. The nominal size grows by `size` bytes in total, rather than by eight
-    /// bytes per word.
+    /// Splices in the words of a cached encoding. The nominal size grows by `size` bytes in total,
+    /// rather than by eight bytes per word.
     fn splice_cached<T: Serialize + ?Sized>(
         &mut self,
         size: u32,
@@ -389,7 +398,8 @@ impl<W: WordSink> CanonicalEncoder<W> {
     }
 }
 
-/// The encoder's error type. A failure panics instead, so no type's serialization code is compiled with error paths.
+/// The encoder's error type. A failure panics instead, so no type's serialization code is compiled
+/// with error paths.
 #[derive(Debug)]
 enum EncodeError {}
 
@@ -634,8 +644,8 @@ impl<W: WordSink> ser::SerializeMap for &mut CanonicalEncoder<W> {
 mod tests {
     use super::*;
 
-    /// The vectors were computed independently from the formula, in another language. They must match on every
-    /// platform.
+    /// The vectors were computed independently from the formula, in another language. They must
+    /// match on every platform.
     #[test]
     fn matches_reference_vectors() {
         assert_eq!(
@@ -680,7 +690,8 @@ mod tests {
         );
     }
 
-    /// A frame has the same digest and wire bytes whether it contains a message or the message's cached encoding.
+    /// A frame has the same digest and wire bytes whether it contains a message or the message's
+    /// cached encoding.
     #[test]
     fn cached_encoding_is_equivalent_to_its_value() {
         use super::super::time::SimDuration;

@@ -35,12 +35,12 @@ use super::port::Payload;
 
 /// The stable storage of a layer, modeled as a value that changes only through typed writes.
 ///
-/// The driver owns the value. A protocol reads it once, at [`Boot`], and updates it with [`Effect::Persist`]. Each
-/// write is a barrier: later effects become visible only after the write is durable. Use `()` for a layer without
-/// stable storage.
+/// The driver owns the value. A protocol reads it once, at [`Boot`], and updates it with
+/// [`Effect::Persist`]. Each write is a barrier: later effects become visible only after the write
+/// is durable. Use `()` for a layer without stable storage.
 ///
-/// The value is serialized for storage snapshots and for recordings, which include the state that each node booted
-/// with.
+/// The value is serialized for storage snapshots and for recordings, which include the state that
+/// each node booted with.
 ///
 /// [`Effect::Persist`]: super::protocol::Effect::Persist
 #[diagnostic::on_unimplemented(
@@ -55,11 +55,13 @@ pub trait Disk:
     /// A single durable update.
     type Write: Payload;
 
-    /// Applies one write. The driver calls this method in the order in which the writes were issued.
+    /// Applies one write. The driver calls this method in the order in which the writes were
+    /// issued.
     fn apply(&mut self, write: Self::Write);
 
-    /// Returns whether `write` waits for the storage device, and is therefore delayed by a slow disk. A value that
-    /// models a page cache returns `false` for the writes that only reach the cache.
+    /// Returns whether `write` waits for the storage device, and is therefore delayed by a slow
+    /// disk. A value that models a page cache returns `false` for the writes that only reach the
+    /// cache.
     fn waits_for_device(_write: &Self::Write) -> bool {
         true
     }
@@ -100,7 +102,8 @@ impl<U: Disk, L: Disk> Disk for DiskPair<U, L> {
     }
 }
 
-/// The first event of each incarnation of a node: `<Init>` or `<Recovery>` in Cachin, Guerraoui and Rodrigues (§2.2.4).
+/// The first event of each incarnation of a node: `<Init>` or `<Recovery>` in Cachin, Guerraoui and
+/// Rodrigues (§2.2.4).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Boot<D> {
     /// The contents of stable storage. The first incarnation gets the default value.

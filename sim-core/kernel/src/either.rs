@@ -17,8 +17,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// A value of one of two types.
 ///
-/// In a stack, `Left` tags the timers and disk writes of the upper layer, and `Right` tags those of the lower layer. In
-/// a cluster with two roles, the variant selects the protocol that a node runs.
+/// In a stack, `Left` tags the timers and disk writes of the upper layer, and `Right` tags those of
+/// the lower layer. In a cluster with two roles, the variant selects the protocol that a node runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Either<A, B> {
     /// The first alternative: the upper layer or the first role.

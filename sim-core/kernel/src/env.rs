@@ -24,7 +24,8 @@ use super::time::{LocalTime, SimDuration};
 
 /// The environment that a driver provides to a protocol.
 ///
-/// The driver updates it before every event. Protocols read it through [`Effects`](super::protocol::Effects).
+/// The driver updates it before every event. Protocols read it through
+/// [`Effects`](super::protocol::Effects).
 #[derive(Clone, Debug)]
 pub struct Env {
     /// The ID of this node.
@@ -43,17 +44,20 @@ pub struct Env {
     pub choices: ChoiceSource,
     /// A hash of all random choices made so far. The driver includes it in the fingerprint.
     pub choice_hash: StableHasher,
-    /// Counts of clock reads and sampled durations. The driver uses them to decide whether a clock or slowdown fault
-    /// has fired, which is the case only if the node used an affected value.
+    /// Counts of clock reads and sampled durations. The driver uses them to decide whether a clock
+    /// or slowdown fault has fired, which is the case only if the node used an affected value.
     pub reads: ReadCounts,
-    /// The number of messages for other nodes that the protocol has passed to a link layer since the last effect, or
-    /// `None` if there is no link layer. The link layer increments this counter, and the driver resets it.
+    /// The number of messages for other nodes that the protocol has passed to a link layer since
+    /// the last effect, or `None` if there is no link layer. The link layer increments this
+    /// counter, and the driver resets it.
     pub link_sends: Option<u64>,
     /// The Byzantine state of this node. Honest protocols never read it.
     pub adversary: Adversary,
-    /// A multiplier, in permille, for every duration that this node samples. `None` leaves durations unchanged.
+    /// A multiplier, in permille, for every duration that this node samples. `None` leaves
+    /// durations unchanged.
     pub slowdown_permille: Option<u32>,
-    /// The time that this node's disk takes to complete a sync that starts now. It is zero unless the disk is slow.
+    /// The time that this node's disk takes to complete a sync that starts now. It is zero unless
+    /// the disk is slow.
     pub sync_latency: SimDuration,
     /// The faults that have stopped the application on this node.
     pub kills: Kills,
@@ -61,10 +65,11 @@ pub struct Env {
     pub corruptions: Vec<FileCorruption>,
     /// Whether the node runs in real time or in the replay of a real-time run.
     pub is_real_time: bool,
-    /// The lines that the handler has logged. The driver moves them to the trace. The fingerprint covers their number but
-    /// not their text.
+    /// The lines that the handler has logged. The driver moves them to the trace. The fingerprint
+    /// covers their number but not their text.
     pub log: Vec<String>,
-    /// The events that the link layer has reported during this handler, or `None` if the driver does not record them.
+    /// The events that the link layer has reported during this handler, or `None` if the driver
+    /// does not record them.
     pub link_events: Option<Vec<LinkEvent>>,
 }
 
@@ -98,7 +103,8 @@ impl LinkMessage {
     }
 }
 
-/// Counts of the faults that stop a node's application while the node stays up. The node's tick fires when one changes.
+/// Counts of the faults that stop a node's application while the node stays up. The node's tick
+/// fires when one changes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Kills {
     /// The number of faults that have begun.
@@ -129,24 +135,28 @@ pub struct ReadCounts {
     pub syncs: u64,
 }
 
-/// The adversary's state for a Byzantine node. In the bit masks, bit `i` stands for the node's `i`-th behavior.
+/// The adversary's state for a Byzantine node. In the bit masks, bit `i` stands for the node's
+/// `i`-th behavior.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Adversary {
     /// A bit mask of the enabled behaviors, set by the driver.
     pub active: u64,
-    /// A bit mask of the behaviors that had an effect since the driver last checked, set by the Byzantine layer.
+    /// A bit mask of the behaviors that had an effect since the driver last checked, set by the
+    /// Byzantine layer.
     pub fired: u64,
-    /// The key for the adversary's random choices. If it is `None`, the adversary draws from [`Env::choices`], like the
-    /// honest code.
+    /// The key for the adversary's random choices. If it is `None`, the adversary draws from
+    /// [`Env::choices`], like the honest code.
     pub key: Option<DrawKey>,
     /// The number of random choices that the adversary has made.
     pub choice_count: u32,
-    /// The sender that the node's messages claim. A link layer then numbers them so that their receivers accept them.
+    /// The sender that the node's messages claim. A link layer then numbers them so that their
+    /// receivers accept them.
     pub forged_sender: Option<NodeId>,
 }
 
 impl Adversary {
-    /// The incarnation in forged frames. It is newer than the victim's, so all of its sequence numbers are unused.
+    /// The incarnation in forged frames. It is newer than the victim's, so all of its sequence
+    /// numbers are unused.
     pub const FORGED_INCARNATION: u32 = u32::MAX;
 
     /// Returns the incarnation to put into the frames of a node whose real incarnation is `own`.
@@ -157,7 +167,8 @@ impl Adversary {
 }
 
 impl Env {
-    /// Creates the environment of node `me` in a fully connected cluster of `nodes` nodes, at time zero.
+    /// Creates the environment of node `me` in a fully connected cluster of `nodes` nodes, at time
+    /// zero.
     #[must_use]
     pub fn new(me: NodeId, nodes: u32, choices: ChoiceSource) -> Env {
         Env {
@@ -185,8 +196,10 @@ impl Env {
     /// Returns a uniformly random integer in `0..n`.
     ///
     /// # Panics
-    /// Panics if `n` is 0, if the scripted choices are exhausted, or if the scripted value is not less than `n`.
-    #[inline(always)] // If this function is inlined, the lane of a constant label is computed at compile time.
+    /// Panics if `n` is 0, if the scripted choices are exhausted, or if the scripted value is not
+    /// less than `n`.
+    // If this function is inlined, the lane of a constant label is computed at compile time.
+    #[inline(always)]
     pub fn pick(&mut self, label: &'static str, n: u32) -> u32 {
         assert!(n > 0, "cannot pick `{label}` from an empty range");
         self.pick_in_lane(lane(label), label, n)
@@ -224,7 +237,8 @@ impl Env {
         }
     }
 
-    /// Returns a uniformly random integer in `0..n` for the adversary, without affecting the honest code's choices.
+    /// Returns a uniformly random integer in `0..n` for the adversary, without affecting the honest
+    /// code's choices.
     ///
     /// # Panics
     /// Panics under the same conditions as [`Env::pick`].
@@ -271,7 +285,8 @@ impl Env {
         duration
     }
 
-    /// Returns `true` with probability `p`. A scripted value of 0 means `false`, and any other value means `true`.
+    /// Returns `true` with probability `p`. A scripted value of 0 means `false`, and any other
+    /// value means `true`.
     ///
     /// # Panics
     /// Panics if the scripted choices are exhausted.
@@ -294,7 +309,8 @@ impl Env {
 /// The source of the values that [`Env::pick`], [`Env::draw`] and [`Env::chance`] return.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ChoiceSource {
-    /// Keyed draws. Each value depends only on the seed, the node, the number of its earlier choices and the label.
+    /// Keyed draws. Each value depends only on the seed, the node, the number of its earlier
+    /// choices and the label.
     Keyed {
         /// The key for `Purpose::Choice`.
         key: DrawKey,
@@ -308,8 +324,8 @@ pub enum ChoiceSource {
         /// The index of the next value.
         next: usize,
     },
-    /// One combination of choices in an exhaustive exploration. A sampled duration has two options: 0 for its minimum
-    /// and 1 for its maximum.
+    /// One combination of choices in an exhaustive exploration. A sampled duration has two options:
+    /// 0 for its minimum and 1 for its maximum.
     Enumerated {
         /// The values, in order. Missing values are 0.
         values: Vec<u32>,
@@ -359,8 +375,8 @@ impl ChoiceSource {
     }
 }
 
-/// Returns the lane for a label. A lane is a number that selects one of the independent values of a keyed draw. It is
-/// the FNV-1a hash of the label. Changing this function changes every trace.
+/// Returns the lane for a label. A lane is a number that selects one of the independent values of a
+/// keyed draw. It is the FNV-1a hash of the label. Changing this function changes every trace.
 #[inline(always)]
 const fn lane(label: &str) -> u32 {
     let bytes = label.as_bytes();

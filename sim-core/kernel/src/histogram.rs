@@ -1,13 +1,14 @@
 //! A histogram of durations with bounded memory and 0.1% precision.
 //!
-//! The buckets are log-linear, as in HdrHistogram (Tene 2012). Each power of two is divided into 1024 buckets of equal
-//! width, so a bucket is never wider than 0.1% of its values. There are fewer than 57,000 buckets, regardless of the
-//! number and size of the samples. Each duration below 2 µs has a separate bucket.
+//! The buckets are log-linear, as in HdrHistogram (Tene 2012). Each power of two is divided into
+//! 1024 buckets of equal width, so a bucket is never wider than 0.1% of its values. There are fewer
+//! than 57,000 buckets, regardless of the number and size of the samples. Each duration below 2 µs
+//! has a separate bucket.
 //!
-//! The count, sum, minimum and maximum are exact. A percentile is found with the nearest-rank method, and is reported
-//! as the largest sample in the bucket that contains that rank. The result is therefore an actual sample. It is never
-//! below the exact percentile, and is less than 0.1% above it. The result is exact if all samples in the bucket are
-//! equal.
+//! The count, sum, minimum and maximum are exact. A percentile is found with the nearest-rank
+//! method, and is reported as the largest sample in the bucket that contains that rank. The result
+//! is therefore an actual sample. It is never below the exact percentile, and is less than 0.1%
+//! above it. The result is exact if all samples in the bucket are equal.
 //!
 //! # Examples
 //!
@@ -50,14 +51,14 @@ struct Bucket {
     end: Moment,
 }
 
-/// Returns the bucket index for a duration. The index combines the position of the highest set bit with the next
-/// `SUB_BUCKET_BITS` bits.
+/// Returns the bucket index for a duration. The index combines the position of the highest set bit
+/// with the next `SUB_BUCKET_BITS` bits.
 fn bucket_index(ns: u64) -> u32 {
     let shift = (u64::BITS - SUB_BUCKET_BITS - 1).saturating_sub(ns.leading_zeros());
     #[expect(clippy::cast_possible_truncation, reason = "at most 11 bits remain after the shift")]
     let mantissa = (ns >> shift) as u32;
-    // If `shift` is positive, bit `SUB_BUCKET_BITS` of the mantissa is always set, so consecutive shifts give
-    // contiguous indices.
+    // If `shift` is positive, bit `SUB_BUCKET_BITS` of the mantissa is always set, so consecutive
+    // shifts give contiguous indices.
     (shift << SUB_BUCKET_BITS) + mantissa
 }
 
@@ -108,8 +109,8 @@ impl Histogram {
         }
     }
 
-    /// Returns the samples recorded after `earlier`, which must be an earlier copy of this histogram. The minimum and
-    /// maximum of the result are accurate to 0.1%.
+    /// Returns the samples recorded after `earlier`, which must be an earlier copy of this
+    /// histogram. The minimum and maximum of the result are accurate to 0.1%.
     #[must_use]
     pub fn since(&self, earlier: &Histogram) -> Histogram {
         let mut buckets = self.buckets.clone();
@@ -163,8 +164,8 @@ impl Histogram {
         u64::try_from(mean).ok().map(SimDuration::from_nanos)
     }
 
-    /// Returns a nearest-rank percentile, or `None` if the histogram is empty. For example, `percentile(990)` is the
-    /// p99.
+    /// Returns a nearest-rank percentile, or `None` if the histogram is empty. For example,
+    /// `percentile(990)` is the p99.
     ///
     /// # Panics
     /// Panics if `permille` is greater than 1000.
@@ -211,7 +212,8 @@ mod tests {
 
     const PERMILLES: [u16; 13] = [0, 1, 10, 50, 100, 250, 500, 750, 900, 950, 990, 999, 1_000];
 
-    /// Compares the histogram with exact statistics, for up to 9,999 samples from short- and long-tailed distributions.
+    /// Compares the histogram with exact statistics, for up to 9,999 samples from short- and
+    /// long-tailed distributions.
     #[test]
     fn matches_exact_statistics() {
         let ms = SimDuration::from_millis;

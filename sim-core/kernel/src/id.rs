@@ -42,8 +42,9 @@ impl NodeId {
         self.0 as usize
     }
 
-    /// Returns the node as reports refer to it: `node 3`, or its name in the scenario, such as `db.0`. Use it in the messages of
-    /// checkers. Do not use it in a protocol, whose behavior must not depend on names.
+    /// Returns the node as reports refer to it: `node 3`, or its name in the scenario, such as
+    /// `db.0`. Use it in the messages of checkers. Do not use it in a protocol, whose behavior must
+    /// not depend on names.
     #[must_use]
     pub const fn named(self) -> NamedNode {
         NamedNode(self)
@@ -73,7 +74,8 @@ impl fmt::Display for NamedNode {
 pub type NameLookup = Box<dyn Fn(NodeId) -> Option<String>>;
 
 thread_local! {
-    /// The names of the innermost [`NameScope`]. A `Display` implementation has no other way to receive them.
+    /// The names of the innermost [`NameScope`]. A `Display` implementation has no other way to
+    /// receive them.
     static NAMES: std::cell::RefCell<Option<NameLookup>> = const { std::cell::RefCell::new(None) };
 }
 
@@ -103,11 +105,12 @@ impl fmt::Display for NodeId {
     }
 }
 
-/// A message ID, made of the original sender, its incarnation and a sequence number. Use [`MsgIdGenerator`] to generate
-/// unique IDs.
+/// A message ID, made of the original sender, its incarnation and a sequence number. Use
+/// [`MsgIdGenerator`] to generate unique IDs.
 ///
-/// The algorithms of Cachin, Guerraoui and Rodrigues assume that messages are unique. A layer meets this assumption by
-/// attaching an ID. An ID is displayed as `2.7`, or as `2'1.7` after the origin's first restart.
+/// The algorithms of Cachin, Guerraoui and Rodrigues assume that messages are unique. A layer meets
+/// this assumption by attaching an ID. An ID is displayed as `2.7`, or as `2'1.7` after the
+/// origin's first restart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(from = "WireMsgId", into = "WireMsgId")]
 pub struct MsgId {
@@ -127,7 +130,8 @@ impl MsgId {
     }
 }
 
-/// The encoding of a [`MsgId`]. The incarnation is the high half of `seq`, so it takes no space until a node restarts.
+/// The encoding of a [`MsgId`]. The incarnation is the high half of `seq`, so it takes no space
+/// until a node restarts.
 #[derive(Serialize, Deserialize)]
 #[serde(rename = "MsgId")]
 struct WireMsgId {
@@ -157,8 +161,9 @@ impl fmt::Display for MsgId {
     }
 }
 
-/// A generator of consecutive message IDs for one node. Call [`MsgIdGenerator::boot`] when the node boots. Otherwise a
-/// restarted node reuses its IDs, and its peers drop its new messages as duplicates.
+/// A generator of consecutive message IDs for one node. Call [`MsgIdGenerator::boot`] when the node
+/// boots. Otherwise a restarted node reuses its IDs, and its peers drop its new messages as
+/// duplicates.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct MsgIdGenerator {
     incarnation: u32,

@@ -1,18 +1,19 @@
-//! The interface through which third-party code receives a node's clocks and seeded entropy instead of the operating
-//! system's.
+//! The interface through which third-party code receives a node's clocks and seeded entropy instead
+//! of the operating system's.
 
 use super::env::ReadCounts;
 use super::time::LocalTime;
 
-/// An implementation of the operating system's entropy and clock functions. The `stormglass-determinism` crate provides
-/// one, and [`Hosting::interposed`](super::protocol_spec::Hosting::interposed) selects it.
+/// An implementation of the operating system's entropy and clock functions. The
+/// `stormglass-determinism` crate provides one, and
+/// [`Hosting::interposed`](super::protocol_spec::Hosting::interposed) selects it.
 pub trait Interposer: Sync {
-    /// Calls `handler` on this thread, with `inputs` in place of the operating system's entropy and clocks. Returns the
-    /// number of times that the handler read each clock.
+    /// Calls `handler` on this thread, with `inputs` in place of the operating system's entropy and
+    /// clocks. Returns the number of times that the handler read each clock.
     fn call(&self, inputs: SystemInputs, handler: &mut dyn FnMut()) -> ReadCounts;
 
-    /// Returns whether interposition works in this executable. If it does not, [`Interposer::call`] only calls the
-    /// handler.
+    /// Returns whether interposition works in this executable. If it does not, [`Interposer::call`]
+    /// only calls the handler.
     fn is_supported(&self) -> bool;
 }
 

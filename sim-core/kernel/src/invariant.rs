@@ -1,11 +1,12 @@
 //! Invariants over the internal state of nodes.
 //!
-//! Some guarantees are not visible at a port, for example that two logs agree on their common prefix, or that a commit
-//! index never decreases. A layer [declares](super::protocol::Protocol::invariants) such guarantees as predicates over
-//! its state. The layer can be at any position in a stack, and can run on only some of the nodes.
+//! Some guarantees are not visible at a port, for example that two logs agree on their common
+//! prefix, or that a commit index never decreases. A layer
+//! [declares](super::protocol::Protocol::invariants) such guarantees as predicates over its state.
+//! The layer can be at any position in a stack, and can run on only some of the nodes.
 //!
-//! The simulator checks an invariant after every event if the scenario asserts it, as in `always log_matching`.
-//! Invariants that are not asserted cost nothing.
+//! The simulator checks an invariant after every event if the scenario asserts it, as in
+//! `always log_matching`. Invariants that are not asserted cost nothing.
 //!
 //! ```
 //! use kernel::invariant::Invariant;
@@ -31,9 +32,18 @@
 //! #     }
 //!     fn invariants() -> Vec<Invariant> {
 //!         let description = "A node's value never decreases.";
-//!         vec![Invariant::step("never_decreases", description, |state: &Self| state.0, |&before, after| {
-//!             if after.0 < before { Err(format!("value decreased from {before} to {}", after.0)) } else { Ok(()) }
-//!         })]
+//!         vec![Invariant::step(
+//!             "never_decreases",
+//!             description,
+//!             |state: &Self| state.0,
+//!             |&before, after| {
+//!                 if after.0 < before {
+//!                     Err(format!("value decreased from {before} to {}", after.0))
+//!                 } else {
+//!                     Ok(())
+//!                 }
+//!             },
+//!         )]
 //!     }
 //! }
 //! ```
@@ -94,7 +104,8 @@ enum Predicate {
     Global(Rc<GlobalPredicate>),
     /// A predicate over every pair of nodes that are up.
     Pairwise(Rc<BinaryPredicate>),
-    /// A projection of one node's state before an event, and a predicate over that value and the state after the event.
+    /// A projection of one node's state before an event, and a predicate over that value and the
+    /// state after the event.
     Step(Rc<Projection>, Rc<BinaryPredicate>),
 }
 
@@ -143,7 +154,8 @@ pub struct NodeLayer<'a> {
 }
 
 impl Invariant {
-    /// Creates an invariant over all nodes that run the layer `P`. `rule` must hold after every event.
+    /// Creates an invariant over all nodes that run the layer `P`. `rule` must hold after every
+    /// event.
     pub fn global<P: Protocol>(
         name: &'static str,
         description: &'static str,
@@ -163,11 +175,11 @@ impl Invariant {
         Invariant::new::<P>(name, description, Predicate::Global(Rc::new(rule)))
     }
 
-    /// Creates an invariant over every pair of nodes that run the layer `P` and are up. `rule` receives the node with
-    /// the lower ID first.
+    /// Creates an invariant over every pair of nodes that run the layer `P` and are up. `rule`
+    /// receives the node with the lower ID first.
     ///
-    /// This is faster than a [global](Invariant::global) invariant. After an event, only the pairs that include the
-    /// event's node are checked.
+    /// This is faster than a [global](Invariant::global) invariant. After an event, only the pairs
+    /// that include the event's node are checked.
     pub fn pairwise<P: Protocol>(
         name: &'static str,
         description: &'static str,
@@ -176,8 +188,9 @@ impl Invariant {
         Invariant::new::<P>(name, description, Predicate::Pairwise(erase_type(rule)))
     }
 
-    /// Creates an invariant over state transitions. `project` extracts a value from a node's state before each event,
-    /// and `rule` receives that value and the state after the event. States are not compared across a crash and restart.
+    /// Creates an invariant over state transitions. `project` extracts a value from a node's state
+    /// before each event, and `rule` receives that value and the state after the event. States are
+    /// not compared across a crash and restart.
     ///
     /// Keep the value small. Cloning a growing state before every event makes a run quadratic.
     pub fn step<P: Protocol, V: 'static>(
@@ -220,11 +233,12 @@ impl Invariant {
         }
     }
 
-    /// Checks the invariant after an event on `node`. Global and pairwise invariants are checked against `all_layers`.
-    /// A step invariant compares `before`, which comes from [`Invariant::project`], with `after`, the layers of `node`.
+    /// Checks the invariant after an event on `node`. Global and pairwise invariants are checked
+    /// against `all_layers`. A step invariant compares `before`, which comes from
+    /// [`Invariant::project`], with `after`, the layers of `node`.
     ///
-    /// If a node runs the layer more than once, each instance is checked separately. Returns `None` if this is a step
-    /// invariant and there is no previous state to compare.
+    /// If a node runs the layer more than once, each instance is checked separately. Returns `None`
+    /// if this is a step invariant and there is no previous state to compare.
     #[doc(hidden)] // For the engine.
     pub fn check(
         &self,
@@ -256,7 +270,8 @@ impl Invariant {
             }
             Predicate::Pairwise(rule) => {
                 let layers = self.matching_layers(all_layers);
-                // The n-th instance on one node is compared only with the n-th instance on other nodes.
+                // The n-th instance on one node is compared only with the n-th instance on other
+                // nodes.
                 let instance = |index: usize| {
                     let earlier = layers[..index].iter().rev();
                     earlier.take_while(|it| it.node == layers[index].node).count()

@@ -1,7 +1,7 @@
 //! The API for writing protocols and property checkers.
 //!
-//! Start with [`protocol`], then read [`port`] and [`stack`], then one layer in the `protocols` crate. The kernel does
-//! not depend on the simulation engine.
+//! Start with [`protocol`], then read [`port`] and [`stack`], then one layer in the `protocols`
+//! crate. The kernel does not depend on the simulation engine.
 
 pub mod beside;
 pub mod canonical;

@@ -1,9 +1,9 @@
 //! Lists the message kinds of a type by probing its `Deserialize` implementation. See
 //! [`Digest::kind`](super::canonical::Digest::kind) for the definition of a kind.
 //!
-//! The type is deserialized from a probe that has no data but records the type and variant names that serde passes to
-//! it. Each attempt follows one variant of every enum that it reaches. Attempts are repeated, depth first, until all
-//! variants have been visited.
+//! The type is deserialized from a probe that has no data but records the type and variant names
+//! that serde passes to it. Each attempt follows one variant of every enum that it reaches.
+//! Attempts are repeated, depth first, until all variants have been visited.
 
 use std::collections::BTreeSet;
 
@@ -24,13 +24,15 @@ const MAX_ATTEMPTS: usize = 10_000;
 
 /// Returns the sorted message kinds of the type `M`.
 ///
-/// Returns `None` if the kind depends on the value, as for a tuple, or if the type has too many paths to explore.
+/// Returns `None` if the kind depends on the value, as for a tuple, or if the type has too many
+/// paths to explore.
 #[must_use]
 pub fn message_kinds<M: DeserializeOwned>() -> Option<Vec<&'static str>> {
     let mut kinds = BTreeSet::new();
     let mut search = SearchState::default();
     for _ in 0..MAX_ATTEMPTS {
-        // Deserialization always fails because the probe has no data. Only the recorded names matter.
+        // Deserialization always fails because the probe has no data. Only the recorded names
+        // matter.
         let _ = M::deserialize(Probe(&mut search));
         if search.depends_on_value {
             return None;
@@ -46,8 +48,8 @@ pub fn message_kinds<M: DeserializeOwned>() -> Option<Vec<&'static str>> {
 /// The state of the depth-first search through a type.
 #[derive(Debug, Default)]
 struct SearchState {
-    /// The variant chosen at each enum on the current path. Entries from `depth` onward are left over from the previous
-    /// attempt, and this attempt follows them.
+    /// The variant chosen at each enum on the current path. Entries from `depth` onward are left
+    /// over from the previous attempt, and this attempt follows them.
     choices: Vec<ChosenVariant>,
     /// The number of entries of `choices` that this attempt has used.
     depth: usize,
@@ -70,8 +72,8 @@ impl SearchState {
         self.kind.get_or_insert(name);
     }
 
-    /// Returns the variant to follow at an enum with `variant_count` variants, or `None` if the enum is empty or nested
-    /// too deeply.
+    /// Returns the variant to follow at an enum with `variant_count` variants, or `None` if the
+    /// enum is empty or nested too deeply.
     fn choose_variant(&mut self, variant_count: u32) -> Option<u32> {
         if self.depth == self.choices.len() {
             if variant_count == 0 || self.depth == MAX_DEPTH {
@@ -84,8 +86,8 @@ impl SearchState {
         Some(self.choices[self.depth - 1].variant)
     }
 
-    /// Advances to the next variant of the deepest enum that has one. Returns `false` if all variants have been
-    /// visited.
+    /// Advances to the next variant of the deepest enum that has one. Returns `false` if all
+    /// variants have been visited.
     fn backtrack(&mut self) -> bool {
         self.depth = 0;
         while let Some(last) = self.choices.last_mut() {
@@ -98,7 +100,8 @@ impl SearchState {
         false
     }
 
-    /// Probes the `msg` field of a frame. If the message has a kind, that kind replaces the frame's kind.
+    /// Probes the `msg` field of a frame. If the message has a kind, that kind replaces the frame's
+    /// kind.
     fn probe_message_field<'de, V: Visitor<'de>>(
         &mut self,
         fields: &[&str],

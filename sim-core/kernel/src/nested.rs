@@ -1,8 +1,9 @@
-//! Helpers for nesting one protocol inside another. The outer protocol translates events for the inner one and maps the
-//! inner one's effects back.
+//! Helpers for nesting one protocol inside another. The outer protocol translates events for the
+//! inner one and maps the inner one's effects back.
 //!
-//! Use these helpers to write a wrapper that intercepts some events, to run two protocols on one node, or to select a
-//! protocol at startup. To layer one protocol on top of another, use [`Stack`](super::stack::Stack) instead.
+//! Use these helpers to write a wrapper that intercepts some events, to run two protocols on one
+//! node, or to select a protocol at startup. To layer one protocol on top of another, use
+//! [`Stack`](super::stack::Stack) instead.
 //!
 //! ```
 //! use core::convert::identity;
@@ -61,8 +62,8 @@ use super::port::{Ind, Req};
 use super::protocol::{Effect, Effects, Emit, Event, Protocol};
 
 impl<P: Protocol> Event<P> {
-    /// Converts this event into an event of the protocol `I`, using the closure for its variant. Returns `None` if that
-    /// closure returns `None`.
+    /// Converts this event into an event of the protocol `I`, using the closure for its variant.
+    /// Returns `None` if that closure returns `None`.
     #[inline]
     pub fn filter_map<I: Protocol>(
         self,

@@ -8,8 +8,8 @@ use super::invariant::{Invariant, LayerRef};
 use super::port::{Ind, Port, Req};
 use super::protocol::{Effect, Effects, Event, Protocol};
 
-/// The protocol `L` with the port `P`, which has the same requests and indications as the port of `L`. Created by
-/// [`Protocol::offering`].
+/// The protocol `L` with the port `P`, which has the same requests and indications as the port of
+/// `L`. Created by [`Protocol::offering`].
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct Offering<L, P>(pub L, pub(super) PhantomData<fn() -> P>);
 

@@ -16,8 +16,8 @@ use std::sync::Arc;
 use super::id::NodeId;
 use crate::receivers::Receivers;
 
-/// A graph without self-loops over the nodes `0..nodes`. Each node has a channel to each of its neighbors. The graph is
-/// undirected unless it was created with [`Overlay::from_arcs`].
+/// A graph without self-loops over the nodes `0..nodes`. Each node has a channel to each of its
+/// neighbors. The graph is undirected unless it was created with [`Overlay::from_arcs`].
 ///
 /// Clones share the edge storage.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,7 +49,8 @@ impl Overlay {
         Overlay(Graph::Complete(nodes))
     }
 
-    /// Builds an undirected graph. Edge order and direction do not matter. Duplicate edges and self-loops are ignored.
+    /// Builds an undirected graph. Edge order and direction do not matter. Duplicate edges and
+    /// self-loops are ignored.
     ///
     /// # Panics
     /// Panics if an endpoint is not less than `nodes`, or if there are 2³¹ or more edges.
@@ -149,7 +150,8 @@ impl Overlay {
         (0..self.degree(node)).map(move |index| self.neighbor(node, index))
     }
 
-    /// Returns the index of `other` among the neighbors of `node`, or `None` if it is not a neighbor.
+    /// Returns the index of `other` among the neighbors of `node`, or `None` if it is not a
+    /// neighbor.
     #[must_use]
     pub fn neighbor_index(&self, node: NodeId, other: NodeId) -> Option<u32> {
         match &self.0 {
@@ -173,7 +175,8 @@ impl Overlay {
         receivers.iter().filter(|to| self.neighbor_index(sender, *to).is_some()).count() as u64
     }
 
-    /// Returns all edges, sorted by their first endpoint. A bidirectional edge appears once, with the smaller ID first.
+    /// Returns all edges, sorted by their first endpoint. A bidirectional edge appears once, with
+    /// the smaller ID first.
     pub fn edges(&self) -> impl Iterator<Item = (NodeId, NodeId)> + '_ {
         (0..self.nodes()).map(NodeId).flat_map(move |node| {
             let is_listed_here =

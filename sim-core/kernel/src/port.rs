@@ -1,9 +1,9 @@
 //! Ports: the typed interfaces between protocol layers.
 //!
-//! Cachin, Guerraoui and Rodrigues (CGR) specify each abstraction by its *requests* (inputs from the layer above) and
-//! its *indications* (outputs to the layer above). A [`Port`] is that pair of types. Each layer offers one port to the
-//! layer above and needs one port from the layer below. Two layers can be stacked if the lower layer offers the port
-//! that the upper layer needs.
+//! Cachin, Guerraoui and Rodrigues (CGR) specify each abstraction by its *requests* (inputs from
+//! the layer above) and its *indications* (outputs to the layer above). A [`Port`] is that pair of
+//! types. Each layer offers one port to the layer above and needs one port from the layer below.
+//! Two layers can be stacked if the lower layer offers the port that the upper layer needs.
 //!
 //! # Examples
 //!
@@ -38,8 +38,10 @@ use super::id::NodeId;
 ///
 /// This trait is implemented for every type that meets its bounds:
 ///
-/// * `Display` gives the short, human-readable summary shown in traces, which is truncated to 60 characters.
-/// * `Serialize` defines the fingerprint and the wire bytes. Its output must depend only on the value.
+/// * `Display` gives the short, human-readable summary shown in traces, which is truncated to 60
+///   characters.
+/// * `Serialize` defines the fingerprint and the wire bytes. Its output must depend only on the
+///   value.
 /// * `DeserializeOwned` decodes the value from the network or from a recording.
 /// * `Ord` rules out floating-point fields.
 #[diagnostic::on_unimplemented(
@@ -77,8 +79,8 @@ pub type Req<P> = <P as Port>::Request;
 /// The indication type of the port `P`.
 pub type Ind<P> = <P as Port>::Indication;
 
-/// The destination of a message. Sending to a group is a single effect, so the driver can share one message body among
-/// all receivers.
+/// The destination of a message. Sending to a group is a single effect, so the driver can share one
+/// message body among all receivers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Group {
     /// A single node, which may be the sender.
@@ -89,8 +91,8 @@ pub enum Group {
     Others,
     /// The sender's neighbors in the overlay.
     Neighbors,
-    /// The sender's neighbors except the given one. Flooding uses this to avoid sending a message back to the previous
-    /// hop.
+    /// The sender's neighbors except the given one. Flooding uses this to avoid sending a message
+    /// back to the previous hop.
     NeighborsExcept(NodeId),
 }
 
@@ -163,11 +165,12 @@ impl<M: Display> Display for Arrival<M> {
     }
 }
 
-/// The port of a point-to-point link that carries messages of type `M` with the guarantee `Q` (CGR §2.4).
+/// The port of a point-to-point link that carries messages of type `M` with the guarantee `Q` (CGR
+/// §2.4).
 pub struct Link<M, Q>(PhantomData<fn() -> (M, Q)>);
 
-// These traits are implemented by hand. Derived impls would add bounds on `M` and `Q`, and compiler errors about a
-// message type would then point here.
+// These traits are implemented by hand. Derived impls would add bounds on `M` and `Q`, and compiler
+// errors about a message type would then point here.
 impl<M, Q> Clone for Link<M, Q> {
     fn clone(&self) -> Self {
         Link(PhantomData)
@@ -203,8 +206,8 @@ pub type Net<W> = Link<W, FairLoss>;
 /// A marker type for the set of properties that an abstraction guarantees.
 pub trait Guarantee: Clone + Eq + Hash + Debug + 'static {}
 
-/// Fair-loss links (CGR module 2.1). A message that is sent infinitely often is delivered infinitely often. Messages
-/// are duplicated only finitely often and are never created.
+/// Fair-loss links (CGR module 2.1). A message that is sent infinitely often is delivered
+/// infinitely often. Messages are duplicated only finitely often and are never created.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct FairLoss;
 
@@ -214,23 +217,25 @@ pub struct Stubborn;
 
 /// Reliable delivery.
 ///
-/// A reliable link delivers every message between correct processes exactly once. CGR call it a perfect link (module
-/// 2.3). In a reliable multicast, all correct processes deliver the same set of messages (module 3.2).
+/// A reliable link delivers every message between correct processes exactly once. CGR call it a
+/// perfect link (module 2.3). In a reliable multicast, all correct processes deliver the same set
+/// of messages (module 3.2).
 #[doc(alias = "Perfect")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Reliable;
 
-/// Logged reliable links (CGR module 2.4). Each message is persisted before delivery, so it is delivered exactly once
-/// even if the receiver crashes and recovers.
+/// Logged reliable links (CGR module 2.4). Each message is persisted before delivery, so it is
+/// delivered exactly once even if the receiver crashes and recovers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Logged;
 
-/// FIFO reliable links (CGR algorithm 2.11). Messages from each sender are delivered in the order in which they were
-/// sent.
+/// FIFO reliable links (CGR algorithm 2.11). Messages from each sender are delivered in the order
+/// in which they were sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Fifo;
 
-/// Authenticated reliable links (CGR module 2.5). No process can forge a message from a correct process.
+/// Authenticated reliable links (CGR module 2.5). No process can forge a message from a correct
+/// process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Authenticated;
 
@@ -243,8 +248,8 @@ impl Guarantee for Authenticated {}
 
 /// A guarantee that implies the guarantee `G`.
 ///
-/// A layer that works over any reliable link uses the bound `Q: AtLeast<Reliable>`. Stacking it on a weaker link is a
-/// compile error.
+/// A layer that works over any reliable link uses the bound `Q: AtLeast<Reliable>`. Stacking it on
+/// a weaker link is a compile error.
 pub trait AtLeast<G: Guarantee>: Guarantee {}
 
 impl<G: Guarantee> AtLeast<G> for G {}
@@ -257,7 +262,8 @@ impl AtLeast<Reliable> for Logged {}
 impl AtLeast<Reliable> for Fifo {}
 impl AtLeast<Reliable> for Authenticated {}
 
-/// A port without requests or indications, for protocols that start on their own and report nothing.
+/// A port without requests or indications, for protocols that start on their own and report
+/// nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Silent;
 

@@ -9,8 +9,8 @@ use super::settings::metadata::ParameterType;
 use super::time::SimDuration;
 use crate::text::Text;
 
-/// A port that scenarios can use. The implementation of this trait is the only place that declares the port's
-/// operations, properties and metrics. All protocols that offer the port share it.
+/// A port that scenarios can use. The implementation of this trait is the only place that declares
+/// the port's operations, properties and metrics. All protocols that offer the port share it.
 #[diagnostic::on_unimplemented(
     message = "the port `{Self}` cannot be used in scenarios",
     label = "this port does not implement `PortSpec`",
@@ -18,25 +18,28 @@ use crate::text::Text;
         the operations, properties and metrics of a custom port with `impl PortSpec for {Self}`"
 )]
 pub trait PortSpec: Port<Request: Send + Sync> {
-    /// The workload operations: an enum with `#[derive(Settings)]`, whose docstrings are the help text. Use `Never` if
-    /// the port has no requests.
+    /// The workload operations: an enum with `#[derive(Settings)]`, whose docstrings are the help
+    /// text. Use `Never` if the port has no requests.
     type Operation: ParameterType;
 
-    /// The operations that `check --vary-settings` adds to a workload. In each operation, `{n}` is replaced with a
-    /// unique number and `{node}` with a random node.
+    /// The operations that `check --vary-settings` adds to a workload. In each operation, `{n}` is
+    /// replaced with a unique number and `{node}` with a random node.
     const SAMPLE_OPERATIONS: &'static [Variation] = &[];
 
-    /// Whether the port's only indication is message delivery. If so, runs have a `deliveries` metric.
+    /// Whether the port's only indication is message delivery. If so, runs have a `deliveries`
+    /// metric.
     const HAS_DELIVERY_METRIC: bool = false;
 
-    /// Whether a request's `Display` output is the operation that issues it, in RON. The shrinker can then list repeated
-    /// requests individually, even if [`PortSpec::nth_request`] generates their arguments.
+    /// Whether a request's `Display` output is the operation that issues it, in RON. The shrinker
+    /// can then list repeated requests individually, even if [`PortSpec::nth_request`] generates
+    /// their arguments.
     const DISPLAYS_OPERATIONS: bool = false;
 
     /// The function that returns the span that an indication ends, if the port reports spans.
     const SPAN: Option<SpanOf<Self>> = None;
 
-    /// The function that matches responses to requests. A closed-loop workload (`clients`) needs it.
+    /// The function that matches responses to requests. A closed-loop workload (`clients`) needs
+    /// it.
     const CORRELATE: Option<Correlate<Self>> = None;
 
     /// The requests among which the workload makes each [`PortSpec::payload`] unique.
@@ -45,14 +48,15 @@ pub trait PortSpec: Port<Request: Send + Sync> {
     /// Returns the request that an operation such as `Multicast("hello")` issues.
     fn request(operation: Self::Operation) -> Self::Request;
 
-    /// Returns the text by which checkers recognize a request in the outputs, if it has any. The workload makes it unique, and
-    /// pads it to the entry's `size`.
+    /// Returns the text by which checkers recognize a request in the outputs, if it has any. The
+    /// workload makes it unique, and pads it to the entry's `size`.
     fn payload(_request: &mut Self::Request) -> Option<&mut Text> {
         None
     }
 
-    /// Returns the request for the n-th repetition of a workload entry. Most properties identify messages by content,
-    /// so each repetition should be distinct. The default numbers the [`PortSpec::payload`].
+    /// Returns the request for the n-th repetition of a workload entry. Most properties identify
+    /// messages by content, so each repetition should be distinct. The default numbers the
+    /// [`PortSpec::payload`].
     fn nth_request(request: &Self::Request, n: u64) -> Self::Request {
         let mut request = request.clone();
         if let Some(payload) = Self::payload(&mut request) {
@@ -61,25 +65,30 @@ pub trait PortSpec: Port<Request: Send + Sync> {
         request
     }
 
-    /// The kinds of indication that are results for the application, if others only echo a request or report progress. A string in an
-    /// `outputs` assertion matches those others only if the assertion names their kind. Empty if every indication is a result.
+    /// The kinds of indication that are results for the application, if others only echo a request
+    /// or report progress. A string in an `outputs` assertion matches those others only if the
+    /// assertion names their kind. Empty if every indication is a result.
     const RESULT_KINDS: &'static [&'static str] = &[];
 
-    /// Returns the fields of an indication that an `outputs` assertion matches. The default is the indication itself. A map from indices to
-    /// counts stands for a vector whose other entries are zero.
+    /// Returns the fields of an indication that an `outputs` assertion matches. The default is the
+    /// indication itself. A map from indices to counts stands for a vector whose other entries are
+    /// zero.
     fn output_fields(indication: &Self::Indication) -> impl serde::Serialize {
         indication
     }
 
-    /// Returns whether an indication only feeds metrics. Explanations do not list it among a node's outputs.
+    /// Returns whether an indication only feeds metrics. Explanations do not list it among a node's
+    /// outputs.
     fn is_metric_sample(_indication: &Self::Indication) -> bool {
         false
     }
 
-    /// Generates the random arguments of a request from the run's seed. It is called after [`PortSpec::nth_request`].
+    /// Generates the random arguments of a request from the run's seed. It is called after
+    /// [`PortSpec::nth_request`].
     fn randomize(_request: &mut Self::Request, _seed: u64) {}
 
-    /// Returns an observer whose lines are the run's history in Jepsen's EDN format, for `export --to jepsen`.
+    /// Returns an observer whose lines are the run's history in Jepsen's EDN format, for
+    /// `export --to jepsen`.
     fn jepsen_history() -> Option<Box<dyn Explainer<Self>>> {
         None
     }
@@ -87,7 +96,8 @@ pub trait PortSpec: Port<Request: Send + Sync> {
     /// Returns the properties that scenarios can assert.
     fn properties() -> Vec<PropertySpec<Self>>;
 
-    /// Returns whether the port guarantees a property. Other properties can be asserted but may not hold.
+    /// Returns whether the port guarantees a property. Other properties can be asserted but may not
+    /// hold.
     fn guarantees(_property: &str) -> bool {
         true
     }
@@ -97,11 +107,13 @@ pub trait PortSpec: Port<Request: Send + Sync> {
         Vec::new()
     }
 
-    /// The metrics that accept a label, as in `success_ratio(api)`. `MetricLabels` lists the labels.
+    /// The metrics that accept a label, as in `success_ratio(api)`. `MetricLabels` lists the
+    /// labels.
     const LABELED_METRICS: &'static [Metric] = &[];
 
-    /// Returns an observer for `base`, one of [`PortSpec::LABELED_METRICS`]. It reports one measurement, `name`.
-    /// The label is empty if `base` is requested without one and none of [`PortSpec::observers`] computes it.
+    /// Returns an observer for `base`, one of [`PortSpec::LABELED_METRICS`]. It reports one
+    /// measurement, `name`. The label is empty if `base` is requested without one and none of
+    /// [`PortSpec::observers`] computes it.
     fn labeled_observer(
         _name: &'static str,
         _base: &str,
@@ -110,7 +122,8 @@ pub trait PortSpec: Port<Request: Send + Sync> {
         None
     }
 
-    /// Returns an observer that explains why a metric violated its bound. The run is then repeated for this observer.
+    /// Returns an observer that explains why a metric violated its bound. The run is then repeated
+    /// for this observer.
     fn explainer(_bound: &ViolatedBound<'_>) -> Option<Box<dyn Explainer<Self>>> {
         None
     }
@@ -130,8 +143,8 @@ pub enum PayloadScope {
 /// A function that returns the role of a request or an indication in a request-response exchange.
 pub type Correlate<P> = fn(&Observation<'_, P>) -> Option<Correlation>;
 
-/// A step of a request-response exchange. By default, the ID of a request is the number of earlier requests to the same
-/// incarnation of its node.
+/// A step of a request-response exchange. By default, the ID of a request is the number of earlier
+/// requests to the same incarnation of its node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Correlation {
     /// The node's latest request gets this ID.
@@ -144,7 +157,8 @@ pub enum Correlation {
 
 type SpanOf<P> = fn(&<P as Port>::Indication) -> Option<RequestSpan>;
 
-/// A timed part of a request, which the trace viewer shows in a waterfall (Sigelman et al. 2010, section 2.1).
+/// A timed part of a request, which the trace viewer shows in a waterfall (Sigelman et al. 2010,
+/// section 2.1).
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct RequestSpan {
     /// The ID of the request.
@@ -179,8 +193,8 @@ pub trait Explainer<P: Port> {
     /// Processes one observation.
     fn observe(&mut self, moment: Moment, observation: &Observation<'_, P>);
 
-    /// Returns the event that best illustrates the violation and the lines of the explanation, or `None` if the run
-    /// has no such event. `name` returns the name of a node in the scenario.
+    /// Returns the event that best illustrates the violation and the lines of the explanation, or
+    /// `None` if the run has no such event. `name` returns the name of a node in the scenario.
     fn finish(&self, name: &dyn Fn(NodeId) -> String) -> Option<(Moment, Vec<String>)>;
 }
 
@@ -223,10 +237,12 @@ impl<P: Port> PropertySpec<P> {
     }
 }
 
-/// An observer that computes metrics instead of a verdict. It runs only if one of its metrics is requested.
+/// An observer that computes metrics instead of a verdict. It runs only if one of its metrics is
+/// requested.
 pub struct MetricSpec<P: Port> {
     /// The metrics that the observer computes.
     pub metrics: &'static [Metric],
-    /// Creates the observer from the cluster's overlay and, for a round-based protocol, the round duration.
+    /// Creates the observer from the cluster's overlay and, for a round-based protocol, the round
+    /// duration.
     pub observer: fn(&Overlay, Option<SimDuration>) -> Box<dyn Property<P>>,
 }

@@ -1,9 +1,10 @@
 //! The [`Protocol`] trait: a state machine that handles events and emits effects.
 //!
-//! A protocol layer is a plain value. It handles one [`Event`] at a time and emits [`Effect`]s into a buffer. It never
-//! accesses a system clock, socket, thread or random number generator directly. A *driver* owns the buffer and performs
-//! the I/O, so the same code runs in the simulator, on real sockets and in a replay. The driver can also log, alter and
-//! compare effects, or discard the remaining ones to simulate a crash.
+//! A protocol layer is a plain value. It handles one [`Event`] at a time and emits [`Effect`]s into
+//! a buffer. It never accesses a system clock, socket, thread or random number generator directly.
+//! A *driver* owns the buffer and performs the I/O, so the same code runs in the simulator, on real
+//! sockets and in a replay. The driver can also log, alter and compare effects, or discard the
+//! remaining ones to simulate a crash.
 //!
 //! # Execution model
 //!
@@ -14,8 +15,8 @@
 //! 3. Call [`Protocol::on`].
 //! 4. Execute the effects **in order**.
 //!
-//! `Persist` is a barrier: later effects become visible only after the write is durable. A node can crash between any
-//! two effects, and between any two messages of a group send.
+//! `Persist` is a barrier: later effects become visible only after the write is durable. A node can
+//! crash between any two effects, and between any two messages of a group send.
 //!
 //! # Examples
 //!
@@ -47,7 +48,10 @@
 //! }
 //!
 //! let effects = TestHarness::new(Heartbeats { count: 0 }).boot().effects();
-//! assert_eq!(effects, [Effect::Request(Transmit { to: Group::Others, msg: 1 }), Effect::Arm(0, PERIOD)]);
+//! assert_eq!(
+//!     effects,
+//!     [Effect::Request(Transmit { to: Group::Others, msg: 1 }), Effect::Arm(0, PERIOD)]
+//! );
 //! ```
 
 use core::any::Any;
@@ -100,8 +104,8 @@ impl<T: Clone + Eq + Debug + 'static> StatePart for T {
 
 /// A protocol layer: a deterministic state machine with a single event handler.
 ///
-/// The `Clone + Eq + Hash` bounds let drivers fork, compare and explore states. They also rule out `HashMap` fields,
-/// whose iteration order is nondeterministic.
+/// The `Clone + Eq + Hash` bounds let drivers fork, compare and explore states. They also rule out
+/// `HashMap` fields, whose iteration order is nondeterministic.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` does not implement `Protocol`",
     label = "not a protocol",
@@ -112,35 +116,37 @@ pub trait Protocol: Clone + Eq + Hash + Debug + 'static {
     type Offers: Port;
     /// The port that this layer requires from the layer below.
     type Needs: Port;
-    /// The type that identifies this layer's timers, or [`Never`](super::either::Never) if it has none. At most one
-    /// timer per ID is pending.
+    /// The type that identifies this layer's timers, or [`Never`](super::either::Never) if it has
+    /// none. At most one timer per ID is pending.
     type Timer: TimerId;
     /// The layer's stable storage, or `()` if it has none.
     type Disk: Disk;
 
-    /// Whether the state contains values that cannot be cloned, compared or hashed, such as those of a third-party
-    /// crate. An opaque state can be neither forked nor measured.
+    /// Whether the state contains values that cannot be cloned, compared or hashed, such as those
+    /// of a third-party crate. An opaque state can be neither forked nor measured.
     const IS_OPAQUE: bool = false;
 
     /// Handles one event and emits the resulting effects.
     ///
-    /// The handler must be deterministic: the same state, event, clocks and random choices must produce the same
-    /// effects. It must not panic on input from the network. Drop invalid input and record a mark instead. Check
-    /// internal invariants with `assert!`, so that release builds check them too.
+    /// The handler must be deterministic: the same state, event, clocks and random choices must
+    /// produce the same effects. It must not panic on input from the network. Drop invalid input
+    /// and record a mark instead. Check internal invariants with `assert!`, so that release builds
+    /// check them too.
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>);
 
     /// Handles a graceful departure from the group, for example by sending a final message.
     ///
-    /// The node receives no further events until it rejoins, and then it boots again. The default implementation does
-    /// nothing.
+    /// The node receives no further events until it rejoins, and then it boots again. The default
+    /// implementation does nothing.
     fn leave(&mut self, fx: &mut impl Effects<Self>) {
         let _ = fx;
     }
 
-    /// Returns whether a timer is a tick, which drives the protocol's logical clock at a fixed period.
+    /// Returns whether a timer is a tick, which drives the protocol's logical clock at a fixed
+    /// period.
     ///
-    /// A tick is not a scheduling decision, so it fires on time even if a scenario scripts the other timers, and
-    /// minimized scenarios do not list it.
+    /// A tick is not a scheduling decision, so it fires on time even if a scenario scripts the
+    /// other timers, and minimized scenarios do not list it.
     fn is_tick(_timer: Self::Timer) -> bool {
         false
     }
@@ -151,25 +157,27 @@ pub trait Protocol: Clone + Eq + Hash + Debug + 'static {
         Vec::new()
     }
 
-    /// Returns a short description of this layer's state, for the animation in the trace viewer. The viewer shows the
-    /// topmost layer that has one. It never affects a run.
+    /// Returns a short description of this layer's state, for the animation in the trace viewer.
+    /// The viewer shows the topmost layer that has one. It never affects a run.
     fn state_summary(&self) -> Option<StateSummary> {
         None
     }
 
-    /// Passes this layer to the invariant checker. A composite protocol overrides this method to visit each of its
-    /// layers.
+    /// Passes this layer to the invariant checker. A composite protocol overrides this method to
+    /// visit each of its layers.
     fn visit_layers<'a>(&'a self, disk: &'a Self::Disk, visit: &mut dyn FnMut(LayerRef<'a>)) {
         visit(LayerRef::of(self, disk));
     }
 
-    /// Passes each part of the state that can change on its own. A stack has one part for each layer.
+    /// Passes each part of the state that can change on its own. A stack has one part for each
+    /// layer.
     #[doc(hidden)] // For the engine.
     fn visit_parts(&self, visit: &mut dyn FnMut(&dyn StatePart)) {
         visit(self);
     }
 
-    /// Stacks this layer on top of `lower`. Calls can be chained from top to bottom: `a.over(b).over(c)`.
+    /// Stacks this layer on top of `lower`. Calls can be chained from top to bottom:
+    /// `a.over(b).over(c)`.
     fn over<L: Protocol<Offers = Self::Needs>>(self, lower: L) -> Stack<Self, L> {
         Stack { upper: self, lower }
     }
@@ -179,8 +187,9 @@ pub trait Protocol: Clone + Eq + Hash + Debug + 'static {
         Beside { left: self, right: other }
     }
 
-    /// Offers the port `P`, which must have the same requests and indications as this protocol's port. A crate can
-    /// implement `PortSpec` only for its own types, so this connects a `Link` or an `Either` of roles to such a type.
+    /// Offers the port `P`, which must have the same requests and indications as this protocol's
+    /// port. A crate can implement `PortSpec` only for its own types, so this connects a `Link` or
+    /// an `Either` of roles to such a type.
     fn offering<P: Port>(self) -> Offering<Self, P> {
         Offering(self, core::marker::PhantomData)
     }
@@ -224,13 +233,15 @@ pub enum Effect<P: Protocol> {
     Request(Req<P::Needs>),
     /// Sends an indication to the layer above.
     Indicate(Ind<P::Offers>),
-    /// Starts a timer with a duration on the local monotonic clock. Replaces a pending timer with the same ID.
+    /// Starts a timer with a duration on the local monotonic clock. Replaces a pending timer with
+    /// the same ID.
     Arm(P::Timer, SimDuration),
     /// Cancels a timer. Does nothing if the timer is not pending.
     Disarm(P::Timer),
     /// Writes to stable storage. Later effects wait until the write is durable.
     Persist(<P::Disk as Disk>::Write),
-    /// Records a named event in the trace. Marks are counted, and a scenario can assert that one is reached.
+    /// Records a named event in the trace. Marks are counted, and a scenario can assert that one is
+    /// reached.
     Mark(&'static str),
     /// Sets the current value of a named gauge.
     Gauge(&'static str, u64),
@@ -238,7 +249,8 @@ pub enum Effect<P: Protocol> {
 
 /// A sink for a layer's effects, implemented by drivers and enclosing layers.
 ///
-/// The trait is dyn compatible, so a handler that uses `dyn Emit<P>` is compiled once for all sinks.
+/// The trait is dyn compatible, so a handler that uses `dyn Emit<P>` is compiled once for all
+/// sinks.
 pub trait Emit<P: Protocol> {
     /// Appends an effect.
     fn emit(&mut self, effect: Effect<P>);
@@ -281,7 +293,8 @@ pub trait Effects<P: Protocol>: Emit<P> {
         self.emit(Effect::Indicate(indication));
     }
 
-    /// Starts a timer that fires after `duration` on the monotonic clock. Replaces a pending timer with the same ID.
+    /// Starts a timer that fires after `duration` on the monotonic clock. Replaces a pending timer
+    /// with the same ID.
     fn arm(&mut self, timer: P::Timer, duration: SimDuration) {
         self.emit(Effect::Arm(timer, duration));
     }
@@ -306,8 +319,8 @@ pub trait Effects<P: Protocol>: Emit<P> {
         self.env().nodes
     }
 
-    /// Returns whether `node` was a member of the group at the start of the run. If `node` joins later, a protocol
-    /// should wait for it only after receiving a message from it.
+    /// Returns whether `node` was a member of the group at the start of the run. If `node` joins
+    /// later, a protocol should wait for it only after receiving a message from it.
     fn is_initial_member(&mut self, node: NodeId) -> bool {
         self.env().late_joiners.binary_search(&node).is_err()
     }
@@ -341,8 +354,8 @@ pub trait Effects<P: Protocol>: Emit<P> {
         env.monotonic
     }
 
-    /// Returns a uniformly random integer in `0..n`. `label` names the purpose of the choice. Choices with different
-    /// labels are independent.
+    /// Returns a uniformly random integer in `0..n`. `label` names the purpose of the choice.
+    /// Choices with different labels are independent.
     ///
     /// # Panics
     /// Panics if `n` is 0.
@@ -350,8 +363,9 @@ pub trait Effects<P: Protocol>: Emit<P> {
         self.env().pick(label, n)
     }
 
-    /// Like [`Effects::pick`], but for a value that only scales the duration of a timer, such as a randomized timeout.
-    /// An exhaustive exploration fires timers in any order, so it tries only the smallest and the largest value.
+    /// Like [`Effects::pick`], but for a value that only scales the duration of a timer, such as a
+    /// randomized timeout. An exhaustive exploration fires timers in any order, so it tries only
+    /// the smallest and the largest value.
     ///
     /// # Panics
     /// Panics if `n` is 0.
@@ -376,16 +390,17 @@ pub trait Effects<P: Protocol>: Emit<P> {
 
     /// Sets the current value of a gauge, such as a queue length.
     ///
-    /// Scenarios can plot a gauge over time and assert on it, as in `max(queue) <= 100`. Gauges do not affect the run.
+    /// Scenarios can plot a gauge over time and assert on it, as in `max(queue) <= 100`. Gauges do
+    /// not affect the run.
     fn gauge(&mut self, name: &'static str, value: u64) {
         self.emit(Effect::Gauge(name, value));
     }
 
-    /// Returns an effect sink for a [nested](super::nested) protocol. `outer` converts each of the nested protocol's
-    /// effects into an effect of this protocol.
+    /// Returns an effect sink for a [nested](super::nested) protocol. `outer` converts each of the
+    /// nested protocol's effects into an effect of this protocol.
     ///
-    /// Prefer a named function to a closure. A closure's type includes the type of `self`, so the type of the sink
-    /// would grow with every nested layer.
+    /// Prefer a named function to a closure. A closure's type includes the type of `self`, so the
+    /// type of the sink would grow with every nested layer.
     #[inline]
     fn map_effects<I: Protocol, M: Fn(Effect<I>) -> Effect<P>>(
         &mut self,

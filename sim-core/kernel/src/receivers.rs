@@ -1,4 +1,5 @@
-//! Expands a [`Group`] into an ordered list of receivers. Drivers, layers and checkers all use this order.
+//! Expands a [`Group`] into an ordered list of receivers. Drivers, layers and checkers all use this
+//! order.
 //!
 //! # Examples
 //!
@@ -7,7 +8,8 @@
 //! use kernel::overlay::Overlay;
 //! use kernel::port::Group;
 //!
-//! let receivers: Vec<NodeId> = Group::Others.receivers(NodeId(1), &Overlay::complete(3)).collect();
+//! let receivers: Vec<NodeId> =
+//!     Group::Others.receivers(NodeId(1), &Overlay::complete(3)).collect();
 //! assert_eq!(receivers, [NodeId(0), NodeId(2)]);
 //! ```
 
@@ -36,7 +38,8 @@ impl Group {
         Receivers { from, to: self, overlay: overlay.clone(), excluded, indices: 0..count }
     }
 
-    /// Returns the zero-based index of `member` among the receivers of a message that `from` sends to this group.
+    /// Returns the zero-based index of `member` among the receivers of a message that `from` sends
+    /// to this group.
     #[inline]
     #[must_use]
     pub fn receiver_index(self, from: NodeId, member: NodeId, overlay: &Overlay) -> u32 {
@@ -78,8 +81,8 @@ impl Receivers {
         self.indices.clone().map(|index| self.node_at(index))
     }
 
-    /// Returns the receivers as two ranges of consecutive node IDs. Returns `None` if the receivers cannot be
-    /// represented this way.
+    /// Returns the receivers as two ranges of consecutive node IDs. Returns `None` if the receivers
+    /// cannot be represented this way.
     #[must_use]
     pub fn id_ranges(&self) -> Option<[Range<u32>; 2]> {
         let Range { start, end } = self.indices;
@@ -100,7 +103,8 @@ impl Receivers {
         u64::from(self.indices.end - self.indices.start) - u64::from(self.sender_index().is_some())
     }
 
-    /// Removes and returns the shortest prefix that contains `count` receivers other than the sender.
+    /// Removes and returns the shortest prefix that contains `count` receivers other than the
+    /// sender.
     ///
     /// # Panics
     /// Panics if there are fewer than `count` such receivers.
@@ -114,7 +118,8 @@ impl Receivers {
         let start = self.indices.start;
         let mut end =
             start + u32::try_from(count).expect("the count should not exceed the number of nodes");
-        // The sender does not count toward `count`, so a prefix that includes the sender needs one more index.
+        // The sender does not count toward `count`, so a prefix that includes the sender needs one
+        // more index.
         if count > 0 && self.sender_index().is_some_and(|self_entry| self_entry < end) {
             end += 1;
         }
@@ -149,7 +154,8 @@ impl Receivers {
     }
 }
 
-/// Yields the receivers without borrowing the overlay, so a layer can emit effects while it iterates.
+/// Yields the receivers without borrowing the overlay, so a layer can emit effects while it
+/// iterates.
 impl Iterator for Receivers {
     type Item = NodeId;
 

@@ -1,7 +1,8 @@
 //! Clusters with two roles, such as clients and servers.
 //!
-//! `Either<A, B>` is a protocol that runs either `A` or `B` on each node. Both roles share one network and one message
-//! type. Requests and indications are wrapped in an [`Either`] that identifies the role.
+//! `Either<A, B>` is a protocol that runs either `A` or `B` on each node. Both roles share one
+//! network and one message type. Requests and indications are wrapped in an [`Either`] that
+//! identifies the role.
 //!
 //! # Examples
 //!
@@ -41,8 +42,8 @@ use super::invariant::{Invariant, LayerRef};
 use super::port::Port;
 use super::protocol::{Effect, Effects, Event, Protocol};
 
-/// The union of two ports. A node offers this port if it runs one of two roles, or if it runs two protocols [side by
-/// side](super::beside).
+/// The union of two ports. A node offers this port if it runs one of two roles, or if it runs two
+/// protocols [side by side](super::beside).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct EitherPort<A, B>(PhantomData<fn() -> (A, B)>);
 

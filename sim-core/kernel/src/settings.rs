@@ -1,7 +1,8 @@
 //! The parameters and marks of a protocol, as scenarios see them.
 //!
-//! `#[derive(Settings)]` describes each field of a struct as a [`Parameter`] and passes it to a [`Reader`], which
-//! returns the value. The scenario parser is the reader, so a protocol does not depend on the scenario format.
+//! `#[derive(Settings)]` describes each field of a struct as a [`Parameter`] and passes it to a
+//! [`Reader`], which returns the value. The scenario parser is the reader, so a protocol does not
+//! depend on the scenario format.
 //!
 //! The items that only the derive and a reader need are in [`metadata`].
 
@@ -22,8 +23,8 @@ pub trait Settings: Sized {
     /// The marks that the protocol can emit.
     const MARKS: &'static [MarkInfo];
 
-    /// Reads the parameters in declaration order. An invalid parameter is reported and replaced with a placeholder, so
-    /// that one pass finds all errors. A scenario with errors is never run.
+    /// Reads the parameters in declaration order. An invalid parameter is reported and replaced
+    /// with a placeholder, so that one pass finds all errors. A scenario with errors is never run.
     fn read(reader: &mut dyn Reader) -> Self;
 }
 
@@ -36,7 +37,8 @@ pub struct MarkInfo {
     pub description: &'static str,
 }
 
-/// Alternative values for a setting, or sample operations for a workload. Each one is written in RON.
+/// Alternative values for a setting, or sample operations for a workload. Each one is written in
+/// RON.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Variation {
     /// The values or operations.
@@ -53,8 +55,8 @@ impl Variation {
         Variation { values, forfeits }
     }
 
-    /// Names the properties that these values can violate by design. The values are not sampled if the scenario asserts
-    /// one of these properties.
+    /// Names the properties that these values can violate by design. The values are not sampled if
+    /// the scenario asserts one of these properties.
     #[must_use]
     pub const fn forfeits(self, forfeits: &'static [&'static str]) -> Variation {
         Variation { forfeits, ..self }
@@ -72,29 +74,34 @@ pub trait Reader {
     /// Declares that the parameters are printed without their names, as in `Least(2)`.
     fn omit_names(&mut self);
 
-    /// Ignores the arguments that have not been read, because an earlier problem has left their declarations unknown.
+    /// Ignores the arguments that have not been read, because an earlier problem has left their
+    /// declarations unknown.
     fn skip_remaining(&mut self);
 
-    /// Returns the permit to load the code in `files`. Without one, the scenario is checked only in part and cannot run.
+    /// Returns the permit to load the code in `files`. Without one, the scenario is checked only in
+    /// part and cannot run.
     fn request_permit(&self, files: &[PathBuf]) -> Option<Permit>;
 
-    /// Returns whether the reader only collects the declarations, so that its values are placeholders.
+    /// Returns whether the reader only collects the declarations, so that its values are
+    /// placeholders.
     fn is_describing(&self) -> bool;
 
     /// Reports an error.
     fn report_error(&self, error: SettingError);
 
-    /// Reports `name` unless it is in `known`, and suggests a similar name. `kind` is a noun such as `queue`.
+    /// Reports `name` unless it is in `known`, and suggests a similar name. `kind` is a noun such
+    /// as `queue`.
     fn check_name(&self, location: Location, kind: &str, name: &str, known: &[&str]);
 
     /// Returns the number of nodes, or `u32::MAX` if it is not known.
     fn nodes(&self) -> u32;
 
-    /// Returns whether the cluster has at least `count` nodes. If it has fewer, reports an error on `parameter`.
+    /// Returns whether the cluster has at least `count` nodes. If it has fewer, reports an error on
+    /// `parameter`.
     fn has_nodes(&self, parameter: &str, count: u64) -> bool;
 
-    /// Checks the node count like [`Reader::has_nodes`], but does not count node 0. `role` describes node 0 in the
-    /// error message, as in `the broker`.
+    /// Checks the node count like [`Reader::has_nodes`], but does not count node 0. `role`
+    /// describes node 0 in the error message, as in `the broker`.
     fn has_nodes_excluding(&self, role: &str, parameter: &str, count: u64) -> bool;
 }
 
@@ -126,8 +133,8 @@ impl SpannedText {
     }
 }
 
-/// A map parameter with string keys, such as `{"api": (replicas: 3)}`. The entries are in file order, and the keys are
-/// distinct. The map is empty by default.
+/// A map parameter with string keys, such as `{"api": (replicas: 3)}`. The entries are in file
+/// order, and the keys are distinct. The map is empty by default.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Named<T>(pub Vec<(SpannedText, T)>);
 

@@ -1,10 +1,10 @@
 //! Vertical composition: [`Stack`] runs one layer on top of another.
 //!
-//! A request to the lower layer is a direct call. Indications to the upper layer wait in a FIFO queue until the running
-//! handler returns, so a handler is never reentered.
+//! A request to the lower layer is a direct call. Indications to the upper layer wait in a FIFO
+//! queue until the running handler returns, so a handler is never reentered.
 //!
-//! All layers write to the same effect list. A `Persist` from any layer is therefore a barrier for the whole node, and
-//! a crash can occur between the effects of two layers.
+//! All layers write to the same effect list. A `Persist` from any layer is therefore a barrier for
+//! the whole node, and a crash can occur between the effects of two layers.
 //!
 //! # Examples
 //!
@@ -77,8 +77,8 @@ where
             Event::Timer(Either::Left(timer)) => self.upper(Event::Timer(timer), &mut pending, fx),
             Event::Timer(Either::Right(timer)) => self.lower(Event::Timer(timer), &mut pending, fx),
             Event::Boot(Boot { disk, incarnation }) => {
-                // Boot from the bottom up. Indications from the lower layer stay queued until the upper layer has
-                // booted.
+                // Boot from the bottom up. Indications from the lower layer stay queued until the
+                // upper layer has booted.
                 self.lower(Event::Boot(Boot { disk: disk.lower, incarnation }), &mut pending, fx);
                 self.upper(Event::Boot(Boot { disk: disk.upper, incarnation }), &mut pending, fx);
             }
@@ -95,8 +95,8 @@ where
         }
     }
 
-    /// Calls the upper layer first, because the upper layer's final messages must pass through the lower layer.
-    /// Discards any indications from the lower layer.
+    /// Calls the upper layer first, because the upper layer's final messages must pass through the
+    /// lower layer. Discards any indications from the lower layer.
     fn leave(&mut self, fx: &mut impl Effects<Self>) {
         let mut pending = IndicationQueue::default();
         self.upper.leave(&mut UpperFx { lower: &mut self.lower, pending: &mut pending, fx });
@@ -149,7 +149,8 @@ where
     }
 }
 
-/// The upper layer's effect sink. It calls the lower layer directly for requests and forwards all other effects.
+/// The upper layer's effect sink. It calls the lower layer directly for requests and forwards all
+/// other effects.
 struct UpperFx<'a, L: Protocol, F> {
     lower: &'a mut L,
     pending: &'a mut IndicationQueue<Ind<L::Offers>>,
@@ -190,7 +191,8 @@ where
     }
 }
 
-/// The lower layer's effect sink. It queues indications for the upper layer and forwards all other effects.
+/// The lower layer's effect sink. It queues indications for the upper layer and forwards all other
+/// effects.
 struct LowerFx<'a, U, S, F> {
     pending: &'a mut IndicationQueue<S>,
     fx: &'a mut F,
@@ -226,9 +228,9 @@ where
 
 /// A FIFO queue of indications for the upper layer.
 ///
-/// Nearly every event produces at most one indication, which is stored inline. Further indications go into a boxed
-/// `VecDeque`. A new queue is created for each layer and event, and a null pointer is cheaper to create and check than
-/// an empty `VecDeque`.
+/// Nearly every event produces at most one indication, which is stored inline. Further indications
+/// go into a boxed `VecDeque`. A new queue is created for each layer and event, and a null pointer
+/// is cheaper to create and check than an empty `VecDeque`.
 struct IndicationQueue<S> {
     first: Option<S>,
     #[expect(clippy::box_collection, reason = "boxing makes `None` a single word")]

@@ -21,8 +21,8 @@ pub const MAX_SUMMARY_CHARS: usize = 60;
 /// The maximum length of a value in an explanation, in characters.
 pub const MAX_EXPLAINED_CHARS: usize = 160;
 
-/// Returns the `Display` output of `value`, truncated to 60 characters and with control characters replaced. Formatting
-/// stops at the limit, so large payloads are cheap to summarize.
+/// Returns the `Display` output of `value`, truncated to 60 characters and with control characters
+/// replaced. Formatting stops at the limit, so large payloads are cheap to summarize.
 #[must_use]
 pub fn summary(value: &(impl Display + ?Sized)) -> String {
     let mut text = String::new();
@@ -30,7 +30,8 @@ pub fn summary(value: &(impl Display + ?Sized)) -> String {
     text
 }
 
-/// Writes a [`summary`] of at most `max_chars` characters into an empty string, reusing its allocation.
+/// Writes a [`summary`] of at most `max_chars` characters into an empty string, reusing its
+/// allocation.
 pub fn summarize_into(text: &mut String, value: &(impl Display + ?Sized), max_chars: usize) {
     let mut writer = TruncatingWriter { text, remaining: max_chars, truncated: false };
     // If formatting fails, keep the partial output.
@@ -85,8 +86,8 @@ struct TruncatingWriter<'a> {
 
 impl Write for TruncatingWriter<'_> {
     fn write_str(&mut self, part: &str) -> fmt::Result {
-        // Fast path for printable ASCII that fits. Speed matters because recording a trace formats a summary for every
-        // event.
+        // Fast path for printable ASCII that fits. Speed matters because recording a trace formats
+        // a summary for every event.
         if part.len() <= self.remaining && part.bytes().all(|byte| (b' '..=b'~').contains(&byte)) {
             self.text.push_str(part);
             self.remaining -= part.len();

@@ -10,7 +10,8 @@ use super::time::SimDuration;
 
 /// A test harness that passes events to one layer and collects its effects.
 ///
-/// By default the layer runs as node 0 of 3. Its clocks stay at zero until you call [`TestHarness::advance`].
+/// By default the layer runs as node 0 of 3. Its clocks stay at zero until you call
+/// [`TestHarness::advance`].
 ///
 /// ```
 /// use kernel::prelude::*;
@@ -32,7 +33,10 @@ use super::time::SimDuration;
 ///     }
 /// }
 ///
-/// let effects = TestHarness::new(Increment).boot().indication(Arrival { from: NodeId(2), msg: 7 }).effects();
+/// let effects = TestHarness::new(Increment)
+///     .boot()
+///     .indication(Arrival { from: NodeId(2), msg: 7 })
+///     .effects();
 /// assert_eq!(effects, [Effect::Request(Transmit { to: Group::One(NodeId(2)), msg: 8 })]);
 /// ```
 #[derive(Clone, Debug)]

@@ -16,9 +16,11 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// Returns a copy of `name` that lives as long as the process, for a mark, a metric or a message kind that is known only at run time.
+/// Returns a copy of `name` that lives as long as the process, for a mark, a metric or a message
+/// kind that is known only at run time.
 ///
-/// Each distinct name is allocated once. Names can arrive from the network, so this returns `None` once they take 16 MiB.
+/// Each distinct name is allocated once. Names can arrive from the network, so this returns `None`
+/// once they take 16 MiB.
 pub fn intern(name: &str) -> Option<&'static str> {
     const BYTES_MAX: usize = 16 << 20;
     const ENTRY_BYTES: usize = 64;
@@ -33,7 +35,8 @@ pub fn intern(name: &str) -> Option<&'static str> {
     })
 }
 
-/// A short, immutable, reference-counted string. A multicast to a million nodes stores it only once.
+/// A short, immutable, reference-counted string. A multicast to a million nodes stores it only
+/// once.
 #[derive(Clone, Eq, PartialOrd, Ord, Hash)]
 #[expect(
     clippy::derived_hash_with_manual_eq,
@@ -48,8 +51,8 @@ impl fmt::Debug for Text {
 }
 
 impl Text {
-    /// Returns the payload for repetition `n` of a workload entry, counting from 0: `hello 2` for `n` = 1. A padded
-    /// payload keeps its size.
+    /// Returns the payload for repetition `n` of a workload entry, counting from 0: `hello 2` for
+    /// `n` = 1. A padded payload keeps its size.
     #[must_use]
     pub fn numbered(&self, n: u64) -> Text {
         Text::from(format!("{} {}", self.unpadded(), n + 1).as_str()).padded_to(self.0.len())
@@ -85,8 +88,8 @@ impl Text {
     }
 }
 
-/// Compares pointers before contents. This fast path helps invariants, which compare whole logs after each event: most
-/// equal strings in those logs share an allocation.
+/// Compares pointers before contents. This fast path helps invariants, which compare whole logs
+/// after each event: most equal strings in those logs share an allocation.
 impl PartialEq for Text {
     #[inline]
     fn eq(&self, other: &Text) -> bool {
@@ -100,8 +103,8 @@ impl From<&str> for Text {
     }
 }
 
-/// Returns whether `c` is safe to print unescaped. Control characters, bidirectional overrides and invisible characters
-/// are not.
+/// Returns whether `c` is safe to print unescaped. Control characters, bidirectional overrides and
+/// invisible characters are not.
 #[must_use]
 pub fn is_printable(c: char) -> bool {
     !c.is_control()
@@ -125,8 +128,8 @@ pub fn sanitize(text: &str, max_bytes: usize) -> String {
     out
 }
 
-/// Formats the string in double quotes. Quotes and control characters are escaped so that each trace event stays on one
-/// line. The size of a padded string follows it.
+/// Formats the string in double quotes. Quotes and control characters are escaped so that each
+/// trace event stays on one line. The size of a padded string follows it.
 impl fmt::Display for Text {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("\"")?;

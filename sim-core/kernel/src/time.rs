@@ -26,8 +26,8 @@ use serde::{Deserialize as DeserializeDerive, Serialize as SerializeDerive};
 
 /// A duration in nanoseconds, from 0 to about 584 years.
 ///
-/// Durations are parsed and formatted with a unit, as in `"250us"`, `"1.5ms"` and `"2min"`. The units are `ns`, `us`,
-/// `ms`, `s`, `min` and `h`.
+/// Durations are parsed and formatted with a unit, as in `"250us"`, `"1.5ms"` and `"2min"`. The
+/// units are `ns`, `us`, `ms`, `s`, `min` and `h`.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SimDuration(u64);
 
@@ -73,8 +73,8 @@ impl SimDuration {
         self.0
     }
 
-    /// Formats the duration for reports and diagnostics. The output is exact if it needs at most four digits (`50ms`).
-    /// Otherwise it is rounded to three significant digits (`4.63ms`).
+    /// Formats the duration for reports and diagnostics. The output is exact if it needs at most
+    /// four digits (`50ms`). Otherwise it is rounded to three significant digits (`4.63ms`).
     #[must_use]
     pub fn rounded(self) -> impl fmt::Display {
         RoundedDuration(self)
@@ -103,8 +103,8 @@ const UNITS: [(&str, u64); 6] = [
     ("ns", 1),
 ];
 
-/// Formats the duration exactly, in the largest unit that divides it: `5ms`, `1500us`, `90s`. The output parses back to
-/// the same value.
+/// Formats the duration exactly, in the largest unit that divides it: `5ms`, `1500us`, `90s`. The
+/// output parses back to the same value.
 impl fmt::Display for SimDuration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.0 == 0 {
@@ -195,7 +195,8 @@ impl From<SimDuration> for core::time::Duration {
 impl FromStr for SimDuration {
     type Err = ParseDurationError;
 
-    /// Parses a decimal number and a unit without rounding: `"1.5ms"` is 1,500,000 ns, and `"0.1ns"` is an error.
+    /// Parses a decimal number and a unit without rounding: `"1.5ms"` is 1,500,000 ns, and
+    /// `"0.1ns"` is an error.
     fn from_str(text: &str) -> Result<SimDuration, ParseDurationError> {
         let text = text.trim();
         let end = text
@@ -339,7 +340,8 @@ pub struct Moment {
     pub event: u64,
 }
 
-/// A reading of a node's clock, in nanoseconds. It can be negative, because a wall clock can be set back.
+/// A reading of a node's clock, in nanoseconds. It can be negative, because a wall clock can be set
+/// back.
 #[derive(
     Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, SerializeDerive, DeserializeDerive,
 )]
@@ -378,8 +380,8 @@ impl LocalTime {
     }
 }
 
-/// Formats an instant of virtual time. Times below one second are in milliseconds (`5.795ms`), and later times are in
-/// seconds (`44.127s`).
+/// Formats an instant of virtual time. Times below one second are in milliseconds (`5.795ms`), and
+/// later times are in seconds (`44.127s`).
 #[must_use]
 pub fn format_instant(at: SimTime) -> String {
     match at.as_nanos() / 1_000_000 {

@@ -1,8 +1,8 @@
-//! The wire encoding of values. These bytes are sent over real networks, covered by checksums and MACs, and altered by
-//! corruption faults.
+//! The wire encoding of values. These bytes are sent over real networks, covered by checksums and
+//! MACs, and altered by corruption faults.
 //!
-//! The encoding is version 1 of the postcard wire format. Integers have variable length, strings and lists have a
-//! length prefix, and enums start with their variant index. Names are not encoded.
+//! The encoding is version 1 of the postcard wire format. Integers have variable length, strings
+//! and lists have a length prefix, and enums start with their variant index. Names are not encoded.
 //!
 //! # Examples
 //!
@@ -47,7 +47,8 @@ pub fn size<T: Serialize + ?Sized>(value: &T) -> usize {
     write(value, None)
 }
 
-/// Decodes a string at the start of `bytes` without validating it. Returns its contents and the remaining bytes.
+/// Decodes a string at the start of `bytes` without validating it. Returns its contents and the
+/// remaining bytes.
 #[must_use]
 pub fn split_string(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     postcard::take_from_bytes(bytes).ok()
@@ -74,8 +75,8 @@ fn assert_serialized(result: postcard::Result<()>) {
     result.expect("payload serialization should not fail");
 }
 
-/// A sink that counts bytes and optionally stores them. Every type's `Serialize` implementation is compiled once per sink
-/// type, so encoding and measuring share this one.
+/// A sink that counts bytes and optionally stores them. Every type's `Serialize` implementation is
+/// compiled once per sink type, so encoding and measuring share this one.
 struct Output<'a> {
     bytes: Option<&'a mut Vec<u8>>,
     size: usize,

@@ -1,5 +1,6 @@
-//! The `#[payload]` attribute, which implements all traits that a payload needs, and `#[derive(Settings)]`, which
-//! declares a protocol's parameters and marks. The `stormglass` prelude re-exports both.
+//! The `#[payload]` attribute, which implements all traits that a payload needs, and
+//! `#[derive(Settings)]`, which declares a protocol's parameters and marks. The `stormglass`
+//! prelude re-exports both.
 
 mod payload;
 mod settings;
@@ -10,26 +11,27 @@ use payload::Dependencies;
 
 /// Implements the traits required of a message, request, indication, timer ID or disk write.
 ///
-/// The attribute derives `Clone`, `Debug`, `PartialEq`, `Eq`, `PartialOrd`, `Ord`, `Hash`, `Serialize` and
-/// `Deserialize`. The type may be generic. The attribute also implements `Display`, so that traces show the value in
-/// RON, the scenario file format. It accepts two options:
+/// The attribute derives `Clone`, `Debug`, `PartialEq`, `Eq`, `PartialOrd`, `Ord`, `Hash`,
+/// `Serialize` and `Deserialize`. The type may be generic. The attribute also implements `Display`,
+/// so that traces show the value in RON, the scenario file format. It accepts two options:
 ///
 /// * `#[payload(Display)]` omits the generated `Display`, so that you can implement it yourself.
 /// * `#[payload(Copy)]` also derives `Copy`, which timer IDs require.
 ///
 /// If the type or one of its variants has a format such as `#[display("Ack {seq}")]`, then
-/// [`derive_more`](https://docs.rs/derive_more/2/derive_more/derive.Display.html) derives `Display` instead. A variant
-/// without a format then prints its name if it has no fields, or its only field. Formats require
-/// `use stormglass::prelude::*`.
+/// [`derive_more`](https://docs.rs/derive_more/2/derive_more/derive.Display.html) derives `Display`
+/// instead. A variant without a format then prints its name if it has no fields, or its only field.
+/// Formats require `use stormglass::prelude::*`.
 #[proc_macro_attribute]
 pub fn stormglass_payload(args: TokenStream, item: TokenStream) -> TokenStream {
     payload::expand(args.into(), item.into(), Dependencies::Stormglass).into()
 }
 
-/// The form of [`macro@stormglass_payload`] for crates that do not depend on `stormglass`, such as `no_std` crates.
+/// The form of [`macro@stormglass_payload`] for crates that do not depend on `stormglass`, such as
+/// `no_std` crates.
 ///
-/// The crate must depend on `serde`, and on `derive_more` if it uses `#[display(..)]`. There is no RON default: a type
-/// without a `#[display(..)]` attribute gets no `Display` implementation.
+/// The crate must depend on `serde`, and on `derive_more` if it uses `#[display(..)]`. There is no
+/// RON default: a type without a `#[display(..)]` attribute gets no `Display` implementation.
 #[proc_macro_attribute]
 pub fn payload(args: TokenStream, item: TokenStream) -> TokenStream {
     payload::expand(args.into(), item.into(), Dependencies::Direct).into()
@@ -37,9 +39,10 @@ pub fn payload(args: TokenStream, item: TokenStream) -> TokenStream {
 
 /// Declares the scenario parameters and the marks of a protocol.
 ///
-/// Each field of a struct is a parameter, and the first paragraph of its docstring is the help text. An `Option` may be
-/// omitted, a `Vec` is a list, and a `Named` is a map. Both are empty by default. Any other parameter without a default
-/// is required. Every parameter needs a docstring. Defaults are parsed when a scenario is read, not by the compiler.
+/// Each field of a struct is a parameter, and the first paragraph of its docstring is the help
+/// text. An `Option` may be omitted, a `Vec` is a list, and a `Named` is a map. Both are empty by
+/// default. Any other parameter without a default is required. Every parameter needs a docstring.
+/// Defaults are parsed when a scenario is read, not by the compiler.
 ///
 /// ```ignore
 /// #[derive(Clone, Debug, Settings)]
@@ -70,7 +73,8 @@ pub fn payload(args: TokenStream, item: TokenStream) -> TokenStream {
 /// | `when = condition, otherwise = expression` | The parameter exists only if the condition holds. |
 /// | `fields = expression` | The expression reads the nested struct, for example with `read_with`. |
 ///
-/// An expression can use `reader` and the earlier fields. In `map`, the field's own name is the unconverted value.
+/// An expression can use `reader` and the earlier fields. In `map`, the field's own name is the
+/// unconverted value.
 ///
 /// | On a struct | Meaning |
 /// | --- | --- |
@@ -78,11 +82,12 @@ pub fn payload(args: TokenStream, item: TokenStream) -> TokenStream {
 /// | `#[settings(validate = path)]` | A `fn(&mut Self, &dyn Reader)` that checks the fields against each other. |
 /// | `#[settings(context = name: Type = expression)]` | A variable for expressions, which `read_with` can override. |
 ///
-/// An enum with this derive is a parameter type whose options are its variants. Named fields of a variant are
-/// parameters, and unnamed fields are flattened. A variant accepts `#[setting(name = "..")]`, and `#[setting(omit_names)]` to be printed
-/// without the names of its arguments. Positional arguments follow the order of the fields. If an enum has
-/// `#[settings(example = "protocol: Raft(bug: ..)")]`, `stormglass explain` shows the docstring of each variant. The
-/// example may be empty.
+/// An enum with this derive is a parameter type whose options are its variants. Named fields of a
+/// variant are parameters, and unnamed fields are flattened. A variant accepts
+/// `#[setting(name = "..")]`, and `#[setting(omit_names)]` to be printed without the names of its
+/// arguments. Positional arguments follow the order of the fields. If an enum has
+/// `#[settings(example = "protocol: Raft(bug: ..)")]`, `stormglass explain` shows the docstring of
+/// each variant. The example may be empty.
 ///
 /// The generated code needs `kernel` in scope. The `stormglass` prelude provides it.
 #[proc_macro_derive(Settings, attributes(marks, setting, settings))]

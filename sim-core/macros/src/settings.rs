@@ -125,8 +125,8 @@ fn expand_enum(name: &Ident, data: &DataEnum, options: &Options) -> Result<Token
     })
 }
 
-/// Returns an expression that reads the fields in order and passes them to `constructor`. Each field is bound to a
-/// variable, so attributes can refer to earlier fields.
+/// Returns an expression that reads the fields in order and passes them to `constructor`. Each
+/// field is bound to a variable, so attributes can refer to earlier fields.
 fn read_fields(constructor: &TokenStream, fields: &Fields) -> Result<TokenStream> {
     match fields {
         Fields::Unit => Ok(constructor.clone()),
@@ -229,7 +229,8 @@ fn marks(attributes: &[Attribute]) -> Result<Vec<TokenStream>> {
     Ok(slices.collect())
 }
 
-/// Returns the first paragraph of a docstring on one line. A single sentence loses its final period.
+/// Returns the first paragraph of a docstring on one line. A single sentence loses its final
+/// period.
 fn help_text(attributes: &[Attribute]) -> String {
     let docs = attributes.iter().filter(|attribute| attribute.path().is_ident("doc"));
     let lines = docs.filter_map(|doc| {
@@ -243,7 +244,8 @@ fn help_text(attributes: &[Attribute]) -> String {
     }
 }
 
-/// Formats tokens as one line of RON. Unlike `to_string`, the spacing does not depend on the compiler.
+/// Formats tokens as one line of RON. Unlike `to_string`, the spacing does not depend on the
+/// compiler.
 fn ron(tokens: impl IntoIterator<Item = TokenTree>) -> String {
     let texts = tokens.into_iter().map(|token| match token {
         TokenTree::Group(group) => match group.delimiter() {
@@ -257,7 +259,8 @@ fn ron(tokens: impl IntoIterator<Item = TokenTree>) -> String {
     texts.collect()
 }
 
-/// The `key` and `key = value` items of an attribute. A value ends at the next comma outside brackets.
+/// The `key` and `key = value` items of an attribute. A value ends at the next comma outside
+/// brackets.
 struct Options(Vec<(Ident, TokenStream)>);
 
 impl Options {

@@ -1,8 +1,8 @@
 //! Fits a power law to measured costs, and finds the complexity class that matches them best.
 //!
-//! The fits use least squares (Draper and Smith, *Applied Regression Analysis*, chapter 1). Complexity classes are
-//! compared by their Bayesian information criterion (BIC). A difference above 10 is very strong evidence (Kass and
-//! Raftery 1995).
+//! The fits use least squares (Draper and Smith, *Applied Regression Analysis*, chapter 1).
+//! Complexity classes are compared by their Bayesian information criterion (BIC). A difference
+//! above 10 is very strong evidence (Kass and Raftery 1995).
 
 use std::fmt;
 
@@ -22,7 +22,8 @@ pub struct PowerLaw {
     pub factor: f64,
     /// The fraction of the variance of `ln y` that the fit explains.
     pub r_squared: f64,
-    /// The root mean square of the residuals of `ln y`. Small values approximate the relative error.
+    /// The root mean square of the residuals of `ln y`. Small values approximate the relative
+    /// error.
     pub error: f64,
     /// The number of points used.
     pub points: usize,
@@ -30,16 +31,19 @@ pub struct PowerLaw {
     pub skipped: usize,
     /// The log-log slope between the last two points.
     pub last_slope: f64,
-    /// The exponents fitted separately to the lower and upper half of the points, sorted by `x`. If the number of
-    /// points is odd, the middle point belongs to both halves. `None` if a half has fewer than three points.
+    /// The exponents fitted separately to the lower and upper half of the points, sorted by `x`. If
+    /// the number of points is odd, the middle point belongs to both halves. `None` if a half has
+    /// fewer than three points.
     pub half_exponents: Option<(f64, f64)>,
-    /// Whether the exponents of the two halves differ by more than three standard errors and by more than 0.01, the
-    /// printed precision. If so, the exponent should not be extrapolated to larger `x`.
+    /// Whether the exponents of the two halves differ by more than three standard errors and by
+    /// more than 0.01, the printed precision. If so, the exponent should not be extrapolated to
+    /// larger `x`.
     pub slope_drifts: bool,
 }
 
 impl PowerLaw {
-    /// Fits a power law. Returns `None` if the usable points have fewer than two distinct values of `x`.
+    /// Fits a power law. Returns `None` if the usable points have fewer than two distinct values of
+    /// `x`.
     #[must_use]
     pub fn fit(points: &[(f64, f64)]) -> Option<PowerLaw> {
         let usable_points = positive_points(points);
@@ -66,14 +70,15 @@ impl PowerLaw {
         })
     }
 
-    /// Returns whether the fit is good enough to report. This requires more than two points (any two fit exactly), a
-    /// small error and a stable slope.
+    /// Returns whether the fit is good enough to report. This requires more than two points (any
+    /// two fit exactly), a small error and a stable slope.
     #[must_use]
     pub fn is_good_fit(&self) -> bool {
         self.points > 2 && self.error <= GOOD_FIT_ERROR_MAX && !self.slope_drifts
     }
 
-    /// Returns the residual degrees of freedom: the number of points minus the two fitted parameters.
+    /// Returns the residual degrees of freedom: the number of points minus the two fitted
+    /// parameters.
     #[must_use]
     pub fn degrees_of_freedom(&self) -> usize {
         self.points - 2
@@ -184,7 +189,8 @@ const MATCH_ERROR_MAX: f64 = 0.1;
 const GOOD_FIT_ERROR_MAX: f64 = 0.05;
 
 impl ComplexityRanking {
-    /// Fits all classes. Returns `None` if the usable points have fewer than two distinct values of `x`.
+    /// Fits all classes. Returns `None` if the usable points have fewer than two distinct values of
+    /// `x`.
     #[must_use]
     pub fn fit(points: &[(f64, f64)]) -> Option<ComplexityRanking> {
         let usable_points = positive_points(points);
@@ -203,8 +209,8 @@ impl ComplexityRanking {
         self.fits[0].class
     }
 
-    /// Describes the best fit, as in `n² with 1.3% error`. Returns `None` if the fit is poor or if another class fits
-    /// about equally well.
+    /// Describes the best fit, as in `n² with 1.3% error`. Returns `None` if the fit is poor or if
+    /// another class fits about equally well.
     #[must_use]
     pub fn describe_if_unique(&self, name: &str) -> Option<String> {
         let best = self.fits[0];
@@ -217,7 +223,8 @@ impl ComplexityRanking {
     #[must_use]
     pub fn candidates(&self) -> Vec<ComplexityClass> {
         let best = self.fits[0].error.max(ROUNDING_TOLERANCE);
-        // Every class has one parameter, so the BIC difference depends only on the residuals: n · ln(RSS / best RSS).
+        // Every class has one parameter, so the BIC difference depends only on the residuals: n ·
+        // ln(RSS / best RSS).
         let is_plausible = |other: &&ComplexityFit| {
             let ratio = other.error.max(ROUNDING_TOLERANCE) / best;
             to_f64(self.points) * 2.0 * ln(ratio) < BIC_THRESHOLD
@@ -226,7 +233,8 @@ impl ComplexityRanking {
         plausible_fits.map(|fitted| fitted.class).collect()
     }
 
-    /// Describes the result: `n² (1.3% error)`, `inconclusive: n or n·log n` or `none; the closest is n² (24% error)`.
+    /// Describes the result: `n² (1.3% error)`, `inconclusive: n or n·log n` or
+    /// `none; the closest is n² (24% error)`.
     #[must_use]
     pub fn describe(&self, name: &str) -> String {
         let best = self.fits[0];
@@ -323,7 +331,8 @@ impl Regression {
     }
 }
 
-/// Returns the slopes of the two halves of the sorted points, and whether they differ significantly.
+/// Returns the slopes of the two halves of the sorted points, and whether they differ
+/// significantly.
 fn half_slopes(logs: &[(f64, f64)]) -> (Option<(f64, f64)>, bool) {
     let half = logs.len().div_ceil(2);
     if half < 3 {
@@ -334,8 +343,8 @@ fn half_slopes(logs: &[(f64, f64)]) -> (Option<(f64, f64)>, bool) {
     let (Some(first), Some(last)) = (Regression::fit(first), Regression::fit(last)) else {
         return (None, false);
     };
-    // Pool the residual variance of both halves. If the halves share the middle point, this test is slightly too
-    // sensitive. That is acceptable because the result is only a warning.
+    // Pool the residual variance of both halves. If the halves share the middle point, this test is
+    // slightly too sensitive. That is acceptable because the result is only a warning.
     let degrees_of_freedom = to_f64(2 * half - 4);
     let noise = (first.residual_squares + last.residual_squares) / degrees_of_freedom;
     let error = (noise / first.x_squares + noise / last.x_squares).sqrt();
@@ -365,7 +374,8 @@ mod tests {
         SIZES.iter().map(|n| (*n, y(*n, rng))).collect()
     }
 
-    /// With 1% to 5% noise, the true class ranks first in at least 99% of the trials and is always a candidate.
+    /// With 1% to 5% noise, the true class ranks first in at least 99% of the trials and is always
+    /// a candidate.
     #[test]
     fn identifies_the_true_class_despite_noise() {
         for class in ComplexityClass::ALL {
@@ -407,7 +417,8 @@ mod tests {
             "{}",
             ranking.describe("n")
         );
-        // With few points there are several candidates, but the result still reports that none fits.
+        // With few points there are several candidates, but the result still reports that none
+        // fits.
         let ranking = ComplexityRanking::fit(&[root[0], root[4], root[6]])
             .expect("the points should be usable");
         let description = ranking.describe("n");
@@ -435,8 +446,8 @@ mod tests {
     fn detects_a_drifting_slope() {
         let points: Vec<(f64, f64)> = SIZES[..5].iter().map(|n| (*n, n * (n - 1.0))).collect();
         let power_law = PowerLaw::fit(&points).expect("the points should be usable");
-        // For three evenly spaced points the slope is (y₂ - y₀) / 2. This gives log₂(240/12)/2 for the lower half and
-        // log₂(4032/240)/2 for the upper half.
+        // For three evenly spaced points the slope is (y₂ - y₀) / 2. This gives log₂(240/12)/2 for
+        // the lower half and log₂(4032/240)/2 for the upper half.
         let (first, last) =
             power_law.half_exponents.expect("five points should give two halves of three");
         assert!(
@@ -446,8 +457,8 @@ mod tests {
         assert!(power_law.slope_drifts);
     }
 
-    /// With four degrees of freedom, noise exceeds three standard errors in 4% of the trials. The actual rate is
-    /// slightly higher, because the halves share a point.
+    /// With four degrees of freedom, noise exceeds three standard errors in 4% of the trials. The
+    /// actual rate is slightly higher, because the halves share a point.
     #[test]
     fn noise_is_rarely_reported_as_drift() {
         let mut rng = ChaCha8Rng::seed_from_u64(9);
@@ -460,7 +471,8 @@ mod tests {
         assert!(drifting <= 80, "{drifting}");
     }
 
-    /// The expected values are from `scipy.stats.linregress` (SciPy 1.17) on the logarithms of the first points.
+    /// The expected values are from `scipy.stats.linregress` (SciPy 1.17) on the logarithms of the
+    /// first points.
     #[test]
     fn slope_and_interval_agree_with_scipy() {
         let points = [

@@ -1,4 +1,5 @@
-//! Recognizes costs that exactly match a textbook formula, which a regression would only approximate.
+//! Recognizes costs that exactly match a textbook formula, which a regression would only
+//! approximate.
 
 use kernel::random::detmath::ln;
 
@@ -14,7 +15,8 @@ pub struct Formula {
 /// A candidate formula: its text, its degree and its function.
 type Candidate = (&'static str, Option<f64>, fn(f64) -> f64);
 
-/// The candidate formulas, with `N` as the variable. A cost must be an integer multiple of one of them.
+/// The candidate formulas, with `N` as the variable. A cost must be an integer multiple of one of
+/// them.
 const FORMULAS: [Candidate; 6] = [
     ("1", Some(0.0), |_| 1.0),
     ("(N-1)", Some(1.0), |n| n - 1.0),
@@ -27,7 +29,8 @@ const FORMULAS: [Candidate; 6] = [
 /// The relative tolerance for rounding errors in means and logarithms.
 const ROUNDING_TOLERANCE: f64 = 1e-9;
 
-/// Returns the formula that matches every point exactly, with `name` as its variable: `n-1`, `n(n-1)`, `2·n^2`.
+/// Returns the formula that matches every point exactly, with `name` as its variable: `n-1`,
+/// `n(n-1)`, `2·n^2`.
 ///
 /// Returns `None` if no formula matches or if there are fewer than two distinct values of `x`.
 #[must_use]

@@ -1,7 +1,8 @@
-//! Statistics for simulation results: means with confidence intervals, percentiles and growth curve fits.
+//! Statistics for simulation results: means with confidence intervals, percentiles and growth curve
+//! fits.
 //!
-//! Sweep assertions and charts both use this crate, so they report the same values. Logarithms come from the kernel's
-//! deterministic math, so fits are bit-identical on every platform.
+//! Sweep assertions and charts both use this crate, so they report the same values. Logarithms come
+//! from the kernel's deterministic math, so fits are bit-identical on every platform.
 //!
 //! ```
 //! use stats::{Mean, PowerLaw};

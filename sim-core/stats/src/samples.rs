@@ -7,8 +7,9 @@ use crate::to_f64;
 /// The confidence level of all intervals.
 pub(crate) const CONFIDENCE: f64 = 0.95;
 
-/// Returns the two-sided critical value of Student's t-distribution. At 95% confidence, the value approaches 1.96 as
-/// the degrees of freedom grow. Returns infinity if there are zero degrees of freedom.
+/// Returns the two-sided critical value of Student's t-distribution. At 95% confidence, the value
+/// approaches 1.96 as the degrees of freedom grow. Returns infinity if there are zero degrees of
+/// freedom.
 #[must_use]
 pub fn t_critical_value(degrees_of_freedom: usize, confidence: f64) -> f64 {
     let Ok(distribution) = StudentsT::new(0.0, 1.0, to_f64(degrees_of_freedom)) else {
@@ -25,7 +26,8 @@ pub struct Mean {
     pub value: f64,
     /// The sample standard deviation, with Bessel's correction. `None` for a single sample.
     pub std_dev: Option<f64>,
-    /// The 95% confidence interval of the mean, based on Student's t-distribution. `None` for a single sample.
+    /// The 95% confidence interval of the mean, based on Student's t-distribution. `None` for a
+    /// single sample.
     pub interval: Option<(f64, f64)>,
 }
 
@@ -62,7 +64,8 @@ impl Mean {
     }
 }
 
-/// Returns a nearest-rank percentile, or `None` if there are no samples. A `permille` of 990 gives the p99.
+/// Returns a nearest-rank percentile, or `None` if there are no samples. A `permille` of 990 gives
+/// the p99.
 #[must_use]
 pub fn percentile(samples: &[f64], permille: u16) -> Option<f64> {
     let mut sorted = samples.to_vec();

@@ -1,8 +1,8 @@
 //! Bare event loops, the baselines of the benchmark.
 //!
-//! Each loop has only a priority queue, time in `u64` nanoseconds, a seeded generator and a fingerprint. It has no
-//! protocol layers, network model, counters or faults. The extra time that a simulator takes is therefore that
-//! simulator's overhead.
+//! Each loop has only a priority queue, time in `u64` nanoseconds, a seeded generator and a
+//! fingerprint. It has no protocol layers, network model, counters or faults. The extra time that a
+//! simulator takes is therefore that simulator's overhead.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -38,8 +38,8 @@ impl PriorityQueue for EventQueue {
     }
 }
 
-/// A minimal timing wheel with the same design as [`EventQueue`]. It shares no logic with the engine, so regressions in
-/// the engine do not affect this baseline.
+/// A minimal timing wheel with the same design as [`EventQueue`]. It shares no logic with the
+/// engine, so regressions in the engine do not affect this baseline.
 impl PriorityQueue for Wheel {
     #[inline]
     fn push(&mut self, entry: QueueEntry) {
@@ -219,7 +219,8 @@ fn push_rumor(
     }
 }
 
-/// Simulates log replication: node 0 sends each command to all other nodes and counts their acknowledgments.
+/// Simulates log replication: node 0 sends each command to all other nodes and counts their
+/// acknowledgments.
 fn log(mut queue: impl PriorityQueue, nodes: u32, commands: u32) -> RunStats {
     let mut random = Random::new(1);
     let mut fingerprint = Fingerprint(1);

@@ -1,5 +1,6 @@
-//! W6: each client sends a numbered datagram to a server, which echoes it. The client sends the next number after a
-//! response, and repeats the number after a timeout. This module has the parameters and the version for Stormglass.
+//! W6: each client sends a numbered datagram to a server, which echoes it. The client sends the
+//! next number after a response, and repeats the number after a timeout. This module has the
+//! parameters and the version for Stormglass.
 
 use engine::sim::{Action, Fault, FaultDuration, NetworkPartition, Sim, Trigger};
 use kernel::prelude::*;

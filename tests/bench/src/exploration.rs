@@ -1,4 +1,5 @@
-//! Compares the explorer with stateright on the same models. Both must find the same number of states.
+//! Compares the explorer with stateright on the same models. Both must find the same number of
+//! states.
 
 use std::borrow::Cow;
 use std::error::Error;
@@ -26,7 +27,8 @@ pub enum Explorer {
     StaterightBfs,
 }
 
-/// Single-decree Paxos with one ballot per proposer. Node `i` proposes the value `i` with ballot `i + 1`.
+/// Single-decree Paxos with one ballot per proposer. Node `i` proposes the value `i` with ballot
+/// `i + 1`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Model {
     nodes: u8,
@@ -64,7 +66,8 @@ struct State {
 }
 
 impl Model {
-    /// Handles a message, or the boot if `input` is `None`. Messages to the node itself are handled immediately.
+    /// Handles a message, or the boot if `input` is `None`. Messages to the node itself are handled
+    /// immediately.
     fn handle(
         self,
         state: &mut State,
@@ -179,7 +182,8 @@ impl Actor for Model {
         self.handle(&mut next, usize::from(id) as u8, input, &mut |to, message| {
             out.send(usize::from(to).into(), message)
         });
-        // If the state stays borrowed, stateright leaves the message in flight, as our reduction does.
+        // If the state stays borrowed, stateright leaves the message in flight, as our reduction
+        // does.
         if next != **state {
             *state.to_mut() = next;
         }

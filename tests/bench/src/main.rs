@@ -1,7 +1,9 @@
-//! Benchmarks Stormglass against bare event loops and other simulators, with interleaved runs of the same workloads.
+//! Benchmarks Stormglass against bare event loops and other simulators, with interleaved runs of
+//! the same workloads.
 //!
-//! Each measurement runs in a separate process, which isolates its CPU time and peak memory. Compare ratios, not
-//! absolute values: background load affects all measurements of a round about equally.
+//! Each measurement runs in a separate process, which isolates its CPU time and peak memory.
+//! Compare ratios, not absolute values: background load affects all measurements of a round about
+//! equally.
 
 mod bare;
 mod calls;
@@ -55,7 +57,8 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Child {
-    /// Take one measurement and print it as JSON. The parent process runs this command for every sample.
+    /// Take one measurement and print it as JSON. The parent process runs this command for every
+    /// sample.
     #[command(hide = true)]
     Child {
         subject: Subject,

@@ -3,7 +3,8 @@
 use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 
-/// The measurements of one implementation (a `Subject`) on one workload, taken in a separate process.
+/// The measurements of one implementation (a `Subject`) on one workload, taken in a separate
+/// process.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Sample {
     /// Process CPU time spent building the nodes, in nanoseconds.

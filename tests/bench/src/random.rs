@@ -1,5 +1,5 @@
-//! The random number generator for the bare loops and the other simulators: Xoshiro256++ (Blackman and Vigna 2019),
-//! chosen because it is fast and statistically sound.
+//! The random number generator for the bare loops and the other simulators: Xoshiro256++ (Blackman
+//! and Vigna 2019), chosen because it is fast and statistically sound.
 
 /// A Xoshiro256++ generator.
 #[derive(Clone, Debug)]
@@ -66,7 +66,8 @@ impl Random {
 
 /// An exponential distribution with a mean of 5 ms, approximated by 1,024 equally likely quantiles.
 ///
-/// A table lookup costs the same for every subject. Exact sampling would also measure the cost of a logarithm.
+/// A table lookup costs the same for every subject. Exact sampling would also measure the cost of a
+/// logarithm.
 #[derive(Clone, Debug)]
 pub struct Exponential(Vec<u64>);
 

@@ -41,15 +41,16 @@ impl Cell {
         median(self.samples.iter().map(|s| s.bytes_peak as f64).collect())
     }
 
-    /// Returns the resident bytes per node after setup, or `None` if there are too few nodes for a reliable value.
+    /// Returns the resident bytes per node after setup, or `None` if there are too few nodes for a
+    /// reliable value.
     pub fn bytes_per_node(&self) -> Option<f64> {
         let nodes = f64::from(self.load.nodes());
         let growth = |s: &Sample| s.bytes_ready.saturating_sub(s.bytes_start) as f64 / nodes;
         (nodes >= 1e5).then(|| median(self.samples.iter().map(growth).collect()))
     }
 
-    /// Returns the memory per in-flight message in bytes: the growth after setup, divided by `pending_max`. Returns
-    /// `None` if there are too few messages for a reliable value.
+    /// Returns the memory per in-flight message in bytes: the growth after setup, divided by
+    /// `pending_max`. Returns `None` if there are too few messages for a reliable value.
     pub fn bytes_in_flight(&self, pending_max: u64) -> Option<f64> {
         let growth =
             |s: &Sample| s.bytes_peak.saturating_sub(s.bytes_ready) as f64 / pending_max as f64;
@@ -96,8 +97,8 @@ impl Results {
         bare.min_by(|a, b| median(a.ns()).total_cmp(&median(b.ns())))
     }
 
-    /// Returns the peak number of messages in flight. If the subject of `cell` does not report this number, returns the
-    /// largest one that another subject reported for the same workload.
+    /// Returns the peak number of messages in flight. If the subject of `cell` does not report this
+    /// number, returns the largest one that another subject reported for the same workload.
     pub fn pending_max(&self, cell: &Cell) -> u64 {
         let of = |cell: &Cell| cell.samples.iter().map(|s| s.pending_max).max();
         let own = of(cell).filter(|own| *own > 0);
@@ -205,7 +206,8 @@ pub fn ratio(cell: &Cell, other: &Cell) -> f64 {
     median(pairs.map(|(one, other)| one / other).collect())
 }
 
-/// Returns the median. For an even count, returns the lower median, so that the result is a measured value.
+/// Returns the median. For an even count, returns the lower median, so that the result is a
+/// measured value.
 pub fn median(mut numbers: Vec<f64>) -> f64 {
     numbers.sort_by(f64::total_cmp);
     numbers.get(numbers.len().saturating_sub(1) / 2).copied().unwrap_or(f64::NAN)

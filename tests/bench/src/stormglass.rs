@@ -1,5 +1,5 @@
-//! Runs the workloads on Stormglass through its public API. Tracing is off, property checkers are optional, and all
-//! other engine features are enabled as usual.
+//! Runs the workloads on Stormglass through its public API. Tracing is off, property checkers are
+//! optional, and all other engine features are enabled as usual.
 
 use std::fmt;
 
@@ -103,7 +103,8 @@ const RAFT: Settings = Settings {
 /// The time by which a leader has been elected.
 const ELECTED: SimDuration = SimDuration::from_secs(1);
 
-/// Returns a setup in which node 0 wins the election, because the other nodes' clocks initially run slowly.
+/// Returns a setup in which node 0 wins the election, because the other nodes' clocks initially run
+/// slowly.
 fn with_leader(nodes: u32, commands: u32) -> Setup {
     let mut setup = setup(nodes, ms(1, 10));
     setup.limits.max_time = ELECTED.saturating_add(SimDuration::from_millis(u64::from(commands)));
@@ -204,7 +205,8 @@ impl Protocol for Forward {
 
 impl Forward {
     fn forward(&self, hops: Hops, fx: &mut impl Effects<Self>) {
-        // Always choose another node, because a message to the sender itself would bypass the network.
+        // Always choose another node, because a message to the sender itself would bypass the
+        // network.
         let me = fx.me().0;
         let index = if self.nodes == 2 { 0 } else { fx.pick("next", self.nodes - 1) };
         fx.send(NodeId(index + u32::from(index >= me)), hops);

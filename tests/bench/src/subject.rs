@@ -71,9 +71,11 @@ impl Subject {
         }
     }
 
-    /// Returns whether this subject can run `load` in reasonable time and memory (seconds and a few gigabytes).
+    /// Returns whether this subject can run `load` in reasonable time and memory (seconds and a few
+    /// gigabytes).
     pub const fn supports(self, load: Load) -> bool {
-        // Approximate size: deliveries in millions, pending entries in millions and nodes in thousands.
+        // Approximate size: deliveries in millions, pending entries in millions and nodes in
+        // thousands.
         #[cfg_attr(not(feature = "peers"), expect(unused_variables))]
         let (deliveries, pending, nodes) = match load {
             Load::PingPong { deliveries } => (deliveries / 1_000_000, 0, 0),

@@ -1,7 +1,8 @@
 //! A minimal, lazily sorted hierarchical timing wheel for the bare loop.
 //!
-//! The implementation is independent of the Stormglass event queue, whose documentation explains the design. It uses
-//! six-bit digits, one `Vec` per slot, and a stable sort for slots with at most 32 entries.
+//! The implementation is independent of the Stormglass event queue, whose documentation explains
+//! the design. It uses six-bit digits, one `Vec` per slot, and a stable sort for slots with at most
+//! 32 entries.
 
 use std::collections::VecDeque;
 
@@ -12,7 +13,8 @@ const SLOTS: usize = 1 << BITS;
 const LEVELS: usize = 64_usize.div_ceil(BITS as usize);
 /// Maximum size of a slot that is sorted directly. Larger slots cascade to lower levels.
 const SORTED_MAX: usize = 32;
-/// Maximum length of `bottom`. If an insertion exceeds it, the later entries move back into the wheel.
+/// Maximum length of `bottom`. If an insertion exceeds it, the later entries move back into the
+/// wheel.
 const BOTTOM_MAX: usize = 2 * SORTED_MAX + 64;
 
 pub struct Wheel {
@@ -107,7 +109,8 @@ impl Wheel {
                 self.horizon = entries[0].at | low;
                 self.bottom.extend(entries.drain(..));
             } else {
-                // Entries due exactly at the new horizon have no level, so they go straight to `bottom`.
+                // Entries due exactly at the new horizon have no level, so they go straight to
+                // `bottom`.
                 self.horizon = entries[0].at & !low;
                 for entry in entries.drain(..) {
                     if entry.at == self.horizon {
@@ -124,7 +127,8 @@ impl Wheel {
         }
     }
 
-    /// Moves the later half of `bottom` back into the wheel. Entries with equal times stay together.
+    /// Moves the later half of `bottom` back into the wheel. Entries with equal times stay
+    /// together.
     #[cold]
     fn spill(&mut self) {
         let middle = self.bottom[self.bottom.len() / 2].at;
@@ -132,9 +136,9 @@ impl Wheel {
         if keep == self.bottom.len() {
             return;
         }
-        // An entry's slot depends on the horizon, so lowering the horizon requires reinserting every entry. Entries
-        // with equal times keep their order. Reinsertion is rare: it happens only when many new entries are due at or
-        // before the horizon.
+        // An entry's slot depends on the horizon, so lowering the horizon requires reinserting
+        // every entry. Entries with equal times keep their order. Reinsertion is rare: it happens
+        // only when many new entries are due at or before the horizon.
         let later: Vec<QueueEntry> = self.bottom.drain(keep..).collect();
         let mut all = Vec::new();
         while self.levels != 0 {

@@ -7,17 +7,18 @@ use serde::{Deserialize, Serialize};
 pub enum Load {
     /// Two nodes bounce one message back and forth with a constant delay of 1 ms.
     PingPong { deliveries: u64 },
-    /// The hold model: each message is forwarded to a random node, so `in_flight` messages are always in flight.
-    /// Delays are approximately exponential with a mean of 5 ms.
+    /// The hold model: each message is forwarded to a random node, so `in_flight` messages are
+    /// always in flight. Delays are approximately exponential with a mean of 5 ms.
     Hold { nodes: u32, in_flight: u32, deliveries: u64 },
     /// One eager reliable multicast: N(N-1) messages, uniform delay of 1 to 10 ms.
     Eager { nodes: u32 },
     /// One rumor spread by infect-and-die gossip with fanout 3 and a uniform delay of 1 to 10 ms.
     Gossip { nodes: u32 },
-    /// A leader replicates one command per millisecond, and every follower acknowledges it: 2(N-1) messages per
-    /// command, with a uniform delay of 1 to 10 ms.
+    /// A leader replicates one command per millisecond, and every follower acknowledges it: 2(N-1)
+    /// messages per command, with a uniform delay of 1 to 10 ms.
     Log { nodes: u32, commands: u32 },
-    /// Closed-loop clients call one server, which is partitioned away once per second. See [`crate::calls`].
+    /// Closed-loop clients call one server, which is partitioned away once per second. See
+    /// [`crate::calls`].
     Calls { seconds: u64 },
 }
 

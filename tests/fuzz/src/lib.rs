@@ -47,8 +47,9 @@ macro_rules! stubs {
     }};
 }
 
-/// Stubs for the protocols that the scenario library uses most. The stubs parse the same operations, properties and
-/// metrics as the real protocols, which would be slow to compile with fuzzing instrumentation.
+/// Stubs for the protocols that the scenario library uses most. The stubs parse the same
+/// operations, properties and metrics as the real protocols, which would be slow to compile with
+/// fuzzing instrumentation.
 pub static REGISTRY: LazyLock<Vec<RegistryEntry>> = LazyLock::new(|| {
     let registry = stubs! {
         BestEffortMulticast: MulticastPort<Text, Reliable>,

@@ -1,7 +1,7 @@
 //! Fuzzes the ZIP reader and the path checks for bundles. Nothing is written to disk.
 //!
-//! The fuzzer does not need to produce valid checksums, because they cover only file contents and are verified after
-//! decompression.
+//! The fuzzer does not need to produce valid checksums, because they cover only file contents and
+//! are verified after decompression.
 
 #![no_main]
 

@@ -37,8 +37,8 @@ fuzz_target!(|data: &[u8]| {
     let _ = receive(&mut Unstructured::new(data));
 });
 
-/// Interprets the input as a sequence of steps. Each step passes a datagram to the decoder, encodes a message into
-/// datagrams, or advances the clock.
+/// Interprets the input as a sequence of steps. Each step passes a datagram to the decoder, encodes
+/// a message into datagrams, or advances the clock.
 fn receive(input: &mut Unstructured<'_>) -> Result<()> {
     let mut opener = Decoder::new(&CLUSTER, &LIMITS);
     let mut in_flight: Vec<Vec<u8>> = Vec::new();
@@ -58,7 +58,8 @@ fn receive(input: &mut Unstructured<'_>) -> Result<()> {
                 now += u64::from(input.arbitrary::<u8>()?) * 10_000_000;
                 continue;
             }
-            // The fuzzer can pick any datagram in flight, which simulates lost, duplicated and reordered fragments.
+            // The fuzzer can pick any datagram in flight, which simulates lost, duplicated and
+            // reordered fragments.
             4 => input.choose(&in_flight)?.clone(),
             _ => corrupted(input.choose(&in_flight)?, input)?,
         };
@@ -95,7 +96,8 @@ fn corrupted(datagram: &[u8], input: &mut Unstructured<'_>) -> Result<Vec<u8>> {
     Ok(sealed(bytes))
 }
 
-/// Generates a message. Identifiers come from small ranges so that messages collide in the reassembly table.
+/// Generates a message. Identifiers come from small ranges so that messages collide in the
+/// reassembly table.
 fn message(input: &mut Unstructured<'_>) -> Result<Message> {
     let to = match input.int_in_range(0..=4_096)? {
         0 => Recipients::One(NodeId(0)),

@@ -1,4 +1,5 @@
-//! Fuzzes every file format that a scenario can reference: edge lists, CSV, DOT, GML, GraphML and latency tables.
+//! Fuzzes every file format that a scenario can reference: edge lists, CSV, DOT, GML, GraphML and
+//! latency tables.
 
 #![no_main]
 

@@ -1,4 +1,5 @@
-//! Fuzzes the history formats (EDN, JSON, JSON Lines and Jepsen logs) and the linearizability check behind them.
+//! Fuzzes the history formats (EDN, JSON, JSON Lines and Jepsen logs) and the linearizability check
+//! behind them.
 
 #![no_main]
 

@@ -1,6 +1,7 @@
 //! Fuzzes the scenario format, including expressions, variants and sweep plans.
 //!
-//! Under `cfg(fuzzing)` the reader does not open files, so a scenario can reference only the sources added here.
+//! Under `cfg(fuzzing)` the reader does not open files, so a scenario can reference only the
+//! sources added here.
 
 #![no_main]
 
@@ -30,15 +31,16 @@ fuzz_target!(|text: &str| {
         }
     }
 
-    // Parse only one variant per input, to keep executions fast. The input length selects the variant, so mutated
-    // inputs cover the other variants.
+    // Parse only one variant per input, to keep executions fast. The input length selects the
+    // variant, so mutated inputs cover the other variants.
     if let Some(index) = text.len().checked_rem(reading.variants.len()) {
         overrides.variant = Some(sources.add("--variant", &reading.variants[index].name));
         render(&sources, &read(&sources, file, &overrides, &REGISTRY).diagnostics);
     }
 });
 
-/// Returns whether the scenario has a sweep that is quick to plan. Planning parses the scenario once per point.
+/// Returns whether the scenario has a sweep that is quick to plan. Planning parses the scenario
+/// once per point.
 fn is_small_sweep(scenario: &Scenario) -> bool {
     let sweep = &scenario.sweep;
     let points = sweep.axes.iter().map(|axis| axis.values.len()).fold(1, usize::saturating_mul);

@@ -9,7 +9,8 @@ use libfuzzer_sys::fuzz_target;
 use run::storage::trace::{LoadedTrace, TraceReader, TraceWriter};
 use viz::export::{csv, dot, jsonl, mermaid, otlp, pcapng, perfetto, shiviz};
 
-/// Length of a frame header: the body's length, the checksum of that length, and the body's checksum.
+/// Length of a frame header: the body's length, the checksum of that length, and the body's
+/// checksum.
 const FRAME_HEADER: usize = 12;
 
 fuzz_target!(|data: &[u8]| {
@@ -26,8 +27,9 @@ fuzz_target!(|data: &[u8]| {
     }
 });
 
-/// Recomputes the header of every frame after the version line, so that mutated bodies reach the decoders. Traces and recordings
-/// use the same framing. A frame with an impossible length extends to the end of the input.
+/// Recomputes the header of every frame after the version line, so that mutated bodies reach the
+/// decoders. Traces and recordings use the same framing. A frame with an impossible length extends
+/// to the end of the input.
 fn with_valid_frames(data: &[u8]) -> Vec<u8> {
     let mut bytes = data.to_vec();
     let newline = data.iter().position(|byte| *byte == b'\n');

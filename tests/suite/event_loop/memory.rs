@@ -46,7 +46,8 @@ fn run(nodes: u32, memory: u64) -> (StopReason, u64, u64) {
     (outcome.stop_reason, outcome.events, outcome.state_bytes)
 }
 
-/// 5,000 nodes with 5,000 integers each need 200 MB. The run must stop long before that much memory is allocated.
+/// 5,000 nodes with 5,000 integers each need 200 MB. The run must stop long before that much memory
+/// is allocated.
 #[test]
 fn initial_state_counts_toward_memory_limit() {
     let (stop_reason, events, state) = run(5_000, 10_000_000);
@@ -56,7 +57,8 @@ fn initial_state_counts_toward_memory_limit() {
     assert_eq!((stop_reason, events), (StopReason::Memory, 0), "no node should have booted");
 }
 
-/// The measurements happen at the same events under every limit. A sweep relies on this when it gives a run a part of the limit.
+/// The measurements happen at the same events under every limit. A sweep relies on this when it
+/// gives a run a part of the limit.
 #[test]
 fn a_limit_only_decides_which_measurement_stops_the_run() {
     let mut stops: Vec<u64> = (6..=20).map(|tenths| run(1, tenths * 100_000).1).collect();

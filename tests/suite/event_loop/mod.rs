@@ -1,4 +1,5 @@
-//! Tests that run the whole engine. As unit tests, they would make the compiler optimize it a second time.
+//! Tests that run the whole engine. As unit tests, they would make the compiler optimize it a
+//! second time.
 
 mod memory;
 mod real_time;

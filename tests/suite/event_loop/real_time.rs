@@ -93,8 +93,8 @@ fn request_is_queued_during_disk_write() {
     assert!(sim.is_quiescent());
 }
 
-/// After a restart, the remaining time-triggered faults are still injected. Event-triggered faults are not injected
-/// again.
+/// After a restart, the remaining time-triggered faults are still injected. Event-triggered faults
+/// are not injected again.
 #[test]
 fn restarted_instance_injects_only_remaining_timed_faults() {
     let node = NodeId(0);

@@ -14,8 +14,8 @@ use engine::sim::{
 
 const NODES: u32 = 6;
 
-/// A protocol that exercises most effects. A node multicasts each request. The receivers persist a write, reply, and
-/// emit an indication after a delay.
+/// A protocol that exercises most effects. A node multicasts each request. The receivers persist a
+/// write, reply, and emit an indication after a delay.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct AllEffects {
     received: u32,

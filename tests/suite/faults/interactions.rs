@@ -1,4 +1,5 @@
-//! Fault interactions: two faults of one kind on one process, a crash during another fault, and forged sender IDs.
+//! Fault interactions: two faults of one kind on one process, a crash during another fault, and
+//! forged sender IDs.
 
 use engine::sim::{Action, DiskFault, Fault, FaultDuration, Setup, Trigger};
 use kernel::id::NodeId;
@@ -128,8 +129,8 @@ fn removing_a_fault_keeps_the_draws_of_other_faults() {
     assert_eq!(alone[1..], after[1..]);
 }
 
-/// Only other nodes see a forged sender ID. The forger sees its own ID, and the impersonated node still receives the
-/// message.
+/// Only other nodes see a forged sender ID. The forger sees its own ID, and the impersonated node
+/// still receives the message.
 #[test]
 fn forged_sender_is_visible_only_to_other_nodes() {
     let forge = |sender| {
@@ -142,7 +143,8 @@ fn forged_sender_is_visible_only_to_other_nodes() {
     assert_eq!((outcome.counters.received, outcome.counters.depth), (2, 1));
 }
 
-/// Omission and disk faults persist across a restart. A pause does not: it ends when the process crashes.
+/// Omission and disk faults persist across a restart. A pause does not: it ends when the process
+/// crashes.
 #[test]
 fn omission_and_disk_faults_survive_restart() {
     let omit =
@@ -173,8 +175,8 @@ fn omission_and_disk_faults_survive_restart() {
     assert_eq!(outcome.counters.omitted, 1);
 }
 
-/// A crash discards timers that are queued behind a pause, a slow handler or a write, so the run can still become
-/// quiescent.
+/// A crash discards timers that are queued behind a pause, a slow handler or a write, so the run
+/// can still become quiescent.
 #[test]
 fn crash_discards_queued_timers() {
     let crash_fault = || crash(Trigger::At(ms(10)), FaultDuration::For(ms(2)), false);
@@ -224,8 +226,8 @@ fn fault_can_fire_during_recovery() {
     assert_eq!(outcome.counters.recoveries, 2);
 }
 
-/// If a fault's end time has already passed when the fault begins, the fault ends immediately. A crash then becomes an
-/// immediate restart.
+/// If a fault's end time has already passed when the fault begins, the fault ends immediately. A
+/// crash then becomes an immediate restart.
 #[test]
 fn fault_with_past_end_time_ends_immediately() {
     let crash_fault = crash(Trigger::At(ms(5)), FaultDuration::Until(ms(2)), false);
@@ -234,7 +236,8 @@ fn fault_with_past_end_time_ends_immediately() {
     assert_eq!(outcome.faults[0].fired, 1);
 }
 
-/// Several send-triggered faults can interrupt the same group send. Messages to self do not count toward the trigger.
+/// Several send-triggered faults can interrupt the same group send. Messages to self do not count
+/// toward the trigger.
 #[test]
 fn triggers_fire_during_a_group_send() {
     let omit =
@@ -262,8 +265,8 @@ fn triggers_fire_during_a_group_send() {
     assert_eq!((outcome.counters.messages, outcome.counters.omitted), (4, 2));
 }
 
-/// A message held by a partition is delivered even if its sender has crashed, provided that the receiver is up when the
-/// partition heals.
+/// A message held by a partition is delivered even if its sender has crashed, provided that the
+/// receiver is up when the partition heals.
 #[test]
 fn held_messages_outlive_their_sender() {
     let mut setup = Setup::new(3, 0);

@@ -57,7 +57,8 @@ fn leaving_process_runs_its_handler_and_rejoins_with_its_disk() {
     assert!(outcome.crashed_nodes.is_empty(), "a process that left should not count as crashed");
 }
 
-/// A scheduled restart does not bring back a process that has left, and a crashed process cannot join.
+/// A scheduled restart does not bring back a process that has left, and a crashed process cannot
+/// join.
 #[test]
 fn restart_does_not_undo_leave_and_join_does_not_undo_crash() {
     let crash_between =

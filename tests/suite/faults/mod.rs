@@ -13,7 +13,8 @@ use kernel::prelude::*;
 use macros::payload;
 use serde::{Deserialize, Serialize};
 
-/// A scripted node that executes requests and reports every event. Its state is lost in a crash unless it is persisted.
+/// A scripted node that executes requests and reports every event. Its state is lost in a crash
+/// unless it is persisted.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct ScriptedProcess {
     request_count: u32,
@@ -140,8 +141,8 @@ fn crash(trigger: Trigger, duration: FaultDuration, disk_lost: bool) -> Fault {
     fault(trigger, action, duration)
 }
 
-/// Runs scripted nodes with requests at the given times, in milliseconds. Returns their output as `time node text`
-/// lines, and the outcome.
+/// Runs scripted nodes with requests at the given times, in milliseconds. Returns their output as
+/// `time node text` lines, and the outcome.
 fn run(
     mut setup: Setup,
     faults: Vec<Fault>,

@@ -1,5 +1,5 @@
-//! Network faults: partitions, burst loss, queueing, per-direction distributions, corruption, overlays and forged
-//! messages.
+//! Network faults: partitions, burst loss, queueing, per-direction distributions, corruption,
+//! overlays and forged messages.
 
 use engine::sim::{
     Action, Bandwidth, ChannelOverride, DelayedMessages, FaultDuration, Loss, MessageScript,
@@ -75,8 +75,8 @@ fn flapping_partition_toggles_and_allows_quiescence() {
         .collect();
     let (output, outcome) = run(Setup::new(2, 0), vec![flap], &requests);
     let arrived: Vec<&str> = output.iter().filter_map(|line| line.split(' ').nth(2)).collect();
-    // The link is down from 1 to 3, 6 to 8 and 11 to 13 ms. If a request and a flap occur at the same instant, the
-    // request runs first because it was scheduled earlier.
+    // The link is down from 1 to 3, 6 to 8 and 11 to 13 ms. If a request and a flap occur at the
+    // same instant, the request runs first because it was scheduled earlier.
     assert_eq!(arrived, ["0", "4", "5", "6", "9", "10", "11"]);
     assert!(
         outcome.end_time.as_nanos() < 20_000_000,
@@ -234,8 +234,8 @@ fn byzantine_node_forges_and_delays_messages() {
     assert_eq!(output, ["2.000 n0 1 from n1", "40.000 n0 2 from n1"]);
 }
 
-/// Message counts use the real sender. A message to another node counts as remote even if it carries the receiver's own
-/// ID. A forger's message to itself does not count as remote.
+/// Message counts use the real sender. A message to another node counts as remote even if it
+/// carries the receiver's own ID. A forger's message to itself does not count as remote.
 #[test]
 fn forged_sender_does_not_change_message_counts() {
     let forge = Action::ForgeSender { node: NodeId(1), sender: NodeId(2) };

@@ -1,4 +1,5 @@
-//! Process faults (crashes, disk faults, pauses, slowdowns, omissions and clock faults) and fault triggers.
+//! Process faults (crashes, disk faults, pauses, slowdowns, omissions and clock faults) and fault
+//! triggers.
 
 use engine::sim::{Action, DiskFault, Fault, FaultDuration, Setup, Sim, StopReason, Trigger};
 use engine::trace::Recorder;
@@ -123,7 +124,8 @@ fn paused_process_handles_inputs_in_order_on_resume() {
     assert_eq!(outcome.counters.timers, 1);
 }
 
-/// If a pause outlasts the run, messages stay queued. The run is not quiescent, and no property is violated yet.
+/// If a pause outlasts the run, messages stay queued. The run is not quiescent, and no property is
+/// violated yet.
 #[test]
 fn messages_queued_for_paused_process_prevent_quiescence() {
     let mut setup = Setup::new(2, 0);
@@ -248,8 +250,8 @@ fn clocks_skew_drift_and_step() {
             "2100.000 n1 timer fired",
         ]
     );
-    // The faults have six effects: skew affects two reads, drift affects two reads and a timer, and the clock step
-    // counts once.
+    // The faults have six effects: skew affects two reads, drift affects two reads and a timer, and
+    // the clock step counts once.
     assert_eq!(outcome.faults[0].fired, 2 + 3 + 1);
 }
 

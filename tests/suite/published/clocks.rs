@@ -1,5 +1,5 @@
-//! Reproduces published results for logical clocks. The checks are exact and use one run per group size, with arbitrary
-//! delays.
+//! Reproduces published results for logical clocks. The checks are exact and use one run per group
+//! size, with arbitrary delays.
 //!
 //! The tests compute happens-before independently of any clock, by backward reachability.
 
@@ -84,7 +84,8 @@ fn setup(nodes: u32) -> Setup {
     setup
 }
 
-/// Returns the time, node and payload of random requests within half a second, on average `per_node` for each node.
+/// Returns the time, node and payload of random requests within half a second, on average
+/// `per_node` for each node.
 fn random_requests(nodes: u32, per_node: u32) -> impl Iterator<Item = (SimDuration, NodeId, u32)> {
     let mut rng = ChaCha8Rng::seed_from_u64(u64::from(nodes));
     (0..nodes * per_node).map(move |payload| {
@@ -99,8 +100,8 @@ struct StampedEvent<T> {
     past: BTreeSet<usize>,
 }
 
-/// Computes happens-before for the indications. Payloads are unique, and no two multicasts of a process have the same
-/// timestamp.
+/// Computes happens-before for the indications. Payloads are unique, and no two multicasts of a
+/// process have the same timestamp.
 fn causal_history<P: Payload, T: Timestamp>(
     indicated: &[(NodeId, Indication<P, T>)],
 ) -> Vec<StampedEvent<T>> {
@@ -193,8 +194,9 @@ fn compare_clock_kind(nodes: u32, kind: ClockKind) -> OrderComparison {
     compare_orders(&causal_history(&indicated))
 }
 
-/// Mattern 1989, Theorem 10: an event happened before another if and only if its vector timestamp is smaller. Lamport
-/// 1978: happens-before implies a smaller Lamport timestamp, but the converse does not hold.
+/// Mattern 1989, Theorem 10: an event happened before another if and only if its vector timestamp
+/// is smaller. Lamport 1978: happens-before implies a smaller Lamport timestamp, but the converse
+/// does not hold.
 #[test]
 fn published_vector_clocks_characterize_causality_and_lamport_clocks_do_not() {
     for nodes in [2, 3, 4, 5, 7, 10] {
@@ -234,8 +236,9 @@ fn published_vector_clocks_characterize_causality_and_lamport_clocks_do_not() {
 /// The physical clock tick in which the published bounds are expressed.
 const TICK: SimDuration = SimDuration::from_millis(1);
 
-/// A node that timestamps its sends and receives with a hybrid logical clock. Its events are at least one tick apart,
-/// because the published bound on the counter assumes that. Each indication carries the node's physical time in ticks.
+/// A node that timestamps its sends and receives with a hybrid logical clock. Its events are at
+/// least one tick apart, because the published bound on the counter assumes that. Each indication
+/// carries the node's physical time in ticks.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct HlcNode {
     clock: HybridClock,
@@ -317,14 +320,16 @@ fn run_hlc_group(
     indicated.collect()
 }
 
-/// Kulkarni et al. 2014, Theorems 1 to 4: happens-before implies a smaller timestamp. The physical component is never
-/// behind the physical clock and is ahead by at most the clock skew (eps). The counter stays below n(eps+1).
+/// Kulkarni et al. 2014, Theorems 1 to 4: happens-before implies a smaller timestamp. The physical
+/// component is never behind the physical clock and is ahead by at most the clock skew (eps). The
+/// counter stays below n(eps+1).
 #[test]
 #[ignore = "slow: statistical"]
 fn published_hybrid_clocks_stay_close_to_physical_ones() {
     let skew = SimDuration::from_millis(20);
     let ppm = 1_000;
-    // Twice the skew plus twice the drift over one second, in ticks, plus one because readings are truncated to ticks.
+    // Twice the skew plus twice the drift over one second, in ticks, plus one because readings are
+    // truncated to ticks.
     let eps = 2 * 20 + 2 + 1;
     for nodes in [2, 3, 5, 8] {
         let indicated = run_hlc_group(nodes, skew, ppm);
@@ -423,8 +428,8 @@ fn run_writes(nodes: u32) -> WriteHistory {
     write_history
 }
 
-/// Parker et al. 1983: a version is discarded if and only if a causally later version exists. Every replica therefore
-/// ends up with exactly the writes that no other write supersedes.
+/// Parker et al. 1983: a version is discarded if and only if a causally later version exists. Every
+/// replica therefore ends up with exactly the writes that no other write supersedes.
 #[test]
 fn published_version_vectors_discard_only_superseded_versions() {
     for nodes in [2, 3, 5, 8] {

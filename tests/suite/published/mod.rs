@@ -1,10 +1,11 @@
-//! Reproduces published results. The tests print table rows with the quantity, published value, measured value and
-//! tolerance.
+//! Reproduces published results. The tests print table rows with the quantity, published value,
+//! measured value and tolerance.
 //!
-//! Acceptance rule: the mean over independent runs must be within the tolerance of the published value. The default
-//! tolerance is three standard errors plus one unit in the last published digit. The tests use two sets of seeds,
-//! neither of which is hand-picked. A test with fewer runs than the publication widens the tolerance by another three
-//! standard errors. `.ci/release published` runs the tests whose names end in `at_full_scale`. To print the other rows:
+//! Acceptance rule: the mean over independent runs must be within the tolerance of the published
+//! value. The default tolerance is three standard errors plus one unit in the last published digit.
+//! The tests use two sets of seeds, neither of which is hand-picked. A test with fewer runs than
+//! the publication widens the tolerance by another three standard errors. `.ci/release published`
+//! runs the tests whose names end in `at_full_scale`. To print the other rows:
 //!
 //! ```text
 //! .ci/slow published --nocapture --test-threads=1

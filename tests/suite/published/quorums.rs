@@ -1,5 +1,5 @@
-//! Published results for leaderless protocols: the stale read rate of partial quorums (Bailis et al. 2012), and the
-//! guarantees of Ben-Or's algorithm for all coin flips (Ben-Or 1983).
+//! Published results for leaderless protocols: the stale read rate of partial quorums (Bailis et
+//! al. 2012), and the guarantees of Ben-Or's algorithm for all coin flips (Ben-Or 1983).
 
 use consensus::property::checker as of_consensus;
 use consensus::{BenOr, BenOrSettings, Bit, Propose};
@@ -23,8 +23,8 @@ fn setup(nodes: u32, seed: u64) -> Setup {
     setup
 }
 
-/// Writes a value, reads it long after the write has completed, and returns whether the read is stale. Each operation
-/// contacts only its quorum, so exactly `write` nodes store the value.
+/// Writes a value, reads it long after the write has completed, and returns whether the read is
+/// stale. Each operation contacts only its quorum, so exactly `write` nodes store the value.
 fn is_stale(seed: u64, nodes: u32, read: u32, write: u32) -> bool {
     let settings = QuorumRegisterSettings {
         read_quorum: Some(read),
@@ -101,7 +101,8 @@ fn run_ben_or(seed: u64, nodes: u32, proposal: impl Fn(u32) -> Bit) -> u64 {
     outcome.counters.messages
 }
 
-/// Checks agreement, validity and termination in every run, and that unanimous proposals need only one round.
+/// Checks agreement, validity and termination in every run, and that unanimous proposals need only
+/// one round.
 fn check_ben_or_guarantees(runs: u64) {
     for nodes in [3, 5, 7, 9] {
         for seeds in seed_sets(runs) {

@@ -10,7 +10,8 @@ use kernel::wire;
 use run::{EncodedObservation, RecordedObservation};
 use serde::de::DeserializeOwned;
 
-/// The result of a check. Variants are ordered by severity, and combining verdicts yields the most severe one.
+/// The result of a check. Variants are ordered by severity, and combining verdicts yields the most
+/// severe one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Verdict {
     Holds,
@@ -95,8 +96,8 @@ pub fn events_before<T>(events: &[Event<T>], index: usize) -> &[Event<T>] {
     &events[..events.partition_point(|event| event.index < index)]
 }
 
-/// Returns the response to `request`. Each of `requests`, in order, is matched with the first unmatched response that
-/// follows it.
+/// Returns the response to `request`. Each of `requests`, in order, is matched with the first
+/// unmatched response that follows it.
 pub fn matching_response(request: Point, requests: &[Point], responses: &[Point]) -> Option<Point> {
     let mut unmatched = responses.iter();
     for earlier in requests {
@@ -114,8 +115,8 @@ pub struct History<'h> {
     /// The observations other than requests and indications, with their indexes.
     pub faults: Vec<(usize, &'h RecordedObservation)>,
     pub overlay: &'h Overlay,
-    /// The end of the run. Its `disruptions` field is ignored, because [`History::disruptions`] derives them from the
-    /// observations.
+    /// The end of the run. Its `disruptions` field is ignored, because [`History::disruptions`]
+    /// derives them from the observations.
     pub end: &'h RunEnd,
     pub within: SimDuration,
 }
@@ -146,8 +147,8 @@ impl<'h> History<'h> {
         decode(self.encoded_events(true))
     }
 
-    /// Returns the indications of nodes that were not Byzantine at the time. A Byzantine node's indications cannot be
-    /// trusted.
+    /// Returns the indications of nodes that were not Byzantine at the time. A Byzantine node's
+    /// indications cannot be trusted.
     pub fn indications<T: DeserializeOwned>(&self) -> Vec<Event<T>> {
         let mut encoded = self.encoded_events(false);
         encoded.retain(|event| !self.is_byzantine(event.node, event.index));
@@ -223,7 +224,8 @@ impl<'h> History<'h> {
         self.last_fault(EncodedObservation::Crashed, node, index).is_some()
     }
 
-    /// Returns whether the node has crashed at any time before `index`. Leaving does not count as a crash.
+    /// Returns whether the node has crashed at any time before `index`. Leaving does not count as a
+    /// crash.
     pub fn has_crashed(&self, node: NodeId, index: usize) -> bool {
         let mut faults = self.faults.iter();
         faults.any(|(at, recorded)| {
@@ -255,7 +257,8 @@ impl<'h> History<'h> {
             && !self.has_omitted(node, index)
     }
 
-    /// Returns whether the node is correct at the end of the history and has been a member since `index`.
+    /// Returns whether the node is correct at the end of the history and has been a member since
+    /// `index`.
     pub fn is_correct_since(&self, node: NodeId, index: usize) -> bool {
         let departure = self.last_fault(EncodedObservation::Absent, node, END);
         self.is_correct(node, END)
@@ -263,20 +266,22 @@ impl<'h> History<'h> {
             && departure.is_none_or(|departure| departure.index < index)
     }
 
-    /// Returns `true` if `point.node` has no crash between `point` and `index`. `index` may be before or after `point`.
+    /// Returns `true` if `point.node` has no crash between `point` and `index`. `index` may be
+    /// before or after `point`.
     pub fn same_incarnation(&self, point: Point, index: usize) -> bool {
         self.last_fault(EncodedObservation::Crashed, point.node, point.index)
             == self.last_fault(EncodedObservation::Crashed, point.node, index)
     }
 
-    /// Returns whether `point.node` recovered at the time `point.at`. If so, the node may be replaying its log.
+    /// Returns whether `point.node` recovered at the time `point.at`. If so, the node may be
+    /// replaying its log.
     pub fn is_recovering(&self, point: Point) -> bool {
         self.last_fault(EncodedObservation::Recovered, point.node, point.index)
             .is_some_and(|recovery| recovery.at == point.at)
     }
 
-    /// Removes the replays from a list of identical indications of one node. A recovering node first replays the
-    /// indications that it emitted before the crash.
+    /// Removes the replays from a list of identical indications of one node. A recovering node
+    /// first replays the indications that it emitted before the crash.
     pub fn without_replays(&self, identical: &[Point]) -> Vec<Point> {
         let mut original: Vec<Point> = Vec::new();
         for point in identical {
@@ -301,7 +306,8 @@ impl<'h> History<'h> {
         periods.collect()
     }
 
-    /// Returns the end of the first undisrupted interval of length `within` that starts at or after `since`.
+    /// Returns the end of the first undisrupted interval of length `within` that starts at or after
+    /// `since`.
     pub fn deadline(&self, since: SimTime) -> SimTime {
         let periods = self.disruptions();
         let is_undisrupted = |from: &SimTime| {
@@ -320,8 +326,8 @@ impl<'h> History<'h> {
         self.end.at > time || self.end.complete && self.end.at == time
     }
 
-    /// Returns the verdict on an obligation that arose at `since`. `met_at` is the point at which the obligation was
-    /// met, or `None` if it was never met.
+    /// Returns the verdict on an obligation that arose at `since`. `met_at` is the point at which
+    /// the obligation was met, or `None` if it was never met.
     pub fn eventually(&self, since: SimTime, met_at: Option<Point>) -> Verdict {
         let deadline = self.deadline(since);
         match met_at {
@@ -331,8 +337,8 @@ impl<'h> History<'h> {
         }
     }
 
-    /// Returns the verdict on a request. The obligation to respond is canceled if the node crashes or stops being
-    /// correct.
+    /// Returns the verdict on a request. The obligation to respond is canceled if the node crashes
+    /// or stops being correct.
     pub fn eventually_answered(&self, request: Point, response_point: Option<Point>) -> Verdict {
         let until = response_point.map_or(END, |response_point| response_point.index);
         match self.is_correct(request.node, until) && self.same_incarnation(request, until) {
@@ -341,8 +347,9 @@ impl<'h> History<'h> {
         }
     }
 
-    /// Returns the verdict on an obligation that is waived if `applies` is false. A late response is a violation even
-    /// if the obligation is waived, because a run that ended just after the deadline would have reported it.
+    /// Returns the verdict on an obligation that is waived if `applies` is false. A late response
+    /// is a violation even if the obligation is waived, because a run that ended just after the
+    /// deadline would have reported it.
     pub fn eventually_if(&self, applies: bool, since: SimTime, met_at: Option<Point>) -> Verdict {
         match applies || met_at.is_some() {
             true => self.eventually(since, met_at),
@@ -363,7 +370,8 @@ impl<'h> History<'h> {
         }
     }
 
-    /// Checks `quiescent`: the system becomes idle by the deadline that follows the last request or fault.
+    /// Checks `quiescent`: the system becomes idle by the deadline that follows the last request or
+    /// fault.
     pub fn check_quiescence(&self) -> Verdict {
         let mut inputs = self
             .observations

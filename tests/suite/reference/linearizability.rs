@@ -7,9 +7,9 @@ const MAX_CONCURRENT: usize = 7;
 
 /// Checks whether some order of the operations respects real time and the sequential specification.
 ///
-/// Each operation is a pair of history indexes: its invocation and its response. An operation that ends at [`END`] is
-/// pending and may be omitted. `apply` returns the state after an operation, or `None` if the operation's response is
-/// wrong in that state.
+/// Each operation is a pair of history indexes: its invocation and its response. An operation that
+/// ends at [`END`] is pending and may be omitted. `apply` returns the state after an operation, or
+/// `None` if the operation's response is wrong in that state.
 pub fn check<S: PartialEq>(
     operations: &[(usize, usize)],
     initial: S,
@@ -20,7 +20,8 @@ pub fn check<S: PartialEq>(
     if operations.iter().any(|(from, _)| active_at(*from) > MAX_CONCURRENT) {
         return Verdict::Excluded;
     }
-    // All valid orders of the current length, each represented by its remaining operations and its final state.
+    // All valid orders of the current length, each represented by its remaining operations and its
+    // final state.
     let mut orders = vec![((0..operations.len()).collect::<Vec<_>>(), initial)];
     while !orders.is_empty() {
         let mut extended_orders = Vec::new();

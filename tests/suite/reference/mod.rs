@@ -1,12 +1,13 @@
 //! Differential tests of the online property checkers against naive offline reference checks.
 //!
-//! Each reference check follows the definition of its property, examines the whole history, and shares no code with the
-//! online checker. Both must reach the same verdict on recorded histories, and on histories in which one indication is
-//! mutated.
+//! Each reference check follows the definition of its property, examines the whole history, and
+//! shares no code with the online checker. Both must reach the same verdict on recorded histories,
+//! and on histories in which one indication is mutated.
 //!
-//! To add a property, add an arm to the `check` function of its port. The tests fail unless the property holds in some
-//! history and is violated in another. If the library has no suitable scenario, add one to `extra.ron`. A disagreement
-//! is reported as a minimized history, in which `-` and `+` mark the mutation.
+//! To add a property, add an arm to the `check` function of its port. The tests fail unless the
+//! property holds in some history and is violated in another. If the library has no suitable
+//! scenario, add one to `extra.ron`. A disagreement is reported as a minimized history, in which
+//! `-` and `+` mark the mutation.
 
 pub mod history;
 pub mod linearizability;
@@ -36,24 +37,25 @@ use crate::golden::files;
 use history::{History, Verdict};
 use mutation::{Diff, Side, random_below};
 
-/// Maximum number of observations in a history. The reference checks take polynomial time, so longer histories are
-/// truncated.
+/// Maximum number of observations in a history. The reference checks take polynomial time, so
+/// longer histories are truncated.
 const MAX_OBSERVATIONS: usize = 150;
 const MAX_NODES: u32 = 10;
 const MAX_EVENTS: u64 = 2_500;
 
-/// A function that returns the verdict on a property, or `None` if the property has no reference check.
+/// A function that returns the verdict on a property, or `None` if the property has no reference
+/// check.
 type Check = fn(&History, &PropertyInfo) -> Option<Verdict>;
 
 /// The reference checks of one port.
 pub struct Reference {
     port: &'static str,
-    /// The name or number of a property that identifies the port. The first matching entry of [`REFERENCES`] is used,
-    /// so the ports listed after this one must not have this property.
+    /// The name or number of a property that identifies the port. The first matching entry of
+    /// [`REFERENCES`] is used, so the ports listed after this one must not have this property.
     marker: &'static str,
     check: Check,
-    /// The precondition of all properties of the port. Every recorded history must meet it, and mutated histories that
-    /// violate it are skipped.
+    /// The precondition of all properties of the port. Every recorded history must meet it, and
+    /// mutated histories that violate it are skipped.
     is_well_formed: fn(&History) -> bool,
     /// Formats an observation. Returns `None` if its bytes are not valid for the port.
     format: fn(&EncodedObservation) -> Option<String>,
@@ -225,7 +227,8 @@ struct Comparison {
     invariants: BTreeSet<&'static str>,
     /// The number of times that both checkers reached each verdict, by property.
     agreements: BTreeMap<[&'static str; 3], BTreeMap<Verdict, u64>>,
-    /// The number of disagreements and the first example, keyed by the property and the two verdicts.
+    /// The number of disagreements and the first example, keyed by the property and the two
+    /// verdicts.
     disagreements: BTreeMap<String, (u64, String)>,
 }
 
@@ -243,8 +246,8 @@ impl Comparison {
         if observations.len() > MAX_OBSERVATIONS {
             truncate(&mut observations, &mut end);
         }
-        // Skip an empty history. The period before the global stabilization time is recorded together with the first
-        // observation, so an empty history does not show it.
+        // Skip an empty history. The period before the global stabilization time is recorded
+        // together with the first observation, so an empty history does not show it.
         if observations.is_empty() {
             return;
         }
@@ -285,8 +288,9 @@ impl Comparison {
         rng: &mut ChaCha8Rng,
     ) {
         let observations = diff.observations(Side::Mutant);
-        // Choose the time limits for liveness properties. A limit equal to the time between two observations can put a
-        // deadline exactly on an observation. The longest limit never expires.
+        // Choose the time limits for liveness properties. A limit equal to the time between two
+        // observations can put a deadline exactly on an observation. The longest limit never
+        // expires.
         let mut time = || {
             observations
                 .get(random_below(observations.len().max(1), rng))
@@ -317,7 +321,8 @@ impl Comparison {
         }
     }
 
-    /// Returns whether both checkers have found each of the scenario's properties held and violated `count` times.
+    /// Returns whether both checkers have found each of the scenario's properties held and violated
+    /// `count` times.
     fn has_exercised(&self, scenario: &Scenario, count: u64) -> bool {
         let mut properties = scenario.protocol.entry.properties.clone();
         properties.retain(|info| !self.invariants.contains(info.name));
@@ -329,7 +334,8 @@ impl Comparison {
         })
     }
 
-    /// Asserts that the checkers agree, and that the comparison exercised every property of the registry.
+    /// Asserts that the checkers agree, and that the comparison exercised every property of the
+    /// registry.
     fn assert_complete(&self) {
         let mut failures = String::new();
         for (class, (count, example)) in &self.disagreements {
@@ -414,8 +420,9 @@ fn small_scenarios(sources: &mut Sources, path: &Path) -> Vec<Scenario> {
     scenarios.filter(|scenario| scenario.nodes <= MAX_NODES).collect()
 }
 
-/// Compares the checkers on all small scenarios. `seeds` returns how many additional runs with random faults a scenario
-/// gets. A scenario is skipped once each of its properties has had both verdicts `enough` times.
+/// Compares the checkers on all small scenarios. `seeds` returns how many additional runs with
+/// random faults a scenario gets. A scenario is skipped once each of its properties has had both
+/// verdicts `enough` times.
 fn compare_checkers(mutations: u32, enough: u64, seeds: fn(&Scenario) -> u64) {
     let mut comparison = Comparison::default();
     let extra = Path::new(env!("CARGO_MANIFEST_DIR")).join("reference/extra.ron");

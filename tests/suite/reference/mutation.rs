@@ -33,7 +33,8 @@ pub fn random_below(bound: usize, rng: &mut ChaCha8Rng) -> usize {
     rng.next_u32() as usize % bound
 }
 
-/// Returns whether shrinking may remove an observation without making the fault observations inconsistent.
+/// Returns whether shrinking may remove an observation without making the fault observations
+/// inconsistent.
 pub fn is_removable(observation: &EncodedObservation) -> bool {
     !matches!(
         observation,
@@ -63,15 +64,15 @@ impl Diff {
         observations
     }
 
-    /// Makes a random node Byzantine or omission-faulty, starting at a random position. Few protocols tolerate these
-    /// faults, so few recorded histories contain them.
+    /// Makes a random node Byzantine or omission-faulty, starting at a random position. Few
+    /// protocols tolerate these faults, so few recorded histories contain them.
     pub fn with_fault(&self, nodes: u32, rng: &mut ChaCha8Rng) -> Option<Diff> {
         let observation = [EncodedObservation::Byzantine, EncodedObservation::Omitted]
             [random_below(2, rng)](NodeId(rng.next_u32() % nodes));
         let position = random_below(self.0.len(), rng);
         let (_, next) = &self.0[position];
-        // No observation may come between `Absent` and `Crashed`. A node can become Byzantine only once, and
-        // omission-faulty only once.
+        // No observation may come between `Absent` and `Crashed`. A node can become Byzantine only
+        // once, and omission-faulty only once.
         let is_possible = !matches!(next.observation, EncodedObservation::Crashed(_))
             && self.0.iter().all(|(_, recorded)| recorded.observation != observation);
         let mut diff = self.clone();
@@ -82,10 +83,11 @@ impl Diff {
         is_possible.then_some(diff)
     }
 
-    /// Drops, duplicates, reorders, delays or alters a random indication. Nothing is delayed beyond `latest_time`.
+    /// Drops, duplicates, reorders, delays or alters a random indication. Nothing is delayed beyond
+    /// `latest_time`.
     ///
-    /// Returns `None` if the simulator could not have recorded the result, because the bytes are invalid or the node is
-    /// down.
+    /// Returns `None` if the simulator could not have recorded the result, because the bytes are
+    /// invalid or the node is down.
     pub fn mutate(
         &self,
         nodes: u32,

@@ -1,4 +1,5 @@
-//! Duplicating or dropping one output of a correct run is detected, or the output is listed here with the reason why not.
+//! Duplicating or dropping one output of a correct run is detected, or the output is listed here
+//! with the reason why not.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,7 +29,8 @@ const EVIDENCE: &str =
 const TELEMETRY: &str = "the output is a measurement by the simulator's own model of a service";
 
 const NEW_SAMPLE: &str = "each report is a new sample of the clock";
-/// The reasons that excuse every mutation. Any other reason excuses only some, so the test requires a detected one too.
+/// The reasons that excuse every mutation. Any other reason excuses only some, so the test requires
+/// a detected one too.
 const UNCONDITIONAL: [&str; 4] = [KEYED_FACT, EVIDENCE, TELEMETRY, NEW_SAMPLE];
 
 /// The port, the kinds of output, the mutation, and the reason why no property needs to detect it.

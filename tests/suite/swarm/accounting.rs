@@ -40,9 +40,9 @@ struct MessageCounts {
 
 /// Checks the message accounting of a run.
 ///
-/// Every message to another process, and every duplicate, must have one outcome: it was received, dropped for exactly
-/// one reason, or is still in flight. In a quiescent run, the only messages in flight are those held by an unhealed
-/// partition.
+/// Every message to another process, and every duplicate, must have one outcome: it was received,
+/// dropped for exactly one reason, or is still in flight. In a quiescent run, the only messages in
+/// flight are those held by an unhealed partition.
 pub fn check(run: &Run) -> Result<(), String> {
     let counters = &run.metrics.counters;
     let created = counters.messages + counters.duplicated;

@@ -13,8 +13,8 @@ const EVENTS_MAX: usize = 256;
 
 /// Checks the vector clocks of a run. Returns `false` if the run has no trace.
 ///
-/// The happens-before relation is computed without clocks, by searching backward. Each event leads to the previous
-/// event on its node, and each receive also leads to the matching send.
+/// The happens-before relation is computed without clocks, by searching backward. Each event leads
+/// to the previous event on its node, and each receive also leads to the matching send.
 pub fn check(run: &Run) -> Result<bool, String> {
     let Some(trace) = &run.trace else {
         return Ok(false);

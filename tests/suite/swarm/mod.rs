@@ -1,7 +1,7 @@
 //! Swarm testing of every built-in protocol with `check --vary-settings` (Groce et al. 2012).
 //!
-//! No run may violate an assertion. A sample of the runs must also be reproducible, account for every
-//! message, and have vector clocks that agree with the causes in its trace.
+//! No run may violate an assertion. A sample of the runs must also be reproducible, account for
+//! every message, and have vector clocks that agree with the causes in its trace.
 
 mod accounting;
 mod causality;
@@ -17,8 +17,8 @@ use search::{Chaos, Search, SearchSeeds};
 use crate::golden::{library_runs, run_prefixes};
 use crate::search::{never_cancel, scenario_loader};
 
-/// Calls `test` for each library scenario that contains `Chaos(..)`. The search passed to `test` varies both settings
-/// and faults.
+/// Calls `test` for each library scenario that contains `Chaos(..)`. The search passed to `test`
+/// varies both settings and faults.
 fn for_each_search(mut test: impl FnMut(&Search<'_>)) {
     let sources = Sources::new();
     for scenario in run_prefixes().iter().map(|library_run| &library_run.scenario) {
@@ -59,7 +59,8 @@ fn every_protocol_passes_with_random_settings_and_faults(runs: u64) {
                 "{failures:?}\n{}",
                 scenario_for_seed(search, trial.seed).resolved_text()
             );
-            // A search edits the previous run's scenario in memory, whereas a reproduction parses it.
+            // A search edits the previous run's scenario in memory, whereas a reproduction parses
+            // it.
             if trial.seed % 13 == 7 {
                 let scenario = scenario_for_seed(search, trial.seed);
                 let parsed = run(&scenario, RunOptions::default()).fingerprint;
@@ -99,9 +100,9 @@ fn library_runs_account_for_every_message(max_events: u64) {
 
 in_both_tiers!(library_runs_account_for_every_message, 1_000, 20_000);
 
-/// Checks that every setting declared as varied is sampled in some run. The search silently skips values that a
-/// scenario rejects, because some values conflict with other settings. Without this test, a misspelled value would go
-/// unnoticed.
+/// Checks that every setting declared as varied is sampled in some run. The search silently skips
+/// values that a scenario rejects, because some values conflict with other settings. Without this
+/// test, a misspelled value would go unnoticed.
 #[test]
 fn every_declared_setting_is_sampled() {
     let mut declared = BTreeSet::new();

@@ -28,8 +28,8 @@ const STATUS_INTERVAL: SimDuration = SimDuration::from_millis(10);
 
 /// Runs one node as a child process of [`RealRun::in_processes`](crate::RealRun::in_processes).
 ///
-/// `input` and `output` are the standard streams, which connect the child to its parent. `file` is the scenario's path,
-/// and `directory` is the run directory. A crash fault terminates the process.
+/// `input` and `output` are the standard streams, which connect the child to its parent. `file` is
+/// the scenario's path, and `directory` is the run directory. A crash fault terminates the process.
 ///
 /// # Errors
 /// Fails if the node cannot run. The error has already been sent to the parent.
@@ -143,8 +143,8 @@ fn forward(
                 let _ = command_sender.send(LoopCommand::Drain(drain));
             }
             ToNode::Addresses { version, addresses } => {
-                // The event loop reads all pending address tables before it sends anything, so the new table can be
-                // acknowledged immediately.
+                // The event loop reads all pending address tables before it sends anything, so the
+                // new table can be acknowledged immediately.
                 let _ = tables.send(addresses);
                 parent.send(&FromNode::AddressesAck(version));
             }
@@ -171,8 +171,8 @@ struct ManagedNode<'a> {
 impl ManagedNode<'_> {
     fn report_status(&mut self, status: &LoopStatus) {
         let current = (status.is_quiescent, status.sent, status.received);
-        // If the node is idle and its status has changed, report immediately. In all other cases report periodically,
-        // because the parent treats a silent node as possibly paused.
+        // If the node is idle and its status has changed, report immediately. In all other cases
+        // report periodically, because the parent treats a silent node as possibly paused.
         let became_idle = self.last_report != Some(current) && status.is_quiescent;
         if !became_idle && status.now < self.next_report_at {
             return;

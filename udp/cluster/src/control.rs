@@ -1,5 +1,5 @@
-//! The control protocol between the parent and its child processes: one JSON message per line on the child's standard
-//! streams.
+//! The control protocol between the parent and its child processes: one JSON message per line on
+//! the child's standard streams.
 
 use std::collections::BTreeSet;
 use std::io::{self, BufRead, Write};

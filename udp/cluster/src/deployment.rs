@@ -52,8 +52,8 @@ pub struct Deployment<'a> {
 
 /// The start conditions of a deployment.
 pub struct StartConditions {
-    /// The run's clock, if another process has already started it. If `None`, a new clock starts when the deployment is
-    /// ready.
+    /// The run's clock, if another process has already started it. If `None`, a new clock starts
+    /// when the deployment is ready.
     pub clock: Option<Clock>,
     /// The relation of that clock to the time of the run, if it is known.
     pub alignment: Option<Alignment>,
@@ -78,9 +78,9 @@ impl StartConditions {
         }
     }
 
-    /// Returns the conditions for a restart at `start_time`, in scenario time. The new process cannot know which
-    /// event-triggered crashes have already fired, so all of them are disabled. Crashes scheduled before `start_time`
-    /// do not fire either.
+    /// Returns the conditions for a restart at `start_time`, in scenario time. The new process
+    /// cannot know which event-triggered crashes have already fired, so all of them are disabled.
+    /// Crashes scheduled before `start_time` do not fire either.
     #[must_use]
     pub fn restart(scenario: &Scenario, start_time: SimTime) -> StartConditions {
         let is_event_triggered =
@@ -108,7 +108,8 @@ pub struct DeploymentOutcome {
 }
 
 impl Deployment<'_> {
-    /// Binds the sockets, opens the database, calls `begin` to get the start conditions, and runs to completion.
+    /// Binds the sockets, opens the database, calls `begin` to get the start conditions, and runs
+    /// to completion.
     ///
     /// # Errors
     /// Fails on a socket, database or recording error, or if `begin` fails.

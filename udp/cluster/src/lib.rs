@@ -1,8 +1,10 @@
-//! Runs a scenario's cluster over real sockets, injects crashes, and merges the recordings for checking.
+//! Runs a scenario's cluster over real sockets, injects crashes, and merges the recordings for
+//! checking.
 //!
-//! A [`RealRun`] runs either all nodes in one process or each node in its own process. With separate processes, a crash
-//! is a SIGKILL, and a recovery starts a new process that reopens the node's database. To run a cluster on several
-//! hosts, run a [`Deployment`] on each host and pass the recordings to [`replay_recordings`].
+//! A [`RealRun`] runs either all nodes in one process or each node in its own process. With
+//! separate processes, a crash is a SIGKILL, and a recovery starts a new process that reopens the
+//! node's database. To run a cluster on several hosts, run a [`Deployment`] on each host and pass
+//! the recordings to [`replay_recordings`].
 //!
 //! The caller of [`RealRun::in_processes`] supplies the command that starts a child process. That
 //! program must call [`run_child`].

@@ -1,9 +1,10 @@
-//! Runs each node in its own process. A crash is a SIGKILL, and a recovery starts a new process that reopens the node's
-//! database. Only the parent has a global view, which it builds from the children's status reports.
+//! Runs each node in its own process. A crash is a SIGKILL, and a recovery starts a new process
+//! that reopens the node's database. Only the parent has a global view, which it builds from the
+//! children's status reports.
 //!
-//! Each child binds a port and then reports it, so another process cannot take the port in the meantime. A restarted
-//! node gets a new port. The node starts only after every running node has acknowledged the new address, so that
-//! responses to its first messages are not lost.
+//! Each child binds a port and then reports it, so another process cannot take the port in the
+//! meantime. A restarted node gets a new port. The node starts only after every running node has
+//! acknowledged the new address, so that responses to its first messages are not lost.
 
 use std::collections::BTreeSet;
 use std::io::{self, BufReader};
@@ -34,7 +35,8 @@ const START_DELAY: Duration = Duration::from_millis(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Idle time in nanoseconds after which undelivered messages are considered lost.
 const GRACE_NS: u64 = 250_000_000;
-/// Time that a process has to start, or to exit after the run ends. Only a hung process should need this long.
+/// Time that a process has to start, or to exit after the run ends. Only a hung process should need
+/// this long.
 const PROCESS_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The parent's state for one node.
@@ -45,7 +47,8 @@ struct ChildNode {
     /// The current incarnation. Late messages from earlier incarnations are ignored.
     incarnation: u32,
     state: State,
-    /// Message copies sent and received by earlier incarnations. `current_counts` covers the current incarnation.
+    /// Message copies sent and received by earlier incarnations. `current_counts` covers the
+    /// current incarnation.
     earlier_counts: (u64, u64),
     current_counts: (u64, u64),
     is_idle: bool,
@@ -75,9 +78,9 @@ enum State {
 }
 
 impl RealRun<'_> {
-    /// Runs each node in its own process and merges the recordings at the end. `command` builds the command for a child
-    /// process, which must call [`run_child`](crate::run_child). A crash is a SIGKILL, and a recovery starts a new
-    /// process with the same database.
+    /// Runs each node in its own process and merges the recordings at the end. `command` builds the
+    /// command for a child process, which must call [`run_child`](crate::run_child). A crash is a
+    /// SIGKILL, and a recovery starts a new process with the same database.
     ///
     /// # Errors
     /// Fails if a process cannot be started or exits unexpectedly.
@@ -234,7 +237,8 @@ impl Coordinator<'_> {
                     return;
                 }
             }
-            // The child closed its output or sent an invalid message. The parent may already have stopped receiving.
+            // The child closed its output or sent an invalid message. The parent may already have
+            // stopped receiving.
             let _ = sender.send((id, incarnation, FromNode::Disconnected));
         });
         Ok((process, stdin))
@@ -288,8 +292,8 @@ impl Coordinator<'_> {
         self.version += 1;
         let table = ToNode::Addresses { version: self.version, addresses: self.addresses.clone() };
         for node in self.nodes.iter_mut().filter(|node| node.state == State::Up) {
-            // The write fails if the node has just exited. Such a node soon leaves the `Up` state, so its
-            // acknowledgment is not needed.
+            // The write fails if the node has just exited. Such a node soon leaves the `Up` state,
+            // so its acknowledgment is not needed.
             let _ = write_message(&mut node.stdin, &table);
         }
     }
@@ -342,7 +346,8 @@ impl Coordinator<'_> {
                 );
                 node.current_counts = (0, 0);
                 node.last_event_at = self.clock.now().as_nanos();
-                // The child kills itself after this message. Reap it, so that it does not remain a zombie.
+                // The child kills itself after this message. Reap it, so that it does not remain a
+                // zombie.
                 node.process.wait()?;
             }
             FromNode::Finished { counts, panic } => {
@@ -397,8 +402,8 @@ impl Coordinator<'_> {
         let sum = |counter: fn(&ChildNode) -> u64| self.nodes.iter().map(counter).sum::<u64>();
         let sent = sum(|node| node.earlier_counts.0 + node.current_counts.0);
         let received = sum(|node| node.earlier_counts.1 + node.current_counts.1);
-        // Measure the idle time up to the oldest of the nodes' latest reports, not up to the current time. A paused
-        // node sends no reports, so the parent waits for it.
+        // Measure the idle time up to the oldest of the nodes' latest reports, not up to the
+        // current time. A paused node sends no reports, so the parent waits for it.
         let running = self.nodes.iter().filter(|node| node.state == State::Up);
         let reported_at = running.map(|node| node.last_report_at).min();
         let reported_at = reported_at.unwrap_or_else(|| self.clock.now().as_nanos());

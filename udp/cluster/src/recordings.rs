@@ -45,12 +45,12 @@ fn find_recordings(path: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(recording_paths)
 }
 
-/// Reads the recording at `path`, or all recordings in that directory. Also returns a note for each empty recording
-/// that was skipped.
+/// Reads the recording at `path`, or all recordings in that directory. Also returns a note for each
+/// empty recording that was skipped.
 ///
 /// # Errors
-/// Returns [`io::ErrorKind::NotFound`] if there is no recording. Also fails if a recording is unreadable or comes from
-/// another version of Stormglass.
+/// Returns [`io::ErrorKind::NotFound`] if there is no recording. Also fails if a recording is
+/// unreadable or comes from another version of Stormglass.
 pub fn read_recordings(path: &Path) -> io::Result<(Vec<RecordingFile>, Vec<String>)> {
     let mut recordings = Vec::new();
     let mut notes = Vec::new();
@@ -104,8 +104,8 @@ impl RecordingFile {
         trust: Trust,
     ) -> io::Result<Scenario> {
         let header = &self.contents.header;
-        // A recording from a bundle is untrusted, so the scenario's data files are looked up in the bundle, not at the
-        // recorded path.
+        // A recording from a bundle is untrusted, so the scenario's data files are looked up in the
+        // bundle, not at the recorded path.
         let is_bundled = self.path.with_file_name(run::storage::bundle::MANIFEST_FILE).exists();
         let base_path = if is_bundled { &self.path } else { Path::new(&header.file) };
         let scenario_path = base_path.with_file_name("recorded.ron");
@@ -127,8 +127,8 @@ impl RecordingFile {
         })
     }
 
-    /// Replays the recording against the same protocol. If `history` is given, the observations for the checkers are
-    /// collected in it.
+    /// Replays the recording against the same protocol. If `history` is given, the observations for
+    /// the checkers are collected in it.
     pub fn replay(&self, scenario: &Scenario, history: Option<SharedHistory>) -> ReplayResult {
         let instance = self.contents.header.instance.clone();
         let mut engine = run::real_time_engine(scenario, instance, history);
@@ -273,10 +273,11 @@ pub fn replay_recordings(
         let mut observations = history.take();
         let instance = &recording.contents.header.instance;
         if recording.end().is_none() {
-            // The process may have been killed during its last loop iteration. Drop the indications that the replay
-            // produced but the original process never recorded.
+            // The process may have been killed during its last loop iteration. Drop the indications
+            // that the replay produced but the original process never recorded.
             truncate_unrecorded(&mut observations, recording.indication_count());
-            // The process was killed, by an injected fault or externally, so all of its nodes crashed.
+            // The process was killed, by an injected fault or externally, so all of its nodes
+            // crashed.
             let moment = Moment {
                 at: replayed.outcome.end_time,
                 event: instance.number_offset + replayed.outcome.events,
@@ -309,8 +310,8 @@ fn truncate_unrecorded(observations: &mut Vec<RecordedObservation>, indications:
     }
 }
 
-/// Combines the stop reasons and idle times of all processes into those of the whole run. Ignores processes that stayed
-/// down.
+/// Combines the stop reasons and idle times of all processes into those of the whole run. Ignores
+/// processes that stayed down.
 fn combine_ends(ends: &[Option<RecordedEnd>]) -> RecordedEnd {
     let known: Vec<RecordedEnd> = ends.iter().flatten().copied().collect();
     let has_reason =

@@ -51,8 +51,8 @@ pub struct RealOutcome {
 }
 
 impl RealRun<'_> {
-    /// Generates keys for this run if its links are encrypted. The keys are never stored, because a replay does not
-    /// need them.
+    /// Generates keys for this run if its links are encrypted. The keys are never stored, because a
+    /// replay does not need them.
     pub(crate) fn generate_static_keys(&self) -> io::Result<Option<StaticKeys>> {
         let generate = || StaticKeys::generate(self.scenario.nodes).map_err(io::Error::other);
         self.scenario.links.is_encrypted().then(generate).transpose()
@@ -89,8 +89,8 @@ impl RealRun<'_> {
     }
 }
 
-/// Creates the run directory for a real run of the scenario `name`, using the first free name of `udp-1`, `udp-2`, and
-/// so on. Returns its path relative to `root` and its full path.
+/// Creates the run directory for a real run of the scenario `name`, using the first free name of
+/// `udp-1`, `udp-2`, and so on. Returns its path relative to `root` and its full path.
 ///
 /// # Errors
 /// Fails if the directory cannot be created.
@@ -107,8 +107,8 @@ pub fn create_run_directory(root: &Path, name: &str) -> io::Result<(PathBuf, Pat
     }
 }
 
-/// Returns the address that each node binds. The nodes use consecutive ports starting at `port`. If `port` is `None`,
-/// they all use port 0, which lets the operating system choose.
+/// Returns the address that each node binds. The nodes use consecutive ports starting at `port`. If
+/// `port` is `None`, they all use port 0, which lets the operating system choose.
 ///
 /// # Errors
 /// [`io::ErrorKind::InvalidInput`] if the range would exceed port 65535.
@@ -124,11 +124,12 @@ pub fn bind_addresses(bind: IpAddr, port: Option<u16>, nodes: u32) -> io::Result
     })
 }
 
-/// Returns the IP multicast group for a bus topology, where a multicast is a single frame. Returns `None` for other
-/// topologies.
+/// Returns the IP multicast group for a bus topology, where a multicast is a single frame. Returns
+/// `None` for other topologies.
 #[must_use]
 pub fn multicast_group(scenario: &Scenario, bind: IpAddr) -> Option<SocketAddr> {
-    // The port is below the ephemeral range of every platform. Otherwise, any socket on the host could be assigned it.
+    // The port is below the ephemeral range of every platform. Otherwise, any socket on the host
+    // could be assigned it.
     let group = match bind {
         IpAddr::V4(_) => "239.77.83.71:21999",
         IpAddr::V6(_) => "[ff15::4d53]:21999",

@@ -26,8 +26,8 @@ pub struct Supervisor {
 }
 
 impl Supervisor {
-    /// Creates a supervisor that writes metrics to `NAME.metrics.jsonl` next to the deployment's recording. Once `stop`
-    /// is set, the run continues for at most `drain`.
+    /// Creates a supervisor that writes metrics to `NAME.metrics.jsonl` next to the deployment's
+    /// recording. Once `stop` is set, the run continues for at most `drain`.
     ///
     /// # Errors
     /// Fails if the metrics file cannot be opened.

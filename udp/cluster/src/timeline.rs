@@ -1,23 +1,27 @@
-//! The timeline of a run: its first interruption, and bounds on the offsets between the clocks of a run's recordings.
+//! The timeline of a run: its first interruption, and bounds on the offsets between the clocks of a
+//! run's recordings.
 
 use kernel::time::{SimDuration, SimTime};
 use udp::recording::{Entry, ParsedRecording};
 
-/// Two monotonic clocks are assumed to drift apart by at most one part in this many. That is 100 ppm each, which is
-/// the tolerance of a common crystal.
+/// Two monotonic clocks are assumed to drift apart by at most one part in this many. That is 100
+/// ppm each, which is the tolerance of a common crystal.
 const DRIFT_DIVISOR: u64 = 5_000;
 
-/// Returns the maximum offset between the clocks of any two recordings, or `None` if it has no known bound.
+/// Returns the maximum offset between the clocks of any two recordings, or `None` if it has no
+/// known bound.
 ///
-/// Each synchronized clock has a known error. Each message gives another bound, because it cannot arrive before it was
-/// sent. The bounds are difference constraints, which the Floyd-Warshall algorithm combines.
+/// Each synchronized clock has a known error. Each message gives another bound, because it cannot
+/// arrive before it was sent. The bounds are difference constraints, which the Floyd-Warshall
+/// algorithm combines.
 #[must_use]
 pub fn clock_uncertainty(recordings: &[&ParsedRecording]) -> Option<SimDuration> {
     const UNBOUNDED: i128 = i128::MAX / 4;
     let error =
         |index: usize| Some(i128::from(recordings[index].header.alignment?.error.as_nanos()));
     let indices = || 0..recordings.len();
-    // The clock of recording `b` is at most `max_lead[a][b]` nanoseconds ahead of the clock of recording `a`.
+    // The clock of recording `b` is at most `max_lead[a][b]` nanoseconds ahead of the clock of
+    // recording `a`.
     let initial = |a, b| error(a).zip(error(b)).map_or(UNBOUNDED, |(a, b)| a + b);
     let mut max_lead: Vec<Vec<i128>> =
         indices().map(|a| indices().map(|b| initial(a, b)).collect()).collect();
@@ -34,7 +38,8 @@ pub fn clock_uncertainty(recordings: &[&ParsedRecording]) -> Option<SimDuration>
             }
         }
     }
-    // A message that seems to arrive before it was sent proves an offset, even if the other bounds exclude it.
+    // A message that seems to arrive before it was sent proves an offset, even if the other bounds
+    // exclude it.
     let proven = max_lead.iter().flatten().map(|lead| -lead).max().unwrap_or(0);
     // Negative cycles, which drift can cause, would shrink the bounds without limit.
     max_lead.iter_mut().flatten().for_each(|lead| *lead = (*lead).max(0));
@@ -97,8 +102,8 @@ mod tests {
 
     use super::*;
 
-    /// Returns the recording of a node with an error in milliseconds. Each message is its sender, its send time and its
-    /// receive time.
+    /// Returns the recording of a node with an error in milliseconds. Each message is its sender,
+    /// its send time and its receive time.
     fn recording(node: u64, error: Option<u64>, messages: &[(u64, u64, u64)]) -> ParsedRecording {
         let time = |ms| SimTime::ZERO.after(SimDuration::from_millis(ms));
         let received = |&(sender, sent, received): &(u64, u64, u64)| {

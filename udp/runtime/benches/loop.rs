@@ -1,16 +1,19 @@
-//! Benchmarks the event loop against raw sockets on the same workload. Compare the ratios, not the absolute numbers.
+//! Benchmarks the event loop against raw sockets on the same workload. Compare the ratios, not the
+//! absolute numbers.
 //!
 //! `cargo bench -p stormglass-udp` runs a ping-pong workload over loopback in three modes:
 //!
-//! * *Unbatched*: both nodes share one thread and one message is in flight, so each loop iteration handles one message.
-//! * *Coalesced*: both nodes share one thread and send bursts of hundreds of messages, which the loop packs into
-//!   datagrams.
+//! * *Unbatched*: both nodes share one thread and one message is in flight, so each loop iteration
+//!   handles one message.
+//! * *Coalesced*: both nodes share one thread and send bursts of hundreds of messages, which the
+//!   loop packs into datagrams.
 //! * *Round trip*: each node has its own thread.
 //!
-//! The baseline sends the same payload with `send_to` and `recv_from`, one datagram per message. The measurements are
-//! interleaved over several rounds, and the tables show medians. The event loop is measured twice: without a recording,
-//! which is comparable to the baseline, and with a recording, which every real run writes. The last table shows timer
-//! accuracy: how long after its deadline an idle event loop wakes up.
+//! The baseline sends the same payload with `send_to` and `recv_from`, one datagram per message.
+//! The measurements are interleaved over several rounds, and the tables show medians. The event
+//! loop is measured twice: without a recording, which is comparable to the baseline, and with a
+//! recording, which every real run writes. The last table shows timer accuracy: how long after its
+//! deadline an idle event loop wakes up.
 
 use std::collections::BTreeSet;
 use std::net::{SocketAddr, UdpSocket};
@@ -73,8 +76,8 @@ impl Port for PingPong {
     type Indication = Never;
 }
 
-/// A ping-pong node. `PING` sends a burst of messages, and sends the next burst when `PONG` responds to the last
-/// message.
+/// A ping-pong node. `PING` sends a burst of messages, and sends the next burst when `PONG`
+/// responds to the last message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct PingPongNode {
     burst_size: u32,
@@ -118,7 +121,8 @@ fn engine(local_nodes: &BTreeSet<NodeId>, burst_size: u32) -> Box<AnyEngine<'sta
     Sim::real_time(setup, instance, move |_| PingPongNode { burst_size }).into_erased()
 }
 
-/// A listener that starts the exchange, records round-trip times, and stops the loop after a target number of messages.
+/// A listener that starts the exchange, records round-trip times, and stops the loop after a target
+/// number of messages.
 struct BenchListener {
     starts_exchange: bool,
     target_messages: u64,

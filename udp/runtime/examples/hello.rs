@@ -1,4 +1,5 @@
-//! Runs a custom protocol over UDP. The program hosts two nodes, and one sends a message to the other.
+//! Runs a custom protocol over UDP. The program hosts two nodes, and one sends a message to the
+//! other.
 //!
 //! `cargo run -p stormglass-udp --example hello`
 
@@ -11,8 +12,8 @@ use kernel::text::Text;
 use links::{ReliableLink, RetransmissionConfig};
 use udp::peers::{Peer, Peers};
 
-/// A protocol that multicasts each request to the other nodes and delivers every message that it receives. It runs over
-/// a reliable link.
+/// A protocol that multicasts each request to the other nodes and delivers every message that it
+/// receives. It runs over a reliable link.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Chat;
 
@@ -48,7 +49,8 @@ fn chat() -> impl Node<Offers = ChatPort> {
 
 /// Starts two nodes, sends one message, and prints the message counts.
 pub fn main() -> Result<(), Box<dyn Error>> {
-    // Use two free ports on this host. A real deployment would call `Peers::read(Path::new("peers.ron"))?`.
+    // Use two free ports on this host. A real deployment would call
+    // `Peers::read(Path::new("peers.ron"))?`.
     let peers = local_peers()?;
 
     let node0 = udp::host(NodeId(0), &peers, |_| chat())?;

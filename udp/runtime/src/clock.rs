@@ -1,13 +1,13 @@
-//! The clock of a real run. It reads the host's monotonic clock, relative to a time zero that all participants share.
-//! This module also derives incarnation numbers from the wall clock.
+//! The clock of a real run. It reads the host's monotonic clock, relative to a time zero that all
+//! participants share. This module also derives incarnation numbers from the wall clock.
 
 use std::sync::LazyLock;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use kernel::time::SimTime;
 
-/// A monotonic clock that measures nanoseconds since the start of a run. Processes on one host that share an epoch read
-/// the same time.
+/// A monotonic clock that measures nanoseconds since the start of a run. Processes on one host that
+/// share an epoch read the same time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Clock {
     /// Time zero on this process's monotonic clock, in nanoseconds. May be negative.
@@ -21,7 +21,8 @@ impl Clock {
         Clock { epoch: monotonic_time() }
     }
 
-    /// Returns the clock of a run that was started by another process on this host. See [`Clock::epoch`].
+    /// Returns the clock of a run that was started by another process on this host. See
+    /// [`Clock::epoch`].
     #[must_use]
     pub fn from_epoch(epoch: i64) -> Clock {
         Clock { epoch: epoch.saturating_sub(unix_offset()) }
@@ -40,8 +41,9 @@ impl Clock {
 
     /// Returns time zero in nanoseconds since the Unix epoch.
     ///
-    /// The wall clock is the only portable clock that processes share. Pass the result to [`Clock::from_epoch`]
-    /// promptly. If the wall clock is adjusted between the two calls, the two `Clock` values will disagree.
+    /// The wall clock is the only portable clock that processes share. Pass the result to
+    /// [`Clock::from_epoch`] promptly. If the wall clock is adjusted between the two calls, the two
+    /// `Clock` values will disagree.
     #[must_use]
     pub fn epoch(&self) -> i64 {
         self.epoch.saturating_add(unix_offset())
@@ -89,8 +91,8 @@ fn unix_time() -> i64 {
 
 /// Returns the wall clock minus the monotonic clock, in nanoseconds.
 fn unix_offset() -> i64 {
-    // The thread can be preempted between two readings, so take several samples and use the one that took the least
-    // time.
+    // The thread can be preempted between two readings, so take several samples and use the one
+    // that took the least time.
     let sample = |_| {
         let before = monotonic_time();
         let unix = unix_time();
@@ -100,9 +102,10 @@ fn unix_offset() -> i64 {
     (0..8).map(sample).min().map_or(0, |(_, offset)| offset)
 }
 
-/// Returns the lowest incarnation number that a node may use if it starts now. The number is the wall-clock time in
-/// quarter seconds since the start of 2026. A node therefore gets a new number even if it lost its storage, provided
-/// that its previous incarnation started more than a quarter second ago. Returns 0 before 2026 and after 2059.
+/// Returns the lowest incarnation number that a node may use if it starts now. The number is the
+/// wall-clock time in quarter seconds since the start of 2026. A node therefore gets a new number
+/// even if it lost its storage, provided that its previous incarnation started more than a quarter
+/// second ago. Returns 0 before 2026 and after 2059.
 pub(crate) fn min_incarnation() -> u32 {
     const START_OF_2026: i64 = 1_767_225_600;
     let quarters = unix_time() / 250_000_000 - START_OF_2026 * 4;

@@ -1,11 +1,13 @@
 //! Start-up and clock synchronization for nodes that are started by hand.
 //!
-//! A starting node probes all of its peers. When node 0 receives probes from all other nodes, it schedules time zero of
-//! the run. Every node that knows the time responds to probes, so a restarted node can learn it from any running peer.
+//! A starting node probes all of its peers. When node 0 receives probes from all other nodes, it
+//! schedules time zero of the run. Every node that knows the time responds to probes, so a
+//! restarted node can learn it from any running peer.
 //!
-//! A node computes its clock from the response with the smallest error. The responder read its clock at some point
-//! during the round trip, so the error is half the round-trip time plus the responder's own error (Cristian,
-//! *Probabilistic clock synchronization*, 1989). Wall clocks play no part.
+//! A node computes its clock from the response with the smallest error. The responder read its
+//! clock at some point during the round trip, so the error is half the round-trip time plus the
+//! responder's own error (Cristian, *Probabilistic clock synchronization*, 1989). Wall clocks play
+//! no part.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -22,9 +24,11 @@ use crate::wire::Cluster;
 pub(crate) const PROBE_INTERVAL: Duration = Duration::from_millis(PROBE_INTERVAL_MS.unsigned_abs());
 const PROBE_INTERVAL_MS: i64 = 25;
 const MILLISECOND: i64 = 1_000_000;
-/// Time from the decision of node 0 to time zero. The other nodes must receive a response within it.
+/// Time from the decision of node 0 to time zero. The other nodes must receive a response within
+/// it.
 const LEAD_TIME: i64 = 600 * MILLISECOND;
-/// Time that a node reserves before time zero to prepare its files. It is also the minimum time for collecting responses.
+/// Time that a node reserves before time zero to prepare its files. It is also the minimum time for
+/// collecting responses.
 const SETUP_TIME: i64 = 100 * MILLISECOND;
 /// Time after which a silent peer no longer counts as waiting.
 const PEER_TIMEOUT: i64 = 1_000 * MILLISECOND;
@@ -36,7 +40,8 @@ const PREFIX: [u8; 2] = [0x6D, 3];
 pub struct Alignment {
     /// A random number that identifies the run.
     pub run: u64,
-    /// The maximum offset from the time of the run when the process started. It does not include drift.
+    /// The maximum offset from the time of the run when the process started. It does not include
+    /// drift.
     pub error: SimDuration,
 }
 
@@ -44,8 +49,8 @@ impl Alignment {
     /// The alignment that a node reports if its time was set by hand.
     const MANUAL: Alignment = Alignment { run: 0, error: SimDuration::ZERO };
 
-    /// Returns whether the time originates from a node whose time was set by hand. The error is then relative to that
-    /// node only.
+    /// Returns whether the time originates from a node whose time was set by hand. The error is
+    /// then relative to that node only.
     #[must_use]
     pub const fn is_manual(self) -> bool {
         self.run == Alignment::MANUAL.run
@@ -70,7 +75,8 @@ pub(crate) struct Probe {
     pub(crate) to: NodeId,
     /// A hash of the sender's scenario.
     scenario: u64,
-    /// A random number that identifies the requesting process, so that it ignores responses to an earlier one.
+    /// A random number that identifies the requesting process, so that it ignores responses to an
+    /// earlier one.
     nonce: u64,
     /// The time of the request on the requester's monotonic clock, in nanoseconds.
     requested_at: i64,
@@ -103,7 +109,8 @@ impl Probe {
     }
 }
 
-/// The synchronization state of one node. All times are in nanoseconds on the node's monotonic clock.
+/// The synchronization state of one node. All times are in nanoseconds on the node's monotonic
+/// clock.
 pub(crate) struct ClockSync {
     me: NodeId,
     peers: Vec<NodeId>,
@@ -252,7 +259,8 @@ mod tests {
 
     thread_local!(static LOCAL_TIME: Cell<i64> = const { Cell::new(0) });
 
-    /// Three nodes with unrelated clocks start at different times, on a lossy network with asymmetric delays.
+    /// Three nodes with unrelated clocks start at different times, on a lossy network with
+    /// asymmetric delays.
     #[test]
     fn clocks_agree_within_their_errors() {
         for seed in 0..30 {

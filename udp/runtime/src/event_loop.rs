@@ -1,14 +1,15 @@
-//! The event loop: feeds time and inbound messages to an engine and dispatches the engine's outputs.
+//! The event loop: feeds time and inbound messages to an engine and dispatches the engine's
+//! outputs.
 //!
-//! A loop that was suspended must not mistake its own pause for a failure of its peers. After a pause, the loop first
-//! drains its sockets. It shortens each message's simulated delay by the time that the message waited in the socket.
-//! The engine then delivers those messages before it fires overdue timers. If the whole cluster runs in this loop, the
-//! clock skips the pause.
+//! A loop that was suspended must not mistake its own pause for a failure of its peers. After a
+//! pause, the loop first drains its sockets. It shortens each message's simulated delay by the time
+//! that the message waited in the socket. The engine then delivers those messages before it fires
+//! overdue timers. If the whole cluster runs in this loop, the clock skips the pause.
 //!
 //! Outputs are first persisted, then recorded, then sent.
 //!
-//! `Pacer` owns the clock, `Transport` owns the sockets, and `Journal` owns the database and the recording.
-//! `Termination` decides when the run ends.
+//! `Pacer` owns the clock, `Transport` owns the sockets, and `Journal` owns the database and the
+//! recording. `Termination` decides when the run ends.
 
 mod config;
 mod error;
@@ -44,8 +45,8 @@ use transport::Transport;
 
 /// Maximum number of datagrams to read in an iteration that started late.
 const MAX_LATE_READS: usize = 16_384;
-/// Memory limit for in-flight messages and pending timers, in bytes. Above the limit, inbound messages are dropped, so
-/// a flood of delayed messages cannot exhaust memory.
+/// Memory limit for in-flight messages and pending timers, in bytes. Above the limit, inbound
+/// messages are dropped, so a flood of delayed messages cannot exhaust memory.
 const INBOX_MAX: u64 = 1 << 30;
 /// Interval between metrics reports.
 const METRICS_INTERVAL: SimDuration = SimDuration::from_secs(1);
@@ -98,7 +99,8 @@ impl<'a> EventLoop<'a> {
         self
     }
 
-    /// Starts the nodes from the given boot states and runs until the run ends. Does not finalize the engine.
+    /// Starts the nodes from the given boot states and runs until the run ends. Does not finalize
+    /// the engine.
     ///
     /// # Errors
     /// Fails on an unrecoverable file, socket or database error.
@@ -141,14 +143,15 @@ impl<'a> EventLoop<'a> {
         }
     }
 
-    /// Makes an engine call that runs protocol code. If the protocol panics, ends the run and returns `None`.
+    /// Makes an engine call that runs protocol code. If the protocol panics, ends the run and
+    /// returns `None`.
     fn call_engine<T>(&mut self, call: impl FnOnce(&mut AnyEngine<'static>) -> T) -> Option<T> {
         let result = catch_unwind(AssertUnwindSafe(|| call(self.engine)));
         result.map_err(|payload| self.termination.record_panic(payload)).ok()
     }
 
-    /// Passes inbound messages to the engine. Reads one batch of datagrams, or drains the sockets if this iteration
-    /// started late.
+    /// Passes inbound messages to the engine. Reads one batch of datagrams, or drains the sockets
+    /// if this iteration started late.
     fn receive_messages(&mut self, now: SimTime) -> io::Result<()> {
         let mut total_read = 0;
         loop {
@@ -193,7 +196,8 @@ impl<'a> EventLoop<'a> {
 
     /// Executes all events that are due.
     fn advance(&mut self, now: SimTime) -> io::Result<()> {
-        // A part of a cluster waits until the time limit, because its peers may still send. That wait is not activity.
+        // A part of a cluster waits until the time limit, because its peers may still send. That
+        // wait is not activity.
         if now >= self.termination.deadline() && self.was_quiescent && self.last_activity < now {
             self.termination.stop_quiescent(Some(self.last_activity));
         }
@@ -210,12 +214,13 @@ impl<'a> EventLoop<'a> {
         Ok(())
     }
 
-    /// Dispatches the engine's outputs to the disk, the recording and the network. Outputs take effect in order: a disk
-    /// write is committed only after all earlier outputs have been released, and later outputs are released only after
-    /// the write is durable. A crash at any point therefore preserves a prefix of the outputs.
+    /// Dispatches the engine's outputs to the disk, the recording and the network. Outputs take
+    /// effect in order: a disk write is committed only after all earlier outputs have been
+    /// released, and later outputs are released only after the write is durable. A crash at any
+    /// point therefore preserves a prefix of the outputs.
     fn dispatch_outputs(&mut self, listener: &mut dyn Listener) -> Result<(), LoopError> {
-        // Update the addresses after receiving and before sending, so that a response never goes to an outdated
-        // address.
+        // Update the addresses after receiving and before sending, so that a response never goes to
+        // an outdated address.
         if let Some(addresses) = listener.new_addresses() {
             self.transport.set_addresses(addresses);
         }
@@ -235,7 +240,8 @@ impl<'a> EventLoop<'a> {
         Ok(self.transport.send()?)
     }
 
-    /// Forwards outputs to the network and the listener. The caller must have persisted and recorded them.
+    /// Forwards outputs to the network and the listener. The caller must have persisted and
+    /// recorded them.
     fn forward_outputs(
         &mut self,
         outputs: &mut Vec<Output>,
@@ -263,7 +269,8 @@ impl<'a> EventLoop<'a> {
             }
         }
         self.transport.send()?;
-        // The listener may kill this process in response to a crash, so send all earlier outputs first.
+        // The listener may kill this process in response to a crash, so send all earlier outputs
+        // first.
         for (node, fault, restart) in crashed {
             listener.on_crash(node, fault, restart);
         }

@@ -1,5 +1,5 @@
-//! Runs a custom protocol over UDP. Each node runs its event loop in a dedicated thread and exchanges requests and
-//! indications through channels.
+//! Runs a custom protocol over UDP. Each node runs its event loop in a dedicated thread and
+//! exchanges requests and indications through channels.
 //!
 //! ```no_run
 //! # use std::path::Path;
@@ -19,16 +19,19 @@
 //! # }
 //! ```
 //!
-//! See `examples/hello.rs` for a complete program. The node uses the simulator's engine, without simulated network
-//! behavior or fault injection.
+//! See `examples/hello.rs` for a complete program. The node uses the simulator's engine, without
+//! simulated network behavior or fault injection.
 //!
 //! All queues are bounded:
 //!
-//! * Up to [`REQUESTS_MAX`] requests are queued for the loop. Beyond that, [`NodeHandle::request`] blocks.
-//! * Up to [`Host::indications_max`] indications are queued for the application. On overflow, the node stops with
-//!   [`HostError::IndicationQueueFull`], because protocols tolerate crashes but not silently lost deliveries.
+//! * Up to [`REQUESTS_MAX`] requests are queued for the loop. Beyond that, [`NodeHandle::request`]
+//!   blocks.
+//! * Up to [`Host::indications_max`] indications are queued for the application. On overflow, the
+//!   node stops with [`HostError::IndicationQueueFull`], because protocols tolerate crashes but not
+//!   silently lost deliveries.
 //! * In-flight messages and pending timers may use up to [`MEMORY_MAX`] bytes.
-//! * Datagrams and messages have the limits of [`crate::wire`]. The send queue holds up to [`MAX_SEND_QUEUE_BYTES`] bytes.
+//! * Datagrams and messages have the limits of [`crate::wire`]. The send queue holds up to
+//!   [`MAX_SEND_QUEUE_BYTES`] bytes.
 
 mod error;
 mod event_numbers;
@@ -70,8 +73,8 @@ pub const MEMORY_MAX: u64 = 1 << 30;
 /// Default time that a stopping node may take to become quiescent.
 pub const DEFAULT_DRAIN_TIMEOUT: SimDuration = SimDuration::from_secs(1);
 
-/// Runs node `me` of a cluster in a dedicated thread, with the protocol that `program` builds. See [`Host`] for more
-/// options.
+/// Runs node `me` of a cluster in a dedicated thread, with the protocol that `program` builds. See
+/// [`Host`] for more options.
 ///
 /// # Errors
 /// Fails if the node cannot start. See [`Host::start`].
@@ -144,25 +147,26 @@ impl<'a> Host<'a> {
         }
     }
 
-    /// Sets the node's secret key. Every datagram is then [authenticated and encrypted](crate::encryption). The state file
-    /// and the recording are not encrypted. The protocol gets a shared key for each peer in [`NodeContext::keys`].
+    /// Sets the node's secret key. Every datagram is then [authenticated and
+    /// encrypted](crate::encryption). The state file and the recording are not encrypted. The
+    /// protocol gets a shared key for each peer in [`NodeContext::keys`].
     #[must_use]
     pub fn key(mut self, secret: SecretKey) -> Self {
         self.key = Some(secret);
         self
     }
 
-    /// Persists the node's incarnation number and disk writes in the file at `path`. A node without a state file must
-    /// not restart, because its peers would mistake it for the previous incarnation and drop its messages as
-    /// duplicates.
+    /// Persists the node's incarnation number and disk writes in the file at `path`. A node without
+    /// a state file must not restart, because its peers would mistake it for the previous
+    /// incarnation and drop its messages as duplicates.
     #[must_use]
     pub fn state(mut self, path: impl Into<PathBuf>, mode: OpenMode) -> Self {
         self.state = Some((path.into(), mode));
         self
     }
 
-    /// Sets the protocol name stored in the state file. Opening the file under another name fails. Default: the name of
-    /// the protocol's type.
+    /// Sets the protocol name stored in the state file. Opening the file under another name fails.
+    /// Default: the name of the protocol's type.
     #[must_use]
     pub fn protocol_name(mut self, name: impl Into<String>) -> Self {
         self.name = Some(name.into());
@@ -190,14 +194,15 @@ impl<'a> Host<'a> {
         self
     }
 
-    /// Starts the node. On return, the socket is bound, the state file is open, and the new incarnation number is
-    /// durable.
+    /// Starts the node. On return, the socket is bound, the state file is open, and the new
+    /// incarnation number is durable.
     ///
-    /// The protocol is built in the thread that runs it. A panic stops the node, and [`NodeHandle::stop`] reports it.
+    /// The protocol is built in the thread that runs it. A panic stops the node, and
+    /// [`NodeHandle::stop`] reports it.
     ///
     /// # Errors
-    /// Fails if the node is not in the peer list, its key is missing or belongs to another node, its address cannot be
-    /// bound, or the state or recording file cannot be used.
+    /// Fails if the node is not in the peer list, its key is missing or belongs to another node,
+    /// its address cannot be bound, or the state or recording file cannot be used.
     pub fn start<P: Node>(
         self,
         program: impl Fn(&NodeContext) -> P + Send + 'static,
@@ -281,8 +286,8 @@ impl<'a> Host<'a> {
         }
     }
 
-    /// Opens the node's stable storage, if it has any, and persists its next incarnation number. Returns the store and
-    /// the boot state.
+    /// Opens the node's stable storage, if it has any, and persists its next incarnation number.
+    /// Returns the store and the boot state.
     fn next_incarnation(&self, program: &str) -> Result<(Option<Store>, BootState), StoreError> {
         let Some((path, mode)) = &self.state else {
             return Ok((None, BootState::initial(self.me)));

@@ -1,7 +1,8 @@
 //! UDP runtime: runs the same protocols as the simulator over real sockets.
 //!
-//! The `sim-core` engine interprets a protocol's effects in both simulated and real runs. This crate provides the
-//! environment for real runs: the host's monotonic clock, sockets, an embedded database, and a recording of all inputs.
+//! The `sim-core` engine interprets a protocol's effects in both simulated and real runs. This
+//! crate provides the environment for real runs: the host's monotonic clock, sockets, an embedded
+//! database, and a recording of all inputs.
 
 #![forbid(unsafe_code)]
 

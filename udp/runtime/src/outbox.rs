@@ -1,5 +1,5 @@
-//! The send path: merges packets into unicast or multicast messages, encodes them into datagrams, and queues datagrams
-//! while the send buffers are full.
+//! The send path: merges packets into unicast or multicast messages, encodes them into datagrams,
+//! and queues datagrams while the send buffers are full.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -114,7 +114,8 @@ impl Outbox {
             return;
         };
         let Packet { from, to, number, event, depth, sent_at, delay, body } = packet;
-        // A spoofed sender has no local socket, so its message is sent from the socket of the first local node.
+        // A spoofed sender has no local socket, so its message is sent from the socket of the first
+        // local node.
         let is_local = self.local_nodes.contains(&from);
         let socket = if is_local { from } else { self.local_nodes[0] };
         let message = Message {
@@ -136,12 +137,13 @@ impl Outbox {
         self.datagrams.push((from, to, bytes));
     }
 
-    /// Merges `packet` into the previous message if both are consecutive copies of the same group send. Returns whether
-    /// the packet was merged.
+    /// Merges `packet` into the previous message if both are consecutive copies of the same group
+    /// send. Returns whether the packet was merged.
     ///
-    /// Merged copies share a datagram and must have consecutive message numbers. The copy that the sender addresses to
-    /// itself bypasses the network but still takes a number. To keep the numbers consecutive, the sender is included in
-    /// the receiver list, and the receiving loop skips that entry.
+    /// Merged copies share a datagram and must have consecutive message numbers. The copy that the
+    /// sender addresses to itself bypasses the network but still takes a number. To keep the
+    /// numbers consecutive, the sender is included in the receiver list, and the receiving loop
+    /// skips that entry.
     fn try_merge_into_last(&mut self, packet: &Packet) -> bool {
         let Some((_, destination, last)) = self.messages.last_mut() else {
             return false;
@@ -172,8 +174,8 @@ impl Outbox {
         true
     }
 
-    /// Sends the backlog, then the newly added messages grouped by destination. With `sessions`, encrypts the datagrams
-    /// and also sends the handshake messages that are due.
+    /// Sends the backlog, then the newly added messages grouped by destination. With `sessions`,
+    /// encrypts the datagrams and also sends the handshake messages that are due.
     pub(crate) fn send(
         &mut self,
         sockets: &mut Sockets,
@@ -193,7 +195,8 @@ impl Outbox {
                 unreachable!("an encrypted transport should not use multicast")
             }
         })?;
-        // Handshake messages go to the configured address of a node, never to the source address of a datagram.
+        // Handshake messages go to the configured address of a node, never to the source address of
+        // a datagram.
         for (from, to, bytes) in sessions.poll(now) {
             if let Some(address) = self.addresses.get(to.index()) {
                 let destination = Destination::Unicast(*address, to);

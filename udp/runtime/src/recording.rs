@@ -1,11 +1,12 @@
-//! Recordings: ordered logs of all inputs and outputs of an engine instance, which runs some or all nodes of a cluster.
+//! Recordings: ordered logs of all inputs and outputs of an engine instance, which runs some or all
+//! nodes of a cluster.
 //!
-//! An engine is deterministic, so a recording replays exactly. [`replay`] feeds the inputs to another engine and
-//! compares every output byte for byte.
+//! An engine is deterministic, so a recording replays exactly. [`replay`] feeds the inputs to
+//! another engine and compares every output byte for byte.
 //!
-//! Each entry is appended before its effects become externally visible. Each entry is a checksummed frame
-//! ([`FrameFormat`]). Earlier entries therefore remain readable if the process is killed, and truncation can be
-//! distinguished from corruption.
+//! Each entry is appended before its effects become externally visible. Each entry is a checksummed
+//! frame ([`FrameFormat`]). Earlier entries therefore remain readable if the process is killed, and
+//! truncation can be distinguished from corruption.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -41,7 +42,8 @@ pub struct Header {
     pub file: String,
     /// Configuration of the recorded instance.
     pub instance: InstanceConfig,
-    /// Fingerprints of the secret keys that a [hosted](crate::host()) protocol used. A recording never contains a key.
+    /// Fingerprints of the secret keys that a [hosted](crate::host()) protocol used. A recording
+    /// never contains a key.
     pub keys: Vec<(NodeId, String)>,
     /// The relation of the instance's clock to the time of the run, if it is known.
     pub alignment: Option<Alignment>,
@@ -64,7 +66,8 @@ pub enum Entry {
     WorkloadStopped,
     /// The outputs produced since the previous output entry.
     Outputs(Vec<Output>),
-    /// The run ended. Holds the reason and the time at which the system became idle, which is `None` if it never did.
+    /// The run ended. Holds the reason and the time at which the system became idle, which is
+    /// `None` if it never did.
     Ended(StopReason, Option<SimTime>),
     /// A graceful shutdown was requested, for example with Ctrl-C.
     Interrupted(SimTime),
@@ -79,7 +82,8 @@ pub struct RecordingWriter {
 }
 
 impl RecordingWriter {
-    /// Creates the file with owner-only permissions, because it contains the seed of all random choices.
+    /// Creates the file with owner-only permissions, because it contains the seed of all random
+    /// choices.
     ///
     /// # Errors
     /// Returns I/O errors, annotated with the path. Fails if the file exists.
@@ -132,9 +136,9 @@ pub struct ParsedRecording {
 /// Reads a recording.
 ///
 /// # Errors
-/// Fails if the file is unreadable, corrupted or not a recording. A truncated file is read up to its last complete
-/// entry. Returns [`io::ErrorKind::UnexpectedEof`] if the header is incomplete, which means that the process was killed
-/// before it did anything.
+/// Fails if the file is unreadable, corrupted or not a recording. A truncated file is read up to
+/// its last complete entry. Returns [`io::ErrorKind::UnexpectedEof`] if the header is incomplete,
+/// which means that the process was killed before it did anything.
 pub fn read(path: &Path) -> io::Result<ParsedRecording> {
     let mut bytes = Vec::new();
     File::open(path)
@@ -247,7 +251,8 @@ pub struct ReplayResult {
     pub divergence: Option<ReplayDivergence>,
 }
 
-/// Feeds a recording to an engine with the same scenario and instance configuration, and compares all outputs.
+/// Feeds a recording to an engine with the same scenario and instance configuration, and compares
+/// all outputs.
 pub fn replay(recorded: &ParsedRecording, engine: &mut AnyEngine<'static>) -> ReplayResult {
     let mut replay = Replay {
         time: recorded.header.instance.start_time,
@@ -276,12 +281,14 @@ pub fn replay(recorded: &ParsedRecording, engine: &mut AnyEngine<'static>) -> Re
                 if replay.divergence.is_some() {
                     break;
                 }
-                // Ignore a panic. If the recorded run also panicked, its `Entry::Ended` records that.
+                // Ignore a panic. If the recorded run also panicked, its `Entry::Ended` records
+                // that.
                 let result = catch_unwind(AssertUnwindSafe(|| replay.feed(input, engine)));
                 match result.unwrap_or(Ok(())) {
                     Ok(()) => (),
-                    // A rejection of the last input is not a divergence, because the same error ended the recorded
-                    // run. For example, a process that cannot read its disk does not start.
+                    // A rejection of the last input is not a divergence, because the same error
+                    // ended the recorded run. For example, a process that cannot read its disk does
+                    // not start.
                     Err(_) if is_last => break,
                     Err(reason) => replay.record_divergence(DivergenceKind::Input {
                         position: replay.inputs,
@@ -315,8 +322,8 @@ struct Replay {
     time: SimTime,
     outputs: u64,
     inputs: u64,
-    /// Replayed outputs of the current loop iteration that have not been compared yet. The recording has one output
-    /// entry per commit, so an iteration can span several entries.
+    /// Replayed outputs of the current loop iteration that have not been compared yet. The
+    /// recording has one output entry per commit, so an iteration can span several entries.
     unmatched_outputs: VecDeque<Output>,
     /// Whether the processes have started.
     started: bool,
@@ -345,7 +352,8 @@ impl Replay {
                 self.time = *now;
                 match engine.submit_request(*now, *node, request) {
                     Err(InputError::Malformed) => return Err(InputError::Malformed),
-                    // Requests are recorded before they are submitted, so one may target a node that is not local.
+                    // Requests are recorded before they are submitted, so one may target a node
+                    // that is not local.
                     Ok(())
                     | Err(
                         InputError::NotLocal | InputError::UnknownSender | InputError::DelayTooLong,
@@ -379,7 +387,8 @@ impl Replay {
         }
     }
 
-    /// Reports a divergence if the previous iteration left replayed outputs that are not in the recording.
+    /// Reports a divergence if the previous iteration left replayed outputs that are not in the
+    /// recording.
     fn check_no_extra_outputs(&mut self) {
         if let Some(replayed) = self.unmatched_outputs.pop_front() {
             self.record_divergence(DivergenceKind::Output {

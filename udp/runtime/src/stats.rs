@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 use crate::encryption::EncryptionStats;
 use crate::{sockets, wire};
 
-/// Counters for the inbound and outbound traffic of an event loop. All values increase monotonically, except those
-/// documented as current values.
+/// Counters for the inbound and outbound traffic of an event loop. All values increase
+/// monotonically, except those documented as current values.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LoopStats {
     /// Socket counters.
@@ -53,7 +53,8 @@ pub struct MessageStats {
     pub delay_too_long: u64,
     /// Inbound messages that the protocol could not decode.
     pub malformed: u64,
-    /// Inbound messages dropped because the engine's in-flight messages and pending timers exceeded their memory limit.
+    /// Inbound messages dropped because the engine's in-flight messages and pending timers exceeded
+    /// their memory limit.
     pub inbox_full: u64,
     /// Datagrams dropped because the send queue was full.
     pub queue_full: u64,
@@ -66,7 +67,8 @@ pub struct MessageStats {
 pub(crate) enum ReceiveOutcome {
     /// The engine accepted the message.
     Accepted,
-    /// The message was dropped because the engine's in-flight messages and pending timers exceeded their memory limit.
+    /// The message was dropped because the engine's in-flight messages and pending timers exceeded
+    /// their memory limit.
     InboxFull,
     /// The message was rejected for this reason.
     Rejected(InputError),
@@ -88,8 +90,8 @@ impl MessageStats {
 }
 
 impl LoopStats {
-    /// Returns the first accounting invariant that these counters violate, if any. Every inbound datagram and message
-    /// must have exactly one outcome.
+    /// Returns the first accounting invariant that these counters violate, if any. Every inbound
+    /// datagram and message must have exactly one outcome.
     #[must_use]
     pub fn violated_invariant(&self) -> Option<&'static str> {
         let MessageStats {

@@ -13,8 +13,8 @@ pub fn all() -> Vec<(&'static str, Chart)> {
     ]
 }
 
-/// Returns a line chart with error bars, theoretical curves and a fitted curve. One point is zero, which the log axis
-/// must omit.
+/// Returns a line chart with error bars, theoretical curves and a fitted curve. One point is zero,
+/// which the log axis must omit.
 pub fn messages() -> Chart {
     let sizes = [4.0, 8.0, 16.0, 32.0, 64.0, 128.0];
     let line = |name: &str, theory: &str, cost: fn(f64) -> f64, relative_error: f64| {
@@ -105,8 +105,8 @@ pub fn infection() -> Chart {
     }
 }
 
-/// Returns a chart of latency against throughput, with points connected in order of offered load. Its legend is too
-/// wide to fit beside the plot.
+/// Returns a chart of latency against throughput, with points connected in order of offered load.
+/// Its legend is too wide to fit beside the plot.
 pub fn load() -> Chart {
     let line = |name: &str, capacity: f64, base: f64| {
         let points = (1..=9).map(|step| {

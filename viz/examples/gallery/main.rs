@@ -1,4 +1,5 @@
-//! Writes one chart of each kind to a directory: `cargo run -p stormglass-viz --example gallery -- DIR`.
+//! Writes one chart of each kind to a directory:
+//! `cargo run -p stormglass-viz --example gallery -- DIR`.
 
 #![expect(clippy::disallowed_methods, reason = "writes to the directory that its argument names")]
 

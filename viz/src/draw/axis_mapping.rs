@@ -1,4 +1,5 @@
-//! Maps values to axis positions. Wraps the linear and logarithmic axes of plotters with custom tick placement.
+//! Maps values to axis positions. Wraps the linear and logarithmic axes of plotters with custom
+//! tick placement.
 
 use std::ops::Range;
 
@@ -128,8 +129,8 @@ impl AxisMapping {
         }
     }
 
-    /// Removes overlapping labels. `length` is the length of the axis, and `extent` returns the size of a label along
-    /// the axis. If the labels are evenly spaced, every nth one is kept.
+    /// Removes overlapping labels. `length` is the length of the axis, and `extent` returns the
+    /// size of a label along the axis. If the labels are evenly spaced, every nth one is kept.
     pub(crate) fn remove_overlapping_labels(
         &mut self,
         length: f64,
@@ -170,8 +171,8 @@ impl AxisMapping {
         self.ticks.iter().filter(is_minor).map(|tick| tick.value)
     }
 
-    /// Formats a heat map value. A linear scale uses a fixed number of decimals, and a log scale uses three significant
-    /// digits.
+    /// Formats a heat map value. A linear scale uses a fixed number of decimals, and a log scale
+    /// uses three significant digits.
     pub(crate) fn format_cell(&self, value: f64, all_integers: bool) -> String {
         match self.scale {
             Scale::Log => self.number_format.format_value(value, 3),
@@ -290,8 +291,8 @@ impl AxisMapping {
         }
     }
 
-    /// Returns whether the labels should use exponents (10², 10³) because plain numbers would be too long. If so, also
-    /// disables suffixes such as `k`.
+    /// Returns whether the labels should use exponents (10², 10³) because plain numbers would be
+    /// too long. If so, also disables suffixes such as `k`.
     fn choose_exponent_labels(&mut self, first: i32, last: i32) -> bool {
         let scaled = |exponent| {
             floor_log10(self.number_format.to_display_unit(pow10(exponent)) * (1.0 + 1e-9))
@@ -308,7 +309,8 @@ impl AxisMapping {
         is_too_long
     }
 
-    /// Replaces the automatic ticks with the values in `axis.ticks`, unless there are none or more than 12.
+    /// Replaces the automatic ticks with the values in `axis.ticks`, unless there are none or more
+    /// than 12.
     fn use_sampled_ticks(&mut self, axis: &Axis) {
         let samples: Vec<f64> =
             axis.ticks.iter().copied().filter(|value| self.fraction(*value).is_some()).collect();
@@ -328,8 +330,8 @@ impl Ranged for AxisMapping {
     type FormatOption = NoDefaultFormatting;
     type ValueType = f64;
 
-    /// Maps a value to backend units. Plotters uses the host's logarithm function, whose last bit may differ between
-    /// hosts. Rounding to backend units removes that difference.
+    /// Maps a value to backend units. Plotters uses the host's logarithm function, whose last bit
+    /// may differ between hosts. Rounding to backend units removes that difference.
     fn map(&self, value: &f64, limit: (i32, i32)) -> i32 {
         match self.scale {
             Scale::Linear => RangedCoordf64::from(self.low..self.high).map(value, limit),
@@ -358,8 +360,8 @@ impl ValueFormatter<f64> for AxisMapping {
     }
 }
 
-/// Returns whether a value can be plotted on this scale. The bounds prevent overflow in axis arithmetic and are far
-/// beyond any real measurement.
+/// Returns whether a value can be plotted on this scale. The bounds prevent overflow in axis
+/// arithmetic and are far beyond any real measurement.
 pub(crate) fn is_plottable(scale: Scale, value: f64) -> bool {
     value.abs() < 1e150 && (scale == Scale::Linear || value > 1e-150)
 }

@@ -51,7 +51,8 @@ pub(crate) struct Decorations {
     pub(crate) notes: Vec<String>,
 }
 
-/// Draws the background, title and notes. Returns the drawing area and the remaining frame for the plot.
+/// Draws the background, title and notes. Returns the drawing area and the remaining frame for the
+/// plot.
 pub(crate) fn draw_decorations<'a, P: Painter>(
     chart: &Chart,
     decorations: &Decorations,
@@ -150,7 +151,8 @@ pub(crate) fn draw_text<P: Painter>(
     root.draw_text(text, &style, (to_backend_units(x), to_backend_units(y)))
 }
 
-/// Creates a plot in `frame`, with space for labels on the left, right and bottom. Omits overlapping labels.
+/// Creates a plot in `frame`, with space for labels on the left, right and bottom. Omits
+/// overlapping labels.
 pub(crate) fn plot<'a, P: Painter>(
     root: &Root<'a, P>,
     frame: &Frame,

@@ -1,4 +1,5 @@
-//! Draws heat maps: one cell per parameter pair, labeled with its value if it fits, and a color bar.
+//! Draws heat maps: one cell per parameter pair, labeled with its value if it fits, and a color
+//! bar.
 
 use plotters::prelude::{Color, Rectangle, Text};
 use plotters::style::text_anchor::{HPos, Pos, VPos};
@@ -102,7 +103,8 @@ fn draw_color_bar<P: Painter>(
     let high = mapping.clamp_to_range(f64::MAX);
     let steps: Vec<Rectangle<(f64, f64)>> = (0..STEPS)
         .map(|step| {
-            // Each rectangle extends to the top and is partly covered by the next, which avoids seams.
+            // Each rectangle extends to the top and is partly covered by the next, which avoids
+            // seams.
             let from = mapping.shift(low, to_f64(step) / to_f64(STEPS));
             let color = ColorRole::colormap((to_f64(step) + 0.5) / to_f64(STEPS));
             Rectangle::new([(0.0, from), (1.0, high)], color.filled())

@@ -1,4 +1,5 @@
-//! The legend. It is placed beside the plot, or below the plot if the labels are long. It never covers data.
+//! The legend. It is placed beside the plot, or below the plot if the labels are long. It never
+//! covers data.
 
 use plotters::element::{Drawable, PointCollection};
 use plotters::prelude::{Color, IntoDynElement, PathElement, ShapeStyle};
@@ -167,8 +168,8 @@ fn entries(all_series: &[Series]) -> Vec<Entry> {
     entries
 }
 
-/// Returns the label shared by all curves that `curve` selects. Returns `None` if the labels differ or there are fewer
-/// than two curves.
+/// Returns the label shared by all curves that `curve` selects. Returns `None` if the labels differ
+/// or there are fewer than two curves.
 fn shared_label<'a>(
     all_series: &'a [Series],
     curve: impl Fn(&'a Series) -> Option<&'a Curve>,
@@ -189,8 +190,8 @@ pub(crate) fn stroke(series: usize, shape: Shape) -> (ShapeStyle, Dash) {
     }
 }
 
-/// Returns whether a line connects the points. A series with a theoretical or fitted curve has no connecting line,
-/// because that line would hide the curve.
+/// Returns whether a line connects the points. A series with a theoretical or fitted curve has no
+/// connecting line, because that line would hide the curve.
 pub(crate) fn is_connected(series: &Series) -> bool {
     match series.shape {
         Shape::Points => false,

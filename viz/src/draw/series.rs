@@ -73,8 +73,9 @@ pub(super) fn notes(chart: &Chart, all_series: &[Series]) -> Vec<String> {
     notes
 }
 
-/// Returns whether the series should be shifted horizontally so that their error bars do not overlap. Returns `false`
-/// if the chart has a theoretical or fitted curve, because shifted markers would no longer line up with it.
+/// Returns whether the series should be shifted horizontally so that their error bars do not
+/// overlap. Returns `false` if the chart has a theoretical or fitted curve, because shifted markers
+/// would no longer line up with it.
 fn has_overlapping_error_bars(chart: &Chart, all_series: &[Series]) -> bool {
     let has_bars = |series: &&Series| {
         legend::has_markers(series.shape) && series.points.iter().any(Point::has_interval)
@@ -84,8 +85,8 @@ fn has_overlapping_error_bars(chart: &Chart, all_series: &[Series]) -> bool {
     !chart.x.ticks.is_empty() && has_no_curves && all_series.iter().filter(has_bars).count() > 1
 }
 
-/// Returns the horizontal offset between series, as a fraction of the axis length. The offset is 5 pixels, or less if
-/// the x values are close together.
+/// Returns the horizontal offset between series, as a fraction of the axis length. The offset is 5
+/// pixels, or less if the x values are close together.
 fn series_offset(chart: &Chart, all_series: &[Series], frame: &Frame, x: &AxisMapping) -> f64 {
     let positions: Vec<f64> = chart.x.ticks.iter().filter_map(|tick| x.fraction(*tick)).collect();
     let gaps = positions.windows(2).map(|pair| (pair[1] - pair[0]).abs());
@@ -193,7 +194,8 @@ type DataPoint = (f64, f64);
 
 struct SeriesRenderer<'a, P: Painter> {
     plot: Plot<'a, P>,
-    /// The horizontal offset between consecutive series, which keeps their error bars distinguishable.
+    /// The horizontal offset between consecutive series, which keeps their error bars
+    /// distinguishable.
     series_offset: f64,
     /// The offset of the first series.
     first_offset: f64,
@@ -254,7 +256,8 @@ impl<P: Painter> SeriesRenderer<'_, P> {
         (index + 1..).zip(later).filter(covers).count()
     }
 
-    /// Draws a series. Where the `later` series will cover it, its markers are larger and its line is wider.
+    /// Draws a series. Where the `later` series will cover it, its markers are larger and its line
+    /// is wider.
     fn draw_series(&mut self, index: usize, series: &Series, later: &[Series]) -> DrawResult {
         let (mut style, dash) = legend::stroke(index, series.shape);
         let points = &series.points;
@@ -356,7 +359,8 @@ impl<P: Painter> SeriesRenderer<'_, P> {
         Some([point.low, point.high].map(|end| (x, self.y().clamp_to_range(end))))
     }
 
-    /// Draws an error bar. Plotters' own error bar is unsuitable because it draws a circle over the marker.
+    /// Draws an error bar. Plotters' own error bar is unsuitable because it draws a circle over the
+    /// marker.
     fn draw_error_bar(&mut self, index: usize, point: &Point) -> DrawResult {
         let style = frame::stroke(1.25, ColorRole::Series(index));
         let Some(ends) = self.interval_endpoints(index, point) else {

@@ -1,5 +1,5 @@
-//! Exports a trace as CSV, with one row per event. Columns that do not apply to an event are empty. Times are integer
-//! nanoseconds.
+//! Exports a trace as CSV, with one row per event. Columns that do not apply to an event are empty.
+//! Times are integer nanoseconds.
 
 use std::fmt::{self, Write};
 

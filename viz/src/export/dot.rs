@@ -6,10 +6,12 @@ use std::fmt::Write;
 use engine::trace::{Trace, TraceEvent, text};
 use kernel::id::NodeId;
 
-/// The maximum number of events to export. Larger graphs take minutes to lay out and are unreadable.
+/// The maximum number of events to export. Larger graphs take minutes to lay out and are
+/// unreadable.
 pub const MAX_EVENTS: usize = 2_000;
 
-/// Renders `events`, with one cluster per node. An event has no incoming edge if its cause is not in `events`.
+/// Renders `events`, with one cluster per node. An event has no incoming edge if its cause is not
+/// in `events`.
 #[must_use]
 pub fn render(trace: &Trace, events: &[&TraceEvent]) -> String {
     let mut output = String::from(

@@ -1,7 +1,8 @@
 //! Exports a trace as JSON Lines, with one object per event. Times are integer nanoseconds.
 //!
-//! Every object has the fields `id`, `cause` (null if the scenario caused the event), `t` (virtual time), `node` and
-//! `kind`. Depending on the kind, it also has `text`, `msg`, `to`, `from`, `sent`, `reason`, `fault` or `duration`.
+//! Every object has the fields `id`, `cause` (null if the scenario caused the event), `t` (virtual
+//! time), `node` and `kind`. Depending on the kind, it also has `text`, `msg`, `to`, `from`,
+//! `sent`, `reason`, `fault` or `duration`.
 
 use std::fmt::{self, Write};
 

@@ -9,8 +9,8 @@ use kernel::id::NodeId;
 /// The size of the largest diagram that Mermaid renders by default (`maxTextSize`).
 pub const MAX_BYTES: usize = 50_000;
 
-/// Renders `events`. A message is drawn at its receive or drop event. If `events` contains only the send, the message
-/// is drawn at the send with an open arrowhead.
+/// Renders `events`. A message is drawn at its receive or drop event. If `events` contains only the
+/// send, the message is drawn at the send with an open arrowhead.
 #[must_use]
 pub fn render(trace: &Trace, events: &[&TraceEvent]) -> String {
     let mut output = String::from("sequenceDiagram\n    %% made by Stormglass\n");

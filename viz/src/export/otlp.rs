@@ -1,7 +1,8 @@
 //! Exports a trace as OpenTelemetry spans in OTLP JSON, for tools such as Jaeger and Grafana Tempo.
 //!
-//! Each request starts an OpenTelemetry trace, each message is a span from its send to its receive, and each node is a
-//! service. A message's parent span is the message or request that caused it. Virtual time zero maps to the Unix epoch.
+//! Each request starts an OpenTelemetry trace, each message is a span from its send to its receive,
+//! and each node is a service. A message's parent span is the message or request that caused it.
+//! Virtual time zero maps to the Unix epoch.
 //!
 //! Source: *OpenTelemetry Protocol Specification* 1.5, JSON Protobuf Encoding.
 
@@ -28,7 +29,8 @@ struct OtlpSpan<'t> {
     events: Vec<(u64, &'static str, &'t str)>,
 }
 
-/// Renders the requests and messages among `events`. `run_id` makes the trace IDs unique across runs.
+/// Renders the requests and messages among `events`. `run_id` makes the trace IDs unique across
+/// runs.
 #[must_use]
 pub fn render(trace: &Trace, events: &[&TraceEvent], run_id: u64) -> String {
     let spans = spans(trace);
@@ -41,7 +43,8 @@ pub fn render(trace: &Trace, events: &[&TraceEvent], run_id: u64) -> String {
                 .push(span_to_json(trace, span, run_id).to_string());
         }
     }
-    // The envelope is text, so that each span has its own line and only one span is in memory as a `Value`.
+    // The envelope is text, so that each span has its own line and only one span is in memory as a
+    // `Value`.
     let services = services.into_iter().map(|(node, spans)| {
         format!(
             "{{\"resource\":{{\"attributes\":[{}]}},\

@@ -1,11 +1,11 @@
 //! Exports a trace as a pcapng packet capture, for tools such as Wireshark and tshark.
 //!
-//! Each node is a host with one network interface: `n0` is 10.0.0.1, and so on. Each message is a UDP datagram whose
-//! payload is the message summary. It is captured at both the sender and the receiver, as if `tcpdump` ran on every
-//! host.
+//! Each node is a host with one network interface: `n0` is 10.0.0.1, and so on. Each message is a
+//! UDP datagram whose payload is the message summary. It is captured at both the sender and the
+//! receiver, as if `tcpdump` ran on every host.
 //!
-//! A packet comment gives the event ID, its cause, and the drop reason if the message was never received. Virtual time
-//! zero maps to the Unix epoch.
+//! A packet comment gives the event ID, its cause, and the drop reason if the message was never
+//! received. Virtual time zero maps to the Unix epoch.
 //!
 //! Source: *PCAP Next Generation Capture File Format* (draft-ietf-opsawg-pcapng); RFC 791; RFC 768.
 
@@ -21,7 +21,8 @@ const NAME_RESOLUTION_BLOCK: u32 = 4;
 const ENHANCED_PACKET_BLOCK: u32 = 6;
 /// The link type for packets that start with the IP header.
 const RAW_IP: u16 = 101;
-/// Option codes: comment, application name, interface name, timestamp resolution and packet direction.
+/// Option codes: comment, application name, interface name, timestamp resolution and packet
+/// direction.
 const COMMENT: u16 = 1;
 const APPLICATION_NAME: u16 = 4;
 const INTERFACE_NAME: u16 = 2;
@@ -35,7 +36,8 @@ const HEADER_BYTES: usize = 28;
 /// The maximum payload size of a datagram, in bytes.
 const PAYLOAD_MAX: usize = 65_535 - HEADER_BYTES;
 
-/// The number of payload bytes repeated in the packet comment, which Wireshark can show as a column.
+/// The number of payload bytes repeated in the packet comment, which Wireshark can show as a
+/// column.
 const COMMENT_MAX: usize = 200;
 
 /// Renders the sends and receives among `events`.
@@ -81,7 +83,8 @@ pub fn render(trace: &Trace, events: &[&TraceEvent]) -> Vec<u8> {
                 write_option(body, TIMESTAMP_RESOLUTION, &[9]);
                 write_option(body, 0, &[]);
             });
-            // A name resolution record has the same layout as an option. Type 1 is an IPv4 address with a name.
+            // A name resolution record has the same layout as an option. Type 1 is an IPv4 address
+            // with a name.
             let entry = [&address(node)[..], name.as_bytes(), &[0]].concat();
             write_option(&mut names, 1, &entry);
         }

@@ -1,11 +1,12 @@
 //! Exports a trace for Perfetto in the JSON Trace Event Format, with one track per node.
 //!
-//! Messages overlap in time, but the slices on a track must not. Each event is therefore a one-nanosecond slice, and
-//! each message is a flow (an arrow) between two slices. Timestamps are microseconds with up to three decimals.
+//! Messages overlap in time, but the slices on a track must not. Each event is therefore a
+//! one-nanosecond slice, and each message is a flow (an arrow) between two slices. Timestamps are
+//! microseconds with up to three decimals.
 //!
-//! Perfetto nests slices that start at the same time and drops those deeper than 512 levels (`kMaxDepth` in its
-//! `SliceTracker`). To stay below that limit, simultaneous events on a node are split into batches of 500. Each batch
-//! is drawn one nanosecond after the previous one.
+//! Perfetto nests slices that start at the same time and drops those deeper than 512 levels
+//! (`kMaxDepth` in its `SliceTracker`). To stay below that limit, simultaneous events on a node are
+//! split into batches of 500. Each batch is drawn one nanosecond after the previous one.
 
 use std::collections::BTreeMap;
 

@@ -1,8 +1,10 @@
-//! Exports a trace for ShiViz (Beschastnikh et al. 2016), which draws space-time diagrams in a browser.
+//! Exports a trace for ShiViz (Beschastnikh et al. 2016), which draws space-time diagrams in a
+//! browser.
 //!
-//! The first line is the regular expression that ShiViz uses to parse the log. The second line, the delimiter between
-//! runs, is empty. Each event then takes two lines: the node with its vector clock, and the event's description. ShiViz
-//! requires a node's clock to advance by exactly one per event, so the clocks count only the exported events.
+//! The first line is the regular expression that ShiViz uses to parse the log. The second line, the
+//! delimiter between runs, is empty. Each event then takes two lines: the node with its vector
+//! clock, and the event's description. ShiViz requires a node's clock to advance by exactly one per
+//! event, so the clocks count only the exported events.
 
 use engine::trace::clocks::{self, VectorTimestamp};
 use engine::trace::{Trace, TraceEvent, text};

@@ -1,4 +1,5 @@
-//! Builds the charts of sweeps. Every command that plots a sweep uses this module, so all have the same defaults.
+//! Builds the charts of sweeps. Every command that plots a sweep uses this module, so all have the
+//! same defaults.
 
 use std::collections::BTreeSet;
 
@@ -14,12 +15,13 @@ use crate::chart::{Axis, Chart, Curve, HeatMap, Point, Scale, Series, Shape, Uni
 pub struct ChartSpec<'a> {
     /// The type of chart.
     pub kind: ChartKind<'a>,
-    /// The parameter or metric on the horizontal axis. Default: `n` if it varies, or else the first numeric parameter
-    /// that varies.
+    /// The parameter or metric on the horizontal axis. Default: `n` if it varies, or else the first
+    /// numeric parameter that varies.
     pub x: Option<&'a str>,
     /// The metric. Default: the messages per request.
     pub y: Option<&'a str>,
-    /// The parameter, or `variant`, that distinguishes the series of a panel. Default: all that vary, if there are few.
+    /// The parameter, or `variant`, that distinguishes the series of a panel. Default: all that
+    /// vary, if there are few.
     pub by: Option<&'a str>,
     /// The scales of the two axes. Default: logarithmic if `x` is close to a geometric progression.
     pub scales: Option<[Scale; 2]>,
@@ -61,7 +63,8 @@ impl SampledPoint {
 /// The data of one panel of a [`ChartKind::Means`] chart.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Comparison {
-    /// The parameter values that all series share, such as `k = 2`. Empty if there is only one panel.
+    /// The parameter values that all series share, such as `k = 2`. Empty if there is only one
+    /// panel.
     pub panel: String,
     /// The name and unit of `x`.
     pub x: (String, Unit),
@@ -73,11 +76,12 @@ pub struct Comparison {
     pub notes: Vec<String>,
 }
 
-/// Returns the panels of a chart of one or more sweeps. The default chart also shows any background traffic.
+/// Returns the panels of a chart of one or more sweeps. The default chart also shows any background
+/// traffic.
 ///
 /// # Errors
-/// Fails if a name in `spec` is unknown, if the metric was not measured, if `x` is not numeric, or if the chart would
-/// have too many panels.
+/// Fails if a name in `spec` is unknown, if the metric was not measured, if `x` is not numeric, or
+/// if the chart would have too many panels.
 pub fn charts(sweeps: &[Results], spec: &ChartSpec<'_>) -> Result<Vec<Chart>, ResultsError> {
     let plot = Plot::new(sweeps, spec)?;
     let mut charts = match spec.kind {
@@ -232,8 +236,8 @@ impl<'a> Plot<'a> {
         Ok(panels.into_iter().map(chart).collect())
     }
 
-    /// Chooses logarithmic axes if the sorted `xs` are closer to a geometric progression than to an arithmetic one. The
-    /// vertical axis stays linear if it shows a fraction or a zero.
+    /// Chooses logarithmic axes if the sorted `xs` are closer to a geometric progression than to an
+    /// arithmetic one. The vertical axis stays linear if it shows a fraction or a zero.
     fn default_scales(&self, xs: &[f64], points: &[&SampledPoint]) -> [Scale; 2] {
         let is_geometric = match xs {
             [first, _, .., last] if xs.len() > 2 && *first > 0.0 && self.x.is_parameter => {
@@ -310,7 +314,8 @@ impl<'a> Plot<'a> {
     }
 }
 
-/// Returns `n` if it varies, or else the first numeric parameter that varies and has no other role in the chart.
+/// Returns `n` if it varies, or else the first numeric parameter that varies and has no other role
+/// in the chart.
 fn default_parameter<'a>(sweep: &'a Results, spec: &ChartSpec<'_>) -> &'a str {
     let candidates = sweep.info.axes.iter().filter(|axis| {
         let is_numeric =
@@ -344,7 +349,8 @@ fn series_of_means(
     }
 }
 
-/// Returns the values of a parameter: in ascending order if they are numeric, and otherwise in the order of the sweep.
+/// Returns the values of a parameter: in ascending order if they are numeric, and otherwise in the
+/// order of the sweep.
 fn distinct_values(cases: &[Case<'_>], parameter: &Quantity) -> Vec<String> {
     let mut values: Named<f64> = Vec::new();
     for case in cases {

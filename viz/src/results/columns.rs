@@ -33,7 +33,8 @@ impl Quantity {
 impl Results {
     /// Returns a parameter of the scenario, whether or not it varies.
     pub(super) fn parameter(&self, name: &str) -> Option<Quantity> {
-        // A parameter has a prefix if its name is that of another column. Parameters precede the verdict.
+        // A parameter has a prefix if its name is that of another column. Parameters precede the
+        // verdict.
         let mut columns = [format!("param_{name}"), name.to_owned()].into_iter();
         let column = columns.find(|it| self.position(it).is_some())?;
         let unit = match self.info.numeric_values(name).map(|it| it.unit.as_str()) {
@@ -50,8 +51,8 @@ impl Results {
         })
     }
 
-    /// Returns the metric with this label or header. Without a statistic, a distribution stands for its mean and a gauge
-    /// for its maximum.
+    /// Returns the metric with this label or header. Without a statistic, a distribution stands for
+    /// its mean and a gauge for its maximum.
     pub(super) fn metric(&self, name: &str) -> Result<Quantity, ResultsError> {
         let quantity = |column: &str, label: &str, unit| Quantity {
             column: column.to_owned(),

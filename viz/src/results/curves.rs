@@ -6,7 +6,8 @@ use stats::{ComplexityRanking, PowerLaw, exact_formula};
 use crate::chart::{Curve, Series, Unit};
 use crate::number::{NumberFormat, format_significant, format_two_decimals};
 
-/// Fits a power law in the parameter `x` to a series. Returns a note that describes the fit and its confidence interval.
+/// Fits a power law in the parameter `x` to a series. Returns a note that describes the fit and its
+/// confidence interval.
 pub(super) fn add_fit(series: &mut Series, x: &str, unit: &Unit) -> Option<String> {
     let points: Vec<(f64, f64)> = series.points.iter().map(|point| (point.x, point.y)).collect();
     let power_law = PowerLaw::fit(&points)?;
@@ -62,7 +63,8 @@ pub(super) fn add_fit(series: &mut Series, x: &str, unit: &Unit) -> Option<Strin
     Some(format!("{fit_prefix}{label}{confidence}{form}."))
 }
 
-/// Describes how the slope changes across the points. Returns an empty string if the slope is stable.
+/// Describes how the slope changes across the points. Returns an empty string if the slope is
+/// stable.
 fn describe_slope_drift(power_law: &PowerLaw) -> String {
     match power_law.half_exponents {
         Some((first, last)) if power_law.slope_drifts => format!(
@@ -74,8 +76,8 @@ fn describe_slope_drift(power_law: &PowerLaw) -> String {
     }
 }
 
-/// Interpolates between adjacent points with a power law, which approximates most cost functions. On linear axes,
-/// straight segments would show spurious corners.
+/// Interpolates between adjacent points with a power law, which approximates most cost functions.
+/// On linear axes, straight segments would show spurious corners.
 pub(super) fn interpolate_power_law(points: &[(f64, f64)]) -> Vec<(f64, f64)> {
     let mut interpolated = Vec::new();
     for (index, (x, y)) in points.iter().enumerate() {

@@ -33,7 +33,8 @@ impl<'a> Case<'a> {
         self.cells(column).next().unwrap_or_default()
     }
 
-    /// Returns the cells of the runs that were not cut short. The metrics of the other runs are only partial.
+    /// Returns the cells of the runs that were not cut short. The metrics of the other runs are
+    /// only partial.
     fn complete_cells(self, column: &str) -> impl Iterator<Item = &'a str> + use<'a> {
         let mut reasons = self.cells("stop_reason");
         self.cells(column).filter(move |_| !reasons.next().is_some_and(is_cut_short))
@@ -81,7 +82,8 @@ pub(super) type Named<T> = Vec<(String, T)>;
 /// The cases of each series of each panel.
 pub(super) struct Layout<'a> {
     pub(super) panels: Named<Named<Vec<Case<'a>>>>,
-    /// The parameters that have no series or panel, because the position within a series determines them.
+    /// The parameters that have no series or panel, because the position within a series determines
+    /// them.
     pub(super) dependent: Vec<&'a str>,
 }
 
@@ -95,8 +97,8 @@ pub(super) enum SeriesBy<'a> {
     Nothing,
 }
 
-/// Divides the cases so that those of one series differ in the `position` parameters, and in nothing that is
-/// independent of them.
+/// Divides the cases so that those of one series differ in the `position` parameters, and in
+/// nothing that is independent of them.
 pub(super) fn layout<'a>(
     sweeps: &'a [Results],
     position: &[&str],
@@ -188,8 +190,8 @@ pub(super) fn entry<T: Default>(all: &mut Named<T>, name: String) -> &mut T {
 
 /// Returns every case with a name that identifies its sweep and variant.
 ///
-/// The names are those of the protocols if they are distinct. Otherwise they are those of the variants or the
-/// scenarios, with a number if that is necessary.
+/// The names are those of the protocols if they are distinct. Otherwise they are those of the
+/// variants or the scenarios, with a number if that is necessary.
 fn named_cases(sweeps: &[Results]) -> Named<Case<'_>> {
     let cases = sweeps
         .iter()

@@ -1,7 +1,8 @@
-//! Reads and plots the results of sweeps. `sweep.json` holds the configuration, and `runs.csv` has one row per run.
+//! Reads and plots the results of sweeps. `sweep.json` holds the configuration, and `runs.csv` has
+//! one row per run.
 //!
-//! **Invariant:** a plotted value combines only runs that differ in nothing but their seed. Every other difference
-//! between runs becomes a position, a series or a panel.
+//! **Invariant:** a plotted value combines only runs that differ in nothing but their seed. Every
+//! other difference between runs becomes a position, a series or a panel.
 //!
 //! ```no_run
 //! use viz::results::{ChartSpec, Results, charts};
@@ -86,7 +87,8 @@ impl Results {
         values.into_iter().any(|value| value != 0.0)
     }
 
-    /// Returns the groups of runs that differ only in their seed. The rows of such a group are consecutive.
+    /// Returns the groups of runs that differ only in their seed. The rows of such a group are
+    /// consecutive.
     fn cases(&self) -> impl Iterator<Item = Case<'_>> {
         let key = ["point", "variant"].map(|name| self.position(name));
         let is_same_case = move |a: &Vec<String>, b: &Vec<String>| {

@@ -5,8 +5,8 @@ use super::layout::{Case, Named, entry, is_cut_short, number};
 use crate::number::format_significant;
 use engine::sim::StopReason;
 
-/// Describes the incomplete runs of a panel and the messages that the metric counts, in order of importance. `metric` is
-/// the plotted column.
+/// Describes the incomplete runs of a panel and the messages that the metric counts, in order of
+/// importance. `metric` is the plotted column.
 pub(super) fn conditions(series: &Named<Vec<Case<'_>>>, metric: &str) -> Vec<String> {
     let mut notes = Vec::new();
     let counts_messages = ["messages_per_request", "sends", "messages", "bytes"].contains(&metric);
@@ -104,7 +104,8 @@ fn range(values: impl Iterator<Item = f64>, suffix: &str) -> Option<String> {
     Some(if low == high { low } else { format!("{low} to {high}") })
 }
 
-/// Joins the descriptions of the series. A description lists its series unless it applies to all of them.
+/// Joins the descriptions of the series. A description lists its series unless it applies to all of
+/// them.
 fn describe_each(
     series: &Named<Vec<Case<'_>>>,
     describe: impl Fn(&[Case<'_>]) -> Option<String>,

@@ -84,7 +84,8 @@ pub struct Theory {
     pub variant: String,
     /// The predicted metric.
     pub metric: String,
-    /// A formula over the parameters, such as `n*(n-1)`. Empty if the prediction is a table of values.
+    /// A formula over the parameters, such as `n*(n-1)`. Empty if the prediction is a table of
+    /// values.
     pub formula: String,
     /// The citation. May be empty.
     #[serde(default)]
@@ -123,7 +124,8 @@ impl SweepInfo {
         protocols.find(|(name, _)| *name == variant).map_or("", |(_, protocol)| protocol)
     }
 
-    /// Returns the legend label of a theoretical curve: the typeset formula, such as `n·(n−1)`, the citation, or both.
+    /// Returns the legend label of a theoretical curve: the typeset formula, such as `n·(n−1)`, the
+    /// citation, or both.
     pub(super) fn theory_label(&self, variant: &str, metric: &str) -> String {
         let theory = self.theory.iter().find(|it| it.variant == variant && it.metric == metric);
         let (formula, source) = theory.map_or(("", ""), |it| (&it.formula, &it.source));

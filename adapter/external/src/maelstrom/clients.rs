@@ -16,7 +16,8 @@ use crate::program::Program;
 const STARTUP_TIMEOUT: SimDuration = SimDuration::from_secs(10);
 /// The `msg_id` of the `topology` request. The IDs of operations follow it.
 const TOPOLOGY_ID: u64 = Program::<MaelstromNode>::INIT_ID + 1;
-/// The distance between the message IDs of two incarnations, so that a late response matches no new request.
+/// The distance between the message IDs of two incarnations, so that a late response matches no new
+/// request.
 const IDS_PER_INCARNATION: u64 = 10_000_000;
 
 #[derive(Debug, PartialEq)]
@@ -30,7 +31,8 @@ pub enum Timer {
 pub struct Server {
     program: Program<MaelstromNode>,
     settings: MaelstromSettings,
-    /// The type and ID of the startup request that has no response yet. Operations wait until it is `None`.
+    /// The type and ID of the startup request that has no response yet. Operations wait until it is
+    /// `None`.
     startup_request: Option<(&'static str, u64)>,
     session: Session,
     /// The client and the body of each pending request, by message ID. A client has at most one.
@@ -95,7 +97,8 @@ impl Server {
         self.program.on_tick();
     }
 
-    /// Passes the program's responses to their clients. A forwarded request has its client on another node.
+    /// Passes the program's responses to their clients. A forwarded request has its client on
+    /// another node.
     pub fn poll(&mut self, cx: &Context<MaelstromNode>) {
         while let Some(message) = self.program.next_output() {
             let client = parse_client(&message.dest).unwrap_or_default();

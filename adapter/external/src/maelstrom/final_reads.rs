@@ -1,4 +1,5 @@
-//! The reads with which a node ends a workload that has keys. They reveal writes that were acknowledged and lost.
+//! The reads with which a node ends a workload that has keys. They reveal writes that were
+//! acknowledged and lost.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +8,8 @@ use super::{MicroOp, Operation, Outcome, Reply, Workload};
 
 /// The number of logs in one poll.
 const LOGS_PER_POLL: u64 = 5;
-/// The number of polls without progress that ends a log. A node may fetch messages only after they were requested.
+/// The number of polls without progress that ends a log. A node may fetch messages only after they
+/// were requested.
 const EMPTY_POLLS: u32 = 3;
 
 /// The progress of the final reads. The latest keys come first.

@@ -1,11 +1,13 @@
-//! Generates operations. Each is a function of the seed and its number, so that the shrinker can remove the others.
+//! Generates operations. Each is a function of the seed and its number, so that the shrinker can
+//! remove the others.
 
 use kernel::canonical::digest;
 use macros::payload;
 
 use super::{MicroOp, Operation, Workload};
 
-/// Maximum number of operations before the keys change. Short histories of a key are faster to check.
+/// Maximum number of operations before the keys change. Short histories of a key are faster to
+/// check.
 const EPOCH_MAX: u64 = 500;
 /// The number of distinct values of a register. With few values, a `Cas` often succeeds.
 const REGISTER_VALUES: u64 = 5;

@@ -1,8 +1,8 @@
 //! Maelstrom's workloads and services, written from its
 //! [documentation](https://github.com/jepsen-io/maelstrom/tree/main/doc).
 //!
-//! All nodes except the last run the program. Each has its own clients, so requests and responses are never delayed or
-//! lost. The last node hosts the services, and faults do not affect it.
+//! All nodes except the last run the program. Each has its own clients, so requests and responses
+//! are never delayed or lost. The last node hosts the services, and faults do not affect it.
 
 mod check;
 mod clients;
@@ -40,7 +40,8 @@ pub struct MaelstromSettings {
     workload: Workload,
     #[setting(flatten)]
     program: ProgramSettings,
-    /// Neighbors that the `topology` message of the broadcast workload suggests. All nodes can still communicate.
+    /// Neighbors that the `topology` message of the broadcast workload suggests. All nodes can
+    /// still communicate.
     #[setting(default = "Grid")]
     topology: Topology,
     /// Time after which a client stops waiting for a response.

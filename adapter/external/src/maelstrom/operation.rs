@@ -70,7 +70,8 @@ pub enum Operation {
     /// Executes a transaction.
     #[display("Txn(\"{}\")", _0.iter().map(MicroOp::to_string).collect::<Vec<_>>().join(" "))]
     Txn(Vec<MicroOp>),
-    /// Reads the next keys that the node has yet to read in full. If there are none, it never completes.
+    /// Reads the next keys that the node has yet to read in full. If there are none, it never
+    /// completes.
     FinalRead,
 }
 
@@ -215,11 +216,13 @@ pub enum OperationArguments {
         #[setting(default = 16, range = 1..=1_000_000)]
         writes_per_key: u64,
     },
-    /// Read the next keys or messages. With `clients`, it is repeated until the node has read all of them.
+    /// Read the next keys or messages. With `clients`, it is repeated until the node has read all
+    /// of them.
     FinalRead,
     /// Execute a transaction.
     Txn {
-        /// Reads and writes, such as `r1 w2=7`. A write appends in `TxnListAppend`. Default: generated.
+        /// Reads and writes, such as `r1 w2=7`. A write appends in `TxnListAppend`. Default:
+        /// generated.
         #[setting(default = "", from = String, map = parse_steps(&steps, reader))]
         steps: Vec<MicroOp>,
         /// Maximum number of generated steps.

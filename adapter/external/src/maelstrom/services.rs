@@ -77,7 +77,8 @@ fn error(code: u64, text: &str) -> Value {
     json!({"type": "error", "code": code, "text": text})
 }
 
-/// Executes a request on the current value of its key. Returns the response and the value to write, if any.
+/// Executes a request on the current value of its key. Returns the response and the value to write,
+/// if any.
 fn execute(request: &Value, current: Option<&Value>) -> (Value, Option<Value>) {
     let creates = request["create_if_not_exists"] == true;
     let response = match (request["type"].as_str(), current) {
@@ -98,8 +99,8 @@ fn execute(request: &Value, current: Option<&Value>) -> (Value, Option<Value>) {
     (response, None)
 }
 
-/// A sequentially consistent store (Lamport 1979). Each client moves forward through the history of the whole store at
-/// its own pace. A request that changes no value can take effect in the past.
+/// A sequentially consistent store (Lamport 1979). Each client moves forward through the history of
+/// the whole store at its own pace. A request that changes no value can take effect in the past.
 #[derive(Default)]
 struct SequentialStore {
     /// The number of changes so far.
@@ -138,7 +139,8 @@ impl SequentialStore {
     }
 }
 
-/// Replicas that serve requests independently, and periodically keep the value with the highest timestamp.
+/// Replicas that serve requests independently, and periodically keep the value with the highest
+/// timestamp.
 #[derive(Default)]
 struct LastWriteWinsStore {
     /// The values that all replicas have, with their timestamps.
@@ -177,7 +179,8 @@ impl LastWriteWinsStore {
 mod tests {
     use super::*;
 
-    /// Sends a request at `millis`. Every random choice is `choice`, or the highest option below it.
+    /// Sends a request at `millis`. Every random choice is `choice`, or the highest option below
+    /// it.
     fn call(
         services: &mut Services,
         (service, client): (&str, u32),

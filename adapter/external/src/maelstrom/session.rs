@@ -44,7 +44,8 @@ impl Session {
         }
     }
 
-    /// Returns the message ID and the body of a request, or `None` for a `FinalRead` that has nothing left to read.
+    /// Returns the message ID and the body of a request, or `None` for a `FinalRead` that has
+    /// nothing left to read.
     pub fn start(&mut self, mut operation: Operation) -> Option<(u64, Value)> {
         let index = self.request_count;
         self.request_count += 1;
@@ -150,12 +151,14 @@ fn field<T: DeserializeOwned>(body: &Value, name: &str) -> Result<T, String> {
     T::deserialize(value).map_err(|error| format!("field `{name}`: {error}"))
 }
 
-/// Parses a required list. Go encodes an empty one as `null`, which Maelstrom accepts for lists but not for maps.
+/// Parses a required list. Go encodes an empty one as `null`, which Maelstrom accepts for lists but
+/// not for maps.
 fn collection<T: DeserializeOwned + Default>(body: &Value, name: &str) -> Result<T, String> {
     field::<Option<T>>(body, name).map(Option::unwrap_or_default)
 }
 
-/// Checks that a successful response has no fields other than the header and `data`, as in Maelstrom's schemas.
+/// Checks that a successful response has no fields other than the header and `data`, as in
+/// Maelstrom's schemas.
 pub fn check_fields(response: &Value, data: Option<&str>) -> Result<(), String> {
     response.as_object().into_iter().flatten().try_for_each(|(name, value)| match name.as_str() {
         "msg_id" if !value.is_i64() && !value.is_u64() => {
@@ -241,7 +244,8 @@ fn decode(
     }))
 }
 
-/// Returns the text by which an ID is compared. Parsing rounds an integer above 2⁶⁴, so such an ID keeps its own text.
+/// Returns the text by which an ID is compared. Parsing rounds an integer above 2⁶⁴, so such an ID
+/// keeps its own text.
 fn canonical_id(id: &Value, body: &str) -> String {
     fn has_float(value: &Value) -> bool {
         match value {

@@ -1,5 +1,5 @@
-//! The three ways to execute a program. Each one advances the program in steps: it supplies the clocks and at most one
-//! message, and collects the output and the next deadline.
+//! The three ways to execute a program. Each one advances the program in steps: it supplies the
+//! clocks and at most one message, and collects the output and the next deadline.
 
 #![expect(
     clippy::disallowed_types,
@@ -23,7 +23,8 @@ use pipes::PipedProcess;
 /// The way in which a program is executed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Settings)]
 pub enum Mode {
-    /// Runs an unmodified program in virtual time. Falls back to `RealTime` except on Linux on x86-64.
+    /// Runs an unmodified program in virtual time. Falls back to `RealTime` except on Linux on
+    /// x86-64.
     Supervised,
     /// The program implements virtual time itself, through a line protocol.
     Library,
@@ -52,7 +53,8 @@ pub fn require(permit: Option<Permit>) -> Permit {
 pub struct Process {
     kind: Kind,
     busy_timeout: Duration,
-    /// The current second of the monotonic clock, and the real time that its steps have taken in `Mode::Library`.
+    /// The current second of the monotonic clock, and the real time that its steps have taken in
+    /// `Mode::Library`.
     busy: (u64, Duration),
 }
 
@@ -89,8 +91,8 @@ impl Process {
         matches!(self.kind, Kind::RealTime(_))
     }
 
-    /// Advances the program to `clocks` and delivers `message`, a JSON object on one line. The timeout applies to the sum
-    /// of all steps in one second.
+    /// Advances the program to `clocks` and delivers `message`, a JSON object on one line. The
+    /// timeout applies to the sum of all steps in one second.
     pub fn step(&mut self, clocks: Clocks, message: Option<&str>) -> Step {
         let line = || message.map_or(String::new(), |message| format!("{message}\n"));
         let start = Instant::now();

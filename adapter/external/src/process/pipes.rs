@@ -31,11 +31,12 @@ struct EndOfStep {
     wake: Option<u64>,
 }
 
-/// A child process, with one thread for each standard stream so that the simulator never blocks on a pipe.
+/// A child process, with one thread for each standard stream so that the simulator never blocks on
+/// a pipe.
 pub struct PipedProcess {
     child: Child,
-    /// A shell that kills its process group, which includes the child, when its input closes. That also happens if the
-    /// simulator is killed.
+    /// A shell that kills its process group, which includes the child, when its input closes. That
+    /// also happens if the simulator is killed.
     reaper: Option<Child>,
     options: Options,
     input: Sender<String>,
@@ -66,7 +67,8 @@ impl PipedProcess {
         })
     }
 
-    /// Sends the clocks and the message as one line, and collects the output up to the line `{"wake": DEADLINE}`.
+    /// Sends the clocks and the message as one line, and collects the output up to the line
+    /// `{"wake": DEADLINE}`.
     pub fn step_in_virtual_time(&mut self, clocks: Clocks, message: Option<&str>) -> Step {
         let Clocks { monotonic, wall, .. } = clocks;
         let message = message.unwrap_or("null");
@@ -80,14 +82,16 @@ impl PipedProcess {
             stdout.truncate(start);
             Some(StepEnd::Idle(end.wake))
         });
-        // The order of the two pipes is not deterministic, so the standard error only explains a failure.
+        // The order of the two pipes is not deterministic, so the standard error only explains a
+        // failure.
         if matches!(step.end, StepEnd::Idle(_)) {
             step.stderr.clear();
         }
         step
     }
 
-    /// Waits until the real time has caught up with `clocks`, sends `line`, and returns the output so far.
+    /// Waits until the real time has caught up with `clocks`, sends `line`, and returns the output
+    /// so far.
     pub fn step_in_real_time(&mut self, clocks: Clocks, line: String) -> Step {
         let (start, offset) = *self.origin.get_or_insert((Instant::now(), clocks.monotonic));
         let due = Duration::from_nanos(clocks.monotonic.saturating_sub(offset));
@@ -103,7 +107,8 @@ impl PipedProcess {
         step
     }
 
-    /// Collects output until `find_end` accepts the standard output, or until no output is available after `timeout`.
+    /// Collects output until `find_end` accepts the standard output, or until no output is
+    /// available after `timeout`.
     fn collect(
         &mut self,
         timeout: Duration,
@@ -178,7 +183,8 @@ fn spawn_reaper(command: &mut Command) -> io::Result<Option<Child>> {
     Ok(Some(reaper))
 }
 
-/// Other platforms have no process groups. If the simulator is killed, the program must exit at the end of its input.
+/// Other platforms have no process groups. If the simulator is killed, the program must exit at the
+/// end of its input.
 #[cfg(not(unix))]
 fn spawn_reaper(command: &mut Command) -> io::Result<Option<Child>> {
     command.stdin(Stdio::null());

@@ -1,4 +1,5 @@
-//! Reads the lines that the [Antithesis SDKs](https://antithesis.com/docs/using_antithesis/sdk/fallback/) write for assertions.
+//! Reads the lines that the [Antithesis
+//! SDKs](https://antithesis.com/docs/using_antithesis/sdk/fallback/) write for assertions.
 
 use serde::Deserialize;
 use serde_json::Value;
@@ -39,7 +40,8 @@ enum Type {
 /// Returns the assertion in a line, if it has one that matters. Fails if it is malformed.
 pub fn parse(line: &str) -> Result<Option<Assertion>, serde_json::Error> {
     let Some(start) = line.find(KEY).and_then(|it| line[..it].rfind('{')) else { return Ok(None) };
-    // The record can follow an unfinished line of another writer. Other text may only mention the key.
+    // The record can follow an unfinished line of another writer. Other text may only mention the
+    // key.
     let record = match Line::deserialize(&mut serde_json::Deserializer::from_str(&line[start..])) {
         Err(_) if start > 0 => return Ok(None),
         result => result?.antithesis_assert,

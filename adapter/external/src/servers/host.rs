@@ -1,4 +1,5 @@
-//! One machine between two power losses: the life cycle of its program, and its requests if it is a client.
+//! One machine between two power losses: the life cycle of its program, and its requests if it is a
+//! client.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -26,15 +27,17 @@ use crate::maelstrom::{Assertion, AssertionKind, AssertionStatus, Indication, Op
 use crate::output::{ASSERTIONS, OUTPUT_MAX, Output, STDERR, STDOUT, quote};
 use crate::process::{Process, require};
 
-/// Maximum time until a program starts, in nanoseconds. It keeps the timers of different nodes from firing in lockstep.
+/// Maximum time until a program starts, in nanoseconds. It keeps the timers of different nodes from
+/// firing in lockstep.
 const START_DELAY_MAX: u32 = 20_000_000;
 /// Maximum virtual duration of a `setup` command.
 const SETUP_TIME_MAX: SimDuration = SimDuration::from_secs(600);
-/// Maximum time between two ticks. A tick is always pending, because a `Kill` takes effect through it.
+/// Maximum time between two ticks. A tick is always pending, because a `Kill` takes effect through
+/// it.
 const TICK_MAX: SimDuration = SimDuration::from_secs(3_600);
 
-/// The results of the `setup` commands of this process. Each is identified by the scenario's directory, the node's name, the names of all
-/// hosts, the variables and the command.
+/// The results of the `setup` commands of this process. Each is identified by the scenario's
+/// directory, the node's name, the names of all hosts, the variables and the command.
 static IMAGES: Mutex<BTreeMap<SetupKey, Arc<Image>>> = Mutex::new(BTreeMap::new());
 type SetupKey = (PathBuf, Vec<String>);
 
@@ -69,7 +72,8 @@ pub struct Host {
     last_fault: Option<&'static str>,
     /// The damage in the last damaged file that the program has read.
     last_damage: Option<String>,
-    /// The marks of the current event. They follow its packets, so that a fault at a mark does not hold those back.
+    /// The marks of the current event. They follow its packets, so that a fault at a mark does not
+    /// hold those back.
     marks: Vec<&'static str>,
     /// The time of the pending tick.
     tick: Option<u64>,
@@ -213,7 +217,8 @@ impl Host {
         }
     }
 
-    /// Returns the files that a `setup` command creates. It runs on a separate machine, once per process.
+    /// Returns the files that a `setup` command creates. It runs on a separate machine, once per
+    /// process.
     fn image(&mut self, script: &str, options: &MachineOptions, node: NodeId) -> Arc<Image> {
         let variables =
             self.settings.env.0.iter().map(|(name, value)| format!("{}={value}", name.as_str()));
@@ -255,7 +260,8 @@ impl Host {
 
     fn spawn(&self, machine: &Machine, script: &str, node: NodeId, seed: u64) -> Process {
         let mut command = Command::new(SHELL);
-        // The outer shell is process 1, which reaps orphans and ignores most signals. In a subshell, `$$` would refer to it.
+        // The outer shell is process 1, which reaps orphans and ignores most signals. In a
+        // subshell, `$$` would refer to it.
         let redirection = if self.group.is_some() || self.session.is_none() { ">&2" } else { "" };
         command
             .args(["-c", &format!(r#"{SHELL} -c "$1" sh {redirection}; exit $?"#), "sh", script])
@@ -467,7 +473,8 @@ impl Host {
         String::from_utf8_lossy(&bytes).lines().map(str::to_owned).collect()
     }
 
-    /// Returns the result of a client that has exited, unless it could not run here or still had operations to translate.
+    /// Returns the result of a client that has exited, unless it could not run here or still had
+    /// operations to translate.
     fn client_exit(&self, step: &Step) -> Option<Assertion> {
         let (StepEnd::Exited(status), None, None) = (step.end, &self.group, &step.unsupported_call)
         else {
@@ -483,7 +490,8 @@ impl Host {
         Some(Assertion { kind: AssertionKind::Exit, message, status, details })
     }
 
-    /// Ends the run. The exit of a server is its failure only if it has served, or has run until a fault.
+    /// Ends the run. The exit of a server is its failure only if it has served, or has run until a
+    /// fault.
     fn end_run(&self, step: &Step) -> ! {
         let restart = self.last_fault.map(|fault| format!(" after it was restarted from {fault}"));
         let is_failure = self.group.is_some()

@@ -1,7 +1,8 @@
 //! Unmodified network servers as nodes.
 //!
-//! Each node is a supervised [`Machine`](supervisor::Machine) whose sockets use the simulated network. The last nodes
-//! run a client program, which translates the operations of a Maelstrom workload for the servers, or drives itself.
+//! Each node is a supervised [`Machine`](supervisor::Machine) whose sockets use the simulated
+//! network. The last nodes run a client program, which translates the operations of a Maelstrom
+//! workload for the servers, or drives itself.
 
 mod antithesis;
 mod host;
@@ -44,18 +45,22 @@ pub struct ServersSettings {
     workload: Option<Workload>,
     /// Groups of servers. The members of `etcd` have the host names `etcd-0`, `etcd-1` and so on.
     servers: Named<ServerGroup>,
-    /// Shell command of the remaining nodes. With a `workload`, it reads requests and writes responses, as one JSON object per line.
+    /// Shell command of the remaining nodes. With a `workload`, it reads requests and writes
+    /// responses, as one JSON object per line.
     client: String,
-    /// Environment variables, in addition to `PATH`, `HOME`, `HOSTNAME`, `ADDRESS`, `INDEX` and `SERVERS`.
+    /// Environment variables, in addition to `PATH`, `HOME`, `HOSTNAME`, `ADDRESS`, `INDEX` and
+    /// `SERVERS`.
     env: Named<String>,
-    /// Marks, each with a text. A node emits the mark for each log line or satisfied assertion that contains the text.
+    /// Marks, each with a text. A node emits the mark for each log line or satisfied assertion that
+    /// contains the text.
     marks: Named<String>,
     /// Directory that the commands see as `/scenario`, relative to the scenario file.
     directory: PathBuf,
     /// Time after which an operation without a response counts as timed out.
     #[setting(default = "5s", positive)]
     timeout: SimDuration,
-    /// Maximum CPU time that a node takes for one second of virtual time. More is reported as a hang.
+    /// Maximum CPU time that a node takes for one second of virtual time. More is reported as a
+    /// hang.
     #[setting(default = "1min", positive)]
     busy_timeout: SimDuration,
     #[setting(value = reader.nodes())]
@@ -66,9 +71,11 @@ pub struct ServersSettings {
 
 #[derive(Clone, Debug, Settings)]
 struct ServerGroup {
-    /// Shell command that runs the server in the foreground. It starts in the node's private directory, `/data`.
+    /// Shell command that runs the server in the foreground. It starts in the node's private
+    /// directory, `/data`.
     command: String,
-    /// Shell command that initializes an empty disk. It takes no time, has no network and does not depend on the seed. Its files are synced.
+    /// Shell command that initializes an empty disk. It takes no time, has no network and does not
+    /// depend on the seed. Its files are synced.
     setup: Option<String>,
     /// Number of nodes.
     #[setting(default = 1, range = 1..=100)]

@@ -1,7 +1,7 @@
 //! Carries a machine's connections over the model of TCP, and its datagrams directly.
 //!
-//! The model has neither ports nor half-close. The number of a connection therefore consists of its two ports, and the
-//! end of a stream is a frame.
+//! The model has neither ports nor half-close. The number of a connection therefore consists of its
+//! two ports, and the end of a stream is a frame.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;

@@ -82,7 +82,8 @@ impl Files {
 pub enum Change {
     /// An operation reaches the page cache.
     Buffer(Operation),
-    /// The operations numbered below `end` become durable, if they modify the directory or the file `inode`.
+    /// The operations numbered below `end` become durable, if they modify the directory or the file
+    /// `inode`.
     #[display("a sync of {}", inode.map_or("the directory".to_owned(), |inode| format!("file {inode}")))]
     Sync { inode: Option<Inode>, end: u64, is_blocking: bool },
     /// After a crash, these operations replace the page cache and become durable.
@@ -92,8 +93,8 @@ pub enum Change {
 
 /// The stable storage of a hosted node.
 ///
-/// The engine keeps the whole value across a crash. The next incarnation samples the fate of the unsynced operations,
-/// so crashes have the same effect in a simulation and over real sockets.
+/// The engine keeps the whole value across a crash. The next incarnation samples the fate of the
+/// unsynced operations, so crashes have the same effect in a simulation and over real sockets.
 #[derive(Clone, Default, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
 pub struct DiskImage {
     pub(super) durable: Files,
@@ -106,8 +107,8 @@ pub struct DiskImage {
 impl DiskImage {
     /// Samples the outcome of a crash. Returns `None` if everything was synced.
     ///
-    /// The directory and each file independently keep a prefix of their unsynced operations. The first write that a
-    /// file loses can be torn, so that only a prefix of its bytes is kept.
+    /// The directory and each file independently keep a prefix of their unsynced operations. The
+    /// first write that a file loses can be torn, so that only a prefix of its bytes is kept.
     pub(super) fn crash(&self, env: &mut Env) -> Option<Change> {
         if self.unsynced.is_empty() {
             return None;
@@ -116,7 +117,8 @@ impl DiskImage {
         let mut survivors = BTreeMap::new();
         for inode in operations().map(Operation::inode).collect::<BTreeSet<_>>() {
             let count = operations().filter(|it| it.inode() == inode).count();
-            // Losing everything is the most likely outcome on a real machine, and exposes most missing syncs.
+            // Losing everything is the most likely outcome on a real machine, and exposes most
+            // missing syncs.
             let loses_all = env.pick("loses all unsynced operations", 3) == 0;
             let count = if loses_all { 0 } else { pick(env, "surviving operations", count + 1) };
             survivors.insert(inode, count);

@@ -13,7 +13,8 @@ use super::{File, Storage};
 
 const FRAMES: FrameFormat = FrameFormat { checksum: crc32fast::hash, body_max: u32::MAX };
 
-/// An append-only file of checksummed records. Each record is atomic, and a crash keeps a prefix of the records.
+/// An append-only file of checksummed records. Each record is atomic, and a crash keeps a prefix of
+/// the records.
 #[derive(Debug)]
 pub struct Log<T> {
     file: File,

@@ -18,11 +18,13 @@ const FILE_BYTES_MAX: usize = 1 << 30;
 
 /// A node's directory of files. Clones refer to the same directory.
 ///
-/// Reads see all earlier operations, but an operation is durable only after a sync. In a crash, the directory and each
-/// file independently keep a random prefix of their unsynced operations, and the next write can be torn. A rename can
-/// therefore survive a crash that loses the file's data (Pillai et al. 2014, §2.2).
+/// Reads see all earlier operations, but an operation is durable only after a sync. In a crash, the
+/// directory and each file independently keep a random prefix of their unsynced operations, and the
+/// next write can be torn. A rename can therefore survive a crash that loses the file's data
+/// (Pillai et al. 2014, §2.2).
 ///
-/// Operations do not fail because of disk faults. `FullDisk` and `FailingDisk` stop the node instead.
+/// Operations do not fail because of disk faults. `FullDisk` and `FailingDisk` stop the node
+/// instead.
 #[derive(Clone, Debug)]
 pub struct Storage(Arc<Mutex<PageCache>>);
 
@@ -117,7 +119,8 @@ impl Storage {
         self.sync(None);
     }
 
-    /// Returns the storage of a new incarnation, and whether the preceding crash lost or tore an operation.
+    /// Returns the storage of a new incarnation, and whether the preceding crash lost or tore an
+    /// operation.
     pub(crate) fn recover(disk: &DiskImage, env: &mut Env) -> (Storage, bool) {
         let (mut disk, crash) = (disk.clone(), disk.crash(env));
         let has_lost_writes = matches!(
@@ -152,9 +155,11 @@ impl Storage {
     }
 }
 
-/// An open file of a [`Storage`]. It implements `Read`, `Write` and `Seek`, and holds at most 1 GiB.
+/// An open file of a [`Storage`]. It implements `Read`, `Write` and `Seek`, and holds at most 1
+/// GiB.
 ///
-/// As with `std::fs::File`, `flush` does not make writes durable. Unlike there, each clone has its own position.
+/// As with `std::fs::File`, `flush` does not make writes durable. Unlike there, each clone has its
+/// own position.
 #[derive(Clone, Debug)]
 pub struct File {
     storage: Storage,
@@ -176,11 +181,12 @@ impl File {
         Ok(())
     }
 
-    /// Blocks the node until all earlier operations on this file and on the directory are durable, like `fsync` on
-    /// ext4.
+    /// Blocks the node until all earlier operations on this file and on the directory are durable,
+    /// like `fsync` on ext4.
     ///
-    /// The call returns immediately, but the node's later sends and indications wait for the disk, and so do its next
-    /// events. [`Context::sync_in_background`](crate::Context::sync_in_background) does not block the node.
+    /// The call returns immediately, but the node's later sends and indications wait for the disk,
+    /// and so do its next events.
+    /// [`Context::sync_in_background`](crate::Context::sync_in_background) does not block the node.
     pub fn sync(&self) {
         self.storage.sync(Some(self.inode));
     }

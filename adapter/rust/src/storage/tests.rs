@@ -22,7 +22,8 @@ fn incarnation<T>(disk: &mut DiskImage, seed: u64, work: impl FnOnce(&Storage) -
     result
 }
 
-/// Returns the contents that the file `name` can have after `work` and a crash. A missing file is `-`.
+/// Returns the contents that the file `name` can have after `work` and a crash. A missing file is
+/// `-`.
 fn outcomes(name: &str, work: impl FnOnce(&Storage)) -> Vec<String> {
     let mut disk = DiskImage::default();
     incarnation(&mut disk, 0, work);

@@ -1,5 +1,5 @@
-//! Keeps a supervising thread and its programs on one CPU. They never run concurrently, and a ptrace stop is several
-//! times faster if it does not wake another CPU.
+//! Keeps a supervising thread and its programs on one CPU. They never run concurrently, and a
+//! ptrace stop is several times faster if it does not wake another CPU.
 
 use std::cell::RefCell;
 use std::rc::{Rc, Weak};

@@ -50,7 +50,8 @@ pub fn name(number: c_long) -> String {
     all.find(|it| it.0 == number).map_or(number.to_string(), |it| it.1["SYS_".len()..].to_owned())
 }
 
-/// Installs the filter in a new program. Before `exec`, it would keep the child from reporting an error.
+/// Installs the filter in a new program. Before `exec`, it would keep the child from reporting an
+/// error.
 pub fn install(thread: &Thread, has_machine: bool) -> io::Result<()> {
     let program = program(has_machine);
     let start = thread.scratch() - 8 * program.len() as u64;

@@ -21,8 +21,8 @@ impl Supervisor {
                 time().map(|time| time.saturating_sub(now))
             }
             command @ (FUTEX_WAKE | FUTEX_WAKE_BITSET | FUTEX_REQUEUE | FUTEX_CMP_REQUEUE) => {
-                // Spurious wakeups are allowed, so waking all threads can replace moving them to another futex. A shared
-                // futex can have another address in another process.
+                // Spurious wakeups are allowed, so waking all threads can replace moving them to
+                // another futex. A shared futex can have another address in another process.
                 let is_requeue = matches!(command, FUTEX_REQUEUE | FUTEX_CMP_REQUEUE);
                 let is_shared = operation & FUTEX_PRIVATE_FLAG == 0;
                 let limit = if is_requeue || is_shared { usize::MAX } else { value as usize };

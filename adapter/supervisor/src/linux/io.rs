@@ -16,7 +16,8 @@ use super::time::{MILLISECOND, TIMESPEC, TIMEVAL, read_time};
 pub const TRANSFER_MAX: u64 = 1 << 24;
 /// Maximum number of descriptors in one `poll` or `select`, and of buffers in one `writev`.
 const ENTRIES_MAX: u64 = 1 << 16;
-/// The number of calls without progress that one write offsets. A logger reads the clock for each line.
+/// The number of calls without progress that one write offsets. A logger reads the clock for each
+/// line.
 const CALLS_PER_WRITE: u32 = 16;
 /// The device numbers of `/dev/random` and `/dev/urandom`.
 const RANDOM_DEVICES: [u64; 2] = [makedev(1, 8), makedev(1, 9)];
@@ -177,7 +178,8 @@ pub fn transfer(
     let is_ready = file.is_ready(event);
     let is_stream = || socket_type(&file) == Ok(SocketType::STREAM);
     let is_pipe = status.st_mode & S_IFMT == S_IFIFO;
-    // A writable file has room for this many bytes. A socket that is not writable can have room too.
+    // A writable file has room for this many bytes. A socket that is not writable can have room
+    // too.
     let room = if is_pipe { PIPE_BUF as u64 } else { 1 << 16 };
     let may_block =
         event == POLLOUT && (!is_ready || transfer.length() > room || thread.transferred > 0);

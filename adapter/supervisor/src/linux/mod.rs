@@ -40,12 +40,14 @@ use system_calls::{Rejections, SPIN_PAUSE};
 use thread::{Process, State, Thread};
 use watchdog::Watchdog;
 
-/// A step ends when clock reads have taken this many nanoseconds, even if threads keep waking each other.
+/// A step ends when clock reads have taken this many nanoseconds, even if threads keep waking each
+/// other.
 const LEAD_MAX: u64 = 10_000_000;
-/// Timers that expire within this many nanoseconds fire in the current step. Go's runtime sleeps for 20 µs several times
-/// per message, and each of these sleeps would otherwise be an event.
+/// Timers that expire within this many nanoseconds fire in the current step. Go's runtime sleeps
+/// for 20 µs several times per message, and each of these sleeps would otherwise be an event.
 const LOOKAHEAD: u64 = 200_000;
-/// The first virtual process ID. It exceeds every real ID, so a system call that is not translated affects no process.
+/// The first virtual process ID. It exceeds every real ID, so a system call that is not translated
+/// affects no process.
 const FIRST_VIRTUAL_PID: u64 = 5_000_000;
 /// The distance between the virtual process IDs of two instances.
 const PIDS_PER_INSTANCE: u64 = 1_009;
@@ -84,14 +86,16 @@ pub struct Supervisor {
     /// The wall clock minus the monotonic clock, in nanoseconds and modulo 2⁶⁴.
     wall_offset: u64,
     entropy: ChaCha8Rng,
-    /// The choices of the scheduler. Without a machine, threads take turns and are never preempted at a system call.
+    /// The choices of the scheduler. Without a machine, threads take turns and are never preempted
+    /// at a system call.
     schedule: Option<Schedule>,
     stdin: File,
     /// Input that does not fit in the pipe yet.
     pending_input: VecDeque<u8>,
     /// Standard output and standard error.
     outputs: [Output; 2],
-    /// The bytes that the program has written to [`ASSERTIONS`](crate::ASSERTIONS) in the current step.
+    /// The bytes that the program has written to [`ASSERTIONS`](crate::ASSERTIONS) in the current
+    /// step.
     assertions: Vec<u8>,
     sync_delay: u64,
     syncs: u64,
@@ -120,15 +124,16 @@ impl Output {
 
     /// Returns the bytes of the current step, including those from calls that are not emulated.
     fn take(&mut self) -> Vec<u8> {
-        // The call fails with `WouldBlock` after it has appended all available bytes. `take` avoids the two system
-        // calls with which a `File` estimates its size.
+        // The call fails with `WouldBlock` after it has appended all available bytes. `take` avoids
+        // the two system calls with which a `File` estimates its size.
         let _ = (&self.pipe).take(u64::MAX).read_to_end(&mut self.bytes);
         std::mem::take(&mut self.bytes)
     }
 }
 
 impl Supervisor {
-    /// Starts a program with pipes as its standard streams. It runs only during [`Supervisor::step`].
+    /// Starts a program with pipes as its standard streams. It runs only during
+    /// [`Supervisor::step`].
     ///
     /// # Errors
     /// Fails if the program cannot be executed or traced.
@@ -196,7 +201,8 @@ impl Supervisor {
         Ok(supervisor)
     }
 
-    /// Advances the clocks, appends `input` to the program's standard input, and runs it until all threads are blocked.
+    /// Advances the clocks, appends `input` to the program's standard input, and runs it until all
+    /// threads are blocked.
     pub fn step(&mut self, clocks: Clocks, input: &[u8]) -> Step {
         self.now = self.now.max(clocks.monotonic);
         self.wall_offset = clocks.wall.wrapping_sub(clocks.monotonic);
@@ -284,7 +290,8 @@ impl Supervisor {
         }
         // The program must hold the only references to its files.
         drop(state);
-        // This thread may end the loops of others. The pause keeps two spinning threads from stopping the clock.
+        // This thread may end the loops of others. The pause keeps two spinning threads from
+        // stopping the clock.
         for other in self.threads.iter_mut().filter(|it| matches!(it.state, State::Spinning)) {
             other.wait.deadline.get_or_insert(self.now + if is_spinning { SPIN_PAUSE } else { 0 });
         }
@@ -386,7 +393,8 @@ impl Supervisor {
         true
     }
 
-    /// Lets a thread execute until it stops or is found to be spinning. Returns `None` if it has exited.
+    /// Lets a thread execute until it stops or is found to be spinning. Returns `None` if it has
+    /// exited.
     fn resume(
         &mut self,
         thread: &mut Thread,

@@ -16,7 +16,8 @@ impl Supervisor {
         self.threads.iter().any(|it| it.process.id == process)
     }
 
-    /// Waits for the threads of a dying process. The order in which they exit must not influence the schedule.
+    /// Waits for the threads of a dying process. The order in which they exit must not influence
+    /// the schedule.
     pub(super) fn collect(&mut self, process: Tid) {
         while self.has_threads(process) && self.wait().is_some() {}
     }
@@ -78,7 +79,8 @@ impl Supervisor {
             self.remove_timers(thread.id);
             self.note_signal(thread.process.parent);
         } else {
-            // The kernel has cleared the futex on which other threads join this one (`CLONE_CHILD_CLEARTID`).
+            // The kernel has cleared the futex on which other threads join this one
+            // (`CLONE_CHILD_CLEARTID`).
             self.wake_futex_waiters(usize::MAX, |waiter, address, value| {
                 waiter.id.read(address, value.len()) != value
             });
@@ -138,7 +140,8 @@ impl Supervisor {
             .before_start(map_vdso)
             .map_or([libc::AT_IGNORE, 0], |address| [libc::AT_SYSINFO_EHDR, address]);
         let thread = thread.id;
-        // The stack holds `argc`, the arguments, a null pointer, the environment, a null pointer and the vector.
+        // The stack holds `argc`, the arguments, a null pointer, the environment, a null pointer
+        // and the vector.
         let stack = thread.registers().rsp;
         let mut address = stack + 8 * (thread.read_word(stack) + 2);
         while thread.read_word(address) != 0 {
@@ -155,7 +158,8 @@ impl Supervisor {
     }
 }
 
-/// Maps the replacement vDSO into a program that has not executed an instruction. Returns its address.
+/// Maps the replacement vDSO into a program that has not executed an instruction. Returns its
+/// address.
 fn map_vdso(thread: &Thread) -> Option<u64> {
     // The upper half of `argc` serves as an empty name.
     let file =

@@ -1,7 +1,7 @@
 //! The seeded choices of the thread scheduler.
 //!
-//! Computation takes no virtual time, so two requests would never overlap unless a thread is delayed. Each program samples its own rates,
-//! as in swarm testing (Groce et al. 2012).
+//! Computation takes no virtual time, so two requests would never overlap unless a thread is
+//! delayed. Each program samples its own rates, as in swarm testing (Groce et al. 2012).
 
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
@@ -9,7 +9,8 @@ use rand_chacha::rand_core::{Rng, SeedableRng};
 /// The mean numbers of system calls between two preemptions, and between two delays.
 const PREEMPTION_INTERVALS: [u64; 3] = [u64::MAX, 128, 16];
 const DELAY_INTERVALS: [u64; 4] = [u64::MAX, 512, 64, 8];
-/// The shortest delay, in nanoseconds, and the number of times that it can double. Linux has time slices of a few milliseconds.
+/// The shortest delay, in nanoseconds, and the number of times that it can double. Linux has time
+/// slices of a few milliseconds.
 const DELAY_MIN: u64 = 50_000;
 const DELAY_DOUBLINGS: u64 = 8;
 /// Delays take at most one part in this many of the time, so that they do not cause timeouts.
@@ -38,7 +39,8 @@ impl Schedule {
         self.below(count as u64) as usize
     }
 
-    /// Decides whether to preempt a thread before its system call. Returns the time at which it may continue.
+    /// Decides whether to preempt a thread before its system call. Returns the time at which it may
+    /// continue.
     pub fn preempt(&mut self, now: u64) -> Option<u64> {
         if now >= self.next_delay && self.below(self.delay_interval) == 0 {
             let delay = DELAY_MIN << self.below(DELAY_DOUBLINGS + 1);

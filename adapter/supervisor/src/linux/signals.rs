@@ -1,4 +1,5 @@
-//! Signals. The kernel queues and delivers them, and the supervisor interrupts the calls that it emulates.
+//! Signals. The kernel queues and delivers them, and the supervisor interrupts the calls that it
+//! emulates.
 
 use std::rc::Rc;
 
@@ -17,7 +18,8 @@ const fn bit(signal: c_int) -> u64 {
 }
 
 impl Supervisor {
-    /// Returns the process with an ID that `thread` has passed to a call. 0 stands for its own process.
+    /// Returns the process with an ID that `thread` has passed to a call. 0 stands for its own
+    /// process.
     fn find_process(&self, thread: &Thread, id: c_int) -> Option<Rc<Process>> {
         let mut processes = [thread].into_iter().chain(&self.threads).map(|it| &it.process);
         processes.find(|it| [0, it.local_id, it.virtual_id as c_int].contains(&id)).cloned()
@@ -142,7 +144,8 @@ pub fn interrupt(thread: &mut Thread) -> bool {
     true
 }
 
-/// Lets a thread poll its own files once, because a `signalfd` is ready only for the owner of the signal.
+/// Lets a thread poll its own files once, because a `signalfd` is ready only for the owner of the
+/// signal.
 fn poll_signalfd(thread: &mut Thread) -> bool {
     let (number, mut arguments) = thread.call();
     let is_signalfd = |file: &Descriptor| {

@@ -1,8 +1,9 @@
 //! Deterministic preemption of spin loops.
 //!
-//! The watchdog interrupts a thread that makes no system calls, at an arbitrary instruction. If the thread's registers
-//! then repeat in a cycle, only another thread can end the loop. The thread is suspended at a canonical point of that
-//! cycle, so the result does not depend on the moment of the interruption. A loop that counts is never preempted.
+//! The watchdog interrupts a thread that makes no system calls, at an arbitrary instruction. If the
+//! thread's registers then repeat in a cycle, only another thread can end the loop. The thread is
+//! suspended at a canonical point of that cycle, so the result does not depend on the moment of the
+//! interruption. A loop that counts is never preempted.
 
 use std::ffi::c_int;
 use std::os::unix::process::ExitStatusExt;
@@ -12,10 +13,12 @@ use super::thread::{SYSCALL, Thread};
 
 /// Maximum number of instructions in a cycle.
 const PERIOD_MAX: usize = 1_000;
-/// The number of equal iterations that make a cycle. A counter in memory changes the parity flag within this many.
+/// The number of equal iterations that make a cycle. A counter in memory changes the parity flag
+/// within this many.
 const ITERATIONS: usize = 4;
 
-/// Single-steps a thread to the canonical point of its cycle. Without a cycle, returns the signal to deliver, or 0.
+/// Single-steps a thread to the canonical point of its cycle. Without a cycle, returns the signal
+/// to deliver, or 0.
 pub fn find_cycle(thread: &Thread) -> Result<(), c_int> {
     let mut states = Vec::new();
     let mut period = None;

@@ -1,4 +1,5 @@
-//! Dispatches the intercepted system calls, and throttles threads that poll. See `syscalls(2)` for the arguments.
+//! Dispatches the intercepted system calls, and throttles threads that poll. See `syscalls(2)` for
+//! the arguments.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -13,7 +14,8 @@ use super::thread::{State, Thread, Wait};
 use super::time::{MILLISECOND, SECOND, TIMESPEC, read_time};
 use super::{Supervisor, filter};
 
-/// The shortest wait, in nanoseconds, as with the default timer slack of Linux. Repeating it is a form of spinning.
+/// The shortest wait, in nanoseconds, as with the default timer slack of Linux. Repeating it is a
+/// form of spinning.
 const TIMER_SLACK: u64 = 50_000;
 /// A longer timeout is treated as infinite.
 const TIMEOUT_MAX: u64 = 365 * 86_400 * SECOND;
@@ -35,7 +37,8 @@ pub enum Outcome {
     Execute,
     /// The call returns this value, which is a negated error number if it fails.
     Return(i64),
-    /// The call returns this value, or is executed, but makes no progress. A thread that repeats it is spinning.
+    /// The call returns this value, or is executed, but makes no progress. A thread that repeats it
+    /// is spinning.
     Idle(Option<i64>),
     /// The thread waits for at most this many nanoseconds.
     Block(State, Option<u64>),
@@ -46,7 +49,8 @@ pub const fn error(number: c_int) -> Outcome {
 }
 
 impl Supervisor {
-    /// Handles the system call at which a thread is stopped. Returns whether the thread keeps running.
+    /// Handles the system call at which a thread is stopped. Returns whether the thread keeps
+    /// running.
     pub(super) fn on_system_call(&mut self, thread: &mut Thread) -> bool {
         thread.wait = Wait::default();
         match self.emulate(thread) {
@@ -71,7 +75,8 @@ impl Supervisor {
                 if thread.idle_calls < SPIN_THRESHOLD {
                     return thread.call().0 != SYS_sched_yield;
                 }
-                // By the end of the pause, another thread may have taken the event that keeps this call from blocking.
+                // By the end of the pause, another thread may have taken the event that keeps this
+                // call from blocking.
                 if result.is_none() {
                     thread.execute();
                 }
@@ -130,7 +135,8 @@ impl Supervisor {
                 wait_for_child(second as pid_t, fourth as c_int)
             }
             SYS_waitid => wait_for_child(-1, fourth as c_int),
-            // The kernel would not report the exit of the first thread until all others have exited.
+            // The kernel would not report the exit of the first thread until all others have
+            // exited.
             SYS_exit if id == thread.process.id && self.has_threads(id) => {
                 Outcome::Block(State::Exiting, None)
             }

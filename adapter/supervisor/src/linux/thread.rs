@@ -53,11 +53,13 @@ pub struct Wait {
     pub deadline: Option<u64>,
     /// The signals that are blocked during the call, if it replaces the thread's mask.
     pub mask: Option<u64>,
-    /// The address that receives the unused part of the timeout, and the nanoseconds per unit of its fraction.
+    /// The address that receives the unused part of the timeout, and the nanoseconds per unit of
+    /// its fraction.
     pub remainder: Option<(u64, u64)>,
 }
 
-/// The reason why a thread is not running. A waiting thread is stopped at the entry of its system call.
+/// The reason why a thread is not running. A waiting thread is stopped at the entry of its system
+/// call.
 #[derive(Debug)]
 pub enum State {
     Ready,
@@ -71,7 +73,8 @@ pub enum State {
     Spinning,
     /// The thread waits on the futex at this address, which had this value.
     Futex(u64, Vec<u8>),
-    /// The thread waits for events on files. A timeout writes the listed bytes to the listed addresses.
+    /// The thread waits for events on files. A timeout writes the listed bytes to the listed
+    /// addresses.
     Polling(Vec<(Descriptor, i16)>, Vec<(u64, Vec<u8>)>),
     /// The thread waits for an event on a file. Its call is then handled again.
     Retrying(Descriptor, i16),
@@ -117,7 +120,8 @@ impl Thread {
         self.registers.rsp.wrapping_sub(384)
     }
 
-    /// Makes the current call return `result`. Unless the call has been executed, the kernel skips it.
+    /// Makes the current call return `result`. Unless the call has been executed, the kernel skips
+    /// it.
     pub fn set_result(&self, result: i64) {
         self.id.set_registers(&user_regs_struct {
             orig_rax: u64::MAX,
@@ -163,7 +167,8 @@ impl Thread {
         self.id.set_registers(&user_regs_struct { rip, rax, ..*self.registers });
     }
 
-    /// Lets `work` use [`Thread::execute_next`] on a new program that has not executed an instruction.
+    /// Lets `work` use [`Thread::execute_next`] on a new program that has not executed an
+    /// instruction.
     pub fn before_start<T>(&mut self, work: impl FnOnce(&Thread) -> T) -> T {
         let entry = self.id.registers();
         let code = self.id.read_word(entry.rip);

@@ -136,7 +136,8 @@ impl Supervisor {
         self.timers.len() - 1
     }
 
-    /// Sets a `timerfd` or the alarm. `new` and `old` are null, or the addresses of an interval and an expiration.
+    /// Sets a `timerfd` or the alarm. `new` and `old` are null, or the addresses of an interval and
+    /// an expiration.
     fn set_timer(
         &mut self,
         thread: &Thread,
@@ -201,7 +202,8 @@ impl Supervisor {
         }
     }
 
-    /// Emulates a faulting `rdtsc` or `rdtscp` with a counter of 1 GHz. Returns `false` for any other instruction.
+    /// Emulates a faulting `rdtsc` or `rdtscp` with a counter of 1 GHz. Returns `false` for any
+    /// other instruction.
     pub(super) fn emulate_rdtsc(&mut self, thread: Tid) -> bool {
         let mut registers = thread.registers();
         match thread.read(registers.rip, 3)[..] {

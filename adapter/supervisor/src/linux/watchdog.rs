@@ -32,7 +32,8 @@ struct Progress {
     /// The thread that ran last. The supervisor may be executing a call in it.
     latest: Option<Tid>,
     processes: BTreeSet<i32>,
-    /// The CPU time of the processes at the last check, including the children that they have waited for.
+    /// The CPU time of the processes at the last check, including the children that they have
+    /// waited for.
     program_time: Duration,
     /// The CPU time of the supervisor at the last check, if that was in a step.
     supervisor_time: Option<Duration>,
@@ -42,7 +43,8 @@ fn lock(progress: &Mutex<Progress>) -> MutexGuard<'_, Progress> {
     progress.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Returns whether a task is running or waits for a CPU or a disk, its CPU time, and that of its children. See `proc_pid_stat(5)`.
+/// Returns whether a task is running or waits for a CPU or a disk, its CPU time, and that of its
+/// children. See `proc_pid_stat(5)`.
 fn read_status(directory: &Path) -> Option<(bool, Duration, Duration)> {
     let bytes = fs::read(directory.join("stat")).ok()?;
     let text = String::from_utf8_lossy(&bytes);
@@ -57,7 +59,8 @@ fn directory_of(id: i32) -> PathBuf {
 }
 
 impl Progress {
-    /// Returns the CPU time since the last check. A program that is blocked in the kernel uses none, so it is charged the real time.
+    /// Returns the CPU time since the last check. A program that is blocked in the kernel uses
+    /// none, so it is charged the real time.
     fn charge(&mut self, supervisor: &Path) -> Duration {
         let mut total = Duration::ZERO;
         self.processes.retain(|id| {
@@ -81,8 +84,9 @@ impl Progress {
 }
 
 impl Watchdog {
-    /// Creates a stopped timer for a process group that the calling thread supervises. `timeout` applies to each virtual second,
-    /// because a runtime with a garbage collector interrupts even an endless loop.
+    /// Creates a stopped timer for a process group that the calling thread supervises. `timeout`
+    /// applies to each virtual second, because a runtime with a garbage collector interrupts even
+    /// an endless loop.
     pub fn new(group: Tid, timeout: Duration) -> io::Result<Watchdog> {
         let (sender, receiver) = channel();
         let progress = Arc::<Mutex<Progress>>::default();
@@ -103,7 +107,8 @@ impl Watchdog {
                 }
                 if let Some((thread, checks)) = &mut progress.running {
                     *checks += 1;
-                    // Looking for a cycle is slow, so a long computation is interrupted less and less often.
+                    // Looking for a cycle is slow, so a long computation is interrupted less and
+                    // less often.
                     if *checks > 1 && checks.is_power_of_two() {
                         thread.interrupt();
                     }

@@ -1,7 +1,8 @@
 //! An on-path attacker against two nodes that exchange messages over authenticated links.
 //!
-//! The attacker also has the nodes' secret keys and a session with each node, so it can pass the transport's
-//! authentication and exercise the later checks. It never computes the link layer's authentication tags.
+//! The attacker also has the nodes' secret keys and a session with each node, so it can pass the
+//! transport's authentication and exercise the later checks. It never computes the link layer's
+//! authentication tags.
 
 use std::fs;
 use std::io;
@@ -29,7 +30,8 @@ use super::pair::{
 };
 use crate::common::stormglass;
 
-/// Number of hostile datagrams per legitimate message while the nodes exchange messages, and after they have become idle.
+/// Number of hostile datagrams per legitimate message while the nodes exchange messages, and after
+/// they have become idle.
 const DATAGRAMS_WHILE_BUSY: u64 = 6;
 const DATAGRAMS_WHILE_IDLE: u64 = 4;
 /// Number of hostile datagrams between two polls for legitimate traffic.
@@ -150,7 +152,8 @@ struct Attacker {
 impl Attacker {
     /// Binds the two on-path sockets.
     fn new(sessions: [Sessions; 2]) -> (Attacker, [UdpSocket; 2]) {
-        // Use an address that no other test uses, because these ports are briefly free before the nodes bind them.
+        // Use an address that no other test uses, because these ports are briefly free before the
+        // nodes bind them.
         let socket = || UdpSocket::bind("127.77.0.1:0").expect("the socket can be bound");
         let reserved = [socket(), socket()];
         let nodes =
@@ -322,7 +325,8 @@ impl Attacker {
             5 => (1 - sender, legitimate),
             6 => (sender, legitimate),
             7 => {
-                // One wrong sender rejects the whole datagram, which would hide the other forgeries in it.
+                // One wrong sender rejects the whole datagram, which would hide the other forgeries
+                // in it.
                 let mut messages = decode_messages(&legitimate);
                 messages.truncate(1);
                 for message in &mut messages {
@@ -460,9 +464,11 @@ fn forward_until_read(attacker: &mut Attacker, nodes: &mut [Node; 2]) {
     });
 }
 
-/// Attacks idle nodes. Returns the number of hostile bytes, and the number of bytes that the nodes sent meanwhile.
+/// Attacks idle nodes. Returns the number of hostile bytes, and the number of bytes that the nodes
+/// sent meanwhile.
 ///
-/// The nodes are idle only if no retransmission timer fires. Until then, their traffic is not a response to the attack.
+/// The nodes are idle only if no retransmission timer fires. Until then, their traffic is not a
+/// response to the attack.
 fn attack_idle_nodes(
     attacker: &mut Attacker,
     nodes: &mut [Node; 2],
@@ -523,8 +529,8 @@ fn assert_withstands_attack(count: u64) {
     drop(reserved);
     let mut nodes = [start(0), start(1)];
 
-    // Wait until both nodes have sent a datagram, which shows that their sockets are bound. They would not count
-    // datagrams that were sent earlier.
+    // Wait until both nodes have sent a datagram, which shows that their sockets are bound. They
+    // would not count datagrams that were sent earlier.
     let start_time = Instant::now();
     let has_datagram = |socket: &UdpSocket| socket.peek_from(&mut [0]).is_ok();
     while !attacker.path_sockets.iter().all(has_datagram) {
@@ -532,7 +538,8 @@ fn assert_withstands_attack(count: u64) {
         attacker.pause();
     }
 
-    // Attack during legitimate traffic. Wait for the first legitimate datagrams so that there is something to mutate.
+    // Attack during legitimate traffic. Wait for the first legitimate datagrams so that there is
+    // something to mutate.
     while attacker.captured.len() < 8 {
         attacker.forward();
         attacker.pause();
@@ -547,8 +554,8 @@ fn assert_withstands_attack(count: u64) {
     });
     forward_until_read(&mut attacker, &mut nodes);
 
-    // Replay datagrams to idle nodes. Their responses go only to each other and are no larger than the replayed
-    // traffic.
+    // Replay datagrams to idle nodes. Their responses go only to each other and are no larger than
+    // the replayed traffic.
     let (replayed, responses) = attack_idle_nodes(&mut attacker, &mut nodes, |attacker| {
         for _ in 0..100 {
             let captured = attacker.captured.choose(&mut attacker.rng);
@@ -589,8 +596,8 @@ fn assert_withstands_attack(count: u64) {
         let metrics = node.metrics().expect("the node wrote its metrics");
         assert_eq!(number_at(&metrics, "/indications"), count);
         let count = |path: &str| number_at(&metrics, &format!("/counts/{path}"));
-        // Every datagram and every message is counted exactly once. The node itself asserts the invariants between the
-        // counters.
+        // Every datagram and every message is counted exactly once. The node itself asserts the
+        // invariants between the counters.
         assert_eq!(count("sockets/received") + count("kernel_drops"), sent.datagrams, "{metrics}");
         assert_eq!(
             count("sockets/received"),

@@ -1,4 +1,5 @@
-//! Tests links over real sockets, with seeded loss and duplication injected by the scenario's network model.
+//! Tests links over real sockets, with seeded loss and duplication injected by the scenario's
+//! network model.
 
 use serde_json::Value;
 
@@ -36,7 +37,8 @@ fn run(loss: f64, duplication: f64, arguments: &[String], expected_code: i32) ->
     first_run(&output)
 }
 
-/// Asserts that loss and duplication match the scenario, and that every transmitted copy is accounted for.
+/// Asserts that loss and duplication match the scenario, and that every transmitted copy is
+/// accounted for.
 fn assert_path_statistics(run: &Value, loss: f64, duplication: f64, context: &str) {
     let metric = |name: &str| number_at(run, &format!("/metrics/{name}"));
     let messages = metric("messages");

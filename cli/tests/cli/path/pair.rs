@@ -1,4 +1,5 @@
-//! Helpers for running two nodes that exchange messages in each direction, and for checking the result.
+//! Helpers for running two nodes that exchange messages in each direction, and for checking the
+//! result.
 
 use std::path::{Path, PathBuf};
 use std::process::Output;

@@ -1,6 +1,8 @@
-//! Runs sweep shards under common job runners and loads sweep tables in common data frame libraries.
+//! Runs sweep shards under common job runners and loads sweep tables in common data frame
+//! libraries.
 //!
-//! `STORMGLASS_PYTHON` selects a Python interpreter with `hyperqueue`, `pandas` and `polars`. Default: `python3`.
+//! `STORMGLASS_PYTHON` selects a Python interpreter with `hyperqueue`, `pandas` and `polars`.
+//! Default: `python3`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -80,8 +82,8 @@ fn gnu_parallel_runs_the_shards() {
     assert_merge_matches_single_process(shards_dir.path());
 }
 
-/// A script that submits one task per shard. Shards are numbered from 1 by HyperQueue's task ID, so task 0 does
-/// nothing.
+/// A script that submits one task per shard. Shards are numbered from 1 by HyperQueue's task ID, so
+/// task 0 does nothing.
 const HYPERQUEUE: &str = r#"
 import sys
 from hyperqueue import Job
@@ -116,7 +118,8 @@ fn hyperqueue_runs_the_shards() {
     assert_merge_matches_single_process(shards_dir.path());
 }
 
-/// A script that independently recomputes the means in `points.csv` from `runs.csv` and `runs.jsonl`.
+/// A script that independently recomputes the means in `points.csv` from `runs.csv` and
+/// `runs.jsonl`.
 const PANDAS: &str = r#"
 import sys, pandas as pd
 directory = sys.argv[1]

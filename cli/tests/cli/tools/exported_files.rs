@@ -28,8 +28,8 @@ const RUNS: [&[&str]; 10] = [
     &["eager", "-p", "n=100"],
 ];
 
-/// Graphviz, Wireshark, libxml and Mermaid open the exported files. `STORMGLASS_MERMAID` is the path of Mermaid's
-/// browser script.
+/// Graphviz, Wireshark, libxml and Mermaid open the exported files. `STORMGLASS_MERMAID` is the
+/// path of Mermaid's browser script.
 #[test]
 #[ignore = "needs Graphviz, Wireshark, libxml, Mermaid and Chromium"]
 fn external_tools_open_exported_files() {
@@ -54,8 +54,8 @@ fn external_tools_open_exported_files() {
         let lengths = to_text(&run_tool("tshark", &fields).stdout);
         assert_eq!(lengths.split_whitespace().count(), sent, "{arguments:?}");
 
-        // A passing run may be too large for a diagram. In that case `export` exits with a usage error, and the test
-        // exports only part of the run.
+        // A passing run may be too large for a diagram. In that case `export` exits with a usage
+        // error, and the test exports only part of the run.
         let is_large =
             run_in(dir, &["export", "--to", "svg", "-o", "x.svg"]).status.code() == Some(2);
         let filter_args: &[&str] =

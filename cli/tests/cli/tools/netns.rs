@@ -1,4 +1,5 @@
-//! Tests links over a path with real loss, duplication and delay, between nodes in different network namespaces.
+//! Tests links over a path with real loss, duplication and delay, between nodes in different
+//! network namespaces.
 //!
 //! Requires root or unprivileged user namespaces, plus `ip`, `nft`, `python3` and `/dev/net/tun`.
 
@@ -31,7 +32,8 @@ struct PathResult {
     path_stats: String,
 }
 
-/// Runs a command in new namespaces. The command is their init process, so all other processes exit with it.
+/// Runs a command in new namespaces. The command is their init process, so all other processes exit
+/// with it.
 fn run_in_namespaces(command: &[&std::ffi::OsStr]) -> Output {
     let is_root = rustix::process::geteuid().is_root();
     let flags = if is_root { "-nmpf" } else { "-Urnmpf" };
@@ -79,7 +81,8 @@ fn run_over_path(faulty_path: FaultyPath, arguments: &[String]) -> PathResult {
     if has_keys {
         command.extend(["--key".as_ref(), key.as_os_str()]);
     }
-    // Only the path adds delay. Nodes in separate processes cannot detect quiescence, so the test stops them.
+    // Only the path adds delay. Nodes in separate processes cannot detect quiescence, so the test
+    // stops them.
     for set in ["network.latency=Fixed(\"0s\")", "stop.when=Never"] {
         command.extend(["--set".as_ref(), set.as_ref()] as [&std::ffi::OsStr; 2]);
     }
@@ -211,7 +214,8 @@ fn parse_capture(capture: &str) -> Vec<Packet> {
     packets
 }
 
-/// Hosts with different clocks start 1.5 s apart. The router's packet capture is the reference for times and counts.
+/// Hosts with different clocks start 1.5 s apart. The router's packet capture is the reference for
+/// times and counts.
 #[test]
 #[ignore = "needs network and time namespaces, nftables, tcpdump and libfaketime"]
 fn collected_times_and_counts_match_a_packet_capture() {

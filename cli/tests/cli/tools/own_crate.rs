@@ -1,5 +1,5 @@
-//! Compiles the crate that `stormglass new protocol` generates, and checks the compiler errors for common misuses of
-//! the protocol API.
+//! Compiles the crate that `stormglass new protocol` generates, and checks the compiler errors for
+//! common misuses of the protocol API.
 
 use std::fs;
 use std::path::Path;

@@ -1,5 +1,5 @@
-//! Kills a log broker repeatedly, between and during writes, and checks that every acknowledged message is processed
-//! exactly once.
+//! Kills a log broker repeatedly, between and during writes, and checks that every acknowledged
+//! message is processed exactly once.
 
 use std::time::Duration;
 
@@ -11,7 +11,8 @@ const BROKER: u32 = 0;
 const CONSUMER: u32 = 1;
 const PRODUCER: u32 = 2;
 
-/// A scenario that commits offsets and results in one write, so no crash causes duplicate processing.
+/// A scenario that commits offsets and results in one write, so no crash causes duplicate
+/// processing.
 const SCENARIO: &str = r#"Scenario(
     name: "kept",
     nodes: 3,

@@ -99,7 +99,8 @@ fn a_deadline_within_the_clock_uncertainty_is_inconclusive() {
     assert_eq!(run["verdict"], "inconclusive");
 }
 
-/// Node 1 starts 3 s before node 0. By the nodes' own clocks, its read misses a write that completed a second earlier.
+/// Node 1 starts 3 s before node 0. By the nodes' own clocks, its read misses a write that
+/// completed a second earlier.
 #[test]
 fn different_clocks_do_not_violate_linearizability() {
     let workspace = workspace("", "");
@@ -172,7 +173,8 @@ fn an_interrupted_wait_leaves_no_database() {
     assert!(!workspace.path("out/n1.redb").exists());
 }
 
-/// A relay records all datagrams to node 1. In the second run, it sends them again before each genuine datagram.
+/// A relay records all datagrams to node 1. In the second run, it sends them again before each
+/// genuine datagram.
 #[test]
 fn datagrams_of_an_earlier_run_are_rejected() {
     let fields = r#"links: Authenticated, expect: ["always no_creation", "eventually agreement within 200s"]"#;

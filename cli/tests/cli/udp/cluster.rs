@@ -14,8 +14,8 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Creates a cluster of `nodes` nodes without starting them. After SIGTERM, the `clients` wait for their
-    /// outstanding requests, and the other nodes exit immediately.
+    /// Creates a cluster of `nodes` nodes without starting them. After SIGTERM, the `clients` wait
+    /// for their outstanding requests, and the other nodes exit immediately.
     pub fn new(scenario: &str, nodes: u32, clients: &'static [u32]) -> Cluster {
         let workspace = TestWorkspace::new();
         workspace.write("cluster.ron", scenario);
@@ -41,7 +41,8 @@ impl Cluster {
         output.first_run()
     }
 
-    /// Returns a node's recordings, one per incarnation. An incarnation that was killed before its first step has none.
+    /// Returns a node's recordings, one per incarnation. An incarnation that was killed before its
+    /// first step has none.
     pub fn incarnations(&self, node: u32) -> Vec<(u32, PathBuf)> {
         let paths = (0..1_000).map(|incarnation| {
             let name = format!("out/n{node}-{incarnation}.recording");

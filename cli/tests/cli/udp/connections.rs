@@ -1,4 +1,5 @@
-//! Checks that the model of TCP runs over UDP, as a link and below the connection pools of services.
+//! Checks that the model of TCP runs over UDP, as a link and below the connection pools of
+//! services.
 
 use super::workspace::TestWorkspace;
 

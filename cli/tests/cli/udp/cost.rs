@@ -1,4 +1,5 @@
-//! Checks that without faults, a protocol sends exactly as many messages over UDP as in the simulator.
+//! Checks that without faults, a protocol sends exactly as many messages over UDP as in the
+//! simulator.
 
 use engine::sim::StopReason;
 use run::{Run, RunOptions, run};
@@ -9,8 +10,8 @@ use super::workspace::{TestWorkspace, parallel_map};
 /// The metrics to compare.
 const METRICS: [&str; 3] = ["messages", "messages_with_self", "received"];
 
-/// Returns overrides that remove a scenario's faults and raise its timeouts, so that a late acknowledgment causes no
-/// retransmission.
+/// Returns overrides that remove a scenario's faults and raise its timeouts, so that a late
+/// acknowledgment causes no retransmission.
 fn without_faults(protocol: &str) -> Vec<&'static str> {
     let mut sets = vec![
         "faults=[]",
@@ -29,8 +30,9 @@ fn without_faults(protocol: &str) -> Vec<&'static str> {
     sets
 }
 
-/// Returns whether a scenario becomes quiescent after the same number of messages in every schedule that the simulator
-/// tries. The other scenarios have timeouts, races or random choices, so their counts in a real run are not defined.
+/// Returns whether a scenario becomes quiescent after the same number of messages in every schedule
+/// that the simulator tries. The other scenarios have timeouts, races or random choices, so their
+/// counts in a real run are not defined.
 fn has_fixed_message_count(scenario: &UntimedScenario) -> bool {
     let simulate = |latency: &str, seed: u64| {
         let mut sets = without_faults(scenario.protocol);
@@ -75,7 +77,8 @@ fn fault_free_counts_match_the_simulator() {
 /// A protocol, its links, a workload, and the message count as a function of the cluster size.
 type CostCase = (&'static str, &'static str, &'static str, fn(u64) -> u64);
 
-/// Theoretical costs of agreement with unanimous proposals, and of an uncontended critical section entry.
+/// Theoretical costs of agreement with unanimous proposals, and of an uncontended critical section
+/// entry.
 const AGREEMENT_COSTS: [CostCase; 13] = [
     (
         r#"Paxos(timeout: "30s")"#,
@@ -167,10 +170,12 @@ fn agreement_cost_over_udp_matches_formula_for_all_sizes() {
     assert_agreement_costs(&(2..=13).collect::<Vec<u64>>());
 }
 
-/// Node 0 times out long before the others and becomes leader. Three steps each cost a round trip to every follower:
-/// the election, the first entry of the new term, and one command. The run ends before the first heartbeat.
+/// Node 0 times out long before the others and becomes leader. Three steps each cost a round trip
+/// to every follower: the election, the first entry of the new term, and one command. The run ends
+/// before the first heartbeat.
 ///
-/// The clock of a single process skips any stall above 100 ms, so the margins here hold on every host.
+/// The clock of a single process skips any stall above 100 ms, so the margins here hold on every
+/// host.
 #[test]
 fn raft_command_cost_over_udp_matches_formula() {
     let runs = [4, 9];

@@ -82,7 +82,8 @@ fn a_scenario_runs_on_real_sockets() {
     assert_eq!(replayed.status.code(), Some(0), "{}", to_text(&replayed.stdout));
 }
 
-/// Returns the commands of the two-terminal demo: key generation, the nodes and the follow-up commands.
+/// Returns the commands of the two-terminal demo: key generation, the nodes and the follow-up
+/// commands.
 fn demo_commands() -> Vec<String> {
     let page = read_guide();
     let section = page
@@ -124,8 +125,8 @@ fn interrupt(node: &Child) {
 const UNTIMED: &str =
     r#"expect=["eventually reliable_delivery within 1h", "always no_duplication"]"#;
 
-/// Starts two authenticated nodes as separate processes at different times, interrupts them, and checks and replays the
-/// run.
+/// Starts two authenticated nodes as separate processes at different times, interrupts them, and
+/// checks and replays the run.
 #[test]
 fn two_terminal_demo_passes() {
     let lines = demo_commands();

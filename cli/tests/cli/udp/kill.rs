@@ -1,4 +1,5 @@
-//! Kills and restarts a node repeatedly at arbitrary points, and checks that it loses nothing that it has reported.
+//! Kills and restarts a node repeatedly at arbitrary points, and checks that it loses nothing that
+//! it has reported.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -16,8 +17,8 @@ use super::workspace::{COMMAND_TIMEOUT, RunningCommand, pause, wait_until};
 /// The node that is killed.
 const VICTIM: u32 = 2;
 
-/// A scenario in which two correct nodes send to the victim, and the victim sends to one of them. The
-/// victim sends rarely, because its receiver can drain only between two messages.
+/// A scenario in which two correct nodes send to the victim, and the victim sends to one of them.
+/// The victim sends rarely, because its receiver can drain only between two messages.
 const SCENARIO: &str = r#"Scenario(
     name: "kept",
     nodes: 3,
@@ -110,7 +111,8 @@ fn collect_outputs(recording: &ParsedRecording) -> IncarnationOutputs {
     collected
 }
 
-/// Checks that each incarnation recovers the writes of the previous one, and that no message is delivered twice.
+/// Checks that each incarnation recovers the writes of the previous one, and that no message is
+/// delivered twice.
 fn check_incarnations(incarnations: &[(u32, PathBuf)]) {
     let mut durable_writes: Vec<Vec<u8>> = Vec::new();
     let mut delivered: BTreeSet<Vec<u8>> = BTreeSet::new();
@@ -127,7 +129,8 @@ fn check_incarnations(incarnations: &[(u32, PathBuf)]) {
         assert!(last < Some(boot_state.incarnation), "incarnation numbers should increase");
         last = Some(boot_state.incarnation);
         assert_eq!(boot_state.snapshot, None, "this few writes should not trigger a snapshot");
-        // The node may recover additional writes, which were durable but not yet in the recording when it was killed.
+        // The node may recover additional writes, which were durable but not yet in the recording
+        // when it was killed.
         assert!(
             boot_state.writes.starts_with(&durable_writes),
             "incarnation {incarnation} recovered {} writes, but {} were acknowledged earlier",
@@ -138,8 +141,8 @@ fn check_incarnations(incarnations: &[(u32, PathBuf)]) {
         durable_writes.clone_from(&boot_state.writes);
         durable_writes.extend(writes);
         for (index, indications) in indications.into_iter().enumerate() {
-            // After a restart, the node delivers its last logged message again, because it cannot know whether it
-            // delivered that message before the crash.
+            // After a restart, the node delivers its last logged message again, because it cannot
+            // know whether it delivered that message before the crash.
             let is_new = delivered.insert(indications);
             assert!(
                 is_new || index == 0 && *incarnation > 0,

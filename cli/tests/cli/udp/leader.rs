@@ -14,8 +14,8 @@ use super::workspace::{COMMAND_TIMEOUT, RunningCommand, pause, wait_until};
 const SERVERS: u32 = 3;
 const CLIENTS: u32 = 2;
 
-/// A scenario in which one client increments a counter, the other reads it, and both make deposits. Timeouts
-/// are long so that a busy host does not cause repeated elections.
+/// A scenario in which one client increments a counter, the other reads it, and both make deposits.
+/// Timeouts are long so that a busy host does not cause repeated elections.
 const SCENARIO: &str = r#"Scenario(
     name: "kept",
     nodes: 5,
@@ -36,7 +36,8 @@ const SCENARIO: &str = r#"Scenario(
     stop: (at: "1h", when: Never),
 )"#;
 
-/// Returns the number of indications of each server in its current incarnation. Only a leader emits indications.
+/// Returns the number of indications of each server in its current incarnation. Only a leader emits
+/// indications.
 fn indication_counts(cluster: &Cluster) -> [usize; SERVERS as usize] {
     let count_in_entry = |entry: &Entry| match entry {
         Entry::Outputs(outputs) => {
@@ -78,7 +79,8 @@ fn assert_survives_kills(kills: u32) {
         pause(Duration::from_millis(rng.random_range(0..200)));
         nodes[leader].signal(Signal::KILL);
         assert!(wait_until(COMMAND_TIMEOUT, || nodes[leader].has_exited()));
-        // Some servers stay down long enough that the entries they missed are compacted into a snapshot.
+        // Some servers stay down long enough that the entries they missed are compacted into a
+        // snapshot.
         pause(Duration::from_millis(rng.random_range(0..1_000)));
         nodes[leader] = cluster
             .start(u32::try_from(leader).expect("the value should fit in the target type"), false);
@@ -90,8 +92,8 @@ fn assert_survives_kills(kills: u32) {
     let properties = run["properties"].as_array().expect("`properties` should be an array");
     assert_eq!(properties.len(), 4, "{run}");
     for property in properties {
-        // A call can still be in flight when its client stops. Such a call was never acknowledged, so it need not take
-        // effect.
+        // A call can still be in flight when its client stops. Such a call was never acknowledged,
+        // so it need not take effect.
         let may_be_pending = property["name"] == "exactly_once_effect";
         let verdict = &property["verdict"];
         let is_acceptable = verdict == "held" || may_be_pending && verdict == "pending";

@@ -1,7 +1,9 @@
-//! Runs library scenarios of every registered protocol over UDP. New protocols are included automatically.
+//! Runs library scenarios of every registered protocol over UDP. New protocols are included
+//! automatically.
 //!
-//! A host can stall a process at any time, so a real run is an asynchronous system. These tests therefore keep only the
-//! assertions that assume no bound on delays: safety properties, and liveness properties without their deadlines.
+//! A host can stall a process at any time, so a real run is an asynchronous system. These tests
+//! therefore keep only the assertions that assume no bound on delays: safety properties, and
+//! liveness properties without their deadlines.
 
 use std::cmp::Reverse;
 use std::fs;
@@ -24,7 +26,8 @@ const NODES_MAX: u32 = 10;
 const SLOW_NODES_MAX: u32 = 100;
 /// The time at which a longer run is cut short.
 const DURATION_MAX_NS: u64 = 2_000_000_000;
-/// The longest delay of a first message in a single process: one late timer, one late read and one late delivery.
+/// The longest delay of a first message in a single process: one late timer, one late read and one
+/// late delivery.
 const SLACK_NS: u64 = 450_000_000;
 
 /// Returns a library scenario with overrides such as `seed=2`, and the names of its variants.
@@ -52,11 +55,13 @@ pub struct UntimedScenario {
     pub nodes: u32,
     /// Duration of the simulated run, up to its event limit and [`DURATION_MAX_NS`].
     duration_ns: u64,
-    /// Whether the simulated run ends because nothing is left to do. A real run can then take as long as it needs.
+    /// Whether the simulated run ends because nothing is left to do. A real run can then take as
+    /// long as it needs.
     is_quiescent: bool,
     /// Whether a node receives a message in the simulated run, with time to spare for delays.
     communicates: bool,
-    /// Whether every real run decides some assertion. A run that is cut short may leave all liveness properties pending.
+    /// Whether every real run decides some assertion. A run that is cut short may leave all
+    /// liveness properties pending.
     is_conclusive: bool,
     /// Whether the faults are removed, because one of them is outside the protocol's fault model.
     omits_faults: bool,
@@ -73,7 +78,8 @@ impl UntimedScenario {
         scenario.unwrap_or_else(|| panic!("{file} should be suitable for a real run"))
     }
 
-    /// Returns `None` if the scenario is large, or if it depends on random faults or a particular schedule.
+    /// Returns `None` if the scenario is large, or if it depends on random faults or a particular
+    /// schedule.
     fn load(file: &Path, variant: Option<&str>, nodes_max: u32) -> Option<UntimedScenario> {
         let limits = ["stop.when=Quiescent", "stop.events=1500", "trace=Off"];
         let (mut scenario, _) = read_scenario(file, variant, &limits);
@@ -85,8 +91,8 @@ impl UntimedScenario {
             return None;
         }
         let mut simulated = run(&scenario, RunOptions::default());
-        // Outside the fault model, a scenario can depend on its timing. For example, skewed clocks order two writes
-        // correctly only while the writes are far enough apart.
+        // Outside the fault model, a scenario can depend on its timing. For example, skewed clocks
+        // order two writes correctly only while the writes are far enough apart.
         let omits_faults = simulated.faults.iter().any(|it| it.outside_model.is_some());
         if omits_faults {
             scenario.faults.clear();
@@ -135,8 +141,9 @@ impl UntimedScenario {
         })
     }
 
-    /// Returns whether the assertions hold in simulations with long random delays. They do not if the scenario weakens
-    /// the protocol's assumptions or plants a bug, and passes only with the latencies that it specifies.
+    /// Returns whether the assertions hold in simulations with long random delays. They do not if
+    /// the scenario weakens the protocol's assumptions or plants a bug, and passes only with the
+    /// latencies that it specifies.
     fn tolerates_delays(&self) -> bool {
         let expect = format!("expect={:?}", [&*self.assertions, &self.invariants].concat());
         let stop = format!(r#"stop=(at: "{}ns", events: 5000)"#, 10 * DURATION_MAX_NS);
@@ -152,9 +159,10 @@ impl UntimedScenario {
     /// Runs the scenario with additional arguments of `udp run`, and returns its JSON result.
     ///
     /// # Panics
-    /// Panics if an assertion is violated or a message cannot be decoded. An obligation may still be pending only if the
-    /// simulated run does not become quiescent, because such a run ends at a fixed time. `leader` and `broker` test
-    /// the liveness of protocols that never become quiescent.
+    /// Panics if an assertion is violated or a message cannot be decoded. An obligation may still
+    /// be pending only if the simulated run does not become quiescent, because such a run ends at a
+    /// fixed time. `leader` and `broker` test the liveness of protocols that never become
+    /// quiescent.
     pub fn assert_passes(&self, workspace: &TestWorkspace, options: &[&str]) -> Value {
         let mut assertions = self.assertions.clone();
         if !options.contains(&"--processes") {
@@ -183,8 +191,8 @@ impl UntimedScenario {
         assert_eq!(properties.len(), assertions.len(), "{context}");
         let is_pending = properties.iter().any(|it| it["verdict"] == "pending");
         assert!(!(is_pending && self.is_quiescent), "{context}");
-        // A single process skips any stall above 100 ms, so a message arrives on every host. Separate processes need not
-        // overlap in time.
+        // A single process skips any stall above 100 ms, so a message arrives on every host.
+        // Separate processes need not overlap in time.
         let is_timely = self.is_quiescent || !options.contains(&"--processes");
         let progress = if is_timely { "received" } else { "messages" };
         let made_progress = run["metrics"][progress].as_u64() > Some(0);
@@ -196,7 +204,8 @@ impl UntimedScenario {
     }
 }
 
-/// Returns the property of a safety or liveness assertion, and the assertion with a deadline that no test reaches.
+/// Returns the property of a safety or liveness assertion, and the assertion with a deadline that
+/// no test reaches.
 fn without_deadline(assertion: &Assertion) -> Option<(&str, String)> {
     match &assertion.kind {
         AssertionKind::Always { property } => Some((property, assertion.text.clone())),

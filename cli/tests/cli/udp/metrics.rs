@@ -72,7 +72,8 @@ fn metrics_are_consistent() {
     }
 }
 
-/// Each process writes its own metrics. Nothing is lost here, so the sent and received totals match.
+/// Each process writes its own metrics. Nothing is lost here, so the sent and received totals
+/// match.
 #[test]
 fn per_process_metrics_sum_to_run_totals() {
     let workspace = TestWorkspace::new();

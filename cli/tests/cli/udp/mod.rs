@@ -1,5 +1,5 @@
-//! End-to-end tests of the UDP runtime. They run scenarios over loopback, kill and interrupt the command, pass it
-//! invalid files, and replay its recordings.
+//! End-to-end tests of the UDP runtime. They run scenarios over loopback, kill and interrupt the
+//! command, pass it invalid files, and replay its recordings.
 
 mod connections;
 mod cost;

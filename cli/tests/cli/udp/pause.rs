@@ -16,11 +16,12 @@ const PAUSE_SCENARIO: &str = r#"Scenario(
     },
 )"#;
 
-/// By default, a resumed node handles its inputs in arrival order, so the queued heartbeats precede the timeout. With
-/// `TimersFirst`, the timeout comes first and the node falsely suspects the others.
+/// By default, a resumed node handles its inputs in arrival order, so the queued heartbeats precede
+/// the timeout. With `TimersFirst`, the timeout comes first and the node falsely suspects the
+/// others.
 ///
-/// The default order needs a single process, whose clock skips a stall of the host. Otherwise, a stalled peer would also
-/// be suspected.
+/// The default order needs a single process, whose clock skips a stall of the host. Otherwise, a
+/// stalled peer would also be suspected.
 #[test]
 fn resumed_process_handles_queued_inputs() {
     let cases: [(&[&str], &str); 3] = [

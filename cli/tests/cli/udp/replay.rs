@@ -1,4 +1,5 @@
-//! Checks that a recorded UDP run replays byte for byte, and that changes to a recording are detected.
+//! Checks that a recorded UDP run replays byte for byte, and that changes to a recording are
+//! detected.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -9,7 +10,8 @@ use udp::recording::{Entry, ParsedRecording, RecordingWriter, read};
 use super::library::UntimedScenario;
 use super::workspace::{CommandOutput, TestWorkspace, parallel_map};
 
-/// Library scenarios with extra arguments that cover all fault kinds, with all nodes in one process.
+/// Library scenarios with extra arguments that cover all fault kinds, with all nodes in one
+/// process.
 const FAULT_SCENARIOS: [&str; 14] = [
     "multicast/eager-lossy.ron",
     "links/logged-recovery.ron",
@@ -104,8 +106,8 @@ fn rewrite_recording(path: &Path, recorded: &ParsedRecording) {
     recording.flush().expect("writing the file should succeed");
 }
 
-/// Finds the `n`th output that `select` accepts, counting from 0. Returns its position among all outputs, counting from
-/// 1, and the value from `select`.
+/// Finds the `n`th output that `select` accepts, counting from 0. Returns its position among all
+/// outputs, counting from 1, and the value from `select`.
 fn nth_output<'a, T>(
     recorded: &'a mut ParsedRecording,
     n: usize,
@@ -189,8 +191,8 @@ fn truncated_recording_replays_its_prefix() {
     };
     assert!(reports_partial_entry(1));
     for cut in [bytes.len() / 3, bytes.len() / 2] {
-        // Recordings vary, so `cut` may fall exactly on an entry boundary. In that case, `cut + 1` falls inside an
-        // entry.
+        // Recordings vary, so `cut` may fall exactly on an entry boundary. In that case, `cut + 1`
+        // falls inside an entry.
         assert!(
             reports_partial_entry(cut) || reports_partial_entry(cut + 1),
             "truncating by {cut} bytes should leave a partial entry"
@@ -218,7 +220,8 @@ fn corrupt_recording_is_rejected() {
     }
 }
 
-/// A directory without recordings and a file in another format are reported differently from a divergence.
+/// A directory without recordings and a file in another format are reported differently from a
+/// divergence.
 #[test]
 fn non_recording_input_is_rejected() {
     let workspace = TestWorkspace::new();
@@ -251,8 +254,8 @@ fn deliveries(workspace: &TestWorkspace) -> String {
     detail.as_str().expect("`detail` should be a string").to_owned()
 }
 
-/// The process is killed after it records the inputs of a loop iteration but before any outputs. A replay produces
-/// those outputs, but the original run did not.
+/// The process is killed after it records the inputs of a loop iteration but before any outputs. A
+/// replay produces those outputs, but the original run did not.
 #[test]
 fn unrecorded_outputs_of_killed_process_are_not_observed() {
     let workspace = TestWorkspace::new();

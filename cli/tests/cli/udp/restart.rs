@@ -3,8 +3,9 @@
 use super::library::UntimedScenario;
 use super::workspace::TestWorkspace;
 
-/// Nodes 1 and 2 restart on new ports, and relay node 0's message to each other. The links retransmit until every
-/// message is acknowledged, so the run becomes quiescent only if all nodes know the new ports.
+/// Nodes 1 and 2 restart on new ports, and relay node 0's message to each other. The links
+/// retransmit until every message is acknowledged, so the run becomes quiescent only if all nodes
+/// know the new ports.
 const RESTARTS: &str = r#"Scenario(
     name: "restarts",
     nodes: 3,

@@ -1,4 +1,5 @@
-//! SIGTERM and Ctrl-C: the first signal shuts a run down gracefully, and the second one stops it immediately.
+//! SIGTERM and Ctrl-C: the first signal shuts a run down gracefully, and the second one stops it
+//! immediately.
 
 use std::fs;
 use std::process::Command;
@@ -121,7 +122,8 @@ fn second_signal_stops_run_immediately() {
         process.signal(signal);
         pause(Duration::from_millis(300));
         assert!(!process.has_exited(), "{mode:?}: the run should be draining");
-        // Repeat the signal, because signals that arrive before the process is scheduled are coalesced.
+        // Repeat the signal, because signals that arrive before the process is scheduled are
+        // coalesced.
         wait_until(COMMAND_TIMEOUT, || {
             process.signal(signal);
             pause(Duration::from_millis(100));

@@ -1,4 +1,5 @@
-//! Checks that a node reports an error and does not start if its persistent state, identity or peer list is invalid.
+//! Checks that a node reports an error and does not start if its persistent state, identity or peer
+//! list is invalid.
 
 use std::fs;
 use std::path::PathBuf;

@@ -81,7 +81,8 @@ impl TestWorkspace {
         self.start(arguments).wait(COMMAND_TIMEOUT)
     }
 
-    /// Runs `udp run --json` with additional arguments. Returns the exit code and the JSON object of the only run.
+    /// Runs `udp run --json` with additional arguments. Returns the exit code and the JSON object
+    /// of the only run.
     pub fn run_udp_json<S: AsRef<str>>(&self, arguments: &[S]) -> (Option<i32>, Value) {
         let arguments = arguments.iter().map(AsRef::as_ref);
         let items: Vec<&str> = ["udp", "run", "--json"].into_iter().chain(arguments).collect();
@@ -173,7 +174,8 @@ pub fn pause(time: Duration) {
     thread::sleep(time);
 }
 
-/// Applies `work` to the items on several threads, because real runs mostly wait. Returns the results in input order.
+/// Applies `work` to the items on several threads, because real runs mostly wait. Returns the
+/// results in input order.
 pub fn parallel_map<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
     let next = Mutex::new(0..items.len());
     let results = Mutex::new(Vec::new());
@@ -194,13 +196,14 @@ pub fn parallel_map<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync
     results.into_iter().map(|(_, result)| result).collect()
 }
 
-/// Returns a peers file for `nodes` nodes. No other test uses its local addresses, so no other process can take a
-/// node's port while the node is down.
+/// Returns a peers file for `nodes` nodes. No other test uses its local addresses, so no other
+/// process can take a node's port while the node is down.
 pub fn loopback_peers(cluster: &str, nodes: u32) -> String {
     static NEXT: AtomicU32 = AtomicU32::new(1);
     let number = std::process::id() % 60_000 * 250 + NEXT.fetch_add(1, Ordering::Relaxed);
     let [_, a, b, c] = number.to_be_bytes();
-    // macOS has only one loopback address, so clusters get separate ports below the ephemeral range.
+    // macOS has only one loopback address, so clusters get separate ports below the ephemeral
+    // range.
     let (host, first_port) = if cfg!(target_os = "macos") {
         ("127.0.0.1".to_owned(), 10_000 + number % 2_000 * 10)
     } else {

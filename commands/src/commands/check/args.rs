@@ -36,29 +36,31 @@ pub struct CheckArgs {
     /// Stop each search at the first failure
     #[arg(long = "fail-fast")]
     pub first: bool,
-    /// Repeat the search with N sets of seeds, and report the median number of runs to the first failure. Requires
-    /// `--fail-fast`.
+    /// Repeat the search with N sets of seeds, and report the median number of runs to the first
+    /// failure. Requires `--fail-fast`.
     #[arg(long, value_name = "N", requires = "first", value_parser = parse_positive)]
     pub searches: Option<usize>,
     /// Repeat only the Nth run of the search, check every assertion, and print the full report
     #[arg(long = "run", value_name = "N", value_parser = parse_integer::<u64>, conflicts_with_all = ["seeds", "long", "first", "shard", "junit"])]
     pub only: Option<u64>,
-    /// Inject random faults within the protocol's fault model. Overrides `Chaos(..)` in the scenario. [possible values:
-    /// all, crashes, restarts, partitions, pauses, delays, targeted-delays, losses, clocks, disks, byzantine]
+    /// Inject random faults within the protocol's fault model. Overrides `Chaos(..)` in the
+    /// scenario. [possible values: all, crashes, restarts, partitions, pauses, delays,
+    /// targeted-delays, losses, clocks, disks, byzantine]
     #[arg(long, value_name = "FAMILIES", num_args = 0..=1, default_missing_value = "all", value_parser = parse_fault_families)]
     pub chaos: Option<FaultFamilies>,
-    /// Exceed the protocol's fault model: make up to N nodes Byzantine or omit messages, wipe their disks or partition them permanently
+    /// Exceed the protocol's fault model: make up to N nodes Byzantine or omit messages, wipe their
+    /// disks or partition them permanently
     #[arg(long, value_name = "N", value_parser = parse_integer::<u32>)]
     pub faulty: Option<u32>,
-    /// Randomize the protocol settings that the scenario leaves unset, and add random operations to the workload.
-    /// Implies `--chaos`.
+    /// Randomize the protocol settings that the scenario leaves unset, and add random operations to
+    /// the workload. Implies `--chaos`.
     #[arg(long)]
     pub vary_settings: bool,
     /// Execute every run twice and compare the results, instead of only the first run
     #[arg(long)]
     pub check_determinism: bool,
-    /// Run one shard of the search: `3/8`, or `auto` to detect it from Slurm, HyperQueue, Kubernetes, PBS, Grid Engine
-    /// or MPI
+    /// Run one shard of the search: `3/8`, or `auto` to detect it from Slurm, HyperQueue,
+    /// Kubernetes, PBS, Grid Engine or MPI
     #[arg(long, value_name = "I/N|auto")]
     pub shard: Option<String>,
     /// Total number of shards, if the scheduler does not provide it

@@ -2,7 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-/// Time by which a scenario may exceed its budget, to start its first run or to minimize a failure in its last run.
+/// Time by which a scenario may exceed its budget, to start its first run or to minimize a failure
+/// in its last run.
 const GRACE_PERIOD: Duration = Duration::from_secs(10);
 
 /// The time budget of one scenario.
@@ -13,8 +14,8 @@ pub(super) struct Budget {
 }
 
 impl Budget {
-    /// Returns an equal share of the time until `deadline` for the first of `remaining` scenarios. Later scenarios
-    /// inherit the time that it does not use.
+    /// Returns an equal share of the time until `deadline` for the first of `remaining` scenarios.
+    /// Later scenarios inherit the time that it does not use.
     pub(super) fn share(deadline: Instant, remaining: usize) -> Budget {
         let start = Instant::now();
         let share = deadline.saturating_duration_since(start)
@@ -22,12 +23,14 @@ impl Budget {
         Budget { start, share }
     }
 
-    /// Returns whether the search must stop. After a failure, the second half of the share is left for shrinking.
+    /// Returns whether the search must stop. After a failure, the second half of the share is left
+    /// for shrinking.
     pub(super) fn is_exhausted(self, has_failure: bool) -> bool {
         self.start.elapsed() >= if has_failure { self.share / 2 } else { self.share }
     }
 
-    /// Returns whether no further run may start. A search without a result may use the grace period to get one.
+    /// Returns whether no further run may start. A search without a result may use the grace period
+    /// to get one.
     pub(super) fn cancels_runs(self, has_result: bool) -> bool {
         self.is_exhausted(false) && (has_result || self.overrun() == GRACE_PERIOD)
     }

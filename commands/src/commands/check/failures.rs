@@ -28,7 +28,8 @@ pub(super) struct Findings<'f> {
     search: &'f Search<'f>,
     dir: &'f OutputPath,
     printed: Vec<Minimized>,
-    /// For a run and one of its failures, the minimized scenario, or `None` if the run could not be repeated.
+    /// For a run and one of its failures, the minimized scenario, or `None` if the run could not be
+    /// repeated.
     shrunk: BTreeMap<(u64, Failure), Option<MinimizedScenario>>,
     exit: Exit,
 }
@@ -49,8 +50,8 @@ impl<'f> Findings<'f> {
 }
 
 impl ScenarioCheck<'_> {
-    /// Shrinks, saves and prints each failure that has no minimized scenario yet. A failure that turns out to need fewer
-    /// classes of fault is reclassified in `stats`.
+    /// Shrinks, saves and prints each failure that has no minimized scenario yet. A failure that
+    /// turns out to need fewer classes of fault is reclassified in `stats`.
     pub(super) fn minimize_failures(&self, findings: &mut Findings<'_>, stats: &mut SearchReport) {
         let mut examined = Vec::new();
         while findings.printed.len() < MAX_FAILURES && !interrupt::is_requested() {
@@ -62,7 +63,8 @@ impl ScenarioCheck<'_> {
             let groups = groups.filter(|it| findings.example(it).is_none() || may_be_known(it));
             let Some(group) = groups.min_by_key(|it| it.failure.needs.len()) else { return };
             examined.push(group.failure.clone());
-            // In some runs, a fault is only the easiest way to reach a known bug. The other runs then reveal that.
+            // In some runs, a fault is only the easiest way to reach a known bug. The other runs
+            // then reveal that.
             let mut results = Vec::new();
             let is_known =
                 |it: &MinimizedScenario| known.contains(&it.failure) && it.failure != group.failure;
@@ -84,7 +86,8 @@ impl ScenarioCheck<'_> {
             if !known.contains(&smallest.failure) {
                 self.print_minimized(findings, *run, smallest);
             }
-            // A failure that some run really needs stays in the report, as one that is related to the known failure.
+            // A failure that some run really needs stays in the report, as one that is related to
+            // the known failure.
             let is_confirmed = is_known(smallest) && results.len() > 1;
             stats.reclassify(
                 &group.failure,
@@ -97,7 +100,8 @@ impl ScenarioCheck<'_> {
         }
     }
 
-    /// Shrinks a run, unless that has been done before. Returns `None` if the run cannot be repeated.
+    /// Shrinks a run, unless that has been done before. Returns `None` if the run cannot be
+    /// repeated.
     fn minimize_run(
         &self,
         findings: &mut Findings<'_>,
@@ -158,7 +162,8 @@ impl ScenarioCheck<'_> {
         });
     }
 
-    /// Lists the distinct failures with their frequencies, and records them in `result`, the smallest first.
+    /// Lists the distinct failures with their frequencies, and records them in `result`, the
+    /// smallest first.
     pub(super) fn report_failures(
         &self,
         findings: &Findings<'_>,

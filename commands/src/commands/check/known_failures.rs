@@ -1,4 +1,5 @@
-//! Regression check: reruns the minimized failures that earlier searches saved next to the scenario.
+//! Regression check: reruns the minimized failures that earlier searches saved next to the
+//! scenario.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};

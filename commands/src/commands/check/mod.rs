@@ -247,7 +247,8 @@ impl ScenarioCheck<'_> {
         Ok(self.report_failures(&findings, result).worst(result.known_failures_exit()))
     }
 
-    /// Executes the first run twice and returns whether the executions match. Prints an error if they differ.
+    /// Executes the first run twice and returns whether the executions match. Prints an error if
+    /// they differ.
     fn is_deterministic(&self, search: &Search<'_>) -> bool {
         let Some(mut scenario) = search.scenario(self.seed_of(self.args.seeds.first)) else {
             return true;
@@ -305,7 +306,8 @@ impl ScenarioCheck<'_> {
         self.args.jobs.unwrap_or_else(cpu_count)
     }
 
-    /// Executes the runs and minimizes their failures. The first failure is minimized before the search continues.
+    /// Executes the runs and minimizes their failures. The first failure is minimized before the
+    /// search continues.
     fn run_search(&self, search: &Search<'_>, findings: &mut Findings<'_>) -> SearchReport {
         let seeds = match self.args.long {
             Some(_) => SearchSeeds::unsharded(1, u64::MAX),
@@ -325,7 +327,8 @@ impl ScenarioCheck<'_> {
             None
         };
         if let Some(rest) = rest {
-            // Later runs with the same failure are not reclassified yet, because they may have another bug.
+            // Later runs with the same failure are not reclassified yet, because they may have
+            // another bug.
             self.minimize_failures(findings, &mut stats.clone());
             self.run_seeds(search, rest, &mut stats, &mut profiler);
         }
@@ -340,7 +343,8 @@ impl ScenarioCheck<'_> {
         stats
     }
 
-    /// Adds runs to `stats` until the seeds or the time end, or until the first failure of the search.
+    /// Adds runs to `stats` until the seeds or the time end, or until the first failure of the
+    /// search.
     fn run_seeds(
         &self,
         search: &Search<'_>,

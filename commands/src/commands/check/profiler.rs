@@ -38,7 +38,8 @@ impl Profiler {
         result
     }
 
-    /// Returns the property whose checker took most of the time of a long search, and its percentage.
+    /// Returns the property whose checker took most of the time of a long search, and its
+    /// percentage.
     pub(super) fn dominant_checker<'s>(&self, scenario: &'s Scenario) -> Option<(&'s str, u64)> {
         if self.elapsed >= DURATION_MIN { self.profile.dominant_checker(scenario) } else { None }
     }

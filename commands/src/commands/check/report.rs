@@ -16,7 +16,8 @@ use crate::saved::search::ScenarioResult;
 use crate::shell::{program_name, shell_join};
 
 impl ScenarioCheck<'_> {
-    /// Summarizes a search: the number of runs, the inconclusive runs, the coverage and the faults that never fired.
+    /// Summarizes a search: the number of runs, the inconclusive runs, the coverage and the faults
+    /// that never fired.
     pub(super) fn summary(&self, stats: &SearchReport) -> String {
         let name = self.out.style(Style::Bold, &self.planned_run.scenario.name);
         let faults = match self.chaos {
@@ -70,7 +71,8 @@ impl ScenarioCheck<'_> {
         text
     }
 
-    /// Prints a note about assertions that the search skips: metrics, and properties that hold only without faults.
+    /// Prints a note about assertions that the search skips: metrics, and properties that hold only
+    /// without faults.
     pub(super) fn note_skipped_assertions(&self, search: &Search<'_>) {
         let scenario = &self.planned_run.scenario;
         let mut skipped = scenario

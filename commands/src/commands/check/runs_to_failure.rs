@@ -9,9 +9,9 @@ use crate::interrupt;
 use crate::output::progress::Progress;
 
 impl ScenarioCheck<'_> {
-    /// Returns the median number of runs until the first failure, or `None` if `--searches` is not set. `first_failure`
-    /// is the first failing seed of the search that has already run. If most searches found no failure, the text is a
-    /// lower bound, such as `> 1000`.
+    /// Returns the median number of runs until the first failure, or `None` if `--searches` is not
+    /// set. `first_failure` is the first failing seed of the search that has already run. If most
+    /// searches found no failure, the text is a lower bound, such as `> 1000`.
     pub(super) fn median_runs_to_failure(
         &self,
         search: &Search<'_>,

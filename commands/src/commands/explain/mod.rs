@@ -1,4 +1,5 @@
-//! `stormglass explain`: describes a run, an event or a name, and searches the reference for anything else.
+//! `stormglass explain`: describes a run, an event or a name, and searches the reference for
+//! anything else.
 
 mod search;
 mod terms;
@@ -27,8 +28,9 @@ use terms::explain_term;
 /// Arguments of `stormglass explain`.
 #[derive(Clone, Debug, Args)]
 pub struct ExplainArgs {
-    /// A search term (`consensus`), a run (`latest`, a directory, a bundle), an event (`latest#19`), a field
-    /// (`scenario.network.loss`), an error code (`S110`), a protocol, a property or a metric
+    /// A search term (`consensus`), a run (`latest`, a directory, a bundle), an event
+    /// (`latest#19`), a field (`scenario.network.loss`), an error code (`S110`), a protocol, a
+    /// property or a metric
     pub query: String,
     /// Directory in which runs are saved
     #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
@@ -78,7 +80,8 @@ fn explain_error_code(query: &str) -> Option<Result<String, String>> {
 /// Maximum number of fields with the same name that are explained in full.
 const MAX_FIELDS: usize = 3;
 
-/// Explains the fields, options, protocols, properties, metrics and marks that have exactly this name.
+/// Explains the fields, options, protocols, properties, metrics and marks that have exactly this
+/// name.
 fn look_up(registry: &Registry, reference: &Reference, query: &str) -> Option<String> {
     let full_path = format!("scenario.{query}");
     let field = reference.describe_path(if is_path(query) { query } else { &full_path });
@@ -110,7 +113,8 @@ fn look_up(registry: &Registry, reference: &Reference, query: &str) -> Option<St
     if !options.is_empty() {
         return Some(options.join("\n") + &example_scenarios(registry, reference, query));
     }
-    // A field can be named by the last segment of its path, unless more than `MAX_FIELDS` fields share that segment.
+    // A field can be named by the last segment of its path, unless more than `MAX_FIELDS` fields
+    // share that segment.
     let has_name = |path: &&str| path.rsplit('.').next() == Some(query);
     let fields: Vec<String> = reference
         .paths()
@@ -193,8 +197,8 @@ fn explain_options(reference: &Reference, name: &str) -> Vec<String> {
     explanations.collect()
 }
 
-/// Lists the built-in scenarios that use the option `name`. Returns an empty string if no scenario or more than two use
-/// it.
+/// Lists the built-in scenarios that use the option `name`. Returns an empty string if no scenario
+/// or more than two use it.
 fn example_scenarios(registry: &Registry, reference: &Reference, name: &str) -> String {
     let fields = reference.option_paths(name);
     let fields = fields.iter().filter_map(|path| path.rsplit('.').nth(1));
@@ -210,8 +214,9 @@ fn example_scenarios(registry: &Registry, reference: &Reference, name: &str) -> 
     }
 }
 
-/// Explains the properties with this name or label. A label of regular consensus (`C1`) or of the single-writer
-/// register (`ONAR1`) falls back to the label of the stronger abstraction (`UC1`, `NNAR1`).
+/// Explains the properties with this name or label. A label of regular consensus (`C1`) or of the
+/// single-writer register (`ONAR1`) falls back to the label of the stronger abstraction (`UC1`,
+/// `NNAR1`).
 fn explain_properties(registry: &Registry, name: &str) -> Option<String> {
     let uppercase_name = name.to_uppercase();
     let label_aliases = [("ONAR", "NNAR"), ("C", "UC")];
@@ -311,7 +316,8 @@ fn describe_metric(info: &MetricInfo) -> String {
     )
 }
 
-/// Returns the causal history of an event, oldest first, followed by the report of any violation that the event caused.
+/// Returns the causal history of an event, oldest first, followed by the report of any violation
+/// that the event caused.
 fn explain_event(
     out: Console,
     args: &ExplainArgs,

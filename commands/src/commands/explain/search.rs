@@ -80,8 +80,8 @@ fn contains_term(text: &str, term: &str) -> bool {
     let singular = term.strip_suffix('s').filter(|stem| stem.len() > 3 && !stem.ends_with('s'));
     let synonyms = SYNONYMS.iter().filter(|(common, _)| *common == term);
     let mut forms = synonyms.map(|(_, synonym)| *synonym).chain([singular.unwrap_or(term)]);
-    // A short term must match at the start of a word, so that "lock" does not match "clock". Longer terms may match
-    // anywhere.
+    // A short term must match at the start of a word, so that "lock" does not match "clock". Longer
+    // terms may match anywhere.
     forms.any(|form| {
         text.match_indices(form)
             .any(|(start, _)| form.len() > 5 || !text[..start].ends_with(char::is_alphabetic))

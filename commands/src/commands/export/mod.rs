@@ -44,7 +44,8 @@ pub struct ExportArgs {
     pub to: ExportFormat,
     #[command(flatten)]
     pub filter: EventFilter,
-    /// Export all events. By default, a diagram of a failed run shows only the causes of the violation.
+    /// Export all events. By default, a diagram of a failed run shows only the causes of the
+    /// violation.
     #[arg(long, conflicts_with = "why")]
     pub all: bool,
     /// Use a dark theme for `svg` and `png`
@@ -137,7 +138,8 @@ fn export_loaded(out: Console, registry: &Registry, args: &ExportArgs) -> Result
     let (events, title) = candidate_events(out, args, &header, &trace)?;
     let selected: Vec<&TraceEvent> =
         events.into_iter().filter(|trace_event| args.filter.matches(&trace, trace_event)).collect();
-    // A node without any event can be the point of a diagram, for example if it never receives a message.
+    // A node without any event can be the point of a diagram, for example if it never receives a
+    // message.
     let is_whole_run = selected.len() == trace.events.len();
     let nodes =
         scenario.map(|it| it.nodes).filter(|nodes| is_whole_run && *nodes <= IDLE_LANES_MAX);
@@ -148,8 +150,8 @@ fn export_loaded(out: Console, registry: &Registry, args: &ExportArgs) -> Result
     target.finish()
 }
 
-/// Returns the events to export before filtering, and a title for them. The result is either the causal history of one
-/// event or the whole run.
+/// Returns the events to export before filtering, and a title for them. The result is either the
+/// causal history of one event or the whole run.
 fn candidate_events<'t>(
     out: Console,
     args: &ExportArgs,
@@ -177,7 +179,8 @@ fn candidate_events<'t>(
         .chain(related)
         .flat_map(|event| causes::causal_chain(trace, event))
         .collect();
-    // A step of the explanation also shows the node's outputs, and the messages that faults dropped.
+    // A step of the explanation also shows the node's outputs, and the messages that faults
+    // dropped.
     let mut cited = BTreeSet::new();
     if violations.iter().any(|it| it.event == event) {
         cited.extend(history.iter().map(|it| it.id));

@@ -18,7 +18,8 @@ use crate::shell::program_name;
 /// Arguments of `stormglass merge`.
 #[derive(Clone, Debug, Args)]
 pub struct MergeArgs {
-    /// The shard files of one sweep or search, or directories that contain them (searched recursively)
+    /// The shard files of one sweep or search, or directories that contain them (searched
+    /// recursively)
     #[arg(required = true, value_name = "SHARD|DIR")]
     pub shards: Vec<PathBuf>,
     /// Print the ids of the missing runs, for `sweep --only`, or the missing shards of a search

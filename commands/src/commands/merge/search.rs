@@ -112,7 +112,8 @@ fn parse(files: &[(String, Vec<u8>)], mixed_builds: bool) -> Result<Vec<SearchRe
     if builds.len() > 1 && !mixed_builds {
         return Err(ShardError::BuildMismatch(builds.into_iter().collect()).into());
     }
-    // A scheduler may run a shard twice. With a time limit, the results differ, so keep the one with the most failures.
+    // A scheduler may run a shard twice. With a time limit, the results differ, so keep the one
+    // with the most failures.
     shards.sort_by_cached_key(|shard| {
         let failures: usize = shard
             .scenarios
@@ -195,7 +196,8 @@ fn found_failure(
     Some(FoundFailure { runs: occurrences.runs, minimized: None, ..first.clone() })
 }
 
-/// Returns the smallest scenario that any shard has for the group. Prefers the failures that all of its runs had.
+/// Returns the smallest scenario that any shard has for the group. Prefers the failures that all of
+/// its runs had.
 fn smallest_example(parts: &[&ScenarioResult], group: &FailureGroup) -> Option<Minimized> {
     let all = parts.iter().flat_map(|part| &part.failures).flat_map(|it| &it.minimized);
     let examples = all.filter_map(|it| {
@@ -206,7 +208,8 @@ fn smallest_example(parts: &[&ScenarioResult], group: &FailureGroup) -> Option<M
     Some(smallest.clone())
 }
 
-/// Saves the minimized scenarios below `dir`, because the shards may have saved them on other machines.
+/// Saves the minimized scenarios below `dir`, because the shards may have saved them on other
+/// machines.
 fn save_failures(dir: &OutputPath, result: &mut ScenarioResult) -> Result<(), Error> {
     let dir = failures_dir(dir, &result.name);
     for failure in &mut result.failures {

@@ -34,7 +34,8 @@ pub enum NewCommand {
         /// Port that the protocol implements
         #[arg(long, default_value = "multicast")]
         port: protocol::PortTemplate,
-        /// Path or Git URL of Stormglass [default: the current checkout, or this program's checkout]
+        /// Path or Git URL of Stormglass [default: the current checkout, or this program's
+        /// checkout]
         #[arg(long, value_name = "PATH|GIT")]
         stormglass: Option<String>,
     },

@@ -36,7 +36,8 @@ macro_rules! port_files {
     };
 }
 
-/// The files of every crate. `Protocol0` and `crate0` are placeholders for the protocol name and the crate name.
+/// The files of every crate. `Protocol0` and `crate0` are placeholders for the protocol name and
+/// the crate name.
 const COMMON_FILES: [(&str, &str); 4] = [
     ("Cargo.toml", include_str!("../../../template/manifest.toml")),
     (".gitignore", "/target\n/runs\n"),
@@ -147,7 +148,8 @@ enum DependencySource {
 }
 
 impl DependencySource {
-    /// Parses `--stormglass`. Returns `None` unless `location` is a Git URL or the path of a checkout.
+    /// Parses `--stormglass`. Returns `None` unless `location` is a Git URL or the path of a
+    /// checkout.
     fn parse(location: &str) -> Option<DependencySource> {
         if location.contains("://") || location.starts_with("git@") {
             return Some(DependencySource::Git(location.to_owned()));
@@ -168,7 +170,8 @@ impl DependencySource {
     }
 }
 
-/// Returns the checkout that contains the current directory, this program or the source of this program.
+/// Returns the checkout that contains the current directory, this program or the source of this
+/// program.
 fn find_checkout() -> Option<DependencySource> {
     let here = env::current_dir().ok();
     let program = env::current_exe().and_then(dunce::canonicalize).ok();

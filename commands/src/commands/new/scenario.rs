@@ -1,7 +1,7 @@
 //! `stormglass new scenario`: generates a commented scenario that passes, or copies a built-in one.
 //!
-//! The workload and assertions are derived from the protocol's port. The generator runs several candidate scenarios and
-//! keeps the one that exercises the most assertions.
+//! The workload and assertions are derived from the protocol's port. The generator runs several
+//! candidate scenarios and keeps the one that exercises the most assertions.
 
 use std::fs;
 use std::io::ErrorKind;
@@ -84,7 +84,8 @@ pub fn copy_builtin(
         candidate.scenario_name().is_none() && candidate.directory() == file.directory()
     }) {
         let name = data_file.path.rsplit('/').next().unwrap_or_default();
-        // Skip a data file that already exists with the same content, for example from copying another scenario.
+        // Skip a data file that already exists with the same content, for example from copying
+        // another scenario.
         let exists =
             || fs::read_to_string(name).is_ok_and(|text| text.lines().eq(data_file.text.lines()));
         if file.text.contains(&format!("\"{name}\"")) && !exists() {
@@ -103,8 +104,8 @@ pub fn copy_builtin(
     Ok(Exit::Success)
 }
 
-/// Returns `name` without the `.ron` extension. Fails unless `name` is valid both as a file name and as a scenario
-/// name.
+/// Returns `name` without the `.ron` extension. Fails unless `name` is valid both as a file name
+/// and as a scenario name.
 pub(super) fn validate_name(name: &str) -> Result<&str, Error> {
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
     if name.starts_with(|c: char| c.is_ascii_alphanumeric()) && name.chars().all(is_allowed) {
@@ -244,7 +245,8 @@ struct ScenarioSkeleton<'a> {
 }
 
 impl ScenarioSkeleton<'_> {
-    /// Returns assertions for the protocol's guarantees, and for its message complexity if that is known.
+    /// Returns assertions for the protocol's guarantees, and for its message complexity if that is
+    /// known.
     fn assertions(&self) -> Vec<String> {
         let properties = self.entry.properties.clone().into_iter();
         // These links back off after faults, so they need a longer deadline.
@@ -270,8 +272,8 @@ impl ScenarioSkeleton<'_> {
         guaranteed.map(assertion).chain(bound).collect()
     }
 
-    /// Decides whether to assert quiescence. A protocol that retransmits to a permanently crashed node never becomes
-    /// quiescent.
+    /// Decides whether to assert quiescence. A protocol that retransmits to a permanently crashed
+    /// node never becomes quiescent.
     fn check_quiescence_after_crash(&mut self, registry: &Registry) {
         let is_quiescence =
             |candidate: &&mut AssertionResult| candidate.subject == Quiescence::INFO.name;
@@ -304,7 +306,8 @@ impl ScenarioSkeleton<'_> {
         Some((run.stop_reason, run.assertions))
     }
 
-    /// Renders the file. Assertions that the trial run did not exercise are commented out or omitted.
+    /// Renders the file. Assertions that the trial run did not exercise are commented out or
+    /// omitted.
     fn render(&self) -> String {
         let mut expect = String::new();
         for assertion in self.assertions() {

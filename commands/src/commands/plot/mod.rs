@@ -27,20 +27,22 @@ use crate::saved::trace::load_trace;
 /// Arguments of `stormglass plot`.
 #[derive(Clone, Debug, Args)]
 pub struct PlotArgs {
-    /// Scenarios to sweep, sweep directories or `latest`. Several sweeps share the same axes. `--spread`, `--latency`,
-    /// `--over-time` and `--graph` take scenarios or run directories.
+    /// Scenarios to sweep, sweep directories or `latest`. Several sweeps share the same axes.
+    /// `--spread`, `--latency`, `--over-time` and `--graph` take scenarios or run directories.
     #[arg(required = true, value_name = "RESULTS")]
     pub results: Vec<String>,
     /// Options for the chart of a sweep
     #[command(flatten)]
     pub chart: ChartArgs,
-    /// Plot the infection curve of a run: how many nodes have delivered the message at each point in time
+    /// Plot the infection curve of a run: how many nodes have delivered the message at each point
+    /// in time
     #[arg(long, group = "of_run", conflicts_with = "ChartArgs")]
     pub spread: bool,
     /// Plot the distribution of delivery latency in a run
     #[arg(long, group = "of_run", conflicts_with = "ChartArgs")]
     pub latency: bool,
-    /// Plot a metric of a run against virtual time, such as `throughput` or `p99(call_latency)`. Can be repeated.
+    /// Plot a metric of a run against virtual time, such as `throughput` or `p99(call_latency)`.
+    /// Can be repeated.
     #[arg(long, value_name = "METRIC", group = "of_run", conflicts_with = "ChartArgs")]
     pub over_time: Vec<String>,
     /// Draw the service graph of a run, with the load, latency and errors on each edge

@@ -49,7 +49,8 @@ pub fn build_chart(
         scenario.measure.extend(metric_names);
         names.push(format!("{}, seed {}", scenario.name, scenario.seed));
         let options = RunOptions { time_series: true, ..RunOptions::default() };
-        // Faults are shaded only for a single run, because the faults of several runs would overlap.
+        // Faults are shaded only for a single run, because the faults of several runs would
+        // overlap.
         let is_single_run = runs.len() == 1;
         let mut events = FaultEvents::default();
         let outcome = if is_single_run {
@@ -154,8 +155,8 @@ impl TraceSink for FaultEvents {
     fn finish(&mut self, _: u64) {}
 }
 
-/// Returns a shaded region for each interval in which a fault was active, and a note that names each such fault. Omits
-/// faults that were active for the whole run.
+/// Returns a shaded region for each interval in which a fault was active, and a note that names
+/// each such fault. Omits faults that were active for the whole run.
 fn fault_intervals(
     scenario: &Scenario,
     events: &FaultEvents,

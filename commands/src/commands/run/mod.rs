@@ -31,7 +31,8 @@ pub struct RunArgs {
     /// Overrides
     #[command(flatten)]
     pub overrides: OverrideArgs,
-    /// Try these seeds in order, and stop at the first failure: `--seeds 1..=100`, `--seeds 1,5,9`, `--seeds 100`
+    /// Try these seeds in order, and stop at the first failure: `--seeds 1..=100`, `--seeds 1,5,9`,
+    /// `--seeds 100`
     #[arg(long, value_name = "SEEDS", conflicts_with_all = ["seed", "json", "junit", "snapshot", "update_snapshots"])]
     pub seeds: Option<Seeds>,
     /// Print a metric without asserting anything: `--measure 'p99(call_latency)'`. Can be repeated
@@ -84,7 +85,8 @@ pub fn run(
             checks.push(scenario.check_message_kind(&expr));
             scenario.measure.push(expr.metric);
         }
-        // Variants can have different protocols, and only one of them needs to send the message kind.
+        // Variants can have different protocols, and only one of them needs to send the message
+        // kind.
         if let Some(Err(message)) = checks.into_iter().reduce(Result::or) {
             return Err(Error::usage(message));
         }
@@ -110,7 +112,8 @@ pub fn run(
     Ok(run_all(out, &runner, &args.overrides, &sources, &planned))
 }
 
-/// Runs a scenario with a trace, prints only its verdict to standard error, and returns the directory of the run.
+/// Runs a scenario with a trace, prints only its verdict to standard error, and returns the
+/// directory of the run.
 pub fn run_for_inspection(
     out: Console,
     registry: &Registry,

@@ -1,7 +1,7 @@
 //! The tables that compare the sweeps of several scenarios.
 //!
-//! A run's seed depends only on its point and replicate, so all scenarios get the same seeds. Differences are computed
-//! between runs with the same seed (common random numbers).
+//! A run's seed depends only on its point and replicate, so all scenarios get the same seeds.
+//! Differences are computed between runs with the same seed (common random numbers).
 
 use std::collections::BTreeMap;
 use std::iter::once;
@@ -13,7 +13,8 @@ use viz::results::{Comparison, SampledPoint};
 
 use crate::output::sweep_table::{format_fit, format_interval, format_value, render_table};
 
-/// Formats the means of each series, their paired differences from the first series, the fits and the notes.
+/// Formats the means of each series, their paired differences from the first series, the fits and
+/// the notes.
 pub fn format_comparison(comparison: &Comparison) -> String {
     let Comparison { panel, x: (x, x_unit), y: (y, unit), series, notes } = comparison;
     let Some(((baseline_name, baseline), others)) = series.split_first() else {

@@ -47,7 +47,8 @@ AXIS gives the values of a parameter, in one of these forms:
 If the scenario file already varies a parameter, `-s` replaces its values. Parameters set with `-p` stay fixed.
 Sweeps are resumable: repeating the command reuses the completed runs, unless they came from another build.")]
 pub struct SweepArgs {
-    /// A scenario file, a built-in scenario, or `-` for standard input. Several scenarios are compared on the same seeds.
+    /// A scenario file, a built-in scenario, or `-` for standard input. Several scenarios are
+    /// compared on the same seeds.
     #[arg(required = true, value_name = "FILE")]
     pub files: Vec<PathBuf>,
     /// Vary a parameter: `-s n=4,8,16..=64`
@@ -78,10 +79,12 @@ pub struct SweepArgs {
     /// Execute only the run with this id
     #[arg(long, value_name = "ID", conflicts_with = "only")]
     pub run: Option<String>,
-    /// Execute only the runs listed in this file (`-` for standard input). Each line starts with a run id.
+    /// Execute only the runs listed in this file (`-` for standard input). Each line starts with a
+    /// run id.
     #[arg(long, value_name = "FILE")]
     pub only: Option<PathBuf>,
-    /// Run one shard: `3/8`, or `auto` to detect it from Slurm, HyperQueue, Kubernetes, PBS, Grid Engine or MPI
+    /// Run one shard: `3/8`, or `auto` to detect it from Slurm, HyperQueue, Kubernetes, PBS, Grid
+    /// Engine or MPI
     #[arg(long, value_name = "I/N|auto")]
     pub shard: Option<String>,
     /// Total number of shards, if the scheduler does not provide it
@@ -144,8 +147,8 @@ pub fn sweep(
     Ok(exit)
 }
 
-/// Runs the sweep of a scenario and its variants, and returns the directory of the results. If the scenario varies
-/// nothing, the sweep varies the number of nodes.
+/// Runs the sweep of a scenario and its variants, and returns the directory of the results. If the
+/// scenario varies nothing, the sweep varies the number of nodes.
 pub fn sweep_for_chart(
     out: Console,
     registry: &Registry,
@@ -270,7 +273,8 @@ impl<'a> Sweep<'a> {
         Ok(Sweep { out, registry, args, file: path, sources, plan, shard, dir })
     }
 
-    /// Executes the selected runs that have no result yet. Returns all results and the number of reused runs.
+    /// Executes the selected runs that have no result yet. Returns all results and the number of
+    /// reused runs.
     fn run_missing(&self, selected_indices: &[usize]) -> Result<(MergedSweep, usize), Error> {
         let (mut shard_file, completed) = self.open_shard_file(selected_indices)?;
         let id = |index: &usize| &self.plan.runs[*index].id;
@@ -285,8 +289,8 @@ impl<'a> Sweep<'a> {
             count => self.out.note(format_args!("note: repeating {count} runs from another build")),
         }
         let rows = self.execute(&mut shard_file, &pending_indices)?;
-        // If this process has just executed every run, use the rows in memory instead of reading the shard files.
-        // Parsing a row takes as long as a short run.
+        // If this process has just executed every run, use the rows in memory instead of reading
+        // the shard files. Parsing a row takes as long as a short run.
         let merged = match rows.len() == self.plan.runs.len() {
             true => MergedSweep {
                 description: self.plan.description.clone(),
@@ -373,7 +377,8 @@ impl<'a> Sweep<'a> {
     ) -> Result<(ShardFile, CompletedRuns), Error> {
         let Shard { index, count } = self.shard;
         let name = if self.args.run.is_some() || self.args.only.is_some() {
-            // The file name is derived from the selected runs, so repeating the command resumes the same file.
+            // The file name is derived from the selected runs, so repeating the command resumes the
+            // same file.
             let first = &self.plan.runs[selected_indices[0]].id;
             let last = &self.plan.runs[selected_indices[selected_indices.len() - 1]].id;
             format!("part-only-{first}-{last}-{}.jsonl", selected_indices.len())
@@ -453,7 +458,8 @@ impl<'a> Sweep<'a> {
         Ok(rows)
     }
 
-    /// Saves example runs for reports. An error only prints a note, because the sweep is complete without the examples.
+    /// Saves example runs for reports. An error only prints a note, because the sweep is complete
+    /// without the examples.
     fn save_examples(&self, rows: &[RunRow]) {
         let registry = self.registry.entries();
         let result = sweep::save_examples(&self.dir, &self.sources, &self.plan, registry, rows);

@@ -97,7 +97,8 @@ pub(super) fn check(
     let limit = SimTime::ZERO.after(stop.at);
     let is_stopped_early = parts.idle_since.is_none() && stopped_at < limit;
     if is_stopped_early {
-        // The simulation must cover the same period to be comparable, and counts could still have grown.
+        // The simulation must cover the same period to be comparable, and counts could still have
+        // grown.
         scenario.stop.at = stopped_at.since(SimTime::ZERO);
         scenario.stop.when = StopWhen::Quiescent;
         for part in &mut parts.parts {

@@ -9,7 +9,8 @@ use udp::peers::Peers;
 /// Returns the session keys of `node`, or `None` if the cluster has no keys.
 ///
 /// # Errors
-/// Fails if the peers have keys but no file is given, or if the file is unreadable or belongs to another node.
+/// Fails if the peers have keys but no file is given, or if the file is unreadable or belongs to
+/// another node.
 pub fn load_keys(
     node: NodeId,
     file: Option<&Path>,

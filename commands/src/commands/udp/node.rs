@@ -41,7 +41,8 @@ pub struct NodeArgs {
     /// Key file of this node, if the peers have keys
     #[arg(long, value_name = "FILE")]
     pub key: Option<PathBuf>,
-    /// Database for the node's persistent state. On the first start, add `--fresh` to create the database.
+    /// Database for the node's persistent state. On the first start, add `--fresh` to create the
+    /// database.
     #[arg(long, value_name = "FILE")]
     pub state: Option<PathBuf>,
     /// Start the node for the first time, with a new database

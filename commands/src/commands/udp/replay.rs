@@ -1,4 +1,5 @@
-//! `stormglass udp replay`: feeds the recorded inputs of a UDP run to the same protocol in the simulator.
+//! `stormglass udp replay`: feeds the recorded inputs of a UDP run to the same protocol in the
+//! simulator.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -163,7 +164,8 @@ fn replay_run(
         "{} {noun}: {inputs} inputs gave the same {outputs} outputs, byte for byte",
         recordings.len()
     );
-    // A killed node is part of a run, but a recording of all nodes must be complete to determine the verdict.
+    // A killed node is part of a run, but a recording of all nodes must be complete to determine
+    // the verdict.
     let is_partial = matches!(&recordings[..], [all] if all.contents.is_truncated);
     if is_partial {
         summary += "; the saved report is unverified, because the recording is incomplete";

@@ -27,8 +27,8 @@ pub struct FinishedRun<'a> {
     pub scenario: &'a Scenario,
     pub run: &'a Run,
     pub simulated: &'a Run,
-    /// Socket counters per process. Empty if `udp collect` assembled the run from separate recordings. Latencies are
-    /// then omitted, because the hosts' clocks may disagree.
+    /// Socket counters per process. Empty if `udp collect` assembled the run from separate
+    /// recordings. Latencies are then omitted, because the hosts' clocks may disagree.
     pub loop_stats: &'a [LoopStats],
     /// Description of the deployment, such as `4 nodes on 127.0.0.1, one process`.
     pub deployment: &'a str,
@@ -93,7 +93,8 @@ impl FinishedRun<'_> {
         saved.trace_error.map_or(Ok(saved.path), Err)
     }
 
-    /// Returns the report. If several runs are reported (`name_width` is set), a passing run is summarized in one line.
+    /// Returns the report. If several runs are reported (`name_width` is set), a passing run is
+    /// summarized in one line.
     pub fn render(&self, out: Console, name_width: Option<usize>) -> String {
         let name = if name_width.is_some() {
             shell_quote(&self.runs_dir.join(self.id).to_string_lossy())
@@ -127,8 +128,8 @@ impl FinishedRun<'_> {
         text
     }
 
-    /// Returns the measured message latencies. The histogram is empty if the nodes may have run on hosts with different
-    /// clocks.
+    /// Returns the measured message latencies. The histogram is empty if the nodes may have run on
+    /// hosts with different clocks.
     fn latencies(&self) -> Histogram {
         let clocks_agree = !self.loop_stats.is_empty();
         latencies(if clocks_agree { self.run.trace.as_ref() } else { None })
@@ -157,7 +158,8 @@ impl FinishedRun<'_> {
         }
         let real = self.latencies();
         let simulated = latencies(self.simulated.trace.as_ref());
-        // Collected runs have no message latencies, because their clocks are less precise than a typical latency.
+        // Collected runs have no message latencies, because their clocks are less precise than a
+        // typical latency.
         if self.loop_stats.is_empty() {
             return text;
         }

@@ -67,7 +67,8 @@ pub struct UdpRunArgs {
     pub allow_empty: bool,
 }
 
-/// If a run is expected to take at least this many seconds, its duration is printed before it starts.
+/// If a run is expected to take at least this many seconds, its duration is printed before it
+/// starts.
 const LONG_RUN_SECONDS: u64 = 3;
 
 /// Runs scenarios on real sockets.

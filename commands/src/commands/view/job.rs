@@ -1,4 +1,5 @@
-//! One request of the playground. It runs in a child process, so that even an endless handler can be canceled.
+//! One request of the playground. It runs in a child process, so that even an endless handler can
+//! be canceled.
 
 use std::io::{self, BufRead, BufReader, Write};
 use std::path::Path;
@@ -30,7 +31,8 @@ pub struct Job {
 }
 
 impl Job {
-    /// Starts `executable` for a `request`, which is one line. `file` is the scenario that the user named.
+    /// Starts `executable` for a `request`, which is one line. `file` is the scenario that the user
+    /// named.
     pub fn start(
         executable: &Path,
         received: Trust,

@@ -1,7 +1,8 @@
 //! `stormglass view --live`: serves the playground on the loopback interface.
 //!
-//! Every path starts with a random token. Below it, `GET file` returns the watched scenario, `POST jobs` starts a
-//! [`Job`] and returns its number, `POST jobs/N` polls that job, and `DELETE jobs/N` ends it.
+//! Every path starts with a random token. Below it, `GET file` returns the watched scenario,
+//! `POST jobs` starts a [`Job`] and returns its number, `POST jobs/N` polls that job, and
+//! `DELETE jobs/N` ends it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read};
@@ -126,7 +127,8 @@ impl LiveServer {
             .expect("the headers should be valid")
     }
 
-    /// Returns the files of code that the variants of a scenario name, and the files of the same type next to them.
+    /// Returns the files of code that the variants of a scenario name, and the files of the same
+    /// type next to them.
     fn code_files(&self, scenario: &Path) -> BTreeSet<PathBuf> {
         let mut sources = format::library_sources(&self.registry);
         // Without a permit, the parser lists the files instead of loading them.
@@ -153,7 +155,8 @@ impl LiveServer {
         BTreeSet::from_iter(unloaded_files).into_iter().flat_map(siblings).collect()
     }
 
-    /// Returns the path after the token, unless the request comes from another site. The host reveals DNS rebinding.
+    /// Returns the path after the token, unless the request comes from another site. The host
+    /// reveals DNS rebinding.
     fn authorized_path(&self, request: &Request<Body>) -> Option<String> {
         let headers = request.headers();
         let address = self.address;
@@ -168,7 +171,8 @@ impl LiveServer {
     fn route(&self, request: &mut Request<Body>, path: &str) -> io::Result<String> {
         match (request.method().as_str(), path.split_once('/').unwrap_or((path, ""))) {
             ("GET", ("file", "")) => {
-                // An editor may replace the file in several steps, so a failed read is not an error.
+                // An editor may replace the file in several steps, so a failed read is not an
+                // error.
                 let file = self.file.as_ref().and_then(|it| {
                     Some(json!({
                         "path": it.to_string_lossy(),

@@ -28,7 +28,8 @@ use crate::saved::viewer::{Part, load_run};
 /// Arguments of `stormglass view`.
 #[derive(Clone, Debug, Args)]
 pub struct ViewArgs {
-    /// Scenarios to run, saved runs, bundles, sweeps, a directory of runs, or `latest`. Two runs are shown side by side, and sweeps share their axes.
+    /// Scenarios to run, saved runs, bundles, sweeps, a directory of runs, or `latest`. Two runs
+    /// are shown side by side, and sweeps share their axes.
     #[arg(default_value = "latest")]
     pub run: Vec<String>,
     /// Serve the playground on this machine. It reruns SCENARIO whenever that file changes.
@@ -40,7 +41,8 @@ pub struct ViewArgs {
     /// Metrics to plot over time in the viewer, such as `throughput` or `p99(call_latency)`
     #[arg(long, value_name = "METRIC")]
     pub over_time: Vec<String>,
-    /// Open the run at this time. Of a long run, the page holds the events around it [default: the failure]
+    /// Open the run at this time. Of a long run, the page holds the events around it [default: the
+    /// failure]
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     pub at: Option<SimDuration>,
     /// Output file [default: `view.html` in the directory of the first argument]
@@ -139,7 +141,8 @@ fn render_traces(
     Ok((render_html(&viewer_data), output))
 }
 
-/// Returns the path of the page. By default, it is in the first of the arguments' directories, `dirs`.
+/// Returns the path of the page. By default, it is in the first of the arguments' directories,
+/// `dirs`.
 fn output_path(args: &ViewArgs, dirs: &[PathBuf]) -> OutputPath {
     let (None, [name, ..], [first, others @ ..]) = (&args.output, &args.run[..], dirs) else {
         return OutputPath::named_or(args.output.as_deref(), "view.html");

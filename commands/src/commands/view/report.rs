@@ -26,8 +26,9 @@ const VIEWER_DIR: &str = "view.runs";
 /// Runs with more events than this get no trace viewer.
 const MAX_EVENTS: f64 = 50_000.0;
 
-/// Renders the charts of sweeps, and writes the viewers that the page at `output` links to. By default, the cost is
-/// followed by the link overhead, the communication steps and the bytes, if the sweeps have them.
+/// Renders the charts of sweeps, and writes the viewers that the page at `output` links to. By
+/// default, the cost is followed by the link overhead, the communication steps and the bytes, if
+/// the sweeps have them.
 pub fn render_sweeps(
     out: Console,
     registry: &Registry,
@@ -73,7 +74,8 @@ pub fn render_sweeps(
     ))
 }
 
-/// Renders the table of the runs in `dir`, and writes the viewers that the page at `output` links to.
+/// Renders the table of the runs in `dir`, and writes the viewers that the page at `output` links
+/// to.
 pub fn render_runs(
     out: Console,
     registry: &Registry,

@@ -23,8 +23,8 @@ pub fn is_runs_directory(dir: &Path) -> bool {
     dir.join(INDEX).is_file()
 }
 
-/// Lists the runs in `root`, newest first. For each run with at most `max_events` events, writes a trace viewer to
-/// `viewer_dir` and links to it under `link_prefix`.
+/// Lists the runs in `root`, newest first. For each run with at most `max_events` events, writes a
+/// trace viewer to `viewer_dir` and links to it under `link_prefix`.
 pub fn index_runs(
     out: Console,
     registry: &Registry,

@@ -1,5 +1,5 @@
-//! Flooding uniform consensus, stacked on best-effort multicast and a perfect failure detector (Cachin, Guerraoui and
-//! Rodrigues, Algorithm 5.3).
+//! Flooding uniform consensus, stacked on best-effort multicast and a perfect failure detector
+//! (Cachin, Guerraoui and Rodrigues, Algorithm 5.3).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -99,7 +99,8 @@ impl Flooding {
 #[derive(Clone, Debug, Settings)]
 #[marks(stormglass::detectors::PROCESS_DETECTED)]
 pub struct Protocol0 {
-    /// Number of rounds. With as many rounds as nodes, the protocol tolerates any number of crashes.
+    /// Number of rounds. With as many rounds as nodes, the protocol tolerates any number of
+    /// crashes.
     #[setting(default = 3, range = 1..=100)]
     rounds: u32,
     /// Period of the failure detector. It must exceed a round trip.

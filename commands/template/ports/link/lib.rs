@@ -1,4 +1,5 @@
-//! A reliable link over a fair-loss link: the sender retransmits each message until it is acknowledged.
+//! A reliable link over a fair-loss link: the sender retransmits each message until it is
+//! acknowledged.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,7 +1,7 @@
 //! The txn-list-append workload, with the whole database as one value in lin-kv.
 //!
-//! With `--bug`, a read-only transaction uses the last database that this node saw. The result is serializable, but not
-//! strictly serializable.
+//! With `--bug`, a read-only transaction uses the last database that this node saw. The result is
+//! serializable, but not strictly serializable.
 
 use std::collections::BTreeMap;
 use std::error::Error;

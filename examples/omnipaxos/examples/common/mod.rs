@@ -77,7 +77,8 @@ impl Cluster {
         }
     }
 
-    /// Delivers the messages that are queued now, but not the responses. Returns whether there were any.
+    /// Delivers the messages that are queued now, but not the responses. Returns whether there were
+    /// any.
     pub fn step(&mut self) -> bool {
         let mut messages = Vec::new();
         for server in &mut self.servers {

@@ -1,4 +1,5 @@
-//! An ordinary tokio service: a durable set that writes to all replicas and reads from one. Usage: replicated-set HOST...
+//! An ordinary tokio service: a durable set that writes to all replicas and reads from one. Usage:
+//! replicated-set HOST...
 
 use std::env;
 use std::error::Error;

@@ -7,11 +7,11 @@ use super::SequentialSpec;
 use super::history::{History, Operation, PendingCount, Response};
 use super::search::{Goal, PossibleState, Search, SearchResult, StepBudget};
 
-/// The first illegal response is found by binary search. Each probe of that search may use the remaining steps divided
-/// by this number.
+/// The first illegal response is found by binary search. Each probe of that search may use the
+/// remaining steps divided by this number.
 const PROBE_BUDGET_DIVISOR: u64 = 3;
-/// The base step budget for finding legal replies. These replies appear only in the violation message and do not affect
-/// the verdict.
+/// The base step budget for finding legal replies. These replies appear only in the violation
+/// message and do not affect the verdict.
 const LEGAL_REPLY_STEPS: u64 = 10_000;
 /// The additional step budget per call for finding legal replies.
 const LEGAL_REPLY_STEPS_PER_CALL: u64 = 1_000;
@@ -21,7 +21,8 @@ const CANDIDATE_REPLIES_MAX: usize = 16;
 const COMPACTION_STEPS: u64 = 256;
 /// The additional step budget per call and initial state for finding all final states.
 const COMPACTION_STEPS_PER_CALL: u64 = 8;
-/// The maximum number of final states that may replace a history. If there are more, the history is kept.
+/// The maximum number of final states that may replace a history. If there are more, the history is
+/// kept.
 const FINAL_STATES_MAX: usize = 64;
 
 /// The result of a linearizability check.
@@ -35,8 +36,8 @@ pub enum Verdict<R> {
     Inconclusive,
 }
 
-/// The first response that makes a history non-linearizable. The prefix of the history before this response is
-/// linearizable.
+/// The first response that makes a history non-linearizable. The prefix of the history before this
+/// response is linearizable.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct IllegalResponse<R> {
     /// The index of the operation in the history.
@@ -53,7 +54,8 @@ pub fn check<S: SequentialSpec>(history: &[Operation<S>], steps: u64) -> Verdict
     check_within(history, steps, u64::MAX)
 }
 
-/// Like [`check`], but returns [`Verdict::Inconclusive`] if the search needs more than about `memory` bytes.
+/// Like [`check`], but returns [`Verdict::Inconclusive`] if the search needs more than about
+/// `memory` bytes.
 #[must_use]
 pub fn check_within<S: SequentialSpec>(
     history: &[Operation<S>],
@@ -95,7 +97,8 @@ impl<S: SequentialSpec> InitialConditions<S> {
         }
     }
 
-    /// Returns the initial conditions for the operations that follow `history`, which must have no calls in flight.
+    /// Returns the initial conditions for the operations that follow `history`, which must have no
+    /// calls in flight.
     ///
     /// Returns `None` if the search exceeds a small step budget or finds too many final states.
     ///
@@ -126,8 +129,8 @@ impl<S: SequentialSpec> InitialConditions<S> {
         }
     }
 
-    /// Removes the pending operations that have taken effect in every possible state. Then removes the groups that have
-    /// become empty.
+    /// Removes the pending operations that have taken effect in every possible state. Then removes
+    /// the groups that have become empty.
     fn drop_used(&mut self) {
         for (index, pending) in self.pending.iter_mut().enumerate() {
             let used = self.possible.iter().map(|possible| possible.used[index]);
@@ -156,11 +159,13 @@ impl<S: SequentialSpec> InitialConditions<S> {
         Search::new(&history).explore(&self.possible, Goal::One, steps)
     }
 
-    /// Finds the first illegal response of a non-linearizable history by binary search over its prefixes.
+    /// Finds the first illegal response of a non-linearizable history by binary search over its
+    /// prefixes.
     ///
-    /// The prefix before time `furthest` is linearizable, so the first illegal response occurs at `furthest` or later.
-    /// It usually occurs exactly at `furthest`, so that time is probed first. If a probe runs out of steps, its prefix
-    /// counts as non-linearizable, so the reported response may precede the actual first illegal one.
+    /// The prefix before time `furthest` is linearizable, so the first illegal response occurs at
+    /// `furthest` or later. It usually occurs exactly at `furthest`, so that time is probed first.
+    /// If a probe runs out of steps, its prefix counts as non-linearizable, so the reported
+    /// response may precede the actual first illegal one.
     fn first_illegal_response(
         &self,
         history: &[Operation<S>],
@@ -194,8 +199,8 @@ impl<S: SequentialSpec> InitialConditions<S> {
         IllegalResponse { index, legal_replies }
     }
 
-    /// Returns alternative replies for the operation at `index`. Each of them would make the history linearizable up to
-    /// time `until`.
+    /// Returns alternative replies for the operation at `index`. Each of them would make the
+    /// history linearizable up to time `until`.
     fn legal_replies(
         &self,
         history: &[Operation<S>],

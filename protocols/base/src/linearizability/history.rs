@@ -1,4 +1,5 @@
-//! Histories: the invocations and responses of the operations on one object (Herlihy and Wing 1990).
+//! Histories: the invocations and responses of the operations on one object (Herlihy and Wing
+//! 1990).
 
 use alloc::collections::BTreeMap;
 use alloc::vec;
@@ -15,9 +16,9 @@ pub struct Operation<S: SequentialSpec> {
     pub invoked_at: u64,
     /// The response, if one is known.
     pub response: Response<S::Reply>,
-    /// An estimate of the linearization point, or [`Self::NO_HINT`] if there is none. The search first tries to
-    /// linearize the operation at the estimated time. The hint affects only the speed of the search, not whether the
-    /// history is linearizable.
+    /// An estimate of the linearization point, or [`Self::NO_HINT`] if there is none. The search
+    /// first tries to linearize the operation at the estimated time. The hint affects only the
+    /// speed of the search, not whether the history is linearizable.
     pub hint: u64,
 }
 
@@ -26,7 +27,8 @@ pub struct Operation<S: SequentialSpec> {
 pub enum Response<R> {
     /// The call returned this reply at this time.
     Returned(u64, R),
-    /// No response is known. The call may take effect at any time after its invocation, or not at all.
+    /// No response is known. The call may take effect at any time after its invocation, or not at
+    /// all.
     Pending,
     /// The call is known not to have taken effect.
     NotExecuted,
@@ -37,8 +39,8 @@ impl<S: SequentialSpec> Operation<S> {
     pub const NO_HINT: u64 = u64::MAX;
 }
 
-/// Pending operations that have the same request and were invoked before the history starts. They are interchangeable,
-/// so only their count is stored.
+/// Pending operations that have the same request and were invoked before the history starts. They
+/// are interchangeable, so only their count is stored.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct PendingCount<Q> {
     pub(super) request: Q,
@@ -62,8 +64,8 @@ pub(super) struct Returned<'a, S: SequentialSpec> {
     pub(super) reply: &'a S::Reply,
 }
 
-/// The pending operations that have the same request. The search uses them in invocation order, because an earlier one
-/// can be linearized wherever a later one can.
+/// The pending operations that have the same request. The search uses them in invocation order,
+/// because an earlier one can be linearized wherever a later one can.
 pub(super) struct PendingGroup<'a, Q> {
     pub(super) request: &'a Q,
     /// The invocation times, in ascending order. Operations from before the history have time 0.
@@ -72,8 +74,8 @@ pub(super) struct PendingGroup<'a, Q> {
 }
 
 impl<'a, S: SequentialSpec> History<'a, S> {
-    /// Builds the prefix of a history up to time `until`. The `operations` must be in invocation order. `earlier` lists
-    /// the pending operations from before the history.
+    /// Builds the prefix of a history up to time `until`. The `operations` must be in invocation
+    /// order. `earlier` lists the pending operations from before the history.
     pub(super) fn new(
         earlier: &'a [PendingCount<S::Request>],
         operations: &'a [Operation<S>],
@@ -129,13 +131,14 @@ impl<Q: Clone> PendingGroup<'_, Q> {
         }
     }
 
-    /// Skips the first `used` operations and returns the invocation time of the next one. Returns `None` if no
-    /// operation remains.
+    /// Skips the first `used` operations and returns the invocation time of the next one. Returns
+    /// `None` if no operation remains.
     pub(super) fn invoked_at(&self, used: u32) -> Option<u64> {
         self.invoked_at.get(used as usize).copied()
     }
 
-    /// Returns the first linearization point hint later than `after`, or `u64::MAX` if there is none.
+    /// Returns the first linearization point hint later than `after`, or `u64::MAX` if there is
+    /// none.
     pub(super) fn hint(&self, after: u64) -> u64 {
         let next = self.hints.partition_point(|hint| *hint <= after);
         self.hints.get(next).copied().unwrap_or(u64::MAX)

@@ -19,27 +19,28 @@ use super::{IllegalResponse, Operation, Response, SequentialSpec, Verdict};
 pub const STEPS: u64 = 2_000_000;
 /// The additional step budget per call.
 pub const STEPS_PER_CALL: u64 = 8;
-/// The maximum total length of the retained histories. If they grow longer, the result is inconclusive.
+/// The maximum total length of the retained histories. If they grow longer, the result is
+/// inconclusive.
 const RETAINED_CALLS_MAX: usize = 1 << 18;
 /// The maximum number of legal replies that a violation message lists.
 const LISTED_REPLIES_MAX: usize = 4;
 
-/// A checker for linearizability: each call appears to take effect at a single instant between its invocation and its
-/// response (Herlihy and Wing 1990).
+/// A checker for linearizability: each call appears to take effect at a single instant between its
+/// invocation and its response (Herlihy and Wing 1990).
 ///
-/// Calls are identified by keys of type `K`. A *pending* call may take effect at any time after its invocation, or not
-/// at all.
+/// Calls are identified by keys of type `K`. A *pending* call may take effect at any time after its
+/// invocation, or not at all.
 ///
-/// Each object ([`SequentialSpec::object_id`]) is checked separately, because a history is linearizable if the history of each
-/// object is (locality). Whenever an object has no calls in flight, the checker compacts its history into the set of
-/// possible final states. If that is too expensive, the checker keeps the history and checks it later, at the latest
-/// when the run ends.
+/// Each object ([`SequentialSpec::object_id`]) is checked separately, because a history is
+/// linearizable if the history of each object is (locality). Whenever an object has no calls in
+/// flight, the checker compacts its history into the set of possible final states. If that is too
+/// expensive, the checker keeps the history and checks it later, at the latest when the run ends.
 ///
-/// The search has a budget of [`STEPS`] steps plus [`STEPS_PER_CALL`] per call. If it exhausts the budget, the result
-/// is inconclusive.
+/// The search has a budget of [`STEPS`] steps plus [`STEPS_PER_CALL`] per call. If it exhausts the
+/// budget, the result is inconclusive.
 ///
-/// Replies must depend only on the preceding requests, so [time-dependent](SequentialSpec::is_time_dependent) calls are not
-/// checked.
+/// Replies must depend only on the preceding requests, so
+/// [time-dependent](SequentialSpec::is_time_dependent) calls are not checked.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct OnlineChecker<S: SequentialSpec, K> {
     objects: BTreeMap<u64, Object<S, K>>,
@@ -62,7 +63,8 @@ struct Object<S: SequentialSpec, K> {
     /// The metadata of each operation, at the same index as in `history`.
     calls: Vec<Call<K>>,
     in_flight: usize,
-    /// The minimum history length for the next compaction. A failed compaction sets it to twice the current length.
+    /// The minimum history length for the next compaction. A failed compaction sets it to twice the
+    /// current length.
     compaction_threshold: usize,
 }
 
@@ -75,8 +77,8 @@ struct Call<K> {
     search_memory: SearchMemory,
 }
 
-/// The memory that the search will need for a retained call. The engine estimates the size of a checker from the bytes
-/// that it hashes, and the search is not part of the checker's state.
+/// The memory that the search will need for a retained call. The engine estimates the size of a
+/// checker from the bytes that it hashes, and the search is not part of the checker's state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct SearchMemory;
 
@@ -164,8 +166,8 @@ impl<S: SequentialSpec, K: CallKey> OnlineChecker<S, K> {
         self.objects.values().map(Object::entries).sum::<usize>() + self.unresolved.len()
     }
 
-    /// Adds a call to the history of its object as a pending operation. Does nothing if the call is already in the
-    /// history or is time-dependent.
+    /// Adds a call to the history of its object as a pending operation. Does nothing if the call is
+    /// already in the history or is time-dependent.
     fn add(&mut self, moment: Moment, key: K, request: &S::Request, in_flight: bool) {
         if self.gave_up || self.unresolved.contains_key(&key) || S::is_time_dependent(request) {
             return;
@@ -219,7 +221,8 @@ impl<S: SequentialSpec, K: CallKey> OnlineChecker<S, K> {
         Ok(())
     }
 
-    /// Records that a call probably takes effect now, which speeds up the search. Returns whether the call is unresolved.
+    /// Records that a call probably takes effect now, which speeds up the search. Returns whether
+    /// the call is unresolved.
     pub fn hint(&mut self, key: K) -> bool {
         let Some((object_id, index)) = self.unresolved.get(&key) else {
             return false;
@@ -232,8 +235,8 @@ impl<S: SequentialSpec, K: CallKey> OnlineChecker<S, K> {
         true
     }
 
-    /// Tries to replace the object's history with its possible final states, provided that no call on the object is in
-    /// flight.
+    /// Tries to replace the object's history with its possible final states, provided that no call
+    /// on the object is in flight.
     fn compact(&mut self, object_id: u64) -> Result<(), Violation> {
         let object =
             self.objects.get_mut(&object_id).expect("the object of an ended call should exist");

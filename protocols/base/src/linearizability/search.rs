@@ -1,4 +1,5 @@
-//! The search for a linearization: the algorithm of Wing and Gong (1993) with the memoization of Lowe (2017).
+//! The search for a linearization: the algorithm of Wing and Gong (1993) with the memoization of
+//! Lowe (2017).
 //!
 //! ```text
 //! search(H, s):                          H is the remaining history, s is the current state
@@ -8,23 +9,26 @@
 //!         if that is the reply that o returned, and (H - o, s') is new: search(H - o, s')
 //! ```
 //!
-//! A *configuration* is a state together with the set of operations linearized so far. The rest of the search does not
-//! depend on the order of those operations, so each configuration is explored once. Histories are long, so the search
-//! uses an explicit stack instead of recursion.
+//! A *configuration* is a state together with the set of operations linearized so far. The rest of
+//! the search does not depend on the order of those operations, so each configuration is explored
+//! once. Histories are long, so the search uses an explicit stack instead of recursion.
 //!
-//! If a minimal operation is a read or a rejected request, and it produces its recorded reply, it is always safe to
-//! linearize it next. The search then tries no alternatives. The shortcut is not safe for a write that happens to leave
-//! the state unchanged, because the only valid order may place that write after a different write.
+//! If a minimal operation is a read or a rejected request, and it produces its recorded reply, it
+//! is always safe to linearize it next. The search then tries no alternatives. The shortcut is not
+//! safe for a write that happens to leave the state unchanged, because the only valid order may
+//! place that write after a different write.
 //!
-//! A pending operation may or may not have taken effect. The search applies one only before a completed operation, and
-//! only if it changes the state. If two paths reach the same state and the first uses a subset of the second's pending
-//! operations, only the first is explored. When no order produces the next reply, many configurations differ only in
-//! their pending operations. The search therefore uses iterative deepening: it allows at most one pending operation
-//! before each completed one, then two, then four, and finally any number.
+//! A pending operation may or may not have taken effect. The search applies one only before a
+//! completed operation, and only if it changes the state. If two paths reach the same state and the
+//! first uses a subset of the second's pending operations, only the first is explored. When no
+//! order produces the next reply, many configurations differ only in their pending operations. The
+//! search therefore uses iterative deepening: it allows at most one pending operation before each
+//! completed one, then two, then four, and finally any number.
 //!
-//! If no linearization exists, there are often too many subsets of pending operations to try. The search therefore also
-//! solves a relaxed problem, in which a pending operation may take effect several times and only the total count is
-//! bounded. If the relaxed problem has no solution, the history is not linearizable.
+//! If no linearization exists, there are often too many subsets of pending operations to try. The
+//! search therefore also solves a relaxed problem, in which a pending operation may take effect
+//! several times and only the total count is bounded. If the relaxed problem has no solution, the
+//! history is not linearizable.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::rc::Rc;
@@ -37,18 +41,19 @@ use kernel::time::LocalTime;
 use super::SequentialSpec;
 use super::history::History;
 
-/// The maximum number of pending-operation sets to memoize per configuration. If a set is not memoized, the search may
-/// repeat work, but its result is still correct.
+/// The maximum number of pending-operation sets to memoize per configuration. If a set is not
+/// memoized, the search may repeat work, but its result is still correct.
 const MEMO_ENTRIES_MAX: usize = 16;
 
 /// The estimated size in bytes of a memoized configuration or a stack level, excluding its state.
 const CONFIGURATION_BYTES: u64 = 384;
-/// The number of levels at the top of the stack that keep their minimal operations. The others recompute them after
-/// backtracking, so that memory does not grow with the product of length and concurrency.
+/// The number of levels at the top of the stack that keep their minimal operations. The others
+/// recompute them after backtracking, so that memory does not grow with the product of length and
+/// concurrency.
 const LEVELS_CACHED: usize = 64;
 
-/// A possible state of an object. For each group of pending operations, `used` counts the operations that were applied
-/// to reach the state.
+/// A possible state of an object. For each group of pending operations, `used` counts the
+/// operations that were applied to reach the state.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct PossibleState<S: SequentialSpec> {
     pub(super) state: S::State,
@@ -69,13 +74,15 @@ pub(super) enum Goal {
 pub(super) enum SearchResult<S: SequentialSpec> {
     /// The history is linearizable. The linearizations that were found end in these states.
     Linearizable(Vec<PossibleState<S>>),
-    /// The history is not linearizable. Holds the time of the furthest response that the search reached.
+    /// The history is not linearizable. Holds the time of the furthest response that the search
+    /// reached.
     NotLinearizable(u64),
     /// The search exhausted its step or memory budget.
     Inconclusive,
 }
 
-/// The remaining and consumed budget of a search. One step tries one operation in one configuration.
+/// The remaining and consumed budget of a search. One step tries one operation in one
+/// configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct StepBudget {
     pub(super) remaining: u64,
@@ -98,7 +105,8 @@ impl StepBudget {
         true
     }
 
-    /// Runs `work` with at most `limit` of the remaining steps, and deducts the steps that it takes.
+    /// Runs `work` with at most `limit` of the remaining steps, and deducts the steps that it
+    /// takes.
     pub(super) fn with_limit<T>(
         &mut self,
         limit: u64,
@@ -120,19 +128,22 @@ type Used = Rc<[u32]>;
 pub(super) struct Search<'a, S: SequentialSpec> {
     history: &'a History<'a, S>,
     states: StateInterner<S>,
-    /// The search stack, with one level per completed operation in the current partial linearization.
+    /// The search stack, with one level per completed operation in the current partial
+    /// linearization.
     stack: Vec<Level>,
-    /// The explored configurations, each with the minimal sets of pending operations that reached it.
+    /// The explored configurations, each with the minimal sets of pending operations that reached
+    /// it.
     seen: BTreeMap<(u32, Rc<Linearized>), Vec<Used>>,
     final_states: Vec<(u32, Used)>,
-    /// The time of the furthest response that the search has reached. Some partial linearization produces all earlier
-    /// replies.
+    /// The time of the furthest response that the search has reached. Some partial linearization
+    /// produces all earlier replies.
     furthest: u64,
     /// The restriction on pending operations in the current pass.
     mode: SearchMode,
     /// Whether the current pass skipped a branch because of its depth bound.
     pruned: bool,
-    /// The index of a completed operation whose alternative replies are collected in `alternative_replies`.
+    /// The index of a completed operation whose alternative replies are collected in
+    /// `alternative_replies`.
     watched: Option<usize>,
     pub(super) alternative_replies: Vec<S::Reply>,
 }
@@ -140,8 +151,9 @@ pub(super) struct Search<'a, S: SequentialSpec> {
 /// The restriction on pending operations in one pass of the search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum SearchMode {
-    /// Between two completed operations, the search may deviate from the hints at most this many times. Applying a
-    /// pending operation that has no matching hint is a deviation, and so is skipping one that has.
+    /// Between two completed operations, the search may deviate from the hints at most this many
+    /// times. Applying a pending operation that has no matching hint is a deviation, and so is
+    /// skipping one that has.
     Bounded(u32),
     /// A pending operation may take effect several times.
     Relaxed,
@@ -149,17 +161,18 @@ enum SearchMode {
     Exhaustive,
 }
 
-/// A level of the depth-first search, which covers all partial linearizations with the same set of completed
-/// operations.
+/// A level of the depth-first search, which covers all partial linearizations with the same set of
+/// completed operations.
 struct Level {
     linearized: Rc<Linearized>,
-    /// The minimal operations among the remaining completed ones, sorted by hint. Reads come first if hints are equal
-    /// or missing.
+    /// The minimal operations among the remaining completed ones, sorted by hint. Reads come first
+    /// if hints are equal or missing.
     minimal: Vec<usize>,
-    /// The earliest response time among the minimal operations. The operation with that response must precede all
-    /// operations that were invoked after this time.
+    /// The earliest response time among the minimal operations. The operation with that response
+    /// must precede all operations that were invoked after this time.
     horizon: u64,
-    /// The earliest hint of a minimal operation. Pending operations with earlier hints are tried first.
+    /// The earliest hint of a minimal operation. Pending operations with earlier hints are tried
+    /// first.
     earliest_hint: u64,
     /// The stack of configurations that are being explored.
     expansions: Vec<Expansion>,
@@ -182,7 +195,8 @@ struct Configuration {
 /// A configuration and the operations that remain to be tried in it.
 struct Expansion {
     configuration: Configuration,
-    /// Whether a pending operation may still have a hint that precedes the next completed operation.
+    /// Whether a pending operation may still have a hint that precedes the next completed
+    /// operation.
     has_due: bool,
     /// The number of minimal operations tried so far.
     tried: usize,
@@ -222,8 +236,8 @@ impl<'a, S: SequentialSpec> Search<'a, S> {
         self
     }
 
-    /// Searches from each of the initial states. For [`Goal::One`], cheaper bounded and relaxed passes run before the
-    /// exhaustive one.
+    /// Searches from each of the initial states. For [`Goal::One`], cheaper bounded and relaxed
+    /// passes run before the exhaustive one.
     pub(super) fn explore(
         &mut self,
         starts: &[PossibleState<S>],
@@ -292,8 +306,8 @@ impl<'a, S: SequentialSpec> Search<'a, S> {
         SearchResult::Linearizable(self.final_states.drain(..).map(possible).collect())
     }
 
-    /// Tries one more operation at the top level, or backtracks. Returns `false` if the step or memory budget is
-    /// exhausted.
+    /// Tries one more operation at the top level, or backtracks. Returns `false` if the step or
+    /// memory budget is exhausted.
     fn advance(&mut self, steps: &mut StepBudget) -> bool {
         let Some(level) = self.stack.last_mut() else {
             return true;
@@ -322,7 +336,8 @@ impl<'a, S: SequentialSpec> Search<'a, S> {
         true
     }
 
-    /// Applies a completed operation, and descends one level if the operation produces its recorded reply.
+    /// Applies a completed operation, and descends one level if the operation produces its recorded
+    /// reply.
     fn linearize(&mut self, mut configuration: Configuration, index: usize) {
         let returned = &self.history.returned[index];
         let mut state = self.states.get(configuration.state).clone();
@@ -352,8 +367,9 @@ impl<'a, S: SequentialSpec> Search<'a, S> {
         }
     }
 
-    /// Applies a pending operation. If the state changes, the result is another configuration at the same level. That
-    /// configuration is explored immediately if `first` is set, and queued otherwise.
+    /// Applies a pending operation. If the state changes, the result is another configuration at
+    /// the same level. That configuration is explored immediately if `first` is set, and queued
+    /// otherwise.
     fn apply_pending(&mut self, mut configuration: Configuration, group: usize, first: bool) {
         let before = self.states.get(configuration.state);
         let mut state = before.clone();
@@ -375,8 +391,8 @@ impl<'a, S: SequentialSpec> Search<'a, S> {
         }
     }
 
-    /// Pushes a new level for the configuration, or records a final state if the linearization is complete. Skips
-    /// configurations that were already explored.
+    /// Pushes a new level for the configuration, or records a final state if the linearization is
+    /// complete. Skips configurations that were already explored.
     fn enter(&mut self, linearized: Rc<Linearized>, configuration: Configuration) {
         if !is_new(&mut self.seen, &linearized, &configuration) {
             return;
@@ -401,8 +417,8 @@ impl<'a, S: SequentialSpec> Search<'a, S> {
     }
 }
 
-/// Memoizes the configuration and returns `true`. If the search has already reached the configuration with a subset of
-/// its pending operations, returns `false` instead.
+/// Memoizes the configuration and returns `true`. If the search has already reached the
+/// configuration with a subset of its pending operations, returns `false` instead.
 fn is_new(
     seen: &mut BTreeMap<(u32, Rc<Linearized>), Vec<Used>>,
     linearized: &Rc<Linearized>,
@@ -477,7 +493,8 @@ impl Level {
         });
     }
 
-    /// Returns the next operation to try and its configuration, or `None` if the expansion stack is exhausted.
+    /// Returns the next operation to try and its configuration, or `None` if the expansion stack is
+    /// exhausted.
     fn next<S: SequentialSpec>(
         &mut self,
         history: &History<'_, S>,
@@ -549,16 +566,16 @@ impl<S: SequentialSpec> StateInterner<S> {
         let number = u32::try_from(self.states.len())
             .expect("the step budget should bound the number of states");
         self.numbers.insert((digest, number));
-        // In memory, a short string takes about eleven times its encoded size, because it needs a header and a heap
-        // block.
+        // In memory, a short string takes about eleven times its encoded size, because it needs a
+        // header and a heap block.
         self.bytes += 128 + 12 * u64::from(size);
         self.states.push(state);
         number
     }
 }
 
-/// A bit set of the completed operations in a partial linearization. The first `full` 64-bit words are all ones and are
-/// not stored.
+/// A bit set of the completed operations in a partial linearization. The first `full` 64-bit words
+/// are all ones and are not stored.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct Linearized {
     full: usize,

@@ -11,8 +11,8 @@ use super::{Anomaly, Dependency, Evidence, Isolation};
 /// Maximum number of cycles among which the shortest is reported.
 const CANDIDATE_CYCLES: usize = 32;
 
-/// A graph whose first vertices are the transactions. Each other vertex stands for all of its successors, which keeps
-/// the number of edges linear.
+/// A graph whose first vertices are the transactions. Each other vertex stands for all of its
+/// successors, which keeps the number of edges linear.
 pub(super) struct Graph {
     pub level: Isolation,
     transactions: usize,
@@ -38,7 +38,8 @@ impl Graph {
         }
     }
 
-    /// Returns a vertex `v` such that `v + i` stands for `targets[i..]`, for each `i` up to the length.
+    /// Returns a vertex `v` such that `v + i` stands for `targets[i..]`, for each `i` up to the
+    /// length.
     pub fn add_suffixes(&mut self, targets: &[usize], dependency: Dependency) -> usize {
         let first = self.vertices;
         self.vertices += targets.len() + 1;
@@ -51,7 +52,8 @@ impl Graph {
 
     /// Returns a short cycle that the level forbids.
     pub fn find_cycle(&self) -> Option<Anomaly> {
-        // For snapshot isolation, an anti-dependency leads to a second copy of a transaction, which no other one leaves.
+        // For snapshot isolation, an anti-dependency leads to a second copy of a transaction, which
+        // no other one leaves.
         let copies = 1 + usize::from(self.level == Isolation::Snapshot);
         let graph = DiGraph::<(), Dependency, usize>::from_edges(self.edges.iter().flat_map(
             |&(from, to, dependency)| {

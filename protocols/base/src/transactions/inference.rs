@@ -8,7 +8,8 @@ use super::{
     Access, Anomaly, Datatype, Dependency, Evidence, Isolation, Outcome, Transaction, Verdict,
 };
 
-/// Maximum number of concurrent writes that are ordered after one update. The search for a serial order covers the others.
+/// Maximum number of concurrent writes that are ordered after one update. The search for a serial
+/// order covers the others.
 const CONCURRENT_WRITES_MAX: usize = 64;
 
 /// An error ends the check with its verdict.
@@ -35,7 +36,8 @@ pub(super) struct Key<'h> {
     /// The last value that each transaction wrote.
     pub installed: BTreeMap<usize, i64>,
     reads: Vec<Read<'h>>,
-    /// The transactions that read each version before their own writes. A version is identified by its last value.
+    /// The transactions that read each version before their own writes. A version is identified by
+    /// its last value.
     pub readers: BTreeMap<Option<i64>, Vec<usize>>,
 }
 
@@ -93,7 +95,8 @@ impl<'h> Inference<'h> {
 
     /// Indexes the steps of a transaction, and checks its reads against its own earlier steps.
     fn add_accesses(&mut self, index: usize) -> Checked {
-        // For each key: the values that a read must end with, and whether they are the whole result.
+        // For each key: the values that a read must end with, and whether they are the whole
+        // result.
         let mut expected: BTreeMap<u64, (Vec<i64>, bool)> = BTreeMap::new();
         for (step, (key, access)) in self.history[index].steps.iter().enumerate() {
             let accesses = self.keys.entry(*key).or_default();
@@ -199,7 +202,8 @@ impl<'h> Inference<'h> {
         }
     }
 
-    /// Checks that no two transactions updated the same version. Either order of their writes would close a cycle.
+    /// Checks that no two transactions updated the same version. Either order of their writes would
+    /// close a cycle.
     fn check_lost_updates(&self, key: u64, accesses: &Key<'_>) -> Checked {
         if self.graph.level >= Isolation::Snapshot {
             for readers in accesses.readers.values() {
@@ -274,7 +278,8 @@ impl<'h> Inference<'h> {
         Ok(())
     }
 
-    /// Adds the dependencies of a register. A write follows the initial state, and the version that its transaction read.
+    /// Adds the dependencies of a register. A write follows the initial state, and the version that
+    /// its transaction read.
     fn order_writes(&mut self, key: u64, accesses: &Key<'_>) {
         let writers = self.in_invocation_order(accesses.installed.keys().copied());
         let suffixes = self.graph.add_suffixes(&writers, Dependency::ReadWrite(key));
@@ -288,7 +293,8 @@ impl<'h> Inference<'h> {
             }
             let first_later = match version {
                 None => 0,
-                // With real-time order, a write also follows each version that a client had observed when the write began.
+                // With real-time order, a write also follows each version that a client had
+                // observed when the write began.
                 Some(value) if self.graph.level == Isolation::StrictSerializable => {
                     let observed_at = readers
                         .iter()

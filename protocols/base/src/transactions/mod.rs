@@ -1,8 +1,9 @@
 //! Checks the isolation level of a history of transactions on lists or registers.
 //!
-//! The anomalies are those of Adya (*Weak Consistency*, 1999, §3.2). The dependencies are inferred as in Elle (Kingsbury
-//! and Alvaro, *Elle: Inferring Isolation Anomalies from Experimental Observations*, 2020, §4), in O(n log n) time.
-//! Registers hide the order of their writes, so a bounded search for a serial order follows.
+//! The anomalies are those of Adya (*Weak Consistency*, 1999, §3.2). The dependencies are inferred
+//! as in Elle (Kingsbury and Alvaro, *Elle: Inferring Isolation Anomalies from Experimental
+//! Observations*, 2020, §4), in O(n log n) time. Registers hide the order of their writes, so a
+//! bounded search for a serial order follows.
 
 mod graph;
 mod inference;
@@ -158,7 +159,8 @@ impl Anomaly {
 pub enum Verdict {
     /// The history satisfies the level.
     Valid,
-    /// The known dependencies satisfy the level, which is all that Elle requires. See [`Verdict::LIMIT`].
+    /// The known dependencies satisfy the level, which is all that Elle requires. See
+    /// [`Verdict::LIMIT`].
     NoKnownAnomaly,
     /// The history violates the level.
     Invalid(Anomaly),
@@ -172,7 +174,8 @@ impl Verdict {
         "the order of some writes is unknown, so an anomaly among them may go undetected";
 }
 
-/// Checks a history. If the graph has several anomalies, reports one that violates the weakest level.
+/// Checks a history. If the graph has several anomalies, reports one that violates the weakest
+/// level.
 #[must_use]
 pub fn check(history: &[Transaction], datatype: Datatype, level: Isolation) -> Verdict {
     let infer = |level| Inference::new(history, datatype, level);
@@ -191,7 +194,8 @@ pub fn check(history: &[Transaction], datatype: Datatype, level: Isolation) -> V
     };
     // A stronger level has fewer orders to search.
     let mut stronger = levels.rev().filter(|it| *it > level && *it >= Isolation::Serializable);
-    // A write cycle on registers leaves no trace in the reads, so that the history can even appear serializable.
+    // A write cycle on registers leaves no trace in the reads, so that the history can even appear
+    // serializable.
     if level == Isolation::ReadUncommitted && datatype == Datatype::Register {
         Verdict::NoKnownAnomaly
     } else if inference.is_complete

@@ -1,7 +1,8 @@
 //! Searches for a serial order of transactions on registers (Biswas and Enea 2019, §4.1).
 //!
-//! A transaction can extend a prefix if its dependencies are in the prefix, and if it overwrites no version that a
-//! remaining transaction reads. The problem is NP-complete, so the search has a budget that is linear in the history.
+//! A transaction can extend a prefix if its dependencies are in the prefix, and if it overwrites no
+//! version that a remaining transaction reads. The problem is NP-complete, so the search has a
+//! budget that is linear in the history.
 
 use alloc::collections::BTreeSet;
 use alloc::vec;
@@ -18,7 +19,8 @@ const STEPS_PER_VERTEX: usize = 50;
 /// Maximum number of transactions in a report.
 const REPORTED_MAX: usize = 6;
 
-/// Whether a vertex has readers, its completion time and its index. Without readers, it blocks no other vertex.
+/// Whether a vertex has readers, its completion time and its index. Without readers, it blocks no
+/// other vertex.
 type Priority = (bool, u64, usize);
 
 #[derive(Clone, Default)]

@@ -17,7 +17,8 @@ fn apply<'s>(state: &'s mut State, (key, access): &(u64, Access), datatype: Data
     values
 }
 
-/// Generates transactions that sometimes read an old state, and that have unreliable outcomes and times.
+/// Generates transactions that sometimes read an old state, and that have unreliable outcomes and
+/// times.
 fn random_history(rng: &mut ChaCha8Rng, datatype: Datatype) -> Vec<Transaction> {
     let mut states = alloc::vec![State::default()];
     let mut value = 0;
@@ -49,7 +50,8 @@ fn random_history(rng: &mut ChaCha8Rng, datatype: Datatype) -> Vec<Transaction> 
     (0..5).map(transaction).collect()
 }
 
-/// Returns whether some order of the `remaining` transactions explains their reads, after the given states.
+/// Returns whether some order of the `remaining` transactions explains their reads, after the given
+/// states.
 fn is_legal(
     remaining: &[&Transaction],
     states: &[State],
@@ -122,7 +124,8 @@ fn read_uncommitted_on_registers_reports_its_limit() {
     );
 }
 
-/// All transactions use one key, so that explicit real-time edges or anti-dependencies would be quadratic.
+/// All transactions use one key, so that explicit real-time edges or anti-dependencies would be
+/// quadratic.
 #[test]
 fn the_graph_is_linear_in_the_history() {
     let transaction = |at: u64| Transaction {

@@ -1,4 +1,5 @@
-//! The decision rule of a two-phase commit coordinator, independent of messages, timers and storage.
+//! The decision rule of a two-phase commit coordinator, independent of messages, timers and
+//! storage.
 
 use alloc::collections::BTreeSet;
 
@@ -8,17 +9,19 @@ use crate::atomic_commit::TransactionOutcome;
 
 /// The coordinator's state for one transaction. The default state collects votes.
 ///
-/// Methods take the participants as an argument, because a participant can fail over to another node. The participants
-/// must be distinct.
+/// Methods take the participants as an argument, because a participant can fail over to another
+/// node. The participants must be distinct.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Coordinator {
     decision: Option<TransactionOutcome>,
-    /// Participants that have responded in the current phase, with a vote to commit or an acknowledgment.
+    /// Participants that have responded in the current phase, with a vote to commit or an
+    /// acknowledgment.
     responders: BTreeSet<NodeId>,
 }
 
 impl Coordinator {
-    /// Starts phase 2, which collects acknowledgments. The caller must persist `decision` before sending it.
+    /// Starts phase 2, which collects acknowledgments. The caller must persist `decision` before
+    /// sending it.
     pub fn decided(decision: TransactionOutcome) -> Self {
         Coordinator { decision: Some(decision), responders: BTreeSet::new() }
     }
@@ -45,7 +48,8 @@ impl Coordinator {
         self.all_responded(participants).then_some(vote)
     }
 
-    /// Records an acknowledgment. Returns `true` if all participants have acknowledged the decision.
+    /// Records an acknowledgment. Returns `true` if all participants have acknowledged the
+    /// decision.
     pub fn on_ack(
         &mut self,
         from: NodeId,

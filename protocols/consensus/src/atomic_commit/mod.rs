@@ -1,8 +1,8 @@
 //! Atomic commit: either all processes commit a transaction, or all abort it.
 //!
-//! Atomic commit resembles consensus, but any process can force an abort. [`TwoPhaseCommit`] blocks for as long as its
-//! coordinator is down. [`ThreePhaseCommit`] never blocks, but assumes that a process that does not respond in time has
-//! crashed.
+//! Atomic commit resembles consensus, but any process can force an abort. [`TwoPhaseCommit`] blocks
+//! for as long as its coordinator is down. [`ThreePhaseCommit`] never blocks, but assumes that a
+//! process that does not respond in time has crashed.
 
 mod coordinator;
 mod port;

@@ -1,4 +1,5 @@
-//! The atomic commit port (Cachin, Guerraoui and Rodrigues, module 6.6, non-blocking atomic commit).
+//! The atomic commit port (Cachin, Guerraoui and Rodrigues, module 6.6, non-blocking atomic
+//! commit).
 
 use derive_more::Display;
 use kernel::prelude::*;
@@ -16,7 +17,8 @@ pub enum TransactionOutcome {
     Commit,
 }
 
-/// The port for a single transaction. Each process proposes its vote, and all processes decide on the same outcome.
+/// The port for a single transaction. Each process proposes its vote, and all processes decide on
+/// the same outcome.
 ///
 /// # Examples
 ///
@@ -26,9 +28,11 @@ pub enum TransactionOutcome {
 /// use kernel::prelude::*;
 ///
 /// // A transaction can commit only if every process votes to commit.
-/// let votes: [Req<AtomicCommit>; 2] = [Propose(TransactionOutcome::Commit), Propose(TransactionOutcome::Abort)];
+/// let votes: [Req<AtomicCommit>; 2] =
+///     [Propose(TransactionOutcome::Commit), Propose(TransactionOutcome::Abort)];
 /// let unanimous = votes.iter().all(|vote| vote.0 == TransactionOutcome::Commit);
-/// let decision: Ind<AtomicCommit> = Decide(if unanimous { TransactionOutcome::Commit } else { TransactionOutcome::Abort });
+/// let decision: Ind<AtomicCommit> =
+///     Decide(if unanimous { TransactionOutcome::Commit } else { TransactionOutcome::Abort });
 /// assert_eq!(decision, Decide(TransactionOutcome::Abort));
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -1,22 +1,23 @@
 //! Three-phase commit (3PC), a nonblocking atomic commit protocol.
 //!
-//! No process commits until every live process knows that all processes voted to commit. The participants can therefore
-//! finish the transaction if the coordinator crashes.
+//! No process commits until every live process knows that all processes voted to commit. The
+//! participants can therefore finish the transaction if the coordinator crashes.
 //!
-//! Source: Skeen 1981 ("Nonblocking commit protocols"), with the termination protocol of Bernstein, Hadzilacos and
-//! Goodman 1987 (section 7.5).
+//! Source: Skeen 1981 ("Nonblocking commit protocols"), with the termination protocol of Bernstein,
+//! Hadzilacos and Goodman 1987 (section 7.5).
 //!
 //! * Requires reliable links. Provides atomic commit.
-//! * Cost without failures: 5(n−1) messages. The coordinator decides after four message delays, the participants after
-//!   five.
-//! * Fault model: crash-stop and synchronous. A process that does not respond in time is assumed to have crashed.
-//! * Limitations: in a network partition, each side assumes that the other has crashed. If only one side has received
-//!   `PreCommit`, that side commits and the other aborts.
+//! * Cost without failures: 5(n−1) messages. The coordinator decides after four message delays, the
+//!   participants after five.
+//! * Fault model: crash-stop and synchronous. A process that does not respond in time is assumed to
+//!   have crashed.
+//! * Limitations: in a network partition, each side assumes that the other has crashed. If only one
+//!   side has received `PreCommit`, that side commits and the other aborts.
 //!
-//! Termination protocol: if the coordinator stops responding, the process with the next ID becomes coordinator and
-//! requests the state of all others. The new coordinator commits if any process is *committable* (has received
-//! `PreCommit`), and aborts if all are *uncertain* (have not). A restarted process only requests the decision, and does
-//! not influence it.
+//! Termination protocol: if the coordinator stops responding, the process with the next ID becomes
+//! coordinator and requests the state of all others. The new coordinator commits if any process is
+//! *committable* (has received `PreCommit`), and aborts if all are *uncertain* (have not). A
+//! restarted process only requests the decision, and does not influence it.
 
 use alloc::collections::BTreeSet;
 use core::marker::PhantomData;
@@ -37,8 +38,8 @@ pub struct ThreePhaseCommitSettings {
     pub coordinator: NodeId,
     /// Timeout after which a silent node is considered crashed; must exceed every round trip.
     ///
-    /// If the process with the next ID receives no message from the coordinator for twice this timeout, it becomes the
-    /// new coordinator.
+    /// If the process with the next ID receives no message from the coordinator for twice this
+    /// timeout, it becomes the new coordinator.
     #[setting(default = "500ms", positive, vary = ["1s"])]
     pub timeout: SimDuration,
 }
@@ -71,11 +72,12 @@ pub enum ThreePhaseMessage {
 /// The timers of three-phase commit.
 #[payload(Copy)]
 pub enum ThreePhaseTimer {
-    /// The coordinator's timeout for responses. Participants that miss it are assumed to have crashed.
+    /// The coordinator's timeout for responses. Participants that miss it are assumed to have
+    /// crashed.
     #[display("response timeout")]
     ResponseTimeout,
-    /// A participant's timeout for messages from the coordinator. When it fires, the participant becomes the new
-    /// coordinator.
+    /// A participant's timeout for messages from the coordinator. When it fires, the participant
+    /// becomes the new coordinator.
     #[display("coordinator timeout")]
     CoordinatorTimeout,
 }
@@ -199,7 +201,8 @@ impl<Q: AtLeast<Reliable>> ThreePhaseCommit<Q> {
     fn on_message(&mut self, from: NodeId, msg: ThreePhaseMessage, fx: &mut impl Effects<Self>) {
         match (msg, self.state) {
             (ThreePhaseMessage::Decision(decision), _) => {
-                // A new coordinator that learns the decision from any process forwards it to all others.
+                // A new coordinator that learns the decision from any process forwards it to all
+                // others.
                 match self.awaited_responses {
                     Some(_) => self.decide_and_broadcast(decision, fx),
                     None => self.decide(decision, fx),
@@ -239,15 +242,17 @@ impl<Q: AtLeast<Reliable>> ThreePhaseCommit<Q> {
         }
     }
 
-    /// Sends the vote once the coordinator has requested a vote and the layer above has proposed one.
+    /// Sends the vote once the coordinator has requested a vote and the layer above has proposed
+    /// one.
     fn vote(&mut self, fx: &mut impl Effects<Self>) {
         if let (true, Some(vote)) = (self.vote_requested, self.proposal) {
             fx.send(self.settings.coordinator, ThreePhaseMessage::Vote(vote));
         }
     }
 
-    /// Restarts the coordinator timeout. The timeout grows with the distance between this process's ID and the initial
-    /// coordinator's ID, so that only one process at a time becomes the new coordinator.
+    /// Restarts the coordinator timeout. The timeout grows with the distance between this process's
+    /// ID and the initial coordinator's ID, so that only one process at a time becomes the new
+    /// coordinator.
     fn reset_coordinator_timer(&mut self, fx: &mut impl Effects<Self>) {
         let me = fx.me().0;
         let nodes = fx.nodes();
@@ -402,8 +407,8 @@ mod tests {
         assert_eq!(commits.last(), Some(&decision));
     }
 
-    /// If no live process is committable, no process can have committed. If any process is committable, no process can
-    /// have aborted.
+    /// If no live process is committable, no process can have committed. If any process is
+    /// committable, no process can have aborted.
     #[test]
     fn new_coordinator_decides_from_participant_states() {
         for (committable, outcome) in

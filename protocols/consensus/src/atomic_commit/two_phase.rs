@@ -1,16 +1,18 @@
-//! Two-phase commit (2PC): a coordinator collects votes from all participants, then broadcasts the decision.
+//! Two-phase commit (2PC): a coordinator collects votes from all participants, then broadcasts the
+//! decision.
 //!
 //! Sources: Gray 1978 ("Notes on data base operating systems"); Lampson and Sturgis 1979.
 //!
 //! * Requires fair-loss links. Provides atomic commit, except for the termination property.
-//! * Cost without failures: 4(n−1) messages (`Prepare`, `Vote`, `Decision`, `Ack`). The coordinator decides after two
-//!   message delays, the participants after three.
+//! * Cost without failures: 4(n−1) messages (`Prepare`, `Vote`, `Decision`, `Ack`). The coordinator
+//!   decides after two message delays, the participants after three.
 //! * Fault model: crash-recovery with stable storage.
-//! * Limitations: a participant that has voted to commit is *uncertain* until it receives the decision. While the
-//!   coordinator is down, that participant blocks and keeps its locks. If the timeout is too short, the coordinator
-//!   aborts even though all participants vote to commit.
+//! * Limitations: a participant that has voted to commit is *uncertain* until it receives the
+//!   decision. While the coordinator is down, that participant blocks and keeps its locks. If the
+//!   timeout is too short, the coordinator aborts even though all participants vote to commit.
 //!
-//! A participant that has not voted can abort unilaterally, because the coordinator cannot have decided to commit.
+//! A participant that has not voted can abort unilaterally, because the coordinator cannot have
+//! decided to commit.
 
 use core::marker::PhantomData;
 
@@ -31,8 +33,8 @@ pub struct TwoPhaseCommitSettings {
     /// The coordinator collects the votes and decides.
     #[setting(default = 0)]
     pub coordinator: NodeId,
-    /// Timeout after which the coordinator aborts if votes are missing. A participant that has received no vote request
-    /// also aborts.
+    /// Timeout after which the coordinator aborts if votes are missing. A participant that has
+    /// received no vote request also aborts.
     #[setting(default = "2s", positive, vary = ["4s"])]
     pub timeout: SimDuration,
     /// Interval at which the coordinator retransmits unanswered messages.
@@ -99,7 +101,8 @@ impl Disk for TransactionLog {
 
 /// A process in one two-phase commit transaction, over links `Q`.
 ///
-/// Records the mark `blocked` when a participant has voted to commit and times out waiting for the decision.
+/// Records the mark `blocked` when a participant has voted to commit and times out waiting for the
+/// decision.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct TwoPhaseCommit<Q> {
     settings: TwoPhaseCommitSettings,
@@ -186,8 +189,8 @@ impl<Q: AtLeast<FairLoss>> TwoPhaseCommit<Q> {
             }
             // The coordinator logged no decision, so no participant can have committed.
             (None, true) => self.decide_and_broadcast(TransactionOutcome::Abort, fx),
-            // The participant is uncertain and must wait. The coordinator retransmits the decision until it is
-            // acknowledged.
+            // The participant is uncertain and must wait. The coordinator retransmits the decision
+            // until it is acknowledged.
             (None, false) if self.log.has_voted => (),
             (None, false) => self.decide(TransactionOutcome::Abort, fx),
         }
@@ -388,7 +391,8 @@ mod tests {
         assert_eq!(effects_after_last_ack, [Effect::Disarm(TwoPhaseTimer::Retry)]);
     }
 
-    /// A participant persists its vote before sending it, so that the vote is still binding after a crash.
+    /// A participant persists its vote before sending it, so that the vote is still binding after a
+    /// crash.
     #[test]
     fn participant_aborts_before_voting_and_blocks_after() {
         let mut harness = new_harness(1);

@@ -18,15 +18,18 @@ use crate::{Consensus, Decide, Propose, Uniform};
     paxos_message_rejected = "a node received an unexpected message"
 )]
 pub struct PaxosSettings {
-    /// Minimum time that a node waits for a decision after proposing or accepting, before it starts a new ballot. Grows
-    /// with each attempt.
+    /// Minimum time that a node waits for a decision after proposing or accepting, before it starts
+    /// a new ballot. Grows with each attempt.
     ///
-    /// The process adds random jitter, whose upper bound doubles with each ballot that the process starts.
+    /// The process adds random jitter, whose upper bound doubles with each ballot that the process
+    /// starts.
     #[setting(default = "1s", positive, vary = ["200ms", "500ms"])]
     pub timeout: SimDuration,
-    /// Maximum backoff after a higher ballot preempts a proposer; grows with each attempt. "0ms" retries immediately.
+    /// Maximum backoff after a higher ballot preempts a proposer; grows with each attempt. "0ms"
+    /// retries immediately.
     ///
-    /// The backoff is random, and its upper bound doubles with each ballot that the proposer starts.
+    /// The backoff is random, and its upper bound doubles with each ballot that the proposer
+    /// starts.
     #[setting(default = "50ms", vary = ["10ms", "200ms"])]
     pub backoff: SimDuration,
     /// Bug to plant in the protocol.
@@ -148,15 +151,17 @@ impl<V: Payload, Q: AtLeast<Reliable>> Paxos<V, Q> {
             return self.learn(from, value, fx);
         }
         if let Some(value) = &self.persistent_state.decision {
-            // A process that sends one of these requests has not learned the decision yet, so reply with `Learn`. Late
-            // `Promise` and `Accepted` messages need no reply, because their senders receive the broadcast decision.
+            // A process that sends one of these requests has not learned the decision yet, so reply
+            // with `Learn`. Late `Promise` and `Accepted` messages need no reply, because their
+            // senders receive the broadcast decision.
             if matches!(msg, Message::Prepare(_) | Message::Accept(_) | Message::QueryDecision) {
                 fx.send(from, Message::Learn(value.clone()));
             }
             return;
         }
         match msg {
-            // Phase 1b: unless a higher ballot was promised, promise this one and report the last vote.
+            // Phase 1b: unless a higher ballot was promised, promise this one and report the last
+            // vote.
             Message::Prepare(ballot) => {
                 if !self.has_promised_higher(ballot, fx) {
                     if ballot > self.persistent_state.promised_ballot {
@@ -194,8 +199,8 @@ impl<V: Payload, Q: AtLeast<Reliable>> Paxos<V, Q> {
 
 /// Proposer role.
 impl<V: Payload, Q: AtLeast<Reliable>> Paxos<V, Q> {
-    /// Phase 1a: starts a ballot higher than any seen so far. Does nothing if there is no value to propose, or a value
-    /// is already chosen.
+    /// Phase 1a: starts a ballot higher than any seen so far. Does nothing if there is no value to
+    /// propose, or a value is already chosen.
     fn start_ballot(&mut self, fx: &mut impl Effects<Self>) {
         if self.persistent_state.decision.is_some() || !self.has_value() {
             return;
@@ -210,14 +215,15 @@ impl<V: Payload, Q: AtLeast<Reliable>> Paxos<V, Q> {
             highest_vote: None,
             value: None,
         });
-        // Persist the ballot before sending it, so that the process cannot reuse the ballot number after a crash.
+        // Persist the ballot before sending it, so that the process cannot reuse the ballot number
+        // after a crash.
         self.persist(DiskWrite::Promise(ballot), fx);
         self.arm_retry_timer(fx);
         fx.send(Group::All, Message::Prepare(ballot));
     }
 
-    /// Phase 2a: once a majority has promised, proposes the value of the reported vote with the highest ballot. If no
-    /// acceptor reported a vote, proposes the local value.
+    /// Phase 2a: once a majority has promised, proposes the value of the reported vote with the
+    /// highest ballot. If no acceptor reported a vote, proposes the local value.
     fn on_promise(
         &mut self,
         from: NodeId,
@@ -242,8 +248,8 @@ impl<V: Payload, Q: AtLeast<Reliable>> Paxos<V, Q> {
             Some(Bug::IgnoresVotes) => own_value.or(voted_value),
             _ => voted_value.or(own_value),
         };
-        // A process without a proposal starts a ballot only if it has voted before. If no acceptor reported a vote,
-        // use the value of the process's own last vote.
+        // A process without a proposal starts a ballot only if it has voted before. If no acceptor
+        // reported a vote, use the value of the process's own last vote.
         let value =
             value.or_else(|| self.persistent_state.last_vote.clone().map(|vote| vote.value));
         let Some(value) = value else { return };
@@ -252,7 +258,8 @@ impl<V: Payload, Q: AtLeast<Reliable>> Paxos<V, Q> {
         fx.send(Group::All, Message::Accept(Vote { ballot, value }));
     }
 
-    /// Counts a vote. Once a majority has voted, the value is chosen, and the proposer announces it.
+    /// Counts a vote. Once a majority has voted, the value is chosen, and the proposer announces
+    /// it.
     fn on_accepted(&mut self, from: NodeId, ballot: Ballot, fx: &mut impl Effects<Self>) {
         let Some(proposer) = &mut self.proposer else {
             return;
@@ -269,7 +276,8 @@ impl<V: Payload, Q: AtLeast<Reliable>> Paxos<V, Q> {
         }
     }
 
-    /// Yields to another proposer's ballot. If the local ballot is preempted, retries after a random backoff.
+    /// Yields to another proposer's ballot. If the local ballot is preempted, retries after a
+    /// random backoff.
     fn yield_to_ballot(&mut self, ballot: Ballot, fx: &mut impl Effects<Self>) {
         if ballot.proposer == fx.me() {
             return;
@@ -313,8 +321,9 @@ impl<V: Payload, Q: AtLeast<Reliable>> Paxos<V, Q> {
         self.proposer = None;
         self.persist(DiskWrite::Decision(value.clone()), fx);
         fx.disarm(RetryTimer);
-        // The sender may crash before its `Learn` reaches every process. Termination assumes only that some proposer
-        // is correct, so every proposer forwards the decision to all other processes.
+        // The sender may crash before its `Learn` reaches every process. Termination assumes only
+        // that some proposer is correct, so every proposer forwards the decision to all other
+        // processes.
         if self.proposal.is_some() && from != fx.me() {
             fx.send(Group::Others, Message::Learn(value.clone()));
         }

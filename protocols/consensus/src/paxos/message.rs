@@ -6,12 +6,13 @@ use kernel::prelude::*;
 use macros::payload;
 use serde::{Deserialize, Serialize};
 
-/// A ballot number ("proposal number" in "Paxos made simple"). It includes the proposer's ID, so no two proposers use
-/// the same ballot number.
+/// A ballot number ("proposal number" in "Paxos made simple"). It includes the proposer's ID, so no
+/// two proposers use the same ballot number.
 #[payload(Copy)]
 #[display("{round}/{proposer}")]
 pub struct Ballot {
-    /// The round number. A proposer chooses a round that is higher than the round of every ballot that it has seen.
+    /// The round number. A proposer chooses a round that is higher than the round of every ballot
+    /// that it has seen.
     pub round: u64,
     /// The proposer that started the ballot. Breaks ties between equal rounds.
     pub proposer: NodeId,
@@ -53,8 +54,8 @@ pub enum Message<V> {
 const MAX_ROUND: u64 = 1 << 62;
 
 impl<V> Message<V> {
-    /// Returns whether process `from` in a cluster of `nodes` nodes could have sent this message. Processes drop
-    /// invalid messages.
+    /// Returns whether process `from` in a cluster of `nodes` nodes could have sent this message.
+    /// Processes drop invalid messages.
     #[must_use]
     pub fn is_valid(&self, from: NodeId, nodes: u32) -> bool {
         let is_valid_ballot = |ballot: &Ballot| {
@@ -92,10 +93,12 @@ impl<V: fmt::Display> fmt::Display for Message<V> {
 #[display("retry")]
 pub struct RetryTimer;
 
-/// The persistent state of a process: its acceptor state and the decision. The process also keeps a copy in memory.
+/// The persistent state of a process: its acceptor state and the decision. The process also keeps a
+/// copy in memory.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct PersistentState<V> {
-    /// The highest ballot promised (*nextBal* in "The part-time parliament"). The acceptor rejects lower ballots.
+    /// The highest ballot promised (*nextBal* in "The part-time parliament"). The acceptor rejects
+    /// lower ballots.
     pub promised_ballot: Ballot,
     /// The acceptor's last vote (*prevVote*).
     pub last_vote: Option<Vote<V>>,

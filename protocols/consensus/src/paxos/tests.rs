@@ -49,7 +49,8 @@ fn send_effect(to: impl Into<Group>, msg: Message<char>) -> Effect<Process> {
     Effect::Request(Transmit { to, msg })
 }
 
-/// The proposer persists its ballot before it sends `Prepare`, so that it never reuses a ballot number.
+/// The proposer persists its ballot before it sends `Prepare`, so that it never reuses a ballot
+/// number.
 #[test]
 fn proposer_runs_prepare_phase_then_accept_phase() {
     let mut harness = boot_process();

@@ -21,7 +21,8 @@ pub struct Settings {
     /// Number of Byzantine replicas to tolerate (f), and the quorum size.
     #[setting(flatten)]
     pub quorums: Quorums,
-    /// Time after which a pending command is sent to all replicas; after twice this time a view change starts.
+    /// Time after which a pending command is sent to all replicas; after twice this time a view
+    /// change starts.
     ///
     /// The timeout doubles with each consecutive view change.
     #[setting(default = "500ms", positive, vary = ["100ms", "250ms"])]
@@ -57,7 +58,8 @@ pub struct Pbft<C> {
     pub(super) signatures: SignatureKeys,
     pub(super) status: Status,
     pub(super) view: u64,
-    /// Requests from earlier views that the new primary must propose again, by sequence number (O in §4.4).
+    /// Requests from earlier views that the new primary must propose again, by sequence number (O
+    /// in §4.4).
     pub(super) reproposals: BTreeMap<u64, OrderedRequest<C>>,
     /// The message log after the last stable checkpoint, by sequence number.
     pub(super) slots: BTreeMap<u64, Slot<C>>,
@@ -72,11 +74,13 @@ pub struct Pbft<C> {
     pub(super) checkpoints: BTreeMap<u64, BTreeMap<NodeId, (Checkpoint<C>, Signature)>>,
     /// The latest `ViewChange` from each replica.
     pub(super) view_changes: BTreeMap<NodeId, SignedViewChange<C>>,
-    /// Buffered `PrePrepare` messages for views that this replica has not entered yet, by view and sequence number.
+    /// Buffered `PrePrepare` messages for views that this replica has not entered yet, by view and
+    /// sequence number.
     pub(super) buffered_pre_prepares: BTreeMap<(u64, u64), (Proposal<C>, Signature)>,
     /// Commands that this replica has received but not executed.
     pub(super) pending_requests: PendingRequests<C>,
-    /// Whether the replica has broadcast its pending requests since it last executed a request or entered a view.
+    /// Whether the replica has broadcast its pending requests since it last executed a request or
+    /// entered a view.
     pub(super) has_broadcast_pending: bool,
     /// Number of view changes since a request was last executed.
     pub(super) consecutive_view_changes: u32,
@@ -87,8 +91,8 @@ pub(super) enum Status {
     Normal,
     /// The replica has sent `ViewChange` and waits for `NewView`.
     ViewChanging,
-    /// The replica has restarted. It no longer participates, because it has lost the record of which messages it
-    /// signed.
+    /// The replica has restarted. It no longer participates, because it has lost the record of
+    /// which messages it signed.
     Crashed,
 }
 
@@ -157,9 +161,9 @@ impl<C: Payload> Protocol for Pbft<C> {
             _ if self.status == Status::Crashed => (),
             Event::Request(LogRequest::Append(command)) => {
                 self.add_pending_request(command.clone(), fx);
-                // If this replica has already timed out, the other replicas may be in a different view, and its
-                // timeouts alone would not make them order the command. Broadcast the command, as a client does when
-                // it suspects the primary (§4.1).
+                // If this replica has already timed out, the other replicas may be in a different
+                // view, and its timeouts alone would not make them order the command. Broadcast the
+                // command, as a client does when it suspects the primary (§4.1).
                 if self.has_broadcast_pending {
                     fx.send(Group::Others, Message::Request(command.clone()));
                 }
@@ -223,14 +227,15 @@ impl<C: Payload> Pbft<C> {
         }
     }
 
-    /// Handles a request timeout. The first timeout broadcasts the pending requests, and the next one starts a view
-    /// change.
+    /// Handles a request timeout. The first timeout broadcasts the pending requests, and the next
+    /// one starts a view change.
     fn on_timeout(&mut self, fx: &mut impl Effects<Self>) {
         if self.pending_requests.is_empty() {
             return;
         }
         if !self.has_broadcast_pending {
-            // A view change needs a quorum. Broadcast the requests so that the other replicas time out on them too.
+            // A view change needs a quorum. Broadcast the requests so that the other replicas time
+            // out on them too.
             self.has_broadcast_pending = true;
             for command in self.pending_requests.to_vec() {
                 fx.send(Group::Others, Message::Request(command));

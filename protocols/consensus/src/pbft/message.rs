@@ -30,8 +30,8 @@ pub struct Proposal<C> {
     pub request: OrderedRequest<C>,
 }
 
-/// A prepared certificate: a proposal that a quorum has signed. No other request can be prepared for the same view and
-/// sequence number.
+/// A prepared certificate: a proposal that a quorum has signed. No other request can be prepared
+/// for the same view and sequence number.
 #[payload]
 pub struct PreparedCertificate<C> {
     /// The prepared proposal.
@@ -40,7 +40,8 @@ pub struct PreparedCertificate<C> {
     pub signatures: Vec<SignedVote>,
 }
 
-/// A checkpoint. Instead of a state digest, it contains the requests executed since the previous checkpoint.
+/// A checkpoint. Instead of a state digest, it contains the requests executed since the previous
+/// checkpoint.
 #[payload]
 pub struct Checkpoint<C> {
     /// Sequence number of the last request in the checkpoint.
@@ -103,7 +104,8 @@ pub enum Message<C> {
         _0.view_change.prepared.len()
     )]
     ViewChange(SignedViewChange<C>),
-    /// NEW-VIEW: the new primary starts its view, with a quorum of `ViewChange` messages as proof (V in §4.4).
+    /// NEW-VIEW: the new primary starts its view, with a quorum of `ViewChange` messages as proof
+    /// (V in §4.4).
     #[display("NewView{{view {_0}}}")]
     NewView(u64, Vec<SignedViewChange<C>>),
 }
@@ -112,7 +114,8 @@ pub enum Message<C> {
 const MAX_COUNTER: u64 = 1 << 62;
 
 impl<C> Message<C> {
-    /// Returns whether the message's view and sequence number are in range. Replicas drop invalid messages.
+    /// Returns whether the message's view and sequence number are in range. Replicas drop invalid
+    /// messages.
     #[must_use]
     pub fn is_valid(&self) -> bool {
         let in_range = |number: u64| number <= MAX_COUNTER;

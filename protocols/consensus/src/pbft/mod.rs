@@ -1,21 +1,22 @@
-//! Practical Byzantine Fault Tolerance (PBFT): state machine replication that tolerates f Byzantine replicas out of
-//! 3f + 1.
+//! Practical Byzantine Fault Tolerance (PBFT): state machine replication that tolerates f Byzantine
+//! replicas out of 3f + 1.
 //!
-//! Source: Castro and Liskov 1999 ("Practical Byzantine fault tolerance"), in the variant with signatures. Section
-//! numbers refer to this paper.
+//! Source: Castro and Liskov 1999 ("Practical Byzantine fault tolerance"), in the variant with
+//! signatures. Section numbers refer to this paper.
 //!
 //! * Requires authenticated links. Provides a [replicated log](crate::replicated_log).
-//! * Cost without failures: three message delays and 2n(n−1) messages per command. A command submitted at a backup
-//!   takes one more message.
+//! * Cost without failures: three message delays and 2n(n−1) messages per command. A command
+//!   submitted at a backup takes one more message.
 //! * Fault model: partially synchronous, n > 3f. A replica that crashes does not rejoin.
-//! * Limitations: with more than f faulty replicas, no command is committed. If replicas omit prepared requests from a
-//!   view change, a committed command can be replaced.
+//! * Limitations: with more than f faulty replicas, no command is committed. If replicas omit
+//!   prepared requests from a view change, a committed command can be replaced.
 //!
 //! The implementation simplifies the paper in three ways:
 //!
 //! * Replicas act as their own clients.
 //! * Messages contain commands instead of digests.
-//! * A checkpoint contains the commands since the previous checkpoint, so a lagging replica can catch up from it.
+//! * A checkpoint contains the commands since the previous checkpoint, so a lagging replica can
+//!   catch up from it.
 //!
 //! | Module | Contents | Source |
 //! | --- | --- | --- |

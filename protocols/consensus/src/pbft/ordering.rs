@@ -1,4 +1,5 @@
-//! Normal-case operation with the pre-prepare, prepare and commit phases (§4.2), and checkpoints (§4.3).
+//! Normal-case operation with the pre-prepare, prepare and commit phases (§4.2), and checkpoints
+//! (§4.3).
 
 use alloc::vec::Vec;
 
@@ -13,12 +14,13 @@ use super::message::{
 };
 use crate::replicated_log::LogIndication;
 
-/// Domain separation tag for signed proposals. It prevents the reuse of a signature in another context.
+/// Domain separation tag for signed proposals. It prevents the reuse of a signature in another
+/// context.
 pub(super) const PROPOSAL_TAG: &str = "pbft proposal";
 const CHECKPOINT_TAG: &str = "pbft checkpoint";
 
-/// Distance from the low watermark to the high watermark (k in §4.3). Replicas reject messages whose sequence number is
-/// above the high watermark.
+/// Distance from the low watermark to the high watermark (k in §4.3). Replicas reject messages
+/// whose sequence number is above the high watermark.
 const WATERMARK_WINDOW: u64 = 1 << 16;
 
 fn is_command<C: PartialEq>(request: &OrderedRequest<C>, command: &C) -> bool {
@@ -29,8 +31,8 @@ fn is_command<C: PartialEq>(request: &OrderedRequest<C>, command: &C) -> bool {
 impl<C: Payload> Pbft<C> {
     /// Returns whether `command` was executed recently.
     ///
-    /// A command that is committed after a gap in the log does not count as executed. It cannot execute until the gap
-    /// is filled, which may require a view change (§4.4).
+    /// A command that is committed after a gap in the log does not count as executed. It cannot
+    /// execute until the gap is filled, which may require a view change (§4.4).
     pub(super) fn was_executed(&self, command: &C) -> bool {
         let executed = self.slots.range(..=self.last_executed);
         let committed = executed.filter_map(|(_, slot)| slot.committed.as_ref());
@@ -54,8 +56,8 @@ impl<C: Payload> Pbft<C> {
 
     /// Assigns the next sequence number to `command` and starts the pre-prepare phase.
     ///
-    /// If the primary is two checkpoint intervals ahead of the low watermark, the command waits for the next stable
-    /// checkpoint.
+    /// If the primary is two checkpoint intervals ahead of the low watermark, the command waits for
+    /// the next stable checkpoint.
     pub(super) fn order_request(&mut self, command: C, fx: &mut impl Effects<Self>) {
         let window = self.settings.checkpoint_interval.saturating_mul(2);
         if self.has_sequence_number(&command)
@@ -80,7 +82,8 @@ impl<C: Payload> Pbft<C> {
         self.advance_slot(sequence_number, fx);
     }
 
-    /// Accepts and signs a proposal. A replica accepts only one proposal per view and sequence number.
+    /// Accepts and signs a proposal. A replica accepts only one proposal per view and sequence
+    /// number.
     fn accept_proposal(
         &mut self,
         proposal: &Proposal<C>,
@@ -152,8 +155,8 @@ impl<C: Payload> Pbft<C> {
         }
     }
 
-    /// Logs another replica's signature on a proposal. Returns `false` if the signature is invalid, or if that replica
-    /// has already signed for this sequence number in the same or a later view.
+    /// Logs another replica's signature on a proposal. Returns `false` if the signature is invalid,
+    /// or if that replica has already signed for this sequence number in the same or a later view.
     fn log_prepare(
         &mut self,
         from: NodeId,
@@ -195,15 +198,16 @@ impl<C: Payload> Pbft<C> {
         }
     }
 
-    /// Returns whether a sequence number is positive and does not exceed the high watermark (H in §4.3).
+    /// Returns whether a sequence number is positive and does not exceed the high watermark (H in
+    /// §4.3).
     fn is_below_high_watermark(&self, sequence_number: u64) -> bool {
         (1..=self.low_watermark().saturating_add(WATERMARK_WINDOW)).contains(&sequence_number)
     }
 
     /// Evaluates the paper's *prepared* and *committed-local* predicates for one sequence number.
     ///
-    /// Once the request is prepared, the replica broadcasts `Commit`. Once a quorum has sent `Commit`, the request is
-    /// ready to execute.
+    /// Once the request is prepared, the replica broadcasts `Commit`. Once a quorum has sent
+    /// `Commit`, the request is ready to execute.
     fn advance_slot(&mut self, sequence_number: u64, fx: &mut impl Effects<Self>) {
         let quorum = self.quorum(fx);
         let me = fx.me();
@@ -311,8 +315,8 @@ impl<C: Payload> Pbft<C> {
         self.process_checkpoints(fx);
     }
 
-    /// Catches up from a checkpoint that f + 1 replicas have signed. Then garbage-collects the log if a checkpoint has
-    /// become stable.
+    /// Catches up from a checkpoint that f + 1 replicas have signed. Then garbage-collects the log
+    /// if a checkpoint has become stable.
     fn process_checkpoints(&mut self, fx: &mut impl Effects<Self>) {
         let interval = self.settings.checkpoint_interval;
         let weak_quorum = self.settings.quorums.amplification_threshold(fx.nodes()) as usize;
@@ -340,7 +344,8 @@ impl<C: Payload> Pbft<C> {
         }
     }
 
-    /// Returns the checkpoint at `sequence_number` if at least `count` replicas have signed the same contents.
+    /// Returns the checkpoint at `sequence_number` if at least `count` replicas have signed the
+    /// same contents.
     fn checkpoint_signed_by(
         &self,
         sequence_number: u64,
@@ -373,8 +378,8 @@ impl<C: Payload> Pbft<C> {
         }
     }
 
-    /// Logs the signatures of a stable checkpoint that a `ViewChange` message carried, and catches up to that
-    /// checkpoint if possible.
+    /// Logs the signatures of a stable checkpoint that a `ViewChange` message carried, and catches
+    /// up to that checkpoint if possible.
     pub(super) fn adopt_stable_checkpoint(
         &mut self,
         stable: &StableCheckpoint<C>,

@@ -80,8 +80,8 @@ fn commits_after_quorum_of_commit_messages() {
     assert!(committed.contains(&expected), "{committed:?}");
 }
 
-/// A backup accepts only one `PrePrepare` per sequence number, so an equivocating primary cannot get two requests
-/// prepared.
+/// A backup accepts only one `PrePrepare` per sequence number, so an equivocating primary cannot
+/// get two requests prepared.
 #[test]
 fn backup_rejects_forged_and_conflicting_pre_prepares() {
     let mut harness = replica(1);
@@ -98,7 +98,8 @@ fn backup_rejects_forged_and_conflicting_pre_prepares() {
     assert_eq!(harness.marks(), ["pbft_message_rejected"]);
 }
 
-/// The new primary must propose a prepared request again, because some replica may already have committed it.
+/// The new primary must propose a prepared request again, because some replica may already have
+/// committed it.
 #[test]
 fn new_primary_reproposes_prepared_requests() {
     let mut harness = replica(1);
@@ -124,7 +125,8 @@ fn new_primary_reproposes_prepared_requests() {
         receive(&mut harness, other, view_change.expect("the replica should send a ViewChange"));
     }
     let reproposed = proposal(1, 1, 'a');
-    // The last `ViewChange` made this replica the primary, so its log now holds its own pre-prepares for view 1.
+    // The last `ViewChange` made this replica the primary, so its log now holds its own
+    // pre-prepares for view 1.
     let slot = &harness.layer.slots[&1];
     assert_eq!(slot.accepted, Some(reproposed));
     let new_proposal = harness.layer.slots[&2].accepted.clone();

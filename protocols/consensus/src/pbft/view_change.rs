@@ -1,7 +1,7 @@
 //! View changes, which replace a faulty primary (§4.4).
 //!
-//! If a request has committed at any replica, a quorum has prepared it. At least one `ViewChange` message therefore
-//! carries the request into the new view.
+//! If a request has committed at any replica, a quorum has prepared it. At least one `ViewChange`
+//! message therefore carries the request into the new view.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -58,8 +58,8 @@ impl<C: Payload> Pbft<C> {
             return fx.mark("signature_rejected");
         }
         self.view_changes.insert(from, view_change);
-        // If f + 1 replicas have moved to later views, at least one of them is correct. Join the lowest of those views
-        // (§4.5.2).
+        // If f + 1 replicas have moved to later views, at least one of them is correct. Join the
+        // lowest of those views (§4.5.2).
         let weak_quorum = self.settings.quorums.amplification_threshold(fx.nodes()) as usize;
         let later_views = self.view_changes.values().map(|existing| existing.view_change.view);
         let later_views: Vec<u64> = later_views.filter(|view| *view > self.view).collect();
@@ -78,8 +78,8 @@ impl<C: Payload> Pbft<C> {
         matching.count() >= self.quorum(fx)
     }
 
-    /// Broadcasts `NewView` and enters the view, if this replica is the new primary and has a quorum of `ViewChange`
-    /// messages.
+    /// Broadcasts `NewView` and enters the view, if this replica is the new primary and has a
+    /// quorum of `ViewChange` messages.
     fn try_send_new_view(&mut self, fx: &mut impl Effects<Self>) {
         if self.status != Status::ViewChanging || self.primary(self.view, fx) != fx.me() {
             return;
@@ -118,7 +118,8 @@ impl<C: Payload> Pbft<C> {
         self.enter_view(view, view_changes, fx);
     }
 
-    /// Verifies the signature, the checkpoint proof and the prepared certificates of a `ViewChange`.
+    /// Verifies the signature, the checkpoint proof and the prepared certificates of a
+    /// `ViewChange`.
     fn verify_view_change(
         &self,
         sender_signature: &SignedViewChange<C>,
@@ -152,8 +153,8 @@ impl<C: Payload> Pbft<C> {
             })
     }
 
-    /// Enters `view`. From the `ViewChange` messages, computes the requests that the primary must propose again (O in
-    /// §4.4).
+    /// Enters `view`. From the `ViewChange` messages, computes the requests that the primary must
+    /// propose again (O in §4.4).
     fn enter_view(
         &mut self,
         view: u64,
@@ -166,7 +167,8 @@ impl<C: Payload> Pbft<C> {
         let stable =
             view_changes.iter().filter_map(|change| change.view_change.stable_checkpoint.as_ref());
         let stable = stable.max_by_key(|stable| stable.checkpoint.sequence_number);
-        // The paper's min-s is the latest stable checkpoint, and max-s is the highest prepared sequence number.
+        // The paper's min-s is the latest stable checkpoint, and max-s is the highest prepared
+        // sequence number.
         let min_s = stable.map_or(0, |stable| stable.checkpoint.sequence_number);
         let mut prepared: BTreeMap<u64, (u64, OrderedRequest<C>)> = BTreeMap::new();
         for certificate in view_changes.iter().flat_map(|change| &change.view_change.prepared) {

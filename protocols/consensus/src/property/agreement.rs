@@ -10,16 +10,19 @@ use kernel::summary::summary;
 
 use crate::port::Decide;
 
-/// Checker for agreement (C4): no two correct processes decide differently. Uniform agreement (UC4, NBAC5) also covers
-/// processes that crash or omit messages. Byzantine and excluded processes are always ignored.
+/// Checker for agreement (C4): no two correct processes decide differently. Uniform agreement (UC4,
+/// NBAC5) also covers processes that crash or omit messages. Byzantine and excluded processes are
+/// always ignored.
 ///
-/// The property is checked on every prefix of the run. A process counts as correct until it crashes, because the run up
-/// to then could also have continued without the crash. The process is correct again after it recovers.
+/// The property is checked on every prefix of the run. A process counts as correct until it
+/// crashes, because the run up to then could also have continued without the crash. The process is
+/// correct again after it recovers.
 pub(super) fn agreement<V: Payload, P: Port<Indication = Decide<V>>>() -> impl Checker<P> {
     agreement_among::<V, P>(FailurePattern::is_correct)
 }
 
-/// Checker for uniform agreement, which covers all processes that are neither Byzantine nor excluded.
+/// Checker for uniform agreement, which covers all processes that are neither Byzantine nor
+/// excluded.
 pub(crate) fn uniform_agreement<V: Payload, P: Port<Indication = Decide<V>>>() -> impl Checker<P> {
     agreement_among::<V, P>(|failures, node| !failures.is_untrusted(node))
 }

@@ -12,8 +12,8 @@ use crate::port::Decide;
 
 /// Checker for integrity (C3, NBAC4): no process decides twice.
 ///
-/// At the instant of its recovery, a process may replay the same decision once from its log. Decisions of Byzantine and
-/// excluded processes are ignored.
+/// At the instant of its recovery, a process may replay the same decision once from its log.
+/// Decisions of Byzantine and excluded processes are ignored.
 pub(crate) fn integrity<V: Payload, P: Port<Indication = Decide<V>>>() -> impl Checker<P> {
     // The first decision of each process, and whether its current incarnation has reported it.
     let decided = BTreeMap::<NodeId, (V, Ignored<Moment>, bool)>::new();

@@ -11,7 +11,8 @@ use kernel::time::SimTime;
 
 use crate::port::{Decide, Propose};
 
-/// An observer that measures the time from the first proposal in the run to the first decision of each process.
+/// An observer that measures the time from the first proposal in the run to the first decision of
+/// each process.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ConsensusMetrics {
     first_proposal: Option<SimTime>,

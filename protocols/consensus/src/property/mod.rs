@@ -1,7 +1,7 @@
 //! Properties of consensus and their checkers (CGR 5.1, 5.2 and 5.5).
 //!
-//! The checkers observe only proposals and decisions, so they work for any port with `Propose` requests and `Decide`
-//! indications.
+//! The checkers observe only proposals and decisions, so they work for any port with `Propose`
+//! requests and `Decide` indications.
 
 mod agreement;
 mod integrity;
@@ -45,7 +45,8 @@ impl Guarantees for Randomized {
     ];
 }
 
-/// Returns the properties that a scenario can assert for consensus: first those that `G` guarantees, then the others.
+/// Returns the properties that a scenario can assert for consensus: first those that `G`
+/// guarantees, then the others.
 pub fn assertable<G: Guarantees>() -> impl Iterator<Item = PropertyInfo> {
     PropertyInfo::assertable(G::GUARANTEED, ALL)
 }
@@ -54,8 +55,8 @@ properties! {
     const ALL;
     pub fn checker<V: Payload, G: Guarantee>(nodes: u32) -> Consensus<V, G>;
 
-    // Randomized consensus terminates with probability 1. A single run cannot show a probability, so
-    // uniform and randomized consensus use the same check.
+    // Randomized consensus terminates with probability 1. A single run cannot show a probability,
+    // so uniform and randomized consensus use the same check.
     Liveness termination("C1") as TERMINATION => Termination::new(nodes, TerminationTrigger::OnceOneProposed),
         "Once a correct process has proposed, every correct process eventually decides.";
     Safety validity("C2") as VALIDITY => validity(),

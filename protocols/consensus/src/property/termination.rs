@@ -16,16 +16,18 @@ use crate::port::{Decide, Propose};
 /// The condition under which all correct processes must decide.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum TerminationTrigger {
-    /// Some correct process has proposed, as in consensus. A crash erases the proposal of a process.
+    /// Some correct process has proposed, as in consensus. A crash erases the proposal of a
+    /// process.
     OnceOneProposed,
-    /// All correct processes have proposed, as in atomic commit. A proposal from any incarnation counts.
+    /// All correct processes have proposed, as in atomic commit. A proposal from any incarnation
+    /// counts.
     OnceAllProposed,
 }
 
 /// Checker for termination (C1, NBAC1): every correct process eventually decides.
 ///
-/// The time limit starts when the [`TerminationTrigger`] holds. A process that joins the group later must decide only
-/// if it proposes, and its time limit starts at its own proposal.
+/// The time limit starts when the [`TerminationTrigger`] holds. A process that joins the group
+/// later must decide only if it proposes, and its time limit starts at its own proposal.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Termination {
     nodes: u32,
@@ -48,7 +50,8 @@ impl Termination {
         }
     }
 
-    /// Returns the moment from which all correct processes must decide, or `None` if the trigger does not hold.
+    /// Returns the moment from which all correct processes must decide, or `None` if the trigger
+    /// does not hold.
     fn triggered_at(&self) -> Option<Moment> {
         let mut correct = self.failures.correct(self.nodes);
         match self.trigger {

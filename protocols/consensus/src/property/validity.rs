@@ -9,7 +9,8 @@ use kernel::summary::summary;
 
 use crate::port::{Decide, Propose};
 
-/// Checker for validity (C2): if a process decides a value, some process has previously proposed that value.
+/// Checker for validity (C2): if a process decides a value, some process has previously proposed
+/// that value.
 ///
 /// Decisions of Byzantine and excluded processes are ignored.
 pub(super) fn validity<V: Payload, P>() -> impl Checker<P>

@@ -1,7 +1,8 @@
 //! Known bugs from Raft implementations, which a scenario can enable on purpose.
 //!
-//! Most were found in real systems by Scott et al. (NSDI 2016, "Minimizing faulty executions of distributed systems")
-//! and Tang et al. (EuroSys 2024, "SandTable"). The code checks for each bug in exactly one place.
+//! Most were found in real systems by Scott et al. (NSDI 2016, "Minimizing faulty executions of
+//! distributed systems") and Tang et al. (EuroSys 2024, "SandTable"). The code checks for each bug
+//! in exactly one place.
 
 /// A deliberate bug, named after the faulty behavior.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
@@ -27,22 +28,26 @@ pub enum Bug {
     ///
     /// It treats `prev_log_index` 1 like 0. Source: Scott et al., raft-58b.
     SkipsFirstEntryCheck,
-    /// The leader commits the most common match index instead of the one that a majority has reached.
+    /// The leader commits the most common match index instead of the one that a majority has
+    /// reached.
     ///
     /// Source: Scott et al., raft-42.
     CommitsMostCommonIndex,
     /// A follower truncates its log after a stale AppendEntries.
     ///
-    /// A follower deletes everything after the entries that an `AppendEntries` carries, even if there is no conflict. A
-    /// delayed message can then delete acknowledged entries (Scott et al., raft-66; Tang et al.).
+    /// A follower deletes everything after the entries that an `AppendEntries` carries, even if
+    /// there is no conflict. A delayed message can then delete acknowledged entries (Scott et al.,
+    /// raft-66; Tang et al.).
     TruncatesOnStaleAppend,
     /// The leader lets a stale response lower a follower's match index.
     ///
-    /// It sets `match_index` from the latest response instead of keeping the maximum. Source: Tang et al.
+    /// It sets `match_index` from the latest response instead of keeping the maximum. Source: Tang
+    /// et al.
     AcceptsStaleResponse,
     /// A follower copies the leader's commit index without bounding it by its own log.
     ///
-    /// `leader_commit` must be limited to the entries that match the leader's log. Source: Tang et al.
+    /// `leader_commit` must be limited to the entries that match the leader's log. Source: Tang et
+    /// al.
     CopiesCommitIndex,
     /// The leader commits entries from earlier terms by counting replicas (Figure 8).
     ///
@@ -50,7 +55,8 @@ pub enum Bug {
     CommitsOldTerms,
     /// The leader acts on a stale rejection and forgets later acknowledgments.
     ///
-    /// It lowers `match_index` below entries that the follower has acknowledged. Source: Tang et al.
+    /// It lowers `match_index` below entries that the follower has acknowledged. Source: Tang et
+    /// al.
     AcceptsStaleRejection,
     /// A snapshot covers uncommitted entries.
     ///

@@ -1,4 +1,5 @@
-//! Client requests. A server forwards each local request to the leader, and retries until the request is committed.
+//! Client requests. A server forwards each local request to the leader, and retries until the
+//! request is committed.
 
 use kernel::prelude::*;
 
@@ -14,7 +15,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         request: ClientRequest<C>,
         fx: &mut impl Effects<Self>,
     ) {
-        // A learner that never starts would keep its `Add` pending forever, and the retries would undo the removal.
+        // A learner that never starts would keep its `Add` pending forever, and the retries would
+        // undo the removal.
         if self.settings.learners
             && let ClientRequest::Remove(node) = request
         {
@@ -45,8 +47,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         fx.arm(Timer::Submit, self.settings.election_timeout_max);
     }
 
-    /// Handles a forwarded request. Only the leader acts on it. Other servers can safely drop the request, because the
-    /// forwarding server retries.
+    /// Handles a forwarded request. Only the leader acts on it. Other servers can safely drop the
+    /// request, because the forwarding server retries.
     pub(super) fn on_submit(&mut self, request: ClientRequest<C>, fx: &mut impl Effects<Self>) {
         if self.is_leader() && !self.is_in_flight(&request) {
             self.propose(request, fx);
@@ -78,7 +80,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
     }
 
     fn propose(&mut self, request: ClientRequest<C>, fx: &mut impl Effects<Self>) {
-        // New entries would keep the target of a transfer from catching up. The requester retries (thesis §3.10).
+        // New entries would keep the target of a transfer from catching up. The requester retries
+        // (thesis §3.10).
         if self.is_transferring() {
             return;
         }
@@ -99,7 +102,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         }
     }
 
-    /// Returns whether this server is the leader and has the command in its log as an uncommitted entry.
+    /// Returns whether this server is the leader and has the command in its log as an uncommitted
+    /// entry.
     fn is_in_flight(&self, request: &ClientRequest<C>) -> bool {
         let ClientRequest::Command(command) = request else {
             return false;

@@ -1,7 +1,7 @@
 //! Advancing `commit_index` and applying committed entries (paper §5.3, §5.4.2).
 //!
-//! An entry is committed once the leader that created it has replicated it on a majority. This also commits all earlier
-//! entries.
+//! An entry is committed once the leader that created it has replicated it on a majority. This also
+//! commits all earlier entries.
 
 use alloc::vec::Vec;
 
@@ -15,8 +15,8 @@ use crate::replicated_log::LogIndication;
 impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
     /// Advances the leader's `commit_index` to the highest index that a majority has stored.
     ///
-    /// Figure 2, rules for leaders, rule 4: if there is an N > `commit_index` such that a majority has `match_index` ≥
-    /// N and the entry at N is from `current_term`, set `commit_index` to N.
+    /// Figure 2, rules for leaders, rule 4: if there is an N > `commit_index` such that a majority
+    /// has `match_index` ≥ N and the entry at N is from `current_term`, set `commit_index` to N.
     pub(super) fn advance_commit_index(&mut self, fx: &mut impl Effects<Self>) {
         let me = fx.me();
         let log = &self.persistent.log;
@@ -39,7 +39,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
             true => most_common_index(&match_indexes),
             false => majority_index(match_indexes),
         };
-        // An entry from an earlier term can still be overwritten, even if a majority has stored it (paper, Figure 8).
+        // An entry from an earlier term can still be overwritten, even if a majority has stored it
+        // (paper, Figure 8).
         let is_from_current_term = log
             .position(index)
             .is_some_and(|position| position.term == self.persistent.current_term);
@@ -50,9 +51,9 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
 
     /// Raises `commit_index` to `index`, and applies the newly committed entries in log order.
     ///
-    /// Figure 2, rules for all servers, rule 1: if `commit_index` > `last_applied`, increment `last_applied` and apply
-    /// that entry to the state machine. Each entry is applied as soon as it is committed, so `commit_index` also serves
-    /// as `last_applied`.
+    /// Figure 2, rules for all servers, rule 1: if `commit_index` > `last_applied`, increment
+    /// `last_applied` and apply that entry to the state machine. Each entry is applied as soon as
+    /// it is committed, so `commit_index` also serves as `last_applied`.
     pub(super) fn commit_to(&mut self, index: u64, fx: &mut impl Effects<Self>) {
         while self.commit_index < index
             && let Some(entry) = self.persistent.log.entry(self.commit_index + 1)
@@ -86,7 +87,8 @@ fn majority_index(mut match_indexes: Vec<u64>) -> u64 {
     match_indexes.get(match_indexes.len() / 2).copied().unwrap_or(0)
 }
 
-/// Returns the most frequent index, which [`Bug::CommitsMostCommonIndex`] uses instead of the majority index.
+/// Returns the most frequent index, which [`Bug::CommitsMostCommonIndex`] uses instead of the
+/// majority index.
 fn most_common_index(match_indexes: &[u64]) -> u64 {
     let count = |index: u64| match_indexes.iter().filter(|other| **other == index).count();
     let indexes = match_indexes.iter().copied();

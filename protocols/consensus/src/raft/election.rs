@@ -1,7 +1,7 @@
 //! Leader election (paper §5.2, §5.4.1).
 //!
-//! Two extensions keep a partitioned server from disrupting the cluster: `PreVote` (thesis §9.6) and `CheckQuorum`
-//! (thesis §4.2.3, §6.2).
+//! Two extensions keep a partitioned server from disrupting the cluster: `PreVote` (thesis §9.6)
+//! and `CheckQuorum` (thesis §4.2.3, §6.2).
 
 use alloc::collections::BTreeMap;
 use alloc::vec;
@@ -26,7 +26,8 @@ pub(super) enum ElectionCause {
 
 /// Starting and winning elections.
 impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
-    /// Restarts the election timer. The timeout is randomized each time, which makes split votes rare.
+    /// Restarts the election timer. The timeout is randomized each time, which makes split votes
+    /// rare.
     pub(super) fn reset_election_timer(&mut self, fx: &mut impl Effects<Self>) {
         let min = self.settings.election_timeout_min;
         let max = self.settings.election_timeout_max;
@@ -37,16 +38,17 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         fx.arm(Timer::Election, min.saturating_add(jitter));
     }
 
-    /// Handles an election timeout. A leader checks its quorum. Any other server starts an election or a pre-vote.
+    /// Handles an election timeout. A leader checks its quorum. Any other server starts an election
+    /// or a pre-vote.
     pub(super) fn on_election_timeout(&mut self, fx: &mut impl Effects<Self>) {
         if self.is_leader() {
             return self.check_quorum(fx);
         }
         let me = fx.me();
         self.set_leader(None, fx);
-        // Figure 2, rules for followers, rule 2: if the election timeout elapses, convert to candidate.
-        // Figure 2, rules for candidates, rule 4: if the election timeout elapses, start a new election.
-        // With `PreVote`, the server must first win a pre-vote in both cases.
+        // Figure 2, rules for followers, rule 2: if the election timeout elapses, convert to
+        // candidate. Figure 2, rules for candidates, rule 4: if the election timeout elapses, start
+        // a new election. With `PreVote`, the server must first win a pre-vote in both cases.
         if !self.settings.pre_vote && self.may_campaign(me) {
             return self.become_candidate(ElectionCause::Timeout, fx);
         }
@@ -68,8 +70,9 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
 
     /// Returns whether this server may start an election.
     ///
-    /// A removed server must still campaign until it knows that its removal is committed, because it may be the only
-    /// server with that configuration entry. Its own vote does not count (thesis §4.2.2).
+    /// A removed server must still campaign until it knows that its removal is committed, because
+    /// it may be the only server with that configuration entry. Its own vote does not count (thesis
+    /// §4.2.2).
     pub(super) fn may_campaign(&self, me: NodeId) -> bool {
         let log = &self.persistent.log;
         let config_index = log.last_config_index();
@@ -79,8 +82,9 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
 
     /// Starts an election.
     ///
-    /// Figure 2, rules for candidates, rule 1: on conversion to candidate, increment `current_term`, vote for self,
-    /// reset the election timer, and send `RequestVote` to all other servers.
+    /// Figure 2, rules for candidates, rule 1: on conversion to candidate, increment
+    /// `current_term`, vote for self, reset the election timer, and send `RequestVote` to all other
+    /// servers.
     pub(super) fn become_candidate(&mut self, cause: ElectionCause, fx: &mut impl Effects<Self>) {
         fx.mark("election");
         let me = fx.me();
@@ -90,8 +94,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
             ElectionCause::Timeout => Message::RequestVote { term, last_log },
             ElectionCause::Transfer => Message::RequestTransferVote { term, last_log },
         };
-        // Send first, so that the candidate and the voters write to disk in parallel. The candidate handles no
-        // response until its own write completes.
+        // Send first, so that the candidate and the voters write to disk in parallel. The candidate
+        // handles no response until its own write completes.
         self.send_to_peers(&request, fx);
         self.set_term_and_vote(term, Some(me), fx);
         self.reset_election_timer(fx);
@@ -99,7 +103,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         self.tally_votes(fx);
     }
 
-    /// Counts the votes. With a majority, a pre-candidate starts an election and a candidate becomes leader.
+    /// Counts the votes. With a majority, a pre-candidate starts an election and a candidate
+    /// becomes leader.
     fn tally_votes(&mut self, fx: &mut impl Effects<Self>) {
         let Role::Candidate { started_election, votes } = &self.role else {
             return;
@@ -109,7 +114,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         match (2 * votes > members.len(), started_election) {
             (false, _) => (),
             (true, false) => self.become_candidate(ElectionCause::Timeout, fx),
-            // Figure 2, rules for candidates, rule 2: if votes are received from a majority, become leader.
+            // Figure 2, rules for candidates, rule 2: if votes are received from a majority, become
+            // leader.
             (true, true) => self.become_leader(fx),
         }
     }
@@ -145,15 +151,16 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
             fx.arm(Timer::Election, self.settings.election_timeout_min);
         }
         let write = self.append_in_memory(EntryPayload::Noop, fx);
-        // Figure 2, rules for leaders, rule 1: upon election, send an initial `AppendEntries` to each server.
+        // Figure 2, rules for leaders, rule 1: upon election, send an initial `AppendEntries` to
+        // each server.
         self.broadcast_heartbeat(fx);
         fx.persist(write);
         self.set_leader(Some(me), fx);
         self.advance_commit_index(fx);
     }
 
-    /// Steps down unless a majority has responded within the last election timeout. The other servers may have elected
-    /// a new leader.
+    /// Steps down unless a majority has responded within the last election timeout. The other
+    /// servers may have elected a new leader.
     fn check_quorum(&mut self, fx: &mut impl Effects<Self>) {
         let Role::Leader(leader_state) = &mut self.role else {
             return;
@@ -174,8 +181,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
 
 /// Handlers for `PreVote`, `RequestVote` and their responses.
 impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
-    /// Responds to a `PreVote` with whether this server would grant its vote in `term`. Does not change `current_term`
-    /// or `voted_for`.
+    /// Responds to a `PreVote` with whether this server would grant its vote in `term`. Does not
+    /// change `current_term` or `voted_for`.
     pub(super) fn on_pre_vote(
         &mut self,
         from: NodeId,
@@ -222,8 +229,9 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         }
         let vote = if is_new_term { None } else { self.persistent.voted_for };
         // Figure 2, RequestVote RPC, receiver rule 1: reply false if `term` < `current_term`.
-        // Figure 2, RequestVote RPC, receiver rule 2: grant the vote if `voted_for` is null or `candidate_id`, and the
-        // candidate's log (`last_log_term`, `last_log_index`) is at least as up-to-date as the receiver's.
+        // Figure 2, RequestVote RPC, receiver rule 2: grant the vote if `voted_for` is null or
+        // `candidate_id`, and the candidate's log (`last_log_term`, `last_log_index`) is at least
+        // as up-to-date as the receiver's.
         let vote_granted = term >= self.persistent.current_term
             && vote.is_none_or(|vote| vote == from)
             && last_log >= self.persistent.log.last();
@@ -269,8 +277,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         }
     }
 
-    /// Returns whether this server is the leader, or has received a message from the leader within the minimum election
-    /// timeout.
+    /// Returns whether this server is the leader, or has received a message from the leader within
+    /// the minimum election timeout.
     fn has_active_leader(&self, fx: &mut impl Effects<Self>) -> bool {
         let timeout = self.settings.election_timeout_min;
         let has_recent_contact = self
@@ -282,7 +290,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
 
 /// Term changes and conversion to follower.
 impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
-    /// Accepts the sender of an `AppendEntries` or `InstallSnapshot` as the leader. Returns `false` if `term` is stale.
+    /// Accepts the sender of an `AppendEntries` or `InstallSnapshot` as the leader. Returns `false`
+    /// if `term` is stale.
     pub(super) fn accept_leader(
         &mut self,
         from: NodeId,
@@ -294,18 +303,20 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         if term < self.persistent.current_term {
             return false;
         }
-        // Figure 2, rules for candidates, rule 3: on `AppendEntries` from a new leader, convert to follower.
+        // Figure 2, rules for candidates, rule 3: on `AppendEntries` from a new leader, convert to
+        // follower.
         self.become_follower(term, Some(from), fx);
         self.last_leader_contact = Some(fx.monotonic());
-        // Figure 2, rules for followers, rule 2: `AppendEntries` from the current leader resets the election timer.
+        // Figure 2, rules for followers, rule 2: `AppendEntries` from the current leader resets the
+        // election timer.
         self.reset_election_timer(fx);
         true
     }
 
     /// Converts to follower in `term`, which must be at least `current_term`.
     ///
-    /// Figure 2, rules for all servers, rule 2: if a request or response contains a term T > `current_term`, set
-    /// `current_term` to T and convert to follower.
+    /// Figure 2, rules for all servers, rule 2: if a request or response contains a term T >
+    /// `current_term`, set `current_term` to T and convert to follower.
     pub(super) fn become_follower(
         &mut self,
         term: u64,
@@ -322,7 +333,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         self.set_leader(leader, fx);
     }
 
-    /// Updates and persists `current_term` and `voted_for`. A server starts each new term as a follower.
+    /// Updates and persists `current_term` and `voted_for`. A server starts each new term as a
+    /// follower.
     fn set_term_and_vote(
         &mut self,
         term: u64,

@@ -1,4 +1,5 @@
-//! Invariants that are checked after every event: the five safety properties of Figure 3 in the paper, and three more.
+//! Invariants that are checked after every event: the five safety properties of Figure 3 in the
+//! paper, and three more.
 
 use alloc::format;
 use alloc::vec;
@@ -108,7 +109,8 @@ fn leader_append_only<C: Payload, Q>(
     };
     let new = &after.persistent.log;
     let index = old.last.index;
-    // Compaction removes entries that the checksum covered. In that case, compare only the last entry's term.
+    // Compaction removes entries that the checksum covered. In that case, compare only the last
+    // entry's term.
     let is_kept = match new.last_included().index {
         first if first > index => true,
         first if first > old.last_included_index => new.position(index) == Some(old.last),
@@ -138,8 +140,8 @@ fn log_matching<C: Payload>(a: &RaftLog<C>, b: &RaftLog<C>) -> InvariantResult {
 
 fn leader_completeness<C: Payload, Q>(a: &Raft<C, Q>, b: &Raft<C, Q>) -> InvariantResult {
     let (a, b) = if a.current_term() >= b.current_term() { (a, b) } else { (b, a) };
-    // `a` has the higher or equal term, so if `a` is the leader, its log must contain every entry that `b` has
-    // committed.
+    // `a` has the higher or equal term, so if `a` is the leader, its log must contain every entry
+    // that `b` has committed.
     if !a.is_leader() {
         return Ok(());
     }
@@ -173,8 +175,9 @@ fn committed_by_majority<C: Payload, Q: AtLeast<FairLoss>>(
     {
         return Err(format!("{node} has lost committed entry {}", state.commit_index));
     }
-    // Check only the leader with the highest term, because its log contains the configuration in which it counted
-    // replicas. A follower's log may have a different configuration from the one that committed the entry.
+    // Check only the leader with the highest term, because its log contains the configuration in
+    // which it counted replicas. A follower's log may have a different configuration from the one
+    // that committed the entry.
     let Some((node, state)) = states()
         .filter(|(_, server)| server.is_leader())
         .max_by_key(|(_, server)| server.current_term())
@@ -194,8 +197,9 @@ fn committed_by_majority<C: Payload, Q: AtLeast<FairLoss>>(
     };
     let holders: Vec<NodeId> = members.iter().filter(has_entry).map(|server| server.node).collect();
     let log = &state.persistent.log;
-    // The leader counted replicas in the configuration that was its latest when it committed the entry. That
-    // configuration may be newer than the one at the entry's index, so accept a majority of either.
+    // The leader counted replicas in the configuration that was its latest when it committed the
+    // entry. That configuration may be newer than the one at the entry's index, so accept a
+    // majority of either.
     let is_majority = |members: &[NodeId]| {
         let count = members.iter().filter(|server| holders.contains(server)).count();
         members.len() < 2 || 2 * count > members.len()
@@ -234,7 +238,8 @@ fn match_index_never_decreases<C, Q>(
         return Ok(());
     };
     for (node, match_index) in match_indexes {
-        // Skip a server that was removed and added again in this step, because it starts over with `match_index` 0.
+        // Skip a server that was removed and added again in this step, because it starts over with
+        // `match_index` 0.
         let log = &after.persistent.log;
         let first = old.last.index + 1;
         let was_always_member =
@@ -259,7 +264,8 @@ fn check_never_decreases(name: impl Display, before: u64, after: u64) -> Invaria
     }
 }
 
-/// Returns the first index up to `last` at which the logs differ or either log has no entry. Skips compacted entries.
+/// Returns the first index up to `last` at which the logs differ or either log has no entry. Skips
+/// compacted entries.
 fn first_difference<C: Payload>(a: &RaftLog<C>, b: &RaftLog<C>, last: u64) -> Option<u64> {
     let first = a.last_included().index.max(b.last_included().index);
     if first > last {

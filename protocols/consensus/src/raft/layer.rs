@@ -53,7 +53,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Protocol for Raft<C, Q> {
             Role::Candidate { .. } => "candidate",
             Role::Leader(_) => "leader",
         };
-        // The log is shown as the number of its earlier entries, followed by the terms of its last entries.
+        // The log is shown as the number of its earlier entries, followed by the terms of its last
+        // entries.
         let log = &self.persistent.log;
         let omitted = log.last().index.saturating_sub(8).max(log.last_included().index);
         let terms =
@@ -77,9 +78,9 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Protocol for Raft<C, Q> {
 impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
     fn on_boot(&mut self, boot: Boot<PersistentState<C>>, fx: &mut impl Effects<Self>) {
         if boot.is_recovery() {
-            // The server may have acknowledged a leader just before the crash, and that leader's lease may still be
-            // valid. Behave as if a message from the leader had just arrived, so that this server does not help elect
-            // another one during the lease.
+            // The server may have acknowledged a leader just before the crash, and that leader's
+            // lease may still be valid. Behave as if a message from the leader had just arrived, so
+            // that this server does not help elect another one during the lease.
             self.last_leader_contact = Some(fx.monotonic());
         }
         let campaigns = self.campaigns_at_start && !boot.is_recovery();
@@ -145,8 +146,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         fx.persist(write);
     }
 
-    /// Records the leader of the current term. If the leader has changed, notifies the layer above and resubmits
-    /// pending requests.
+    /// Records the leader of the current term. If the leader has changed, notifies the layer above
+    /// and resubmits pending requests.
     pub(super) fn set_leader(&mut self, leader: Option<NodeId>, fx: &mut impl Effects<Self>) {
         if self.leader_id == leader {
             return;

@@ -1,12 +1,15 @@
-//! Learners: non-voting servers that catch up with the leader before they join the configuration (thesis §4.2.1).
+//! Learners: non-voting servers that catch up with the leader before they join the configuration
+//! (thesis §4.2.1).
 //!
-//! A new voter raises the quorum size immediately, but cannot acknowledge new entries until it has started and received
-//! the log. The leader therefore first replicates to it in rounds. Each round covers the entries that the leader had
-//! when the round started. If a round takes less than an election timeout, the leader promotes the learner to a voter.
+//! A new voter raises the quorum size immediately, but cannot acknowledge new entries until it has
+//! started and received the log. The leader therefore first replicates to it in rounds. Each round
+//! covers the entries that the leader had when the round started. If a round takes less than an
+//! election timeout, the leader promotes the learner to a voter.
 //!
-//! As in the thesis, learners are volatile leader state and appear in no configuration entry or snapshot. After a
-//! leader change, the server that requested the addition resubmits it. Because of these retries, the leader does not
-//! abort a slow catch-up, as it does in the thesis. `Remove` cancels the catch-up instead.
+//! As in the thesis, learners are volatile leader state and appear in no configuration entry or
+//! snapshot. After a leader change, the server that requested the addition resubmits it. Because of
+//! these retries, the leader does not abort a slow catch-up, as it does in the thesis. `Remove`
+//! cancels the catch-up instead.
 
 use kernel::prelude::*;
 
@@ -28,8 +31,9 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         }
     }
 
-    /// Starts the next round if `node` is a learner that has completed its round, and promotes the learner if it has
-    /// caught up. Call this only on a response from `node`, so that a learner that has since crashed is not promoted.
+    /// Starts the next round if `node` is a learner that has completed its round, and promotes the
+    /// learner if it has caught up. Call this only on a response from `node`, so that a learner
+    /// that has since crashed is not promoted.
     pub(super) fn advance_catch_up(&mut self, node: NodeId, fx: &mut impl Effects<Self>) {
         let Role::Leader(leader) = &mut self.role else {
             return;

@@ -1,4 +1,5 @@
-//! The Raft log: a snapshot followed by entries, each tagged with the term in which a leader created it.
+//! The Raft log: a snapshot followed by entries, each tagged with the term in which a leader
+//! created it.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -10,8 +11,8 @@ use serde::{Deserialize, Serialize};
 
 /// The index and term of a log entry.
 ///
-/// Positions are ordered by term, then by index. The log with the greater last position is *more up-to-date* (paper
-/// §5.4.1).
+/// Positions are ordered by term, then by index. The log with the greater last position is *more
+/// up-to-date* (paper §5.4.1).
 #[payload(Copy)]
 #[derive(Default)]
 #[display("{index}@{term}")]
@@ -34,7 +35,8 @@ pub struct LogEntry<C> {
 /// The content of a log entry.
 #[payload]
 pub enum EntryPayload<C> {
-    /// A no-op. A new leader needs an entry from its own term to commit the entries before it (paper §8).
+    /// A no-op. A new leader needs an entry from its own term to commit the entries before it
+    /// (paper §8).
     Noop,
     /// A command for the state machine.
     Command(C),
@@ -60,7 +62,8 @@ impl<C: fmt::Display> fmt::Display for LogEntry<C> {
 #[derive(Default)]
 #[display("snapshot up to {last_included}")]
 pub struct Snapshot {
-    /// The last entry that the snapshot replaces: `last_included_index` and `last_included_term` in Figure 13.
+    /// The last entry that the snapshot replaces: `last_included_index` and `last_included_term` in
+    /// Figure 13.
     pub last_included: LogPosition,
     /// The configuration as of that entry.
     pub members: Vec<NodeId>,
@@ -73,8 +76,8 @@ pub struct Snapshot {
 pub struct RaftLog<C> {
     snapshot: Snapshot,
     entries: Vec<LogEntry<C>>,
-    /// For each entry, the wrapping sum of the hashes of all entries up to it. Invariants use these sums to compare two
-    /// logs in constant time.
+    /// For each entry, the wrapping sum of the hashes of all entries up to it. Invariants use these
+    /// sums to compare two logs in constant time.
     checksums: Vec<u64>,
     /// Indexes of the configuration entries, in ascending order.
     config_indexes: Vec<u64>,
@@ -139,7 +142,8 @@ impl<C> RaftLog<C> {
         &entries[..entries.len().min(limit as usize)]
     }
 
-    /// Returns a 64-bit checksum of the entries in `after + 1..=last`, or `None` if the log lacks any of them.
+    /// Returns a 64-bit checksum of the entries in `after + 1..=last`, or `None` if the log lacks
+    /// any of them.
     pub(super) fn checksum(&self, after: u64, last: u64) -> Option<u64> {
         let up_to =
             |index: u64| match usize::try_from(index.checked_sub(self.last_included().index)?)
@@ -151,7 +155,8 @@ impl<C> RaftLog<C> {
         Some(up_to(last)?.wrapping_sub(up_to(after)?))
     }
 
-    /// Returns the members of the latest configuration, whether or not it is committed (thesis §4.1).
+    /// Returns the members of the latest configuration, whether or not it is committed (thesis
+    /// §4.1).
     #[must_use]
     pub fn members(&self) -> &[NodeId] {
         self.members_at(u64::MAX)
@@ -167,17 +172,18 @@ impl<C> RaftLog<C> {
         }
     }
 
-    /// Returns the index of the latest configuration entry. Returns the snapshot's last included index if the log has
-    /// no such entry.
+    /// Returns the index of the latest configuration entry. Returns the snapshot's last included
+    /// index if the log has no such entry.
     #[must_use]
     pub fn last_config_index(&self) -> u64 {
         self.config_indexes.last().copied().unwrap_or(self.last_included().index)
     }
 
-    /// Finds the term of the entry at `index`, and returns the index just before the first entry of that term.
+    /// Finds the term of the entry at `index`, and returns the index just before the first entry of
+    /// that term.
     ///
-    /// A follower sends the result as a hint, so that the leader can skip a whole conflicting term (paper §5.3). If
-    /// there is no entry at `index`, returns the last index of the log.
+    /// A follower sends the result as a hint, so that the leader can skip a whole conflicting term
+    /// (paper §5.3). If there is no entry at `index`, returns the last index of the log.
     #[must_use]
     pub fn index_before_term(&self, index: u64) -> u64 {
         let Some(LogPosition { term, mut index }) = self.position(index) else {
@@ -211,8 +217,8 @@ impl<C: Clone + Serialize> RaftLog<C> {
 
     /// Replaces a prefix of the log with `snapshot`.
     ///
-    /// Figure 13, InstallSnapshot RPC, receiver rules 6 and 7: if the log contains the snapshot's last included entry,
-    /// retain the entries after it. Otherwise discard the entire log.
+    /// Figure 13, InstallSnapshot RPC, receiver rules 6 and 7: if the log contains the snapshot's
+    /// last included entry, retain the entries after it. Otherwise discard the entire log.
     pub fn compact(&mut self, snapshot: Snapshot) {
         let last = snapshot.last_included;
         let suffix = match self.position(last.index) == Some(last) {
@@ -225,7 +231,8 @@ impl<C: Clone + Serialize> RaftLog<C> {
         self.truncate_and_append(last.index, suffix);
     }
 
-    /// Sets the initial configuration, which has no log entry. Does nothing if the log has a snapshot.
+    /// Sets the initial configuration, which has no log entry. Does nothing if the log has a
+    /// snapshot.
     pub fn set_initial_members(&mut self, members: Vec<NodeId>) {
         if self.last_included().index == 0 {
             self.snapshot.members = members;
@@ -252,8 +259,8 @@ mod tests {
         LogPosition { term, index }
     }
 
-    /// The log with the later last term is more up-to-date. If the terms are equal, the longer log is more up-to-date
-    /// (paper §5.4.1).
+    /// The log with the later last term is more up-to-date. If the terms are equal, the longer log
+    /// is more up-to-date (paper §5.4.1).
     #[test]
     fn last_entry_determines_more_up_to_date_log() {
         assert!(log(&[1, 2]).last() > log(&[1, 1, 1]).last());
@@ -288,7 +295,8 @@ mod tests {
         );
     }
 
-    /// A configuration takes effect when it is appended, and is rolled back if its entry is truncated (thesis §4.1).
+    /// A configuration takes effect when it is appended, and is rolled back if its entry is
+    /// truncated (thesis §4.1).
     #[test]
     fn latest_configuration_entry_determines_members() {
         let members = |last: u32| -> Vec<NodeId> { (0..last).map(NodeId).collect() };

@@ -1,9 +1,9 @@
-//! Single-server membership changes (thesis §4.1 to §4.3). Adding or removing one server at a time guarantees that any
-//! majority of the old configuration overlaps any majority of the new one.
+//! Single-server membership changes (thesis §4.1 to §4.3). Adding or removing one server at a time
+//! guarantees that any majority of the old configuration overlaps any majority of the new one.
 //!
-//! The algorithm in the thesis has a bug: two leaders can each start a change that the other does not know about. As a
-//! fix, a leader starts no change until it has committed an entry from its current term (Ongaro 2015, "Bug in
-//! single-server membership changes").
+//! The algorithm in the thesis has a bug: two leaders can each start a change that the other does
+//! not know about. As a fix, a leader starts no change until it has committed an entry from its
+//! current term (Ongaro 2015, "Bug in single-server membership changes").
 
 use kernel::prelude::*;
 
@@ -36,8 +36,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
             return fx.mark("change_postponed");
         }
         match is_addition {
-            // The configuration already satisfies the request. Append it again unchanged, because the requester
-            // retries until it sees a configuration entry commit.
+            // The configuration already satisfies the request. Append it again unchanged, because
+            // the requester retries until it sees a configuration entry commit.
             _ if is_redundant => (),
             true => members.push(node),
             false => members.retain(|member| *member != node),
@@ -50,8 +50,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         }
     }
 
-    /// Returns whether this server is a leader that has committed both its latest configuration and an entry from its
-    /// current term.
+    /// Returns whether this server is a leader that has committed both its latest configuration and
+    /// an entry from its current term.
     pub(super) fn may_change_membership(&self) -> bool {
         let Role::Leader(leader) = &self.role else {
             return false;
@@ -61,8 +61,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         is_ready && self.persistent.log.last_config_index() <= self.commit_index
     }
 
-    /// Updates the leader's set of followers to match its learners and the latest configuration. A configuration takes
-    /// effect as soon as it is in the log.
+    /// Updates the leader's set of followers to match its learners and the latest configuration. A
+    /// configuration takes effect as soon as it is in the log.
     pub(super) fn update_peers(&mut self, fx: &mut impl Effects<Self>) {
         let me = fx.me();
         let log = &self.persistent.log;
@@ -79,8 +79,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         }
     }
 
-    /// Handles a committed configuration entry, and completes the pending requests that the configuration satisfies. A
-    /// leader that is no longer a member steps down (thesis §4.2.2).
+    /// Handles a committed configuration entry, and completes the pending requests that the
+    /// configuration satisfies. A leader that is no longer a member steps down (thesis §4.2.2).
     pub(super) fn on_configuration_committed(
         &mut self,
         members: &[NodeId],

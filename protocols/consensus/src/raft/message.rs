@@ -8,9 +8,11 @@ use macros::payload;
 
 use super::log::{EntryPayload, LogEntry, LogPosition, Snapshot};
 
-/// A message between Raft servers. Each RPC of the paper is a request message and a response message.
+/// A message between Raft servers. Each RPC of the paper is a request message and a response
+/// message.
 ///
-/// The paper's `candidate_id` and `leader_id` arguments are omitted, because the link reports the sender.
+/// The paper's `candidate_id` and `leader_id` arguments are omitted, because the link reports the
+/// sender.
 #[payload]
 pub enum Message<C> {
     /// `PreVote` request: asks whether the receiver would vote for the sender (thesis §9.6).
@@ -22,7 +24,8 @@ pub enum Message<C> {
     },
     /// Response to `PreVote`.
     PreVoteResponse {
-        /// The requested term if the pre-vote is granted, or the responder's `current_term` if it is denied.
+        /// The requested term if the pre-vote is granted, or the responder's `current_term` if it
+        /// is denied.
         term: u64,
         /// Whether the responder would vote for the requester.
         vote_granted: bool,
@@ -41,7 +44,8 @@ pub enum Message<C> {
         /// Whether the candidate received the vote.
         vote_granted: bool,
     },
-    /// Arguments of the `AppendEntries` RPC (Figure 2), which the leader sends to replicate entries and as a heartbeat.
+    /// Arguments of the `AppendEntries` RPC (Figure 2), which the leader sends to replicate entries
+    /// and as a heartbeat.
     AppendEntries {
         /// The leader's term.
         term: u64,
@@ -51,12 +55,12 @@ pub enum Message<C> {
         entries: Vec<LogEntry<C>>,
         /// The leader's `commit_index`.
         leader_commit: u64,
-        /// The leader's current heartbeat round. The response echoes it, which lets the leader confirm reads and detect
-        /// lost entries.
+        /// The leader's current heartbeat round. The response echoes it, which lets the leader
+        /// confirm reads and detect lost entries.
         round: u64,
     },
-    /// Arguments of the `InstallSnapshot` RPC (Figure 13), for a snapshot that fits in one message. The leader sends it
-    /// when it has compacted entries that the follower needs.
+    /// Arguments of the `InstallSnapshot` RPC (Figure 13), for a snapshot that fits in one message.
+    /// The leader sends it when it has compacted entries that the follower needs.
     InstallSnapshot {
         /// The leader's term.
         term: u64,
@@ -77,8 +81,8 @@ pub enum Message<C> {
     },
     /// A client request that another server forwards to the leader.
     Submit(ClientRequest<C>),
-    /// Arguments of the `InstallSnapshot` RPC (Figure 13), for one chunk of a snapshot that is too large for one
-    /// message.
+    /// Arguments of the `InstallSnapshot` RPC (Figure 13), for one chunk of a snapshot that is too
+    /// large for one message.
     InstallSnapshotChunk {
         /// The leader's term.
         term: u64,
@@ -86,7 +90,8 @@ pub enum Message<C> {
         chunk: Snapshot,
         /// Byte offset of the chunk in the snapshot.
         offset: u64,
-        /// Total size of the snapshot's state in bytes. The receiver uses it instead of the paper's `done` flag.
+        /// Total size of the snapshot's state in bytes. The receiver uses it instead of the paper's
+        /// `done` flag.
         total_size: u64,
         /// The leader's current heartbeat round.
         round: u64,
@@ -96,8 +101,8 @@ pub enum Message<C> {
         /// The leader's term.
         term: u64,
     },
-    /// A `RequestVote` from the target of a leadership transfer. Voters handle it even if they have an active leader
-    /// (the "special flag" of thesis §4.2.3).
+    /// A `RequestVote` from the target of a leadership transfer. Voters handle it even if they have
+    /// an active leader (the "special flag" of thesis §4.2.3).
     RequestTransferVote {
         /// The candidate's term.
         term: u64,
@@ -110,8 +115,8 @@ pub enum Message<C> {
 const MAX_COUNTER: u64 = 1 << 62;
 
 impl<C> Message<C> {
-    /// Returns whether a server in a cluster of `nodes` nodes could have sent this message. Servers drop invalid
-    /// messages.
+    /// Returns whether a server in a cluster of `nodes` nodes could have sent this message. Servers
+    /// drop invalid messages.
     #[must_use]
     pub fn is_valid(&self, nodes: u32) -> bool {
         let are_known_nodes = |members: &[NodeId]| members.iter().all(|member| member.0 < nodes);
@@ -176,8 +181,8 @@ impl<C> Message<C> {
 pub enum AppendResult {
     /// The follower's log matches the leader's log up to the given index.
     Success(u64),
-    /// Failure: the follower has no entry that matches `prev_log_index` and `prev_log_term`, or the request's term is
-    /// stale.
+    /// Failure: the follower has no entry that matches `prev_log_index` and `prev_log_term`, or the
+    /// request's term is stale.
     Rejected {
         /// The `prev_log_index` of the rejected request.
         rejected_index: u64,

@@ -1,19 +1,23 @@
-//! The Raft consensus algorithm: an elected leader orders commands and replicates them on a majority of servers.
+//! The Raft consensus algorithm: an elected leader orders commands and replicates them on a
+//! majority of servers.
 //!
-//! Sources: "the paper" is Ongaro and Ousterhout 2014 ("In search of an understandable consensus algorithm", extended
-//! version). "The thesis" is Ongaro 2014, which describes the extensions used in production.
+//! Sources: "the paper" is Ongaro and Ousterhout 2014 ("In search of an understandable consensus
+//! algorithm", extended version). "The thesis" is Ongaro 2014, which describes the extensions used
+//! in production.
 //!
 //! * Requires fair-loss links. Provides a [replicated log](crate::replicated_log).
-//! * Cost without failures: 2(n−1) messages per command, or fewer with batching. The leader commits after two message
-//!   delays.
+//! * Cost without failures: 2(n−1) messages per command, or fewer with batching. The leader commits
+//!   after two message delays.
 //! * Fault model: crash-recovery with stable storage. A majority must be up.
-//! * Limitations: nothing is committed without a majority. With an asymmetric partition, or if all servers time out
-//!   simultaneously, the cluster may have no leader even though a majority is up. A server that knows a leader
-//!   resubmits all its pending requests once per election timeout, so a backlog that lasts for many timeouts has a quadratic cost.
+//! * Limitations: nothing is committed without a majority. With an asymmetric partition, or if all
+//!   servers time out simultaneously, the cluster may have no leader even though a majority is up.
+//!   A server that knows a leader resubmits all its pending requests once per election timeout, so
+//!   a backlog that lasts for many timeouts has a quadratic cost.
 //!
 //! # Figure 2 in the code
 //!
-//! Search for `Figure 2` to find each rule. The "Rules for Servers" are numbered in the order of the paper's bullets.
+//! Search for `Figure 2` to find each rule. The "Rules for Servers" are numbered in the order of
+//! the paper's bullets.
 //!
 //! | Paper | Code |
 //! | --- | --- |

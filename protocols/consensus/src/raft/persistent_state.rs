@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 
 use super::log::{LogEntry, RaftLog, Snapshot};
 
-/// The state that a server writes to stable storage before it responds to an RPC. The server also keeps a copy in
-/// memory.
+/// The state that a server writes to stable storage before it responds to an RPC. The server also
+/// keeps a copy in memory.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct PersistentState<C> {
     /// The latest term that the server has seen. Starts at 0 and increases monotonically.

@@ -1,9 +1,11 @@
-//! Replication progress of each follower (paper, Figure 2, volatile state on leaders; thesis §10.2.1).
+//! Replication progress of each follower (paper, Figure 2, volatile state on leaders; thesis
+//! §10.2.1).
 
 /// The leader's view of one follower.
 ///
-/// At first the leader does not know where the two logs match, so it *probes* with one message at a time. After the
-/// first success it pipelines entries: it sends them without waiting for acknowledgments until the window is full.
+/// At first the leader does not know where the two logs match, so it *probes* with one message at a
+/// time. After the first success it pipelines entries: it sends them without waiting for
+/// acknowledgments until the window is full.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct FollowerProgress {
     /// Index of the highest entry known to be replicated on the follower. Starts at 0.
@@ -48,7 +50,8 @@ impl FollowerProgress {
 
     /// Records that the follower's log matches the leader's up to `index`.
     ///
-    /// Figure 2, rules for leaders, rule 3: if `AppendEntries` succeeds, update `next_index` and `match_index`.
+    /// Figure 2, rules for leaders, rule 3: if `AppendEntries` succeeds, update `next_index` and
+    /// `match_index`.
     pub fn on_success(&mut self, index: u64) {
         self.match_index = self.match_index.max(index);
         self.snapshot_offset = 0;
@@ -59,16 +62,16 @@ impl FollowerProgress {
         self.is_probing = false;
     }
 
-    /// Lowers `next_index` after a rejection, using the follower's hint. Returns `false` if the rejection is stale or
-    /// changes nothing.
+    /// Lowers `next_index` after a rejection, using the follower's hint. Returns `false` if the
+    /// rejection is stale or changes nothing.
     pub fn on_rejection(&mut self, rejected_index: u64, reject_hint: u64) -> bool {
         let is_stale = match self.is_probing {
             true => rejected_index + 1 != self.next_index,
             false => rejected_index <= self.match_index,
         };
         let next_index = rejected_index.min(reject_hint + 1).max(self.match_index + 1);
-        // A follower that has lost its disk rejects the same probe forever. To avoid a busy loop, a rejection that
-        // leaves `next_index` unchanged is not retried until the next heartbeat.
+        // A follower that has lost its disk rejects the same probe forever. To avoid a busy loop, a
+        // rejection that leaves `next_index` unchanged is not retried until the next heartbeat.
         if is_stale || self.is_probing && next_index == self.next_index {
             return false;
         }
@@ -77,17 +80,20 @@ impl FollowerProgress {
         true
     }
 
-    /// Records that the follower has `bytes` bytes of the snapshot. Returns whether to send the next chunk immediately.
+    /// Records that the follower has `bytes` bytes of the snapshot. Returns whether to send the
+    /// next chunk immediately.
     ///
-    /// If `bytes` has not increased, the response may be stale. In that case, the next chunk waits for the heartbeat.
+    /// If `bytes` has not increased, the response may be stale. In that case, the next chunk waits
+    /// for the heartbeat.
     pub const fn on_chunk_acked(&mut self, bytes: u64) -> bool {
         let has_advanced = bytes > self.snapshot_offset;
         self.snapshot_offset = bytes;
         has_advanced
     }
 
-    /// Returns whether entries in flight appear to be lost. `round` is the heartbeat round that the follower has just
-    /// acknowledged. Entries appear lost if they were sent in an earlier round and are still unacknowledged.
+    /// Returns whether entries in flight appear to be lost. `round` is the heartbeat round that the
+    /// follower has just acknowledged. Entries appear lost if they were sent in an earlier round
+    /// and are still unacknowledged.
     #[must_use]
     pub const fn has_lost_entries(&self, round: u64) -> bool {
         !self.is_probing && self.match_index + 1 < self.next_index && self.sent_round < round

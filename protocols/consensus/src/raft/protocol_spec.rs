@@ -23,7 +23,8 @@ pub struct RaftSettings {
     #[setting(range = 1..=u32::MAX)]
     #[setting(map = members.filter(|count| reader.has_nodes("members", u64::from(*count))))]
     members: Option<u32>,
-    /// Whether `Add` makes a node a non-voting learner first, and a voter only after it has caught up.
+    /// Whether `Add` makes a node a non-voting learner first, and a voter only after it has caught
+    /// up.
     #[setting(default = false)]
     learners: bool,
     #[setting(flatten)]
@@ -46,9 +47,9 @@ impl ProtocolSpec for RaftSettings {
     type Message = Message<CommandWithId<Text>>;
     type Links = FairLoss;
 
-    /// Returns the operations that `--vary-settings` may add. Membership changes forfeit liveness, because
-    /// they can leave the cluster without a live majority. Commands forfeit it too if some nodes may not be members,
-    /// because only members are guaranteed to reach the leader.
+    /// Returns the operations that `--vary-settings` may add. Membership changes forfeit liveness,
+    /// because they can leave the cluster without a live majority. Commands forfeit it too if some
+    /// nodes may not be members, because only members are guaranteed to reach the leader.
     fn sample_operations(&self, workload: &[LogRequest<Text>]) -> Option<&'static [Variation]> {
         const LIVENESS: &[&str] = &["no_lost_command", "log_convergence"];
         const CHANGES: Variation =

@@ -1,12 +1,13 @@
-//! Linearizable reads that bypass the log (thesis §6.4). Before it serves a read, the leader must confirm that it is
-//! still the leader.
+//! Linearizable reads that bypass the log (thesis §6.4). Before it serves a read, the leader must
+//! confirm that it is still the leader.
 //!
-//! With `ReadIndex`, the leader sends a round of heartbeats and waits for a majority to respond. Reads that arrive in
-//! the meantime share the next round.
+//! With `ReadIndex`, the leader sends a round of heartbeats and waits for a majority to respond.
+//! Reads that arrive in the meantime share the next round.
 //!
-//! With leases, the leader serves reads immediately while its lease is valid, because a majority will not vote for
-//! another server during that time. The lease lasts for the minimum election timeout, minus a margin for clock drift.
-//! It is measured from the *start* of the last round that a majority acknowledged.
+//! With leases, the leader serves reads immediately while its lease is valid, because a majority
+//! will not vote for another server during that time. The lease lasts for the minimum election
+//! timeout, minus a margin for clock drift. It is measured from the *start* of the last round that
+//! a majority acknowledged.
 
 use alloc::vec::Vec;
 
@@ -68,8 +69,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
 
     /// Completes each read once a majority has acknowledged its round.
     ///
-    /// Reads also wait until the leader has committed an entry from its own term, because until then the leader's
-    /// `commit_index` may be lower than an earlier leader's.
+    /// Reads also wait until the leader has committed an entry from its own term, because until
+    /// then the leader's `commit_index` may be lower than an earlier leader's.
     pub(super) fn confirm_reads(&mut self, fx: &mut impl Effects<Self>) {
         let me = fx.me();
         let members = self.persistent.log.members();
@@ -100,8 +101,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         }
         let next_round = waiting.front().map(|(_, round)| *round);
         if next_round.is_some_and(|next_round| next_round > leader.round) {
-            // Start the next round in a separate event. The entries committed in this event must be indicated locally
-            // before followers learn the new `commit_index`.
+            // Start the next round in a separate event. The entries committed in this event must be
+            // indicated locally before followers learn the new `commit_index`.
             fx.arm(Timer::Heartbeat, SimDuration::ZERO);
         }
     }

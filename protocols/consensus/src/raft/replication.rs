@@ -1,4 +1,5 @@
-//! Log replication: both sides of the `AppendEntries` RPC (paper §5.3), with batching and pipelining (thesis §10.2).
+//! Log replication: both sides of the `AppendEntries` RPC (paper §5.3), with batching and
+//! pipelining (thesis §10.2).
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -16,15 +17,16 @@ use super::state::{Raft, Role};
 
 /// The size in bytes above which a probe or a snapshot is resent only when it is known to be lost.
 const BULK_BYTES: usize = 1024;
-/// Maximum size in bytes of the entries in one message, unless it has only one. This stays well below the largest datagram.
+/// Maximum size in bytes of the entries in one message, unless it has only one. This stays well
+/// below the largest datagram.
 const BATCH_BYTES_MAX: usize = 32 << 10;
 
 /// Leader side.
 impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
     /// Appends an entry to the leader's log and replicates it.
     ///
-    /// Figure 2, rules for leaders, rule 2: if a command is received from a client, append an entry to the local log.
-    /// The response follows in `commit_to`, when the entry is applied.
+    /// Figure 2, rules for leaders, rule 2: if a command is received from a client, append an entry
+    /// to the local log. The response follows in `commit_to`, when the entry is applied.
     pub(super) fn append_entry(&mut self, payload: EntryPayload<C>, fx: &mut impl Effects<Self>) {
         let write = self.append_in_memory(payload, fx);
         for peer in self.peers() {
@@ -36,8 +38,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
 
     /// Appends an entry to the in-memory log, and returns the write that the caller must persist.
     ///
-    /// The caller sends the entry first, so that the leader and the followers write to disk in parallel. The leader
-    /// handles no response until its own write completes (thesis §10.2.1).
+    /// The caller sends the entry first, so that the leader and the followers write to disk in
+    /// parallel. The leader handles no response until its own write completes (thesis §10.2.1).
     pub(super) fn append_in_memory(
         &mut self,
         payload: EntryPayload<C>,
@@ -54,9 +56,11 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         write
     }
 
-    /// Broadcasts a heartbeat and starts a new round. Followers that are being probed get another probe instead.
+    /// Broadcasts a heartbeat and starts a new round. Followers that are being probed get another
+    /// probe instead.
     ///
-    /// Figure 2, rules for leaders, rule 1: repeat heartbeats during idle periods to prevent election timeouts.
+    /// Figure 2, rules for leaders, rule 1: repeat heartbeats during idle periods to prevent
+    /// election timeouts.
     pub(super) fn broadcast_heartbeat(&mut self, fx: &mut impl Effects<Self>) {
         let Role::Leader(leader) = &mut self.role else {
             return;
@@ -110,8 +114,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
                     self.send_entries(from, fx);
                 }
             }
-            // Figure 2, rules for leaders, rule 3: if `AppendEntries` fails because of log inconsistency, decrement
-            // `next_index` and retry.
+            // Figure 2, rules for leaders, rule 3: if `AppendEntries` fails because of log
+            // inconsistency, decrement `next_index` and retry.
             AppendResult::Rejected { rejected_index, reject_hint } => {
                 if bug == Some(Bug::AcceptsStaleRejection) {
                     peer.next_index = reject_hint + 1;
@@ -124,7 +128,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
             }
         }
         self.replicate(from, fx);
-        // Commit last, so that no follower learns of a commit before the leader has indicated the commit locally.
+        // Commit last, so that no follower learns of a commit before the leader has indicated the
+        // commit locally.
         self.advance_commit_index(fx);
         self.confirm_reads(fx);
         self.advance_catch_up(from, fx);
@@ -133,8 +138,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
 
     /// Sends a follower its missing entries until the window is full.
     ///
-    /// Figure 2, rules for leaders, rule 3: if the last log index ≥ `next_index` for a follower, send `AppendEntries`
-    /// with the entries starting at `next_index`.
+    /// Figure 2, rules for leaders, rule 3: if the last log index ≥ `next_index` for a follower,
+    /// send `AppendEntries` with the entries starting at `next_index`.
     fn replicate(&mut self, to: NodeId, fx: &mut impl Effects<Self>) {
         let last_log_index = self.persistent.log.last().index;
         let window = self.settings.window;
@@ -147,7 +152,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         }
     }
 
-    /// Sends one batch of entries starting at `next_index`, or the snapshot if those entries are compacted.
+    /// Sends one batch of entries starting at `next_index`, or the snapshot if those entries are
+    /// compacted.
     fn send_entries(&mut self, to: NodeId, fx: &mut impl Effects<Self>) {
         let term = self.persistent.current_term;
         let leader_commit = self.commit_index;
@@ -187,8 +193,9 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         fx.send(to, append);
     }
 
-    /// Sends an empty `AppendEntries` if the follower's log is known to match the leader's. If no match is known, sends
-    /// another probe or the snapshot, but without bulk data that may still be in flight.
+    /// Sends an empty `AppendEntries` if the follower's log is known to match the leader's. If no
+    /// match is known, sends another probe or the snapshot, but without bulk data that may still be
+    /// in flight.
     fn send_heartbeat(&mut self, to: NodeId, fx: &mut impl Effects<Self>) {
         let Role::Leader(leader) = &mut self.role else {
             return;
@@ -245,7 +252,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
 
 /// Follower side.
 impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
-    /// Handles `AppendEntries` from the current leader. `accept_leader` has already checked receiver rule 1.
+    /// Handles `AppendEntries` from the current leader. `accept_leader` has already checked
+    /// receiver rule 1.
     pub(super) fn on_append_entries(
         &mut self,
         mut prev_log: LogPosition,
@@ -253,7 +261,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         leader_commit: u64,
         fx: &mut impl Effects<Self>,
     ) -> AppendResult {
-        // Skip entries that the snapshot covers. They are committed, so they match the leader's log.
+        // Skip entries that the snapshot covers. They are committed, so they match the leader's
+        // log.
         let last_included = self.persistent.log.last_included();
         if prev_log.index < last_included.index {
             let existing =
@@ -263,8 +272,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         }
         let log = &self.persistent.log;
         let skips_check = prev_log.index == 1 && self.settings.has_bug(Bug::SkipsFirstEntryCheck);
-        // Figure 2, AppendEntries RPC, receiver rule 2: reply false if the log has no entry at `prev_log_index` whose
-        // term matches `prev_log_term`.
+        // Figure 2, AppendEntries RPC, receiver rule 2: reply false if the log has no entry at
+        // `prev_log_index` whose term matches `prev_log_term`.
         let prev_log_index = prev_log.index;
         let prev_log_term = prev_log.term;
         let local_term = log.position(prev_log_index).map(|position| position.term);
@@ -283,20 +292,22 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         if self.settings.has_bug(Bug::TruncatesOnStaleAppend) {
             existing = 0;
         }
-        // Figure 2, AppendEntries RPC, receiver rule 3: if an existing entry conflicts with a new one (same index,
-        // different term), delete it and all that follow it. Never truncate without a conflict: this request may be
-        // delayed, and the later entries may already be acknowledged.
+        // Figure 2, AppendEntries RPC, receiver rule 3: if an existing entry conflicts with a new
+        // one (same index, different term), delete it and all that follow it. Never truncate
+        // without a conflict: this request may be delayed, and the later entries may already be
+        // acknowledged.
         if existing < entries.len() {
             let prev_index = prev_log.index + existing as u64;
             if prev_index < log.last().index {
                 fx.mark("log_conflict");
             }
-            // Figure 2, AppendEntries RPC, receiver rule 4: append any new entries that are not already in the log.
+            // Figure 2, AppendEntries RPC, receiver rule 4: append any new entries that are not
+            // already in the log.
             let entries = entries.split_off(existing);
             self.persist(DiskWrite::Entries { prev_index, entries }, fx);
         }
-        // Figure 2, AppendEntries RPC, receiver rule 5: if `leader_commit` > `commit_index`, set `commit_index` to the
-        // minimum of `leader_commit` and the index of the last new entry.
+        // Figure 2, AppendEntries RPC, receiver rule 5: if `leader_commit` > `commit_index`, set
+        // `commit_index` to the minimum of `leader_commit` and the index of the last new entry.
         match self.settings.has_bug(Bug::CopiesCommitIndex) {
             true => self.copy_leader_commit(leader_commit, fx),
             false => self.commit_to(leader_commit.min(last_new_index), fx),
@@ -304,7 +315,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         AppendResult::Success(last_new_index)
     }
 
-    /// Responds to `AppendEntries` or `InstallSnapshot`. A `result` of `None` rejects a request from a stale term.
+    /// Responds to `AppendEntries` or `InstallSnapshot`. A `result` of `None` rejects a request
+    /// from a stale term.
     pub(super) fn send_append_entries_response(
         &mut self,
         to: NodeId,

@@ -21,7 +21,8 @@ use super::bug::Bug;
     raft_message_rejected = "a node received an unexpected message"
 )]
 pub struct Settings {
-    /// Size of the initial configuration, which consists of the nodes with the lowest IDs. `None` means all nodes.
+    /// Size of the initial configuration, which consists of the nodes with the lowest IDs. `None`
+    /// means all nodes.
     #[setting(value = None)]
     pub members: Option<u32>,
     /// Whether a new server catches up as a non-voting learner before it joins the configuration.
@@ -39,10 +40,12 @@ pub struct Settings {
     pub heartbeat_interval: SimDuration,
     /// Whether a node runs a Pre-Vote round before it starts a new term.
     ///
-    /// A server then increments its term only after a majority confirms that it could win the election.
+    /// A server then increments its term only after a majority confirms that it could win the
+    /// election.
     #[setting(default = true, vary = [false])]
     pub pre_vote: bool,
-    /// Whether a leader steps down without a quorum, and followers of an active leader reject votes (CheckQuorum).
+    /// Whether a leader steps down without a quorum, and followers of an active leader reject votes
+    /// (CheckQuorum).
     #[setting(default = true, vary = [false])]
     pub check_quorum: bool,
     /// Maximum number of entries per AppendEntries message.
@@ -57,7 +60,8 @@ pub struct Settings {
     /// Method for serving linearizable reads.
     #[setting(value = ReadMode::ReadIndex)]
     pub read_mode: ReadMode,
-    /// Safety margin that the leader subtracts from its lease. It must cover the clock drift during one lease.
+    /// Safety margin that the leader subtracts from its lease. It must cover the clock drift during
+    /// one lease.
     #[setting(value = SimDuration::ZERO)]
     pub lease_margin: SimDuration,
     /// Bug to plant in the protocol; each has occurred in a real implementation.
@@ -69,8 +73,8 @@ pub struct Settings {
 pub enum ReadMode {
     /// The leader waits for a majority to acknowledge a round of heartbeats.
     ReadIndex,
-    /// The leader serves reads immediately while it holds a lease, during which a majority will not vote for another
-    /// server.
+    /// The leader serves reads immediately while it holds a lease, during which a majority will not
+    /// vote for another server.
     Lease,
 }
 

@@ -1,8 +1,8 @@
 //! Log compaction and the `InstallSnapshot` RPC (paper §7, Figure 13).
 //!
-//! The layer above provides the snapshot of its state machine. The leader sends the snapshot to followers that need
-//! compacted entries, in chunks if it is large. If the leader compacts its log again during a transfer, the transfer
-//! restarts.
+//! The layer above provides the snapshot of its state machine. The leader sends the snapshot to
+//! followers that need compacted entries, in chunks if it is large. If the leader compacts its log
+//! again during a transfer, the transfer restarts.
 
 use alloc::vec::Vec;
 
@@ -33,10 +33,11 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         }
     }
 
-    /// Installs a complete snapshot from the leader, unless this server has already committed all entries that the
-    /// snapshot covers.
+    /// Installs a complete snapshot from the leader, unless this server has already committed all
+    /// entries that the snapshot covers.
     ///
-    /// Figure 13, InstallSnapshot RPC, receiver rules 5 and 8: save the snapshot, and reset the state machine from it.
+    /// Figure 13, InstallSnapshot RPC, receiver rules 5 and 8: save the snapshot, and reset the
+    /// state machine from it.
     pub(super) fn on_install_snapshot(
         &mut self,
         snapshot: Snapshot,
@@ -52,11 +53,11 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         AppendResult::Success(last_index)
     }
 
-    /// Handles one chunk of a snapshot. Chunks are buffered in memory until the last one arrives, so a crash restarts
-    /// the transfer.
+    /// Handles one chunk of a snapshot. Chunks are buffered in memory until the last one arrives,
+    /// so a crash restarts the transfer.
     ///
-    /// Figure 13, InstallSnapshot RPC, receiver rules 2 to 4: start a new snapshot, write the data at `offset`, and
-    /// wait for more chunks.
+    /// Figure 13, InstallSnapshot RPC, receiver rules 2 to 4: start a new snapshot, write the data
+    /// at `offset`, and wait for more chunks.
     pub(super) fn on_install_snapshot_chunk(
         &mut self,
         chunk: Snapshot,
@@ -87,8 +88,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         AppendResult::ChunkReceived(received_bytes)
     }
 
-    /// If the log has a snapshot, passes it to the layer above and sets `commit_index` to the snapshot's last included
-    /// index.
+    /// If the log has a snapshot, passes it to the layer above and sets `commit_index` to the
+    /// snapshot's last included index.
     pub(super) fn restore_snapshot(&mut self, fx: &mut impl Effects<Self>) {
         let snapshot = self.persistent.log.snapshot();
         let index = snapshot.last_included.index;
@@ -100,8 +101,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
     }
 }
 
-/// Builds the next `InstallSnapshot` message for a follower that has acknowledged `received_bytes` bytes. A snapshot of
-/// at most `chunk_size` bytes is sent in one message.
+/// Builds the next `InstallSnapshot` message for a follower that has acknowledged `received_bytes`
+/// bytes. A snapshot of at most `chunk_size` bytes is sent in one message.
 pub(super) fn install_snapshot_message<C>(
     snapshot: &Snapshot,
     received_bytes: u64,

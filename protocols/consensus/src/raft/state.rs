@@ -37,11 +37,13 @@ pub struct Raft<C, Q> {
     pub(super) leader_id: Option<NodeId>,
     /// Index of the highest entry known to be committed (Figure 2, volatile state on all servers).
     ///
-    /// Entries are applied as soon as they are committed, so this is also the paper's `last_applied`.
+    /// Entries are applied as soon as they are committed, so this is also the paper's
+    /// `last_applied`.
     pub(super) commit_index: u64,
     /// Time of the last message from a leader.
     pub(super) last_leader_contact: Option<LocalTime>,
-    /// A partially received snapshot: the term of the sending leader, and the chunks received so far.
+    /// A partially received snapshot: the term of the sending leader, and the chunks received so
+    /// far.
     pub(super) partial_snapshot: Option<(u64, Snapshot)>,
     /// Local requests that are not committed yet.
     pub(super) pending_requests: PendingRequests<ClientRequest<C>>,
@@ -91,7 +93,8 @@ pub(super) struct CatchUpRound {
 /// The reads that are waiting for leadership confirmation, and the state of the leader's lease.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct PendingReads {
-    /// The ID of each pending read, and the heartbeat round that a majority must acknowledge before the read completes.
+    /// The ID of each pending read, and the heartbeat round that a majority must acknowledge before
+    /// the read completes.
     pub(super) waiting: VecDeque<(u32, u64)>,
     /// Start times of the rounds that a majority has not acknowledged yet.
     pub(super) unconfirmed_rounds: VecDeque<(u64, LocalTime)>,
@@ -102,8 +105,8 @@ pub(super) struct PendingReads {
 }
 
 impl<C, Q> Raft<C, Q> {
-    /// Sets whether this server starts an election when it first boots, without waiting for its election timeout. If
-    /// only one server does so, it normally becomes the first leader.
+    /// Sets whether this server starts an election when it first boots, without waiting for its
+    /// election timeout. If only one server does so, it normally becomes the first leader.
     #[must_use]
     pub const fn campaign_at_start(mut self, campaigns: bool) -> Self {
         self.campaigns_at_start = campaigns;

@@ -79,7 +79,8 @@ const fn append_entries_response(term: u64, result: AppendResult, round: u64) ->
     Message::AppendEntriesResponse { term, result, round }
 }
 
-/// Returns server 0 as the leader of term 1, after both followers have acknowledged its first entry.
+/// Returns server 0 as the leader of term 1, after both followers have acknowledged its first
+/// entry.
 fn leader(settings: Settings) -> TestHarness<Server> {
     let mut harness = server(settings);
     harness.advance(MS.saturating_mul(150)).timer(Timer::Election);
@@ -156,8 +157,8 @@ fn follower_with_active_leader_ignores_request_vote() {
     assert_eq!(follower.layer.current_term(), 9);
 }
 
-/// Requests can be delayed or duplicated, so a follower deletes only entries that conflict with the leader's (paper
-/// §5.3).
+/// Requests can be delayed or duplicated, so a follower deletes only entries that conflict with the
+/// leader's (paper §5.3).
 #[test]
 fn follower_truncates_log_only_on_conflict() {
     let run = |settings| {
@@ -193,7 +194,8 @@ fn follower_limits_commit_index_to_last_new_entry() {
     assert_eq!(messages_sent_to(&receive(&mut follower, 1, gap), 1), [rejected]);
 }
 
-/// The leader fills the window, then sends more after each acknowledgment, here in batches of two (thesis §10.2).
+/// The leader fills the window, then sends more after each acknowledgment, here in batches of two
+/// (thesis §10.2).
 #[test]
 fn leader_batches_entries_and_respects_window() {
     let mut leader = leader(SETTINGS);
@@ -209,7 +211,8 @@ fn leader_batches_entries_and_respects_window() {
     assert_eq!((*prev_log, &entries[..]), (position(1, 5), &[entry(1, 'e'), entry(1, 'f')][..]));
 }
 
-/// An entry from an earlier term is not committed just because a majority has stored it (paper §5.4.2).
+/// An entry from an earlier term is not committed just because a majority has stored it (paper
+/// §5.4.2).
 #[test]
 fn leader_commits_earlier_terms_only_with_current_term_entry() {
     for (bug, committed) in [(None, 0), (Some(Bug::CommitsOldTerms), 1)] {
@@ -225,7 +228,8 @@ fn leader_commits_earlier_terms_only_with_current_term_entry() {
     }
 }
 
-/// With `ReadIndex`, a read waits for a majority. With a valid lease, it completes immediately (thesis §6.4).
+/// With `ReadIndex`, a read waits for a majority. With a valid lease, it completes immediately
+/// (thesis §6.4).
 #[test]
 fn leader_confirms_leadership_before_serving_read() {
     let readable = Effect::Indicate(LogIndication::Readable(5));
@@ -248,8 +252,8 @@ fn leader_confirms_leadership_before_serving_read() {
     assert!(!effects.contains(&readable), "the lease expires 10 ms before the election timeout");
 }
 
-/// Concurrent changes could create disjoint majorities. A change before the leader's first commit has the same risk
-/// (Ongaro 2015).
+/// Concurrent changes could create disjoint majorities. A change before the leader's first commit
+/// has the same risk (Ongaro 2015).
 #[test]
 fn leader_allows_one_membership_change_at_a_time() {
     let settings = Settings { members: Some(2), ..SETTINGS };
@@ -268,7 +272,8 @@ fn leader_allows_one_membership_change_at_a_time() {
     assert_eq!(leader.marks(), ["membership_changed", "change_postponed"]);
 }
 
-/// The leader sends one chunk at a time, and duplicated chunks do not corrupt the snapshot (thesis §5).
+/// The leader sends one chunk at a time, and duplicated chunks do not corrupt the snapshot (thesis
+/// §5).
 #[test]
 fn large_snapshot_is_sent_in_chunks() {
     let mut leader = leader(SETTINGS);
@@ -376,8 +381,8 @@ fn remove_cancels_catch_up() {
     assert_eq!(messages_sent_to(&effects, 2), []);
 }
 
-/// The leader appends nothing during a transfer, and sends `TimeoutNow` once the target has the entire log (thesis
-/// §3.10).
+/// The leader appends nothing during a transfer, and sends `TimeoutNow` once the target has the
+/// entire log (thesis §3.10).
 #[test]
 fn transfer_waits_for_target_and_blocks_commands() {
     let timeout_now = Message::TimeoutNow { term: 1 };

@@ -1,13 +1,17 @@
-//! Leadership transfer (thesis §3.10), which avoids an election timeout when the leader is shut down on purpose.
+//! Leadership transfer (thesis §3.10), which avoids an election timeout when the leader is shut
+//! down on purpose.
 //!
-//! The leader stops accepting requests, brings the target's log up to date, and sends it `TimeoutNow`. The target
-//! starts an election immediately. It skips the pre-vote, and voters handle its request even though they have an active
-//! leader (thesis §4.2.3). If the transfer takes longer than an election timeout, the leader aborts it.
+//! The leader stops accepting requests, brings the target's log up to date, and sends it
+//! `TimeoutNow`. The target starts an election immediately. It skips the pre-vote, and voters
+//! handle its request even though they have an active leader (thesis §4.2.3). If the transfer takes
+//! longer than an election timeout, the leader aborts it.
 //!
-//! A lease relies on voters ignoring candidates, so `TimeoutNow` revokes it (thesis §6.4.1). The message can arrive
-//! long after an abort. The leader therefore serves reads with `ReadIndex` for the rest of its term.
+//! A lease relies on voters ignoring candidates, so `TimeoutNow` revokes it (thesis §6.4.1). The
+//! message can arrive long after an abort. The leader therefore serves reads with `ReadIndex` for
+//! the rest of its term.
 //!
-//! A transfer is not retried, because repeated transfers to an unreachable target would block all commands.
+//! A transfer is not retried, because repeated transfers to an unreachable target would block all
+//! commands.
 
 use kernel::prelude::*;
 
@@ -16,7 +20,8 @@ use super::message::{Message, Timer};
 use super::state::{Raft, Role};
 
 impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
-    /// Starts a transfer to `target`. Does nothing unless this server is the leader and `target` is another voter.
+    /// Starts a transfer to `target`. Does nothing unless this server is the leader and `target` is
+    /// another voter.
     pub(super) fn start_transfer(&mut self, target: NodeId, fx: &mut impl Effects<Self>) {
         if let Role::Leader(leader) = &mut self.role
             && target != fx.me()
@@ -29,8 +34,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         }
     }
 
-    /// Sends `TimeoutNow` if `node` is the target of a transfer and has the entire log. Each response from the target
-    /// repeats this step, which retransmits a lost `TimeoutNow`.
+    /// Sends `TimeoutNow` if `node` is the target of a transfer and has the entire log. Each
+    /// response from the target repeats this step, which retransmits a lost `TimeoutNow`.
     pub(super) fn advance_transfer(&mut self, node: NodeId, fx: &mut impl Effects<Self>) {
         if let Role::Leader(leader) = &mut self.role
             && leader.transfer_target == Some(node)
@@ -58,7 +63,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         matches!(&self.role, Role::Leader(leader) if leader.transfer_target.is_some())
     }
 
-    /// Starts an election, unless the message is from another term. Only the leader of `term` has revoked its lease.
+    /// Starts an election, unless the message is from another term. Only the leader of `term` has
+    /// revoked its lease.
     pub(super) fn on_timeout_now(&mut self, term: u64, fx: &mut impl Effects<Self>) {
         if term == self.persistent.current_term && self.may_campaign(fx.me()) {
             self.become_candidate(ElectionCause::Transfer, fx);

@@ -1,4 +1,5 @@
-//! The replicated log port: appends, compaction, linearizable reads, membership changes and leadership transfer.
+//! The replicated log port: appends, compaction, linearizable reads, membership changes and
+//! leadership transfer.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -10,9 +11,9 @@ use macros::payload;
 /// A request to a replicated log of commands `C`.
 #[payload]
 pub enum LogRequest<C> {
-    /// Appends a command. As long as the process is up, it retries until the command is committed. Because of these
-    /// retries, the command can be committed more than once. To execute a command only once, include a unique ID and
-    /// deduplicate.
+    /// Appends a command. As long as the process is up, it retries until the command is committed.
+    /// Because of these retries, the command can be committed more than once. To execute a command
+    /// only once, include a unique ID and deduplicate.
     #[display("Append {_0}")]
     Append(C),
     /// Compacts the log by replacing a prefix with a snapshot.
@@ -23,9 +24,9 @@ pub enum LogRequest<C> {
         /// The snapshot. The log treats it as opaque and returns it in [`LogIndication::Restored`].
         state: Vec<u8>,
     },
-    /// Starts a linearizable read with the given ID. The log first delivers every command that any process knew to be
-    /// committed at the time of the request. It then responds with [`LogIndication::Readable`]. Only the leader
-    /// responds.
+    /// Starts a linearizable read with the given ID. The log first delivers every command that any
+    /// process knew to be committed at the time of the request. It then responds with
+    /// [`LogIndication::Readable`]. Only the leader responds.
     #[display("Read {_0}")]
     Read(u32),
     /// Adds the given process to the cluster.
@@ -34,8 +35,8 @@ pub enum LogRequest<C> {
     /// Removes the given process from the cluster.
     #[display("Remove {_0}")]
     Remove(NodeId),
-    /// Asks the leader to transfer its leadership to the given process. The request is not retried. If it succeeds,
-    /// [`LogIndication::Leader`] reports the new leader.
+    /// Asks the leader to transfer its leadership to the given process. The request is not retried.
+    /// If it succeeds, [`LogIndication::Leader`] reports the new leader.
     #[display("TransferLeadership {_0}")]
     TransferLeadership(NodeId),
 }
@@ -50,22 +51,25 @@ pub enum LogIndication<C> {
         /// The leader, which can be the local process. `None` if the leader is unknown.
         leader: Option<NodeId>,
     },
-    /// A command is committed. A process delivers commands in log order, and starts from the beginning again after a
-    /// restart.
+    /// A command is committed. A process delivers commands in log order, and starts from the
+    /// beginning again after a restart.
     Committed {
-        /// The log index, starting at 1. Entries other than commands also use indexes, so there can be gaps.
+        /// The log index, starting at 1. Entries other than commands also use indexes, so there can
+        /// be gaps.
         index: u64,
         /// The committed command.
         command: C,
     },
-    /// A snapshot replaces all commands up to an index. Those commands were compacted and will not be delivered.
+    /// A snapshot replaces all commands up to an index. Those commands were compacted and will not
+    /// be delivered.
     Restored {
         /// The index of the last command in the snapshot.
         index: u64,
         /// The snapshot that was passed to [`LogRequest::Compact`].
         state: Vec<u8>,
     },
-    /// The response to the [`LogRequest::Read`] with this ID. It is now safe to read the local state.
+    /// The response to the [`LogRequest::Read`] with this ID. It is now safe to read the local
+    /// state.
     Readable(u32),
 }
 

@@ -60,8 +60,8 @@ impl Protocol for Mutant {
     }
 }
 
-/// Runs a transaction and returns the names of the violated properties. Every node votes to commit, except that node 1
-/// votes to abort if `veto` is set.
+/// Runs a transaction and returns the names of the violated properties. Every node votes to commit,
+/// except that node 1 votes to abort if `veto` is set.
 fn violations_for_bug(bug: Bug, veto: bool) -> Vec<&'static str> {
     let settings = TwoPhaseCommitSettings {
         coordinator: NodeId(0),

@@ -97,7 +97,8 @@ fn each_mutant_is_caught_by_exactly_its_property() {
     assert_eq!(violations_for_bug(Bug::DecidesOtherValue, None), both);
 }
 
-/// A node decides and crashes before any other node receives its value. The other nodes decide a different value.
+/// A node decides and crashes before any other node receives its value. The other nodes decide a
+/// different value.
 #[test]
 fn only_uniform_agreement_covers_decisions_of_crashed_processes() {
     let crash = Fault::crash(0, NodeId(2), Trigger::AfterSends(NodeId(2), 0));

@@ -1,5 +1,5 @@
-//! Published results for Raft elections: split vote rate and time without a leader (Ongaro and Ousterhout 2014, Figure
-//! 16; Ongaro 2014, chapter 9).
+//! Published results for Raft elections: split vote rate and time without a leader (Ongaro and
+//! Ousterhout 2014, Figure 16; Ongaro 2014, chapter 9).
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -57,7 +57,8 @@ const fn to_f64(count: u64) -> f64 {
 #[derive(Clone, Debug)]
 struct LeaderObserver {
     start_time: SimTime,
-    /// If true, only announcements by followers count. If false, only the leader's own announcement counts.
+    /// If true, only announcements by followers count. If false, only the leader's own announcement
+    /// counts.
     followers_only: bool,
     first: Rc<Cell<Option<(SimTime, u64)>>>,
 }
@@ -87,8 +88,8 @@ impl Property<ReplicatedLog<char>> for LeaderObserver {
     }
 }
 
-/// Runs a cluster until a leader is elected or the time limit expires. Returns the time and term of the election. Node
-/// 0 receives an append request at each time in `commands`.
+/// Runs a cluster until a leader is elected or the time limit expires. Returns the time and term of
+/// the election. Node 0 receives an append request at each time in `commands`.
 fn run_until_leader(
     setup: Setup,
     settings: Settings,
@@ -146,8 +147,8 @@ fn binomial_tail(n: u32, p: f64, minimum: u32) -> f64 {
     sum
 }
 
-/// A split vote occurs when so many nodes become candidates within one network latency that none wins a majority of the
-/// full cluster.
+/// A split vote occurs when so many nodes become candidates within one network latency that none
+/// wins a majority of the full cluster.
 fn check_split_vote_rate(runs: u64) {
     const RANGE_MS: u64 = 100;
     for (n, latency_percent, up) in
@@ -190,8 +191,8 @@ fn published_split_votes_of_raft() {
     check_split_vote_rate(10_000);
 }
 
-/// Checks the earliest election timeout among the live nodes, as a fraction of the timeout range. With `up` live nodes,
-/// that timeout is the minimum of `up` uniform samples.
+/// Checks the earliest election timeout among the live nodes, as a fraction of the timeout range.
+/// With `up` live nodes, that timeout is the minimum of `up` uniform samples.
 fn check_first_timeout(runs: u64) {
     const RANGE_MS: u64 = 100;
     for up in 3..=5_u32 {
@@ -236,8 +237,9 @@ fn published_first_timeouts_of_raft() {
     check_first_timeout(10_000);
 }
 
-/// Checks the time without a leader against the estimate in Ongaro 2014, §9.2. The unit is the timeout range, and
-/// timeouts are 1 to 2 units. The last heartbeat was at most 0.5 units ago, and 0.25 on average.
+/// Checks the time without a leader against the estimate in Ongaro 2014, §9.2. The unit is the
+/// timeout range, and timeouts are 1 to 2 units. The last heartbeat was at most 0.5 units ago, and
+/// 0.25 on average.
 fn check_time_without_leader(runs: u64) {
     const RANGE_MS: u64 = 100;
     for (n, latency_percent, up) in [(5_u32, 10_u64, 4_u32), (9, 10, 8), (5, 20, 4), (5, 10, 3)] {
@@ -276,8 +278,8 @@ fn published_time_without_a_leader() {
     check_time_without_leader(10_000);
 }
 
-/// Checks election times on the wide area network of the thesis: 30 to 40 ms one-way latency, timeouts of 300 to 600
-/// ms, and zero to two of five servers down.
+/// Checks election times on the wide area network of the thesis: 30 to 40 ms one-way latency,
+/// timeouts of 300 to 600 ms, and zero to two of five servers down.
 fn check_wide_area_elections(runs: u64) {
     for seeds in seed_sets(runs) {
         let mut previous = [0.0; 3];
@@ -322,9 +324,10 @@ fn published_elections_in_a_wide_area_network() {
     check_wide_area_elections(2_000);
 }
 
-/// Crashes the leader, node 0, between two heartbeats. Returns the time until a follower learns of a new leader, and
-/// whether more than one election was needed. Returns `None` if node 0 lost leadership before the crash. That can
-/// happen when timeouts are so short that a slow disk write triggers an election.
+/// Crashes the leader, node 0, between two heartbeats. Returns the time until a follower learns of
+/// a new leader, and whether more than one election was needed. Returns `None` if node 0 lost
+/// leadership before the crash. That can happen when timeouts are so short that a slow disk write
+/// triggers an election.
 fn downtime(seed: u64, min: SimDuration, max: SimDuration) -> Option<(f64, bool)> {
     const STEADY: SimDuration = ms(2_000);
     let settings = Settings { window: 1, ..basic_settings(min, max) };
@@ -357,8 +360,8 @@ fn downtime(seed: u64, min: SimDuration, max: SimDuration) -> Option<(f64, bool)
             });
         }
     }
-    // Messages from nodes 3 and 4 no longer reach the leader. Without their acknowledgments, the leader sends them
-    // only the first of the two commands, followed by heartbeats.
+    // Messages from nodes 3 and 4 no longer reach the leader. Without their acknowledgments, the
+    // leader sends them only the first of the two commands, followed by heartbeats.
     let partition = NetworkPartition::OneWay(
         [3, 4].map(NodeId).into_iter().collect(),
         [NodeId(0)].into_iter().collect(),
@@ -376,9 +379,9 @@ fn downtime(seed: u64, min: SimDuration, max: SimDuration) -> Option<(f64, bool)
     (at > crash).then(|| (ns_to_ms(at.since(crash).as_nanos()), term > 2))
 }
 
-/// Figure 16: without randomized timeouts, split votes repeat. With randomization, shorter timeouts reduce the
-/// downtime, as long as they are well above the network latency. Two of the four followers lack a command, so they
-/// cannot be elected.
+/// Figure 16: without randomized timeouts, split votes repeat. With randomization, shorter timeouts
+/// reduce the downtime, as long as they are well above the network latency. Two of the four
+/// followers lack a command, so they cannot be elected.
 fn check_leader_crash_downtime(runs: u64) {
     for seeds in seed_sets(runs) {
         check_downtime_for_seeds(seeds.start, runs);
@@ -400,8 +403,8 @@ fn check_downtime_for_seeds(first: u64, runs: u64) {
         (mean, to_f64(split) / to_f64(runs), minimum)
     };
     let by_timeout_range = [150, 151, 155, 175, 200, 300].map(|max| row(150, max));
-    // Even without a split vote, half of the first elections fail, because two of the four possible candidates lack a
-    // command.
+    // Even without a split vote, half of the first elections fail, because two of the four possible
+    // candidates lack a command.
     let error = 3.0 * (0.25 / to_f64(runs)).sqrt();
     assert!(
         by_timeout_range.windows(2).all(|pair| pair[0].1 >= pair[1].1 - error),

@@ -1,4 +1,5 @@
-//! Consensus and non-blocking atomic commit (Cachin, Guerraoui and Rodrigues, chapter 5 and section 6.6).
+//! Consensus and non-blocking atomic commit (Cachin, Guerraoui and Rodrigues, chapter 5 and section
+//! 6.6).
 
 use consensus::atomic_commit::TransactionOutcome;
 use consensus::{Decide, Propose};
@@ -39,7 +40,8 @@ pub fn check<V: Payload>(h: &History, info: &PropertyInfo) -> Option<Verdict> {
                 let mut conflicts = events_before(&decisions, d.index)
                     .iter()
                     .filter(|e| e.node != d.node && e.value != d.value);
-                // The set of correct nodes changes only at faults, so no other prefixes need to be checked.
+                // The set of correct nodes changes only at faults, so no other prefixes need to be
+                // checked.
                 let prefixes = h
                     .faults
                     .iter()

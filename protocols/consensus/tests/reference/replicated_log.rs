@@ -8,7 +8,8 @@ use crate::reference::history::*;
 
 pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
     let indications = h.indications::<LogIndication<Text>>();
-    // Each log index that a node reached, with its command. An index restored from a snapshot has no command.
+    // Each log index that a node reached, with its command. An index restored from a snapshot has
+    // no command.
     let progress = select(&indications, |indication| match indication {
         LogIndication::Committed { index, command } => Some((*index, Some(command))),
         LogIndication::Restored { index, .. } => Some((*index, None)),

@@ -1,7 +1,9 @@
-//! Cristian's algorithm: a client reads the clock of a time server, and bounds the error by the round-trip time.
+//! Cristian's algorithm: a client reads the clock of a time server, and bounds the error by the
+//! round-trip time.
 //!
-//! Source: Cristian, *Probabilistic Clock Synchronization* (1989). An NTP sample (RFC 5905, §8) gives the same offset
-//! and delay if the server's receive and transmit timestamps are equal, as they are in a handler that takes no time.
+//! Source: Cristian, *Probabilistic Clock Synchronization* (1989). An NTP sample (RFC 5905, §8)
+//! gives the same offset and delay if the server's receive and transmit timestamps are equal, as
+//! they are in a handler that takes no time.
 //!
 //! * Works over fair-loss links. Provides [`ClockSync`]. Node 0 is the server.
 //! * Cost: two messages and two communication steps per attempt.
@@ -9,9 +11,10 @@
 //!
 //! # Limitations
 //!
-//! * The error bound neglects the drift of the client's clock during the round trip, and holds only at the moment of
-//!   synchronization.
-//! * The clock is stepped, not slewed. It is an offset from the node's wall clock, which stays unchanged.
+//! * The error bound neglects the drift of the client's clock during the round trip, and holds only
+//!   at the moment of synchronization.
+//! * The clock is stepped, not slewed. It is an offset from the node's wall clock, which stays
+//!   unchanged.
 
 use kernel::prelude::*;
 use macros::payload;
@@ -23,7 +26,8 @@ const SERVER: NodeId = NodeId(0);
 /// A message between a client and the time server.
 #[payload(Copy)]
 pub enum Message {
-    /// A request for the time. It carries the client's monotonic time, which identifies the attempt.
+    /// A request for the time. It carries the client's monotonic time, which identifies the
+    /// attempt.
     #[display("TimeRequest")]
     TimeRequest(LocalTime),
     /// The server's response.
@@ -88,8 +92,8 @@ impl Cristian {
         fx.arm(Timeout, self.settings.timeout);
     }
 
-    /// Sets the clock to the midpoint of the possible times. The response took at least `min_delay` and at most
-    /// `round_trip − min_delay`.
+    /// Sets the clock to the midpoint of the possible times. The response took at least `min_delay`
+    /// and at most `round_trip − min_delay`.
     fn set_clock(
         &mut self,
         server_time: LocalTime,
@@ -120,7 +124,8 @@ impl Cristian {
     stale_sample_ignored = "a client ignored a late or duplicated response"
 )]
 pub struct CristianSettings {
-    /// Maximum round-trip time. A slower attempt is discarded and retried, which limits the error bound.
+    /// Maximum round-trip time. A slower attempt is discarded and retried, which limits the error
+    /// bound.
     #[setting(default = "500ms", positive, vary = ["50ms", "200ms"])]
     timeout: SimDuration,
     /// Known lower bound on the one-way message delay. It is subtracted from the error bound.

@@ -1,6 +1,7 @@
 //! A layer that exits the critical section automatically after a fixed hold time.
 //!
-//! The layer runs on top of any mutual exclusion algorithm and provides the same port. It sends no messages.
+//! The layer runs on top of any mutual exclusion algorithm and provides the same port. It sends no
+//! messages.
 
 use kernel::prelude::*;
 use macros::payload;

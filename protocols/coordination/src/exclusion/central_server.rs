@@ -1,15 +1,16 @@
-//! Centralized mutual exclusion: a server grants the critical section to one process at a time, in the order in which
-//! requests arrive.
+//! Centralized mutual exclusion: a server grants the critical section to one process at a time, in
+//! the order in which requests arrive.
 //!
 //! Source: the central server algorithm in Coulouris et al. 2011, section 15.2.
 //!
-//! * Requires reliable links. Provides mutual exclusion with safety (ME1) and liveness (ME2). Ordering (ME3) is not
-//!   guaranteed, because the network can reorder requests.
-//! * Cost: 3 messages per entry (`Request`, `Grant`, `Release`). Entering takes 2 message delays. The synchronization
-//!   delay, from an exit to the next entry, is also 2.
-//! * Fault model: crash-stop. The algorithm tolerates the crash of a client that neither holds nor awaits the lock.
-//! * Limitations: no process can enter after the server or the lock holder crashes. A restarted server has forgotten
-//!   the holder, and grants the lock to the next requester.
+//! * Requires reliable links. Provides mutual exclusion with safety (ME1) and liveness (ME2).
+//!   Ordering (ME3) is not guaranteed, because the network can reorder requests.
+//! * Cost: 3 messages per entry (`Request`, `Grant`, `Release`). Entering takes 2 message delays.
+//!   The synchronization delay, from an exit to the next entry, is also 2.
+//! * Fault model: crash-stop. The algorithm tolerates the crash of a client that neither holds nor
+//!   awaits the lock.
+//! * Limitations: no process can enter after the server or the lock holder crashes. A restarted
+//!   server has forgotten the holder, and grants the lock to the next requester.
 
 use alloc::collections::VecDeque;
 
@@ -40,7 +41,8 @@ enum ClientState {
     Held,
 }
 
-/// A process in the central server algorithm. Every process is a client, and one is also the server.
+/// A process in the central server algorithm. Every process is a client, and one is also the
+/// server.
 ///
 /// Records the mark `exclusion_message_rejected` when the process drops an unexpected message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -54,7 +56,8 @@ pub struct CentralServer {
 }
 
 impl CentralServer {
-    /// Creates a process outside the critical section. `server` is the process that grants the lock.
+    /// Creates a process outside the critical section. `server` is the process that grants the
+    /// lock.
     #[must_use]
     pub const fn new(server: NodeId) -> Self {
         CentralServer {
@@ -152,8 +155,8 @@ impl ProtocolSpec for CentralServerSettings {
     type Message = Message;
     type Links = Reliable;
 
-    /// Returns `false` for the server. It sends its requests to itself, so the documented message count does not apply
-    /// to it.
+    /// Returns `false` for the server. It sends its requests to itself, so the documented message
+    /// count does not apply to it.
     fn instrumentation(&self) -> Instrumentation {
         Instrumentation { coordinator: Some(self.server), ..Instrumentation::default() }
     }

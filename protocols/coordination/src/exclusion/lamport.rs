@@ -1,14 +1,16 @@
-//! Lamport's mutual exclusion algorithm: each process keeps a copy of a request queue that is ordered by timestamp.
+//! Lamport's mutual exclusion algorithm: each process keeps a copy of a request queue that is
+//! ordered by timestamp.
 //!
 //! Source: Lamport 1978, the five rules in "Ordering the Events Totally".
 //!
-//! * Requires FIFO links. Provides mutual exclusion with safety (ME1), liveness (ME2) and ordering (ME3). Requests are
-//!   granted in timestamp order.
-//! * Cost: 3(N−1) messages per entry. Entering takes 2 message delays. The synchronization delay, from an exit to the
-//!   next entry, is 1.
-//! * Fault model: no crashes. If a process crashed, the others would wait forever for its reply and could not enter.
-//! * Limitations: without FIFO links, a reply can arrive before an older request from the same sender. The receiver's
-//!   queue then lacks that request, and both processes can enter.
+//! * Requires FIFO links. Provides mutual exclusion with safety (ME1), liveness (ME2) and ordering
+//!   (ME3). Requests are granted in timestamp order.
+//! * Cost: 3(N−1) messages per entry. Entering takes 2 message delays. The synchronization delay,
+//!   from an exit to the next entry, is 1.
+//! * Fault model: no crashes. If a process crashed, the others would wait forever for its reply and
+//!   could not enter.
+//! * Limitations: without FIFO links, a reply can arrive before an older request from the same
+//!   sender. The receiver's queue then lacks that request, and both processes can enter.
 
 use alloc::collections::BTreeSet;
 use alloc::vec;
@@ -38,9 +40,10 @@ pub enum Message {
 /// A process in Lamport's mutual exclusion algorithm.
 ///
 /// Marks:
-/// * `lamport_out_of_order`: a message was not newer than the previous one from the same sender. This cannot happen
-///   over FIFO links.
-/// * `exclusion_message_rejected`: the timestamp of a message named a process other than its sender.
+/// * `lamport_out_of_order`: a message was not newer than the previous one from the same sender.
+///   This cannot happen over FIFO links.
+/// * `exclusion_message_rejected`: the timestamp of a message named a process other than its
+///   sender.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct LamportExclusion {
     clock: LamportClock,
@@ -148,8 +151,8 @@ impl LamportExclusion {
         self.enter_if_first(fx);
     }
 
-    /// Enters if the local request is first in the queue, and every other process has sent a message with a later
-    /// timestamp (rule 5).
+    /// Enters if the local request is first in the queue, and every other process has sent a
+    /// message with a later timestamp (rule 5).
     fn enter_if_first(&mut self, fx: &mut impl Effects<Self>) {
         let me = fx.me();
         let queue_head = self.queue.first().copied();
@@ -233,7 +236,8 @@ mod tests {
         assert_eq!(harness.marks(), [""; 0]);
     }
 
-    /// Without FIFO links, the reply from process 1 can arrive before its older request, so process 0 enters too early.
+    /// Without FIFO links, the reply from process 1 can arrive before its older request, so process
+    /// 0 enters too early.
     #[test]
     fn reordered_reply_hides_older_request() {
         let mut harness = TestHarness::new(LamportExclusion::new());

@@ -1,7 +1,8 @@
-//! Distributed mutual exclusion: at most one process is in the critical section at a time, without shared memory.
+//! Distributed mutual exclusion: at most one process is in the critical section at a time, without
+//! shared memory.
 //!
-//! A process holds the critical section until it exits, even if it is slow or has crashed. In contrast, a
-//! [lease](crate::lease) expires automatically.
+//! A process holds the critical section until it exits, even if it is slow or has crashed. In
+//! contrast, a [lease](crate::lease) expires automatically.
 
 mod auto_exit;
 mod central_server;
@@ -30,8 +31,8 @@ const UNEXPECTED_MESSAGE: MarkInfo = MarkInfo {
     description: "a node received an unexpected message",
 };
 
-/// Returns the cost of entering the critical section: `to_others` messages, all of which go to other nodes, and two
-/// communication steps.
+/// Returns the cost of entering the critical section: `to_others` messages, all of which go to
+/// other nodes, and two communication steps.
 const fn entry_cost(to_others: &'static str) -> MessageCost {
     MessageCost::new(to_others, to_others, "2")
 }

@@ -4,15 +4,16 @@ use derive_more::Display;
 use kernel::prelude::*;
 use macros::payload;
 
-/// A request to enter or leave the critical section (`enter()` and `exit()` in Coulouris et al. 2011, §15.2).
+/// A request to enter or leave the critical section (`enter()` and `exit()` in Coulouris et al.
+/// 2011, §15.2).
 #[payload(Copy)]
 #[derive(Display)]
 pub enum ExclusionRequest {
-    /// Requests entry to the critical section. [`ExclusionIndication::Entered`] follows eventually. Ignored if the
-    /// process is already waiting or in the critical section.
+    /// Requests entry to the critical section. [`ExclusionIndication::Entered`] follows eventually.
+    /// Ignored if the process is already waiting or in the critical section.
     Enter,
-    /// Leaves the critical section. [`ExclusionIndication::Exited`] follows immediately. Ignored if the process is not
-    /// in the critical section.
+    /// Leaves the critical section. [`ExclusionIndication::Exited`] follows immediately. Ignored if
+    /// the process is not in the critical section.
     Exit,
 }
 

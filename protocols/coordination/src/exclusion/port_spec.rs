@@ -36,8 +36,8 @@ impl PortSpec for Exclusion {
         build_property_specs(ASSERTABLE.iter().copied(), |name, _| checker(name))
     }
 
-    /// Request order is not guaranteed, because a later request can be granted before an earlier one has reached any
-    /// other node.
+    /// Request order is not guaranteed, because a later request can be granted before an earlier
+    /// one has reached any other node.
     fn guarantees(property: &str) -> bool {
         property != "request_order"
     }

@@ -1,12 +1,15 @@
-//! The Ricart-Agrawala mutual exclusion algorithm: a process enters once all other processes have given permission.
+//! The Ricart-Agrawala mutual exclusion algorithm: a process enters once all other processes have
+//! given permission.
 //!
 //! Source: Ricart and Agrawala 1981.
 //!
-//! * Requires reliable links, which need not be FIFO. Provides mutual exclusion with safety (ME1), liveness (ME2) and
-//!   ordering (ME3). The request with the lower Lamport timestamp is granted first.
-//! * Cost: 2(N−1) messages per entry. Entering takes 2 message delays. The synchronization delay, from an exit to the
-//!   next entry, is 1.
-//! * Fault model: no crashes. If a process crashed, the others would wait forever for its reply and could not enter.
+//! * Requires reliable links, which need not be FIFO. Provides mutual exclusion with safety (ME1),
+//!   liveness (ME2) and ordering (ME3). The request with the lower Lamport timestamp is granted
+//!   first.
+//! * Cost: 2(N−1) messages per entry. Entering takes 2 message delays. The synchronization delay,
+//!   from an exit to the next entry, is 1.
+//! * Fault model: no crashes. If a process crashed, the others would wait forever for its reply and
+//!   could not enter.
 
 use alloc::collections::BTreeSet;
 use core::mem::take;
@@ -218,8 +221,8 @@ mod tests {
         Effect::Request(Transmit { to, msg })
     }
 
-    /// Process 0 sends its request at Lamport time 1. The request of process 1 has the same time and loses the tie. The
-    /// request of process 2 is older.
+    /// Process 0 sends its request at Lamport time 1. The request of process 1 has the same time
+    /// and loses the tie. The request of process 2 is older.
     #[test]
     fn replies_to_older_request_and_defers_newer() {
         let mut harness = TestHarness::new(RicartAgrawala::new());

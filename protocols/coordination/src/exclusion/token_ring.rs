@@ -1,12 +1,14 @@
-//! Token ring mutual exclusion: a token circulates around a ring, and only its holder may enter the critical section.
+//! Token ring mutual exclusion: a token circulates around a ring, and only its holder may enter the
+//! critical section.
 //!
 //! Source: the ring-based algorithm in Coulouris et al. 2011, section 15.2 (Le Lann 1977).
 //!
-//! * Requires reliable links. Provides mutual exclusion with safety (ME1) and liveness (ME2). Processes enter in ring
-//!   order, not in request order.
-//! * Cost: one message per hop of the token, even if no process has requested entry. Entering takes up to N−1 message
-//!   delays, and so does the handoff from an exit to the next entry.
-//! * Fault model: no crashes. The token is lost if its holder crashes, and cannot get past a crashed process.
+//! * Requires reliable links. Provides mutual exclusion with safety (ME1) and liveness (ME2).
+//!   Processes enter in ring order, not in request order.
+//! * Cost: one message per hop of the token, even if no process has requested entry. Entering takes
+//!   up to N−1 message delays, and so does the handoff from an exit to the next entry.
+//! * Fault model: no crashes. The token is lost if its holder crashes, and cannot get past a
+//!   crashed process.
 
 use derive_more::Display;
 use kernel::prelude::*;
@@ -46,8 +48,8 @@ enum State {
 impl TokenRing {
     /// Creates a process outside the critical section.
     ///
-    /// If the process has no pending request, it keeps the token for `idle_hold_time`. If `idle_hold_time` is zero, an
-    /// unused token circulates as fast as the network allows.
+    /// If the process has no pending request, it keeps the token for `idle_hold_time`. If
+    /// `idle_hold_time` is zero, an unused token circulates as fast as the network allows.
     #[must_use]
     pub const fn new(idle_hold_time: SimDuration) -> Self {
         TokenRing { idle_hold_time, has_token: false, state: State::Released }
@@ -62,7 +64,8 @@ impl Protocol for TokenRing {
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
-            // Create the token only on the first boot. After a restart, the token may exist elsewhere in the ring.
+            // Create the token only on the first boot. After a restart, the token may exist
+            // elsewhere in the ring.
             Event::Boot(boot) if boot.incarnation == 0 && fx.me() == NodeId(0) => {
                 self.on_token(fx);
             }

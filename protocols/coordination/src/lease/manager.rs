@@ -2,28 +2,31 @@
 //!
 //! Source: Gray and Cheriton 1989 (SOSP), extended with a wait queue.
 //!
-//! The manager grants the lease to one client at a time, for a term that it measures on its monotonic clock. The client
-//! measures the term on its own monotonic clock, starting when it *sent* the request. The client stops using the lease
-//! one safety margin before the term ends, without notifying the manager. When a queued client reaches the head of the
-//! queue, the manager sends it an `Offer`. The client then repeats its request, because a term measured from the
+//! The manager grants the lease to one client at a time, for a term that it measures on its
+//! monotonic clock. The client measures the term on its own monotonic clock, starting when it
+//! *sent* the request. The client stops using the lease one safety margin before the term ends,
+//! without notifying the manager. When a queued client reaches the head of the queue, the manager
+//! sends it an `Offer`. The client then repeats its request, because a term measured from the
 //! original request may already have ended.
 //!
 //! * Requires reliable links. Provides a lease.
-//! * Cost: 2 messages per lease, or 4 if the client was queued, plus 1 to release it. Acquiring takes two message
-//!   delays, counted from the `Offer` for a queued client.
-//! * Fault model: crash-recovery. Liveness requires a correct manager. After a restart, the manager grants nothing for
-//!   one term, and notifies all clients so that they repeat their pending requests.
+//! * Cost: 2 messages per lease, or 4 if the client was queued, plus 1 to release it. Acquiring
+//!   takes two message delays, counted from the `Offer` for a queued client.
+//! * Fault model: crash-recovery. Liveness requires a correct manager. After a restart, the manager
+//!   grants nothing for one term, and notifies all clients so that they repeat their pending
+//!   requests.
 //!
 //! # Limitations
 //!
 //! Two clients can hold the lease at the same time in these cases:
 //!
-//! * Over one term, the holder's clock loses more than the margin, or the manager's clock gains more than the margin.
-//! * The holder is paused until after its lease has expired. When it resumes, it acts without checking its clock, and
-//!   no fencing token protects against a former holder.
+//! * Over one term, the holder's clock loses more than the margin, or the manager's clock gains
+//!   more than the margin.
+//! * The holder is paused until after its lease has expired. When it resumes, it acts without
+//!   checking its clock, and no fencing token protects against a former holder.
 //!
-//! Two settings demonstrate common bugs: `use_wall_clock` makes safety depend on synchronized clocks, and
-//! [`Bug::SkipsOwnerCheck`] lets any client release the lease.
+//! Two settings demonstrate common bugs: `use_wall_clock` makes safety depend on synchronized
+//! clocks, and [`Bug::SkipsOwnerCheck`] lets any client release the lease.
 
 use alloc::collections::VecDeque;
 use alloc::format;
@@ -62,11 +65,11 @@ pub struct LeaseManagerSettings {
     /// A client that finds the queue full retries after one term.
     #[setting(name = "queue", default = 64, range = 1..=MAX_COUNT, vary = [1, 2])]
     pub max_queue_length: u32,
-    /// Whether a lease expires at a wall-clock time, which requires synchronized clocks. Otherwise each node measures
-    /// the term on its monotonic clock.
+    /// Whether a lease expires at a wall-clock time, which requires synchronized clocks. Otherwise
+    /// each node measures the term on its monotonic clock.
     ///
-    /// If set, a grant carries an expiration time from the manager's wall clock, which the holder compares with its
-    /// own.
+    /// If set, a grant carries an expiration time from the manager's wall clock, which the holder
+    /// compares with its own.
     #[setting(name = "wall_clock", default = false)]
     pub use_wall_clock: bool,
     /// Bug to plant in the protocol.
@@ -77,7 +80,8 @@ pub struct LeaseManagerSettings {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 #[settings(example = "protocol: LeaseManager(bug: ..)")]
 pub enum Bug {
-    /// The manager accepts a release from any client, so a late release frees another client's lease.
+    /// The manager accepts a release from any client, so a late release frees another client's
+    /// lease.
     SkipsOwnerCheck,
 }
 
@@ -109,7 +113,8 @@ pub enum Message {
     /// The manager rejects a request because the queue is full.
     #[display("QueueFull {_0}")]
     QueueFull(RequestId),
-    /// The manager grants the lease until the given `LocalTime`, which refers to the manager's wall clock.
+    /// The manager grants the lease until the given `LocalTime`, which refers to the manager's wall
+    /// clock.
     #[display("Grant {_0}")]
     GrantUntil(RequestId, LocalTime),
     /// The manager has restarted and lost its queue.
@@ -152,8 +157,8 @@ pub struct LeaseManager<Q> {
 enum ClientState {
     /// The client neither holds the lease nor waits for it.
     Idle,
-    /// The client is waiting for a grant. `requested_ns` is the time at which it sent the request, in nanoseconds on
-    /// its monotonic clock.
+    /// The client is waiting for a grant. `requested_ns` is the time at which it sent the request,
+    /// in nanoseconds on its monotonic clock.
     Waiting { requested_ns: i64 },
     Holding {
         /// The expiration time on the wall clock, if the grant specified one.
@@ -255,7 +260,8 @@ impl<Q: AtLeast<Reliable>> LeaseManager<Q> {
         }
     }
 
-    /// Repeats a pending request under a new ID, because a grant for the old ID may still be in flight.
+    /// Repeats a pending request under a new ID, because a grant for the old ID may still be in
+    /// flight.
     fn on_restarted(&mut self, fx: &mut impl Effects<Self>) {
         if matches!(self.client, ClientState::Waiting { .. }) {
             fx.disarm(Timer::Retry);
@@ -281,7 +287,8 @@ impl<Q: AtLeast<Reliable>> LeaseManager<Q> {
     fn on_release(&mut self, fx: &mut impl Effects<Self>) {
         match self.client {
             ClientState::Idle if self.settings.bug != Some(Bug::SkipsOwnerCheck) => return,
-            // Without owner checks, the client sends a release even though its lease has already expired.
+            // Without owner checks, the client sends a release even though its lease has already
+            // expired.
             ClientState::Idle => {
                 return fx.send(self.settings.manager, Message::ReleaseRequest(self.request_id));
             }
@@ -329,7 +336,8 @@ impl<Q: AtLeast<Reliable>> LeaseManager<Q> {
     fn on_offer(&mut self, request_id: RequestId, fx: &mut impl Effects<Self>) {
         match self.client {
             ClientState::Waiting { .. } if request_id == self.request_id => self.send_request(fx),
-            // The client canceled this request, but the manager received the cancellation before the request.
+            // The client canceled this request, but the manager received the cancellation before
+            // the request.
             _ => fx.send(self.settings.manager, Message::ReleaseRequest(request_id)),
         }
     }
@@ -376,8 +384,8 @@ impl<Q: AtLeast<Reliable>> LeaseManager<Q> {
                 if request_id <= known_id {
                     return;
                 }
-                // A newer request implies that the client has given up the old one. The release of the old request is
-                // still in flight or was never sent.
+                // A newer request implies that the client has given up the old one. The release of
+                // the old request is still in flight or was never sent.
                 self.free_lease(fx);
             }
             _ => (),
@@ -445,7 +453,8 @@ impl<Q: AtLeast<Reliable>> LeaseManager<Q> {
         }
     }
 
-    /// If the lease is free, offers it to the first queued client. The offer expires after one term.
+    /// If the lease is free, offers it to the first queued client. The offer expires after one
+    /// term.
     fn offer_to_next(&mut self, fx: &mut impl Effects<Self>) {
         if self.manager.lease != LeaseState::Free {
             return;
@@ -480,8 +489,8 @@ impl ProtocolSpec for LeaseManagerSettings {
             rule: "all but the manager",
             faultable_nodes: if manager == 0 { (1, u32::MAX) } else { (0, manager - 1) },
         };
-        // Fault injection makes each clock up to 10% fast or slow, so two clocks can drift apart by 20% of the
-        // lease term. The margin must cover that difference.
+        // Fault injection makes each clock up to 10% fast or slow, so two clocks can drift apart by
+        // 20% of the lease term. The margin must cover that difference.
         let exceeds_margin = self.margin.saturating_mul(5) < self.term;
         FaultAssumptions::from(tolerance)
             .exclude(FaultFamily::Pauses, "a paused holder can outlive its lease")
@@ -523,7 +532,8 @@ mod tests {
 
     const TERM: SimDuration = SimDuration::from_millis(10);
 
-    /// Boots process `me` of 3. Process 0 is the manager, the term is 10 ms, and the margin is 2 ms.
+    /// Boots process `me` of 3. Process 0 is the manager, the term is 10 ms, and the margin is 2
+    /// ms.
     fn boot_process(me: u32) -> TestHarness<Process> {
         let mut harness = TestHarness::new(LeaseManager::new(LeaseManagerSettings {
             manager: NodeId(0),
@@ -558,7 +568,8 @@ mod tests {
     use Message::{AcquireRequest, Grant, Offer, QueueFull, ReleaseRequest};
     use Request::{Acquire, Release};
 
-    /// The usable term of 8 ms starts when the client sends the request, so 5 ms remain when the grant arrives.
+    /// The usable term of 8 ms starts when the client sends the request, so 5 ms remain when the
+    /// grant arrives.
     #[test]
     fn client_measures_term_from_request_time() {
         let mut client = boot_process(1);
@@ -632,7 +643,8 @@ mod tests {
         assert_eq!(receive(&mut manager, 2, ReleaseRequest(request_id(1))), []);
     }
 
-    /// A new request can arrive before the release of the old one. The late release must then have no effect.
+    /// A new request can arrive before the release of the old one. The late release must then have
+    /// no effect.
     #[test]
     fn newer_request_implicitly_releases_old_lease() {
         let mut manager = boot_process(0);

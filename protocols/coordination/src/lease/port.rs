@@ -8,16 +8,16 @@ use macros::payload;
 #[payload(Copy)]
 #[derive(Display)]
 pub enum Request {
-    /// Requests the lease. [`Indication::Acquired`] follows eventually, unless the request is canceled first. Ignored
-    /// if the process already holds the lease or is waiting for it.
+    /// Requests the lease. [`Indication::Acquired`] follows eventually, unless the request is
+    /// canceled first. Ignored if the process already holds the lease or is waiting for it.
     Acquire,
-    /// Releases the lease or cancels a pending request. In both cases, [`Indication::Released`] follows immediately.
-    /// Ignored if the process neither holds the lease nor is waiting for it.
+    /// Releases the lease or cancels a pending request. In both cases, [`Indication::Released`]
+    /// follows immediately. Ignored if the process neither holds the lease nor is waiting for it.
     Release,
 }
 
-/// A change in the state of the lease. A process holds the lease from `Acquired` until the next `Expired` or
-/// `Released`.
+/// A change in the state of the lease. A process holds the lease from `Acquired` until the next
+/// `Expired` or `Released`.
 #[payload(Copy)]
 #[derive(Display)]
 pub enum Indication {

@@ -1,13 +1,16 @@
-//! The Chandy-Lamport algorithm, which records a consistent global state without stopping the computation.
+//! The Chandy-Lamport algorithm, which records a consistent global state without stopping the
+//! computation.
 //!
-//! Source: Chandy and Lamport, *Distributed Snapshots: Determining Global States of Distributed Systems* (1985).
+//! Source: Chandy and Lamport, *Distributed Snapshots: Determining Global States of Distributed
+//! Systems* (1985).
 //!
 //! * Requires FIFO links between all pairs of processes. Provides [`Snapshot`].
 //! * Cost: one marker per channel, so N(N−1) messages and two communication steps per snapshot.
 //! * Fault model: no crashes. A crash prevents later snapshots from completing.
 //!
-//! Snapshots are numbered and may overlap. Processes that initiate the same number concurrently share one snapshot.
-//! Each process indicates its own part of a snapshot. The parts are not collected at the initiator.
+//! Snapshots are numbered and may overlap. Processes that initiate the same number concurrently
+//! share one snapshot. Each process indicates its own part of a snapshot. The parts are not
+//! collected at the initiator.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 
@@ -27,7 +30,8 @@ pub enum Message {
         /// The amount of money.
         amount: u32,
     },
-    /// The boundary between the transfers that precede the snapshot with this number and those that follow it.
+    /// The boundary between the transfers that precede the snapshot with this number and those that
+    /// follow it.
     #[display("Marker{{{_0}}}")]
     Marker(u32),
 }
@@ -111,7 +115,8 @@ impl ChandyLamport {
         }
     }
 
-    /// Applies the marker-receiving rule. FIFO links deliver the markers of each sender in increasing order.
+    /// Applies the marker-receiving rule. FIFO links deliver the markers of each sender in
+    /// increasing order.
     fn on_marker(&mut self, from: NodeId, snapshot: u32, fx: &mut impl Effects<Self>) {
         if snapshot > self.last_snapshot {
             self.record_state(snapshot, fx);

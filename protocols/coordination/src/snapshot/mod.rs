@@ -1,7 +1,7 @@
 //! Consistent global snapshots of a running computation.
 //!
-//! The computation is a bank with one account per process. Transfers conserve money, so a consistent snapshot of the
-//! accounts and the channels always has the same total.
+//! The computation is a bank with one account per process. Transfers conserve money, so a
+//! consistent snapshot of the accounts and the channels always has the same total.
 
 pub mod chandy_lamport;
 mod port;

@@ -9,7 +9,8 @@ pub const INITIAL_BALANCE: i64 = 100;
 /// A request to transfer money or to take a snapshot.
 #[payload(Copy)]
 pub enum SnapshotRequest {
-    /// Transfers money to another process. The balance may become negative. A transfer to the same process is ignored.
+    /// Transfers money to another process. The balance may become negative. A transfer to the same
+    /// process is ignored.
     #[display("Transfer({to}, {amount})")]
     Transfer {
         /// The receiver.
@@ -21,7 +22,8 @@ pub enum SnapshotRequest {
     Snapshot,
 }
 
-/// A step of a transfer or of a snapshot. Snapshots are identified by a number that all processes share.
+/// A step of a transfer or of a snapshot. Snapshots are identified by a number that all processes
+/// share.
 #[payload(Copy)]
 pub enum SnapshotIndication {
     /// The process credited a transfer to its account.

@@ -46,7 +46,8 @@ fn consistent_cut() -> impl Checker<Snapshot> {
                 *highest = index.max(*highest);
             }
             Observation::Indicated(node, &Recorded(snapshot)) => {
-                // A sender that has not recorded its state yet will include all the transfers that it has sent so far.
+                // A sender that has not recorded its state yet will include all the transfers that
+                // it has sent so far.
                 let cut = state.cuts.entry(snapshot).or_default();
                 for (&sender, (sent, recorded)) in &*cut {
                     if state.received.get(&(node, sender)) >= Some(sent) {

@@ -1,4 +1,5 @@
-//! Published results for mutual exclusion: messages per critical section entry with quorums (Maekawa 1985).
+//! Published results for mutual exclusion: messages per critical section entry with quorums
+//! (Maekawa 1985).
 
 use coordination::exclusion::property::{ASSERTABLE, checker};
 use coordination::exclusion::{
@@ -43,8 +44,8 @@ impl Property<Exclusion> for EntryCounter {
     }
 }
 
-/// Runs a cluster in which `members` repeatedly request the critical section, and asserts ME1 and ME2. Returns the
-/// number of entries and the outcome.
+/// Runs a cluster in which `members` repeatedly request the critical section, and asserts ME1 and
+/// ME2. Returns the number of entries and the outcome.
 fn run_exclusion<P: Node<Offers = Exclusion>>(
     setup: Setup,
     members: Vec<NodeId>,
@@ -92,8 +93,8 @@ fn maekawa() -> impl Node<Offers = Exclusion> {
     AutoExit::new(ms(1)).over(Maekawa::new(None)).over(AssumedLink::<_, Fifo>::new())
 }
 
-/// With quorums of K processes, an entry costs 3(K−1) messages without contention and at most 5(K−1) under full
-/// contention (Maekawa 1985, §5). No process starves, and mutual exclusion holds.
+/// With quorums of K processes, an entry costs 3(K−1) messages without contention and at most
+/// 5(K−1) under full contention (Maekawa 1985, §5). No process starves, and mutual exclusion holds.
 fn check_maekawa_cost(runs: u64) {
     for (nodes, quorum) in [(9_u32, 5_u64), (16, 7), (25, 9)] {
         let min_cost = 3 * (quorum - 1);

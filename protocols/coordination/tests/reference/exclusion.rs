@@ -29,8 +29,8 @@ pub fn check_lease(h: &History, info: &PropertyInfo) -> Option<Verdict> {
     )
 }
 
-/// Checks a mutual exclusion or lease property. In `changes`, `true` means that the node entered the critical section
-/// or acquired the lease, and `false` means that it left or gave up the lease.
+/// Checks a mutual exclusion or lease property. In `changes`, `true` means that the node entered
+/// the critical section or acquired the lease, and `false` means that it left or gave up the lease.
 fn check_grants(
     h: &History,
     info: &PropertyInfo,

@@ -11,18 +11,21 @@ use kernel::time::{SimDuration, SimTime};
 use super::suspicions::Suspicions;
 use crate::port::{Detector, DetectorEvent};
 
-/// Checker for eventual strong accuracy (EPFD2): eventually, no correct process is suspected by any correct process.
+/// Checker for eventual strong accuracy (EPFD2): eventually, no correct process is suspected by any
+/// correct process.
 ///
-/// With `eventually ... within T`, a false suspicion is allowed during a temporary fault, for `T` after such a fault
-/// ends, and for `T` after the run starts. A false suspicion at any other time is a violation even if it is later
-/// revoked, so that a detector that keeps making short-lived false suspicions does not pass.
+/// With `eventually ... within T`, a false suspicion is allowed during a temporary fault, for `T`
+/// after such a fault ends, and for `T` after the run starts. A false suspicion at any other time
+/// is a violation even if it is later revoked, so that a detector that keeps making short-lived
+/// false suspicions does not pass.
 ///
-/// Suspecting a process that is down or is not a member is allowed, but the suspicion must be revoked within `T` after
-/// that process recovers or joins.
+/// Suspecting a process that is down or is not a member is allowed, but the suspicion must be
+/// revoked within `T` after that process recovers or joins.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct EventualStrongAccuracy {
     suspicions: Suspicions,
-    /// For each observer and suspect, the revoked suspicion that lasted longest after the system had stabilized.
+    /// For each observer and suspect, the revoked suspicion that lasted longest after the system
+    /// had stabilized.
     worst: BTreeMap<(NodeId, NodeId), Ignored<Revoked>>,
     revoked: u64,
 }
@@ -77,8 +80,8 @@ impl EventualStrongAccuracy {
 
     /// Returns the time from which the deadline counts for a suspicion that began at `since`.
     fn start_of_grace_period(&self, suspect: NodeId, since: Moment) -> SimTime {
-        // The suspicion was justified while the suspect was down or not a member, so the grace period starts no
-        // earlier than the suspect's last recovery.
+        // The suspicion was justified while the suspect was down or not a member, so the grace
+        // period starts no earlier than the suspect's last recovery.
         let recovered = self.suspicions.failures.last_recovery(suspect);
         let stable = self.suspicions.disruptions.stable_since(since.at);
         recovered.map_or(stable, |recovered| recovered.at.max(stable))

@@ -1,5 +1,5 @@
-//! Quality-of-service metrics for failure detectors (Chen, Toueg and Aguilera, *On the Quality of Service of Failure
-//! Detectors*, 2002).
+//! Quality-of-service metrics for failure detectors (Chen, Toueg and Aguilera, *On the Quality of
+//! Service of Failure Detectors*, 2002).
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec;
@@ -15,12 +15,13 @@ use kernel::time::SimTime;
 
 use crate::port::{Detector, DetectorEvent};
 
-/// An observer that measures false suspicions and detection times. Indications of Byzantine and excluded processes are
-/// ignored.
+/// An observer that measures false suspicions and detection times. Indications of Byzantine and
+/// excluded processes are ignored.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct DetectorMetrics {
     failures: FailurePattern,
-    /// For each crashed process, the time of the crash and whether any process has suspected it since.
+    /// For each crashed process, the time of the crash and whether any process has suspected it
+    /// since.
     down: BTreeMap<NodeId, (SimTime, bool)>,
     nodes: u32,
     /// The current suspicions, as pairs of suspect and observer.
@@ -59,8 +60,8 @@ impl DetectorMetrics {
         let before = self.false_suspicions.clone();
         let has_left = self.failures.is_absent(node);
         for ((observer, suspect), since) in before {
-            // An observer that already suspects the crashed node has a detection time of zero. The crashed node's own
-            // suspicions end.
+            // An observer that already suspects the crashed node has a detection time of zero. The
+            // crashed node's own suspicions end.
             if suspect == node && !has_left {
                 self.detection.record(moment.at, moment, [Sample::Elapsed]);
             }

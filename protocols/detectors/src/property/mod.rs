@@ -1,8 +1,8 @@
 //! Properties of failure detectors and their checkers (CGR §2.6).
 //!
-//! A process is correct if it is up and has never omitted a message or deviated from its algorithm. The checkers ignore
-//! the suspicions of a Byzantine process, and suspecting such a process is never a violation. A crash erases the
-//! suspicions of the crashed process.
+//! A process is correct if it is up and has never omitted a message or deviated from its algorithm.
+//! The checkers ignore the suspicions of a Byzantine process, and suspecting such a process is
+//! never a violation. A crash erases the suspicions of the crashed process.
 
 mod eventual_strong_accuracy;
 mod metrics;
@@ -35,8 +35,8 @@ impl Guarantees for EventuallyAccurate {
         &[STRONG_COMPLETENESS.numbered("EPFD1"), EVENTUAL_STRONG_ACCURACY];
 }
 
-/// Returns the properties that a scenario can assert for a failure detector: first those that `G` guarantees, then the
-/// others.
+/// Returns the properties that a scenario can assert for a failure detector: first those that `G`
+/// guarantees, then the others.
 pub fn assertable<G: Guarantees>() -> impl Iterator<Item = PropertyInfo> {
     PropertyInfo::assertable(G::GUARANTEED, ALL)
 }

@@ -11,8 +11,8 @@ use crate::port::{Detector, DetectorEvent};
 
 /// Checker for strong accuracy (PFD2): no process is suspected before it crashes.
 ///
-/// It is not a violation to suspect a process that has crashed and recovered, is Byzantine, or is not a member.
-/// Suspicions raised by Byzantine and excluded processes are ignored.
+/// It is not a violation to suspect a process that has crashed and recovered, is Byzantine, or is
+/// not a member. Suspicions raised by Byzantine and excluded processes are ignored.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct StrongAccuracy {
     failures: FailurePattern,

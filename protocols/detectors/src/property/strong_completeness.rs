@@ -12,12 +12,13 @@ use kernel::time::SimTime;
 use super::suspicions::Suspicions;
 use crate::port::Detector;
 
-/// Checker for strong completeness (PFD1, EPFD1): eventually, every process that crashes is permanently suspected by
-/// every correct process.
+/// Checker for strong completeness (PFD1, EPFD1): eventually, every process that crashes is
+/// permanently suspected by every correct process.
 ///
-/// If a process is still down at the end of the run, every correct process must have started to suspect it by the
-/// deadline and must never have revoked that suspicion. The suspicion may predate the crash. An observer that crashes
-/// loses its suspicions, so its time limit starts again when it recovers.
+/// If a process is still down at the end of the run, every correct process must have started to
+/// suspect it by the deadline and must never have revoked that suspicion. The suspicion may predate
+/// the crash. An observer that crashes loses its suspicions, so its time limit starts again when it
+/// recovers.
 ///
 /// Leaving the group is not a crash. A process that joins after a crash need not detect it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -32,14 +33,15 @@ impl StrongCompleteness {
         StrongCompleteness { suspicions: Suspicions::new(nodes) }
     }
 
-    /// Returns the time at which the time limit of `observer` starts: the later of `crash` and the observer's own last
-    /// recovery.
+    /// Returns the time at which the time limit of `observer` starts: the later of `crash` and the
+    /// observer's own last recovery.
     fn start(&self, observer: NodeId, crash: Moment) -> SimTime {
         let recovered = self.suspicions.failures.last_recovery(observer);
         recovered.map_or(crash.at, |recovered| recovered.at.max(crash.at))
     }
 
-    /// Returns the correct processes that do not suspect `crashed`, or that began to suspect it after their deadline.
+    /// Returns the correct processes that do not suspect `crashed`, or that began to suspect it
+    /// after their deadline.
     fn late_observers(&self, end: &RunEnd, crashed: NodeId, since: Moment) -> Vec<NodeId> {
         let late = |observer: &NodeId| {
             let suspected = self.suspicions.since(*observer, crashed);

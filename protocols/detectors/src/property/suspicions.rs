@@ -8,7 +8,8 @@ use kernel::property::{Disruptions, FailurePattern, Ignored, Moment, Observation
 
 use crate::port::{Detector, DetectorEvent};
 
-/// The current suspicions. The representation is sparse, so an accurate detector needs little memory.
+/// The current suspicions. The representation is sparse, so an accurate detector needs little
+/// memory.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Suspicions {
     nodes: u32,
@@ -66,7 +67,8 @@ impl Suspicions {
         self.failures.correct(self.nodes)
     }
 
-    /// Returns the moment at which `observer` began to suspect `suspect`, or `None` if there is no such suspicion now.
+    /// Returns the moment at which `observer` began to suspect `suspect`, or `None` if there is no
+    /// such suspicion now.
     pub(super) fn since(&self, observer: NodeId, suspect: NodeId) -> Option<Moment> {
         Some(self.by_suspect.get(&suspect)?.get(&observer)?.0)
     }

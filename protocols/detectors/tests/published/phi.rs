@@ -1,5 +1,6 @@
-//! Published results for the φ accrual failure detector (Hayashibara et al. 2004). If the model is exact, one heartbeat
-//! in 10^Φ causes a false suspicion. The rate is higher if the model's parameters are estimated.
+//! Published results for the φ accrual failure detector (Hayashibara et al. 2004). If the model is
+//! exact, one heartbeat in 10^Φ causes a false suspicion. The rate is higher if the model's
+//! parameters are estimated.
 
 use detectors::{AccrualSettings, InterArrivalModel, PhiAccrual, TimeoutPolicy};
 use kernel::prelude::*;
@@ -79,7 +80,8 @@ fn published_false_suspicions_of_phi() {
     check_false_suspicion_rate(1_000_000);
 }
 
-/// Returns the false suspicion rate when the threshold is estimated from the preceding inter-arrival times.
+/// Returns the false suspicion rate when the threshold is estimated from the preceding
+/// inter-arrival times.
 fn rate_with_estimated_parameters(seed: u64, count: u64, phi: u32, window_size: u32) -> f64 {
     let mut accrual = PhiAccrual::new(AccrualSettings {
         model: InterArrivalModel::Normal,
@@ -97,8 +99,8 @@ fn rate_with_estimated_parameters(seed: u64, count: u64, phi: u32, window_size: 
     fraction(false_suspicions, count)
 }
 
-/// Checks that estimating the parameters raises the false suspicion rate. The increase is larger for a shorter window
-/// and for a higher threshold.
+/// Checks that estimating the parameters raises the false suspicion rate. The increase is larger
+/// for a shorter window and for a higher threshold.
 fn check_estimation_raises_rate(count: u64) {
     for seed in SEEDS {
         let mut factors = Vec::new();

@@ -7,8 +7,9 @@ use kernel::id::NodeId;
 
 use super::message::{Incarnation, MemberRecord, MemberState, MembershipUpdate};
 
-/// A sparse membership list. It stores records only for members whose state has changed. At the start, the initial
-/// members are alive in their first incarnation, and all other nodes have not joined.
+/// A sparse membership list. It stores records only for members whose state has changed. At the
+/// start, the initial members are alive in their first incarnation, and all other nodes have not
+/// joined.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct MembershipList {
     records: BTreeMap<NodeId, MemberRecord>,
@@ -25,8 +26,8 @@ impl MembershipList {
         }
     }
 
-    /// Returns the record of `member`. If no record is stored, the state is `Alive` for an initial member and `Left`
-    /// for any other node.
+    /// Returns the record of `member`. If no record is stored, the state is `Alive` for an initial
+    /// member and `Left` for any other node.
     pub(super) fn record(&self, member: NodeId, is_initial_member: bool) -> MemberRecord {
         let initial = || MemberRecord {
             incarnation: Incarnation::default(),
@@ -39,8 +40,8 @@ impl MembershipList {
         stored_record.unwrap_or_else(initial)
     }
 
-    /// Applies an update if it overrides the current record, and returns the previous record. Returns `None` if the
-    /// update is stale.
+    /// Applies an update if it overrides the current record, and returns the previous record.
+    /// Returns `None` if the update is stale.
     ///
     /// `Confirm` is final within an incarnation, so `Left` does not override it.
     pub(super) fn apply(
@@ -86,8 +87,8 @@ impl MembershipList {
         &self.failed_members
     }
 
-    /// Returns the nodes to exclude from random selection: members that failed or left, `late_joiners` that have not
-    /// joined yet, and `extra_exclusions`.
+    /// Returns the nodes to exclude from random selection: members that failed or left,
+    /// `late_joiners` that have not joined yet, and `extra_exclusions`.
     pub(super) fn exclusion_list(
         &self,
         extra_exclusions: &[NodeId],
@@ -143,7 +144,8 @@ mod tests {
         }
     }
 
-    /// SWIM's override rules: a higher incarnation wins, and within an incarnation the more severe state wins.
+    /// SWIM's override rules: a higher incarnation wins, and within an incarnation the more severe
+    /// state wins.
     #[test]
     fn updates_override_by_incarnation_then_state() {
         use MemberState::{Alive, Confirm, Left, Suspect};

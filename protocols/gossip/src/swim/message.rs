@@ -6,7 +6,8 @@ use core::fmt;
 use kernel::prelude::*;
 use macros::payload;
 
-/// The incarnation number of a member. A greater value is newer, and only the member itself increments it.
+/// The incarnation number of a member. A greater value is newer, and only the member itself
+/// increments it.
 #[payload(Copy)]
 #[derive(Default)]
 #[display("{restarts}.{refutations}")]
@@ -44,8 +45,8 @@ pub enum MemberState {
     Left,
 }
 
-/// An entry in the membership list. Records are ordered by incarnation and then by state, and a greater record is
-/// newer.
+/// An entry in the membership list. Records are ordered by incarnation and then by state, and a
+/// greater record is newer.
 #[payload(Copy)]
 #[derive(Default)]
 pub struct MemberRecord {
@@ -83,7 +84,8 @@ impl fmt::Display for MembershipUpdate {
 pub struct ProbeId {
     /// The member that started the probe.
     pub prober: NodeId,
-    /// The prober's restart count, which ensures that an ack sent before a restart does not match a new probe.
+    /// The prober's restart count, which ensures that an ack sent before a restart does not match a
+    /// new probe.
     pub restarts: u32,
     /// The prober's sequence number for this probe.
     pub seq: u32,

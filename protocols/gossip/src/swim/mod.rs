@@ -1,50 +1,54 @@
-//! SWIM group membership. In each protocol period, every member probes one other member. Membership updates are
-//! piggybacked on the probe messages.
+//! SWIM group membership. In each protocol period, every member probes one other member. Membership
+//! updates are piggybacked on the probe messages.
 //!
-//! Source: Das, Gupta and Motivala, *SWIM: Scalable Weakly-consistent Infection-style Process Group Membership
-//! Protocol* (2002). Uses fair-loss links. Implements the eventually perfect failure detector ◇P (EPFD1, EPFD2),
-//! provided that members learn of suspicions in time to refute them.
+//! Source: Das, Gupta and Motivala, *SWIM: Scalable Weakly-consistent Infection-style Process Group
+//! Membership Protocol* (2002). Uses fair-loss links. Implements the eventually perfect failure
+//! detector ◇P (EPFD1, EPFD2), provided that members learn of suspicions in time to refute them.
 //!
-//! Cost: 2 messages per member per period if no message is lost. With k proxies (members that probe indirectly), the
-//! cost is at most 4k+2 messages. Neither number depends on the group size. A crash is first detected after e/(e−1)
-//! periods on average and is known to all members O(log n) periods later.
+//! Cost: 2 messages per member per period if no message is lost. With k proxies (members that probe
+//! indirectly), the cost is at most 4k+2 messages. Neither number depends on the group size. A
+//! crash is first detected after e/(e−1) periods on average and is known to all members O(log n)
+//! periods later.
 //!
 //! Model: crash-stop or crash-recovery, any number of crashes.
 //!
-//! Limitations: a false positive occurs if all direct and indirect probes of a member fail in one period and the member
-//! does not refute the suspicion in time.
+//! Limitations: a false positive occurs if all direct and indirect probes of a member fail in one
+//! period and the member does not refute the suspicion in time.
 //!
-//! The layer reports a member to the layer above only once it is *confirmed* as failed. A suspected member still
-//! belongs to the group, so a refuted suspicion is not a false positive. The suspicion mechanism thus trades detection
-//! time for accuracy.
+//! The layer reports a member to the layer above only once it is *confirmed* as failed. A suspected
+//! member still belongs to the group, so a refuted suspicion is not a false positive. The suspicion
+//! mechanism thus trades detection time for accuracy.
 //!
 //! # Differences from the paper
 //!
 //! Three changes provide eventual accuracy:
 //!
-//! * A `Confirm` update carries an incarnation number, so a member that was falsely confirmed as failed can rejoin (as
-//!   in Serf).
-//! * Every message carries the sender's incarnation number. If the receiver is suspected or confirmed as failed, the
-//!   message also notifies it of that state. This is the Buddy System of Lifeguard (Dadgar et al. 2018).
-//! * Members periodically ping a failed member. Otherwise the two sides of a healed partition would never reconnect.
+//! * A `Confirm` update carries an incarnation number, so a member that was falsely confirmed as
+//!   failed can rejoin (as in Serf).
+//! * Every message carries the sender's incarnation number. If the receiver is suspected or
+//!   confirmed as failed, the message also notifies it of that state. This is the Buddy System of
+//!   Lifeguard (Dadgar et al. 2018).
+//! * Members periodically ping a failed member. Otherwise the two sides of a healed partition would
+//!   never reconnect.
 //!
 //! # Lifeguard
 //!
-//! [`SwimSettings::max_health_multiplier`] enables Local Health Aware Probe. A member increases its Local Health Multiplier
-//! (LHM) when a probe fails, when a proxy sends no nack, and when it must refute a suspicion. A successful probe
-//! decreases the LHM. A higher LHM lengthens the member's timeouts, so a member that was slow or paused is less likely
-//! to suspect healthy members.
+//! [`SwimSettings::max_health_multiplier`] enables Local Health Aware Probe. A member increases its
+//! Local Health Multiplier (LHM) when a probe fails, when a proxy sends no nack, and when it must
+//! refute a suspicion. A successful probe decreases the LHM. A higher LHM lengthens the member's
+//! timeouts, so a member that was slow or paused is less likely to suspect healthy members.
 //!
-//! [`SwimSettings::max_suspicion_timeout`] enables Local Health Aware Suspicion. The suspicion timeout starts high and
-//! shrinks as other members independently suspect the same member.
+//! [`SwimSettings::max_suspicion_timeout`] enables Local Health Aware Suspicion. The suspicion
+//! timeout starts high and shrinks as other members independently suspect the same member.
 //!
 //! # Joining and leaving
 //!
-//! A leaving member notifies a few members, which disseminate the update (§4.1). The group then neither probes nor
-//! suspects the departed member.
+//! A leaving member notifies a few members, which disseminate the update (§4.1). The group then
+//! neither probes nor suspects the departed member.
 //!
-//! A member adds a newcomer to its list when it receives a message from the newcomer or an update about the newcomer.
-//! If the newcomer's message is a ping, the response contains all membership changes, similar to Serf's state exchange.
+//! A member adds a newcomer to its list when it receives a message from the newcomer or an update
+//! about the newcomer. If the newcomer's message is a ping, the response contains all membership
+//! changes, similar to Serf's state exchange.
 
 mod members;
 mod message;
@@ -70,8 +74,8 @@ use update_buffer::UpdateBuffer;
 pub enum ProbeOrder {
     /// Selects a random member in each period.
     Random,
-    /// Traverses a list of all members and reshuffles it after each pass. Two probes of the same member are at most
-    /// 2n−3 periods apart.
+    /// Traverses a list of all members and reshuffles it after each pass. Two probes of the same
+    /// member are at most 2n−3 periods apart.
     RoundRobin,
 }
 
@@ -111,10 +115,12 @@ pub struct SwimSettings {
     /// Time that a suspected member has to refute the suspicion; 0s declares a failure immediately.
     #[setting(default = "5s", vary = ["3s"])]
     pub suspicion_timeout: SimDuration,
-    /// Initial suspicion timeout, which falls to `suspicion_timeout` after three independent confirmations (Lifeguard).
+    /// Initial suspicion timeout, which falls to `suspicion_timeout` after three independent
+    /// confirmations (Lifeguard).
     /// Default: `suspicion_timeout`.
     ///
-    /// This is Max in Lifeguard. If it does not exceed `suspicion_timeout`, the timeout is fixed, as in SWIM.
+    /// This is Max in Lifeguard. If it does not exceed `suspicion_timeout`, the timeout is fixed,
+    /// as in SWIM.
     #[setting(vary = ["8s"], forfeits = &["strong_completeness"], from = Option<SimDuration>)]
     #[setting(map = max_suspicion_timeout.unwrap_or(SimDuration::ZERO))]
     pub max_suspicion_timeout: SimDuration,
@@ -131,11 +137,11 @@ pub struct SwimSettings {
     /// The paper has no reconnection.
     #[setting(name = "reconnect_every", default = "10s", vary = ["1s", "2s"])]
     pub reconnect_interval: SimDuration,
-    /// Maximum local health multiplier: each failed probe lengthens the node's own timeouts (Lifeguard). Default:
-    /// disabled.
+    /// Maximum local health multiplier: each failed probe lengthens the node's own timeouts
+    /// (Lifeguard). Default: disabled.
     ///
-    /// This is S in Lifeguard. The period and the timeouts are multiplied by LHM + 1. Zero disables the multiplier, as
-    /// in SWIM.
+    /// This is S in Lifeguard. The period and the timeouts are multiplied by LHM + 1. Zero disables
+    /// the multiplier, as in SWIM.
     #[setting(range = 0..=1_000, vary = [1, 2], forfeits = &["strong_completeness"])]
     #[setting(from = Option<u32>, map = max_health_multiplier.unwrap_or(0))]
     pub max_health_multiplier: u32,
@@ -174,9 +180,11 @@ pub struct Swim {
     probe_seq: u32,
     /// The target of this period's probe. Reset to `None` when the ack arrives.
     probe_target: Option<NodeId>,
-    /// Proxies asked in this period that have not sent a nack. `None` if no indirect probe was started.
+    /// Proxies asked in this period that have not sent a nack. `None` if no indirect probe was
+    /// started.
     awaiting_nack: Option<Vec<NodeId>>,
-    /// Suspected members and their independent suspicions. Used only with Local Health Aware Suspicion.
+    /// Suspected members and their independent suspicions. Used only with Local Health Aware
+    /// Suspicion.
     suspicions: BTreeMap<NodeId, Suspicion>,
     /// Remaining targets of the current round-robin pass. The last element is probed next.
     probe_list: Vec<NodeId>,
@@ -224,8 +232,8 @@ impl Protocol for Swim {
         match event {
             Event::Boot(boot) => {
                 self.incarnation.restarts = boot.incarnation;
-                // Other members treat a late joiner as `Left` in the initial incarnation, so the joiner must start
-                // with a higher incarnation.
+                // Other members treat a late joiner as `Left` in the initial incarnation, so the
+                // joiner must start with a higher incarnation.
                 let me = fx.me();
                 self.incarnation.refutations = u32::from(!fx.is_initial_member(me));
                 self.on_period(fx);
@@ -267,8 +275,8 @@ impl Swim {
     fn on_period(&mut self, fx: &mut impl Effects<Self>) {
         if let Some(target) = self.probe_target.take() {
             fx.mark("probe_failed");
-            // If proxies were asked, the LHM rises by the number of missing nacks. If every proxy sent a nack, the
-            // fault lies with the target.
+            // If proxies were asked, the LHM rises by the number of missing nacks. If every proxy
+            // sent a nack, the fault lies with the target.
             let missing_nacks = self.awaiting_nack.as_ref().map_or(1, Vec::len);
             self.increase_health_multiplier(u32::try_from(missing_nacks).unwrap_or(u32::MAX));
             self.on_failed_probe(target, fx);
@@ -293,7 +301,8 @@ impl Swim {
         self.awaiting_nack = Some(proxies).filter(|proxies| !proxies.is_empty());
     }
 
-    /// Sends a message to up to `count` random members that are not in `extra_exclusions`. Returns the recipients.
+    /// Sends a message to up to `count` random members that are not in `extra_exclusions`. Returns
+    /// the recipients.
     fn send_to_random_members(
         &mut self,
         count: u32,
@@ -346,7 +355,8 @@ impl Swim {
         self.apply_piggyback(from, piggyback, fx);
         let has_joined = was_absent && !self.is_absent(from, fx);
         match message {
-            // The sender has just joined and knows only the initial members, so send it all membership changes.
+            // The sender has just joined and knows only the initial members, so send it all
+            // membership changes.
             Message::Ping(..) if has_joined => {
                 let updates =
                     self.members.all_updates(fx.me()).filter(|update| update.member != from);
@@ -361,7 +371,8 @@ impl Swim {
             Message::PingRequest(_, target, _) if target.0 < nodes => {
                 self.send_with_piggyback(target, |piggyback| Message::Ping(probe, piggyback), fx);
                 if self.settings.max_health_multiplier > 0 {
-                    // Use 80% of the ping timeout so that the nack arrives before the prober gives up.
+                    // Use 80% of the ping timeout so that the nack arrives before the prober gives
+                    // up.
                     let nack_timeout =
                         SimDuration::from_nanos(self.settings.ping_timeout.as_nanos() / 5 * 4);
                     fx.arm(Timer::Proxy(probe), nack_timeout);
@@ -400,7 +411,8 @@ impl Swim {
         }
         let index = fx.pick("reconnect", failed_count) as usize;
         if let Some(target) = self.members.failed_members().iter().nth(index).copied() {
-            // Sequence number 0 matches no probe. Only the incarnation number piggybacked on the ack matters.
+            // Sequence number 0 matches no probe. Only the incarnation number piggybacked on the
+            // ack matters.
             let untracked_probe = ProbeId { seq: 0, ..self.current_probe(fx) };
             self.send_with_piggyback(
                 target,
@@ -550,8 +562,8 @@ impl Swim {
         }
     }
 
-    /// Handles an update that does not change the membership list. If it is a new independent suspicion, shortens the
-    /// suspicion timeout and gossips the update.
+    /// Handles an update that does not change the membership list. If it is a new independent
+    /// suspicion, shortens the suspicion timeout and gossips the update.
     fn on_independent_suspicion(&mut self, update: MembershipUpdate, fx: &mut impl Effects<Self>) {
         let MembershipUpdate { member, record, reporter } = update;
         if record != self.record_of(member, fx) {
@@ -578,8 +590,8 @@ impl Swim {
         fx.arm(Timer::Suspicion(suspect), timeout);
     }
 
-    /// Sends a message with piggybacked updates. If the receiver is not considered alive, the first update is about the
-    /// receiver (Buddy System).
+    /// Sends a message with piggybacked updates. If the receiver is not considered alive, the first
+    /// update is about the receiver (Buddy System).
     fn send_with_piggyback(
         &mut self,
         to: NodeId,

@@ -1,15 +1,17 @@
-//! Local Health Aware Suspicion from Lifeguard (Dadgar, Phillips and Currey 2018, §IV-B). The suspicion timeout shrinks
-//! as more members independently suspect the same member.
+//! Local Health Aware Suspicion from Lifeguard (Dadgar, Phillips and Currey 2018, §IV-B). The
+//! suspicion timeout shrinks as more members independently suspect the same member.
 
 use alloc::vec::Vec;
 
 use kernel::id::NodeId;
 use kernel::time::{LocalTime, SimDuration};
 
-/// Number of independent suspicions, besides the first, at which the timeout reaches its minimum (K in the paper).
+/// Number of independent suspicions, besides the first, at which the timeout reaches its minimum (K
+/// in the paper).
 const CONFIRMATIONS: usize = 3;
 
-/// log(C+1) / log(K+1) in thousandths, indexed by K and then by the number of independent suspicions C.
+/// log(C+1) / log(K+1) in thousandths, indexed by K and then by the number of independent
+/// suspicions C.
 const TIMEOUT_REDUCTION: [&[u64]; CONFIRMATIONS + 1] =
     [&[1_000], &[0, 1_000], &[0, 631, 1_000], &[0, 500, 792, 1_000]];
 
@@ -26,8 +28,8 @@ impl Suspicion {
         Suspicion { started_at, reporters: Vec::from([reporter]) }
     }
 
-    /// Records a suspicion by `reporter`. Returns `true` if it is a new independent suspicion that shortens the
-    /// timeout.
+    /// Records a suspicion by `reporter`. Returns `true` if it is a new independent suspicion that
+    /// shortens the timeout.
     pub(super) fn confirm(&mut self, reporter: NodeId, nodes: u32) -> bool {
         let is_new = self.reporters.len() <= required_confirmations(nodes)
             && !self.reporters.contains(&reporter);
@@ -37,8 +39,8 @@ impl Suspicion {
         is_new
     }
 
-    /// Returns the time until the suspicion expires in a group of size `nodes`. The timeout starts at `max_timeout` and
-    /// shrinks toward `min_timeout` with each independent suspicion.
+    /// Returns the time until the suspicion expires in a group of size `nodes`. The timeout starts
+    /// at `max_timeout` and shrinks toward `min_timeout` with each independent suspicion.
     pub(super) fn remaining_timeout(
         &self,
         now: LocalTime,

@@ -85,8 +85,8 @@ fn proxy_pings_target_and_relays_ack() {
     assert_eq!(relayed, [send_effect(1, Message::Ack(probe(1, 7), piggyback_of(&[])))]);
 }
 
-/// EPFD1: a member is first suspected and then confirmed as failed. Only the confirmation is reported to the layer
-/// above.
+/// EPFD1: a member is first suspected and then confirmed as failed. Only the confirmation is
+/// reported to the layer above.
 #[test]
 fn unresponsive_member_is_suspected_then_confirmed() {
     let mut harness = setup(settings());
@@ -138,7 +138,8 @@ fn refutes_suspicion_about_itself() {
     assert_eq!(harness.layer.incarnation.refutations, 1, "a stale suspicion is not refuted again");
 }
 
-/// Buddy System: a suspected member is notified even after the update has left the piggyback buffer.
+/// Buddy System: a suspected member is notified even after the update has left the piggyback
+/// buffer.
 #[test]
 fn buddy_system_notifies_suspected_member() {
     let mut no_gossip = settings();
@@ -168,7 +169,8 @@ fn drops_invalid_messages() {
     }
 }
 
-/// Das et al., §4.1: a member announces that it is leaving, and is then neither probed nor suspected.
+/// Das et al., §4.1: a member announces that it is leaving, and is then neither probed nor
+/// suspected.
 #[test]
 fn leaving_member_is_not_probed_or_suspected() {
     let mut harness = setup(settings());
@@ -192,8 +194,8 @@ fn leaving_member_is_not_probed_or_suspected() {
     );
 }
 
-/// A late joiner is not probed until it joins. Once it has joined, it receives all membership changes, but no records
-/// for nodes that have not joined.
+/// A late joiner is not probed until it joins. Once it has joined, it receives all membership
+/// changes, but no records for nodes that have not joined.
 #[test]
 fn joining_member_receives_membership_changes() {
     let mut harness = TestHarness::new(Swim::new(settings()));
@@ -212,7 +214,8 @@ fn joining_member_receives_membership_changes() {
     assert_eq!(response, [send_effect(2, Message::Ack(probe(2, 1), changes))]);
 }
 
-/// Lifeguard: failed probes raise the Local Health Multiplier up to its limit, and a successful probe lowers it.
+/// Lifeguard: failed probes raise the Local Health Multiplier up to its limit, and a successful
+/// probe lowers it.
 #[test]
 fn failed_probes_raise_health_multiplier() {
     let mut lifeguard = settings();
@@ -236,7 +239,8 @@ fn failed_probes_raise_health_multiplier() {
     );
 }
 
-/// Lifeguard: each independent suspicion shortens the suspicion timeout, and each reporter counts once.
+/// Lifeguard: each independent suspicion shortens the suspicion timeout, and each reporter counts
+/// once.
 #[test]
 fn independent_suspicions_shorten_suspicion_timer() {
     let mut lifeguard = settings();
@@ -256,7 +260,8 @@ fn independent_suspicions_shorten_suspicion_timer() {
     }
 }
 
-/// Lifeguard: a proxy that gets no ack sends a nack, which keeps the prober's Local Health Multiplier from rising.
+/// Lifeguard: a proxy that gets no ack sends a nack, which keeps the prober's Local Health
+/// Multiplier from rising.
 #[test]
 fn nack_keeps_health_multiplier_from_rising() {
     let mut lifeguard = settings();

@@ -1,12 +1,12 @@
-//! The buffer of membership updates to piggyback (Das et al. 2002, §4.1). Each update is sent a limited number of
-//! times.
+//! The buffer of membership updates to piggyback (Das et al. 2002, §4.1). Each update is sent a
+//! limited number of times.
 
 use alloc::vec::Vec;
 
 use super::message::MembershipUpdate;
 
-/// Updates that have not reached their transmission limit, at most one per member. Updates with the fewest
-/// transmissions come first.
+/// Updates that have not reached their transmission limit, at most one per member. Updates with the
+/// fewest transmissions come first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct UpdateBuffer(Vec<BufferedUpdate>);
 
@@ -27,8 +27,8 @@ impl UpdateBuffer {
         self.0.insert(0, BufferedUpdate { update, transmissions: 0 });
     }
 
-    /// Returns up to `max_updates` updates to piggyback on one message. Removes updates that have now been sent `limit`
-    /// times.
+    /// Returns up to `max_updates` updates to piggyback on one message. Removes updates that have
+    /// now been sent `limit` times.
     pub(super) fn next_batch(&mut self, max_updates: u32, limit: u32) -> Vec<MembershipUpdate> {
         let max_updates = self.0.len().min(max_updates as usize);
         let selected = &mut self.0[..max_updates];
@@ -42,8 +42,8 @@ impl UpdateBuffer {
     }
 }
 
-/// Returns the number of times that an update is sent in a group of size `nodes`: λ times the bit length of `nodes`, or
-/// about λ·log₂ n.
+/// Returns the number of times that an update is sent in a group of size `nodes`: λ times the bit
+/// length of `nodes`, or about λ·log₂ n.
 pub(super) const fn transmission_limit(lambda: u32, nodes: u32) -> u32 {
     lambda.saturating_mul(u32::BITS - nodes.leading_zeros())
 }

@@ -30,7 +30,8 @@ enum Scale {
 }
 
 impl Scale {
-    /// Returns how many runs to execute for an experiment that the paper ran `published_runs` times.
+    /// Returns how many runs to execute for an experiment that the paper ran `published_runs`
+    /// times.
     const fn run_count(self, published_runs: u64) -> u64 {
         match self {
             Scale::Reduced if published_runs > 20 => published_runs.div_ceil(50) + 14,
@@ -59,8 +60,8 @@ fn run_in_parallel<T: Send>(seeds: &Range<u64>, run: impl Fn(u64) -> T + Sync) -
     })
 }
 
-/// Asserts that the mean is within `tolerance` of the published value. The reduced scale widens the tolerance by three
-/// standard errors.
+/// Asserts that the mean is within `tolerance` of the published value. The reduced scale widens the
+/// tolerance by three standard errors.
 fn assert_mean_matches(scale: Scale, label: &str, published: f64, values: &[f64], tolerance: f64) {
     let (mean, error) = mean_and_error(values);
     let extra_tolerance = if scale == Scale::Full { 0.0 } else { 3.0 * error };
@@ -124,7 +125,8 @@ fn end_of_round(round: u64) -> SimDuration {
 }
 
 fn network_delay(round_model: RoundModel) -> SimDuration {
-    // Contacts at random times within a round are microseconds apart, so the network delay must be shorter than that.
+    // Contacts at random times within a round are microseconds apart, so the network delay must be
+    // shorter than that.
     match round_model {
         RoundModel::Snapshot => SimDuration::from_millis(1),
         RoundModel::Immediate | RoundModel::Asynchronous => SimDuration::from_nanos(1),
@@ -170,7 +172,8 @@ const PUSH: RumorSettings = RumorSettings {
 /// A function that extracts a metric from an epidemic.
 type MetricExtractor = fn(&Epidemic) -> f64;
 
-/// A table row: k, followed by residue, traffic and time of the last delivery, each with its tolerance.
+/// A table row: k, followed by residue, traffic and time of the last delivery, each with its
+/// tolerance.
 type Row = (u32, [(f64, f64); 3]);
 
 fn check_table(scale: Scale, title: &str, rows: &[Row], settings: RumorSettings) {
@@ -193,8 +196,8 @@ fn check_table(scale: Scale, title: &str, rows: &[Row], settings: RumorSettings)
     }
 }
 
-/// Demers et al. 1987, Table 1: push, feedback, counter. The results match only if the counter resets after a useful
-/// contact and decisions use the state at the start of the round.
+/// Demers et al. 1987, Table 1: push, feedback, counter. The results match only if the counter
+/// resets after a useful contact and decisions use the state at the start of the round.
 fn push_with_feedback_and_counter(scale: Scale) {
     let rows = [
         (1, [(0.18, 0.01), (1.7, 0.05), (16.8, 0.3)]),
@@ -219,8 +222,8 @@ fn push_blind_with_coin(scale: Scale) {
     check_table(scale, "push, blind, coin", &rows, settings);
 }
 
-/// Demers et al. 1987, Table 3. The paper does not fully specify its rules, so only two trends are checked: pull leaves
-/// a far smaller residue than push, and the residue shrinks as k grows.
+/// Demers et al. 1987, Table 3. The paper does not fully specify its rules, so only two trends are
+/// checked: pull leaves a far smaller residue than push, and the residue shrinks as k grows.
 fn pull_has_smaller_residue(scale: Scale) {
     for seeds in seed_sets(scale.run_count(1_000)) {
         let residue = |contact, k| {
@@ -248,8 +251,9 @@ fn pull_has_smaller_residue(scale: Scale) {
     }
 }
 
-/// Demers et al. 1987: s = e^(-(k+1)(1-s)) and m = (k+1)(1-s), from the differential equations of rumor spreading. They
-/// hold for decisions made at contact time, with a coin or a counter that does not reset.
+/// Demers et al. 1987: s = e^(-(k+1)(1-s)) and m = (k+1)(1-s), from the differential equations of
+/// rumor spreading. They hold for decisions made at contact time, with a coin or a counter that
+/// does not reset.
 fn residue_formula(scale: Scale) {
     let rows =
         [(1, 0.20319, 0.001, 1.594), (2, 0.05952, 0.0002, 2.821), (3, 0.01983, 0.0001, 3.921)];
@@ -280,8 +284,8 @@ fn residue_formula(scale: Scale) {
     }
 }
 
-/// Runs anti-entropy to the end of the round in which the last node is informed. The nodes cannot detect that round,
-/// so they would keep sending.
+/// Runs anti-entropy to the end of the round in which the last node is informed. The nodes cannot
+/// detect that round, so they would keep sending.
 fn run_anti_entropy(
     seed: u64,
     nodes: u32,
@@ -307,7 +311,8 @@ fn run_anti_entropy(
     panic!("{contact:?}, {nodes} nodes: {MAX_ROUNDS} rounds should inform every node")
 }
 
-/// Returns the number of synchronous rounds that inform all nodes, and the copies sent per node in those rounds.
+/// Returns the number of synchronous rounds that inform all nodes, and the copies sent per node in
+/// those rounds.
 fn rounds_and_traffic(seed: u64, nodes: u32, contact: ContactMode) -> (f64, f64) {
     let metrics = Box::new(Dissemination::new(nodes, Some(PERIOD)));
     let snapshot = run_anti_entropy(seed, nodes, contact, RoundModel::Snapshot, metrics);
@@ -316,7 +321,8 @@ fn rounds_and_traffic(seed: u64, nodes: u32, contact: ContactMode) -> (f64, f64)
     (result.rounds, result.traffic)
 }
 
-/// Pittel 1987 and Doerr, Künnemann 2014 for push; Karp et al. 2000 and Doerr, Kostrygin 2017 for pull and push-pull.
+/// Pittel 1987 and Doerr, Künnemann 2014 for push; Karp et al. 2000 and Doerr, Kostrygin 2017 for
+/// pull and push-pull.
 fn rounds_to_inform_all_nodes(scale: Scale) {
     let sizes: &[u32] = match scale {
         Scale::Reduced => &[64, 256, 1_000],
@@ -377,9 +383,9 @@ fn rounds_to_inform_all_nodes(scale: Scale) {
     }
 }
 
-/// Checks the time to inform all nodes, in periods, when rounds are not synchronized. With k informed nodes, the next
-/// push to an uninformed node takes (n-1)/(k(n-k)) periods on average. The total is 2(n-1)/n H(n-1) for push, where H
-/// is the harmonic number. Push-pull takes half as long.
+/// Checks the time to inform all nodes, in periods, when rounds are not synchronized. With k
+/// informed nodes, the next push to an uninformed node takes (n-1)/(k(n-k)) periods on average. The
+/// total is 2(n-1)/n H(n-1) for push, where H is the harmonic number. Push-pull takes half as long.
 fn time_to_inform_all_nodes(scale: Scale) {
     let sizes: &[u32] = match scale {
         Scale::Reduced => &[64, 256, 1_000],
@@ -400,7 +406,8 @@ fn time_to_inform_all_nodes(scale: Scale) {
     }
 }
 
-/// Returns the time of the last delivery, in periods, when nodes make contacts at independent times.
+/// Returns the time of the last delivery, in periods, when nodes make contacts at independent
+/// times.
 fn asynchronous_spread_time(seed: u64, nodes: u32, contact: ContactMode) -> f64 {
     let metrics = Box::new(DeliveryLatency::new(nodes));
     let snapshot = run_anti_entropy(seed, nodes, contact, RoundModel::Asynchronous, metrics);
@@ -458,7 +465,8 @@ fn one_round_of_anti_entropy(scale: Scale) {
     }
 }
 
-/// Runs one push gossip among 1,000 nodes. Returns the number of nodes reached and the number of messages.
+/// Runs one push gossip among 1,000 nodes. Returns the number of nodes reached and the number of
+/// messages.
 fn run_push_gossip(seed: u64, fanout: Fanout, loss: &str) -> (u32, u64) {
     let mut setup = Setup::new(NODE_COUNT, seed);
     setup.network.default_channel.loss = Loss::Bernoulli(
@@ -490,8 +498,8 @@ fn check_atomic_delivery_rate(
     }
 }
 
-/// Kermarrec, Massoulié and Ganesh 2003: the Erdős–Rényi threshold holds for a random fanout with mean ln n + c, for a
-/// fixed fanout, and under message loss.
+/// Kermarrec, Massoulié and Ganesh 2003: the Erdős–Rényi threshold holds for a random fanout with
+/// mean ln n + c, for a fixed fanout, and under message loss.
 fn atomic_delivery_threshold(scale: Scale) {
     let random = [(-1, 0.0660), (0, 0.3679), (1, 0.6922), (2, 0.8734), (3, 0.9514), (4, 0.9819)];
     for (c, published) in random {
@@ -531,7 +539,8 @@ fn atomic_delivery_threshold(scale: Scale) {
     }
 }
 
-/// The fraction of nodes reached satisfies pi = 1 - e^(-f pi), at a cost of f messages per reached node.
+/// The fraction of nodes reached satisfies pi = 1 - e^(-f pi), at a cost of f messages per reached
+/// node.
 fn fraction_reached(scale: Scale) {
     for (fanout, published) in [(2, 0.7968), (3, 0.9405), (4, 0.9802), (5, 0.9930), (6, 0.9975)] {
         for seeds in seed_sets(scale.run_count(300)) {
@@ -555,7 +564,8 @@ fn fraction_reached(scale: Scale) {
     }
 }
 
-/// Defines two tests per check: one with fewer runs for the slow tier, and one with all runs for the nightly job.
+/// Defines two tests per check: one with fewer runs for the slow tier, and one with all runs for
+/// the nightly job.
 macro_rules! published {
     ($($reduced:ident, $full:ident: $check:ident;)+) => {$(
         #[test]

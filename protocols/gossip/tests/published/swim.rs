@@ -1,5 +1,5 @@
-//! Published results for SWIM (Das, Gupta and Motivala 2002; Gupta, Chandra and Goldszmidt 2001): detection time, false
-//! positive rate and message load.
+//! Published results for SWIM (Das, Gupta and Motivala 2002; Gupta, Chandra and Goldszmidt 2001):
+//! detection time, false positive rate and message load.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -63,8 +63,8 @@ impl Property<Detector<EventuallyAccurate>> for FirstSuspicion {
     }
 }
 
-/// Returns how many protocol periods pass until a crash is detected. All nodes start their periods at the same time,
-/// and the crash occurs at the start of a period.
+/// Returns how many protocol periods pass until a crash is detected. All nodes start their periods
+/// at the same time, and the crash occurs at the start of a period.
 fn detection_period(seed: u64, nodes: u32) -> u64 {
     const PERIODS_MAX: u64 = 25;
     let mut setup = Setup::new(nodes, seed);
@@ -81,7 +81,8 @@ fn detection_period(seed: u64, nodes: u32) -> u64 {
     detected - 1
 }
 
-/// The mean detection time is e/(e−1) periods, and a crash stays undetected for k periods with probability e^−k.
+/// The mean detection time is e/(e−1) periods, and a crash stays undetected for k periods with
+/// probability e^−k.
 fn check_detection_time(nodes: u32, runs: u64, tolerance: f64) {
     for first_seed in [0, 1_000_000] {
         let detected: Vec<u64> =
@@ -111,8 +112,8 @@ fn published_detection_time_of_swim() {
     check_detection_time(200, 2_000, 0.07);
 }
 
-/// Returns the fraction of failed probes and the messages per probe over `periods` aligned periods. All members are
-/// alive, and each message is lost with probability `loss`.
+/// Returns the fraction of failed probes and the messages per probe over `periods` aligned periods.
+/// All members are alive, and each message is lost with probability `loss`.
 fn measure_probes(seed: u64, periods: u64, loss: &str, proxies: u32) -> (f64, f64) {
     const NODES: u32 = 10;
     let mut setup = Setup::new(NODES, seed);
@@ -135,8 +136,8 @@ fn measure_probes(seed: u64, periods: u64, loss: &str, proxies: u32) -> (f64, f6
     )
 }
 
-/// The false positive probability is (1−q²)(1−q⁴)^k, and a probe costs (1+q)+(1−q²)k(1+q+q²+q³) messages. Here q is the
-/// probability that a message arrives, and k is the number of proxies.
+/// The false positive probability is (1−q²)(1−q⁴)^k, and a probe costs (1+q)+(1−q²)k(1+q+q²+q³)
+/// messages. Here q is the probability that a message arrives, and k is the number of proxies.
 fn check_false_positive_rate(periods: u64) {
     let table = [
         ("0.05", [(0, 0.0975), (1, 0.01809), (3, 0.000_622)]),
@@ -199,7 +200,8 @@ fn published_load_of_swim() {
     assert_within_tolerance("messages per probe, loss 0.1, k 3", 3.860, messages, 0.05);
 }
 
-/// A probe costs at most 4k+2 messages: a ping, a lost ack, k ping-reqs, k indirect pings, k acks and k forwarded acks.
+/// A probe costs at most 4k+2 messages: a ping, a lost ack, k ping-reqs, k indirect pings, k acks
+/// and k forwarded acks.
 #[test]
 fn published_load_bound_of_swim() {
     for proxies in 0..=3 {
@@ -228,8 +230,8 @@ fn published_load_bound_of_swim() {
     }
 }
 
-/// Checks the minimum number of proxies that meets a target false positive rate. The rate per period is (1−q²)(1−q⁴)^k
-/// e/(e−1).
+/// Checks the minimum number of proxies that meets a target false positive rate. The rate per
+/// period is (1−q²)(1−q⁴)^k e/(e−1).
 #[test]
 #[ignore = "slow: statistical"]
 fn published_number_of_proxies() {
@@ -272,8 +274,8 @@ fn probe_targets(seed: u64, nodes: u32, periods: u32) -> Vec<NodeId> {
     pings.collect()
 }
 
-/// With round-robin probing over the n−1 other members, reshuffled after each pass, two probes of a member are at most
-/// 2n−3 periods apart. The bound is tight.
+/// With round-robin probing over the n−1 other members, reshuffled after each pass, two probes of a
+/// member are at most 2n−3 periods apart. The bound is tight.
 #[test]
 fn published_bound_of_round_robin_probing() {
     for nodes in 2..=12 {

@@ -1,11 +1,13 @@
 //! Congestion control: limits the number of messages in flight to the capacity of the network.
 //!
-//! The congestion window follows Jacobson 1988 (*Congestion Avoidance and Control*): slow start, then additive increase
-//! and multiplicative decrease (AIMD). Loss detection is time based, as in RACK (RFC 8985).
+//! The congestion window follows Jacobson 1988 (*Congestion Avoidance and Control*): slow start,
+//! then additive increase and multiplicative decrease (AIMD). Loss detection is time based, as in
+//! RACK (RFC 8985).
 //!
-//! Retransmitting only because acks are slow increases queueing delay, and can cause congestion collapse. While acks
-//! keep arriving, the sender therefore retransmits a message only if a later message has been acknowledged. After a
-//! retransmission timeout, the window restarts at one message.
+//! Retransmitting only because acks are slow increases queueing delay, and can cause congestion
+//! collapse. While acks keep arriving, the sender therefore retransmits a message only if a later
+//! message has been acknowledged. After a retransmission timeout, the window restarts at one
+//! message.
 
 use kernel::time::{LocalTime, SimDuration};
 
@@ -15,7 +17,8 @@ pub enum CongestionControl {
     /// No congestion control. Only the receive window limits the sender.
     #[default]
     Disabled,
-    /// A congestion window with slow start, additive increase and multiplicative decrease (Jacobson 1988).
+    /// A congestion window with slow start, additive increase and multiplicative decrease (Jacobson
+    /// 1988).
     Aimd,
 }
 
@@ -27,14 +30,16 @@ const INITIAL_CWND: u32 = 10;
 pub(super) struct CongestionState {
     /// The congestion window: the maximum number of messages in flight.
     cwnd: u32,
-    /// The slow start threshold. In each round trip, the window doubles if it is below this threshold, and otherwise
-    /// grows by one.
+    /// The slow start threshold. In each round trip, the window doubles if it is below this
+    /// threshold, and otherwise grows by one.
     ssthresh: u32,
     /// The number of acks since the window last changed.
     acked: u32,
-    /// The send time of the most recently transmitted message that has been acknowledged (`RACK.xmit_ts` in RFC 8985).
+    /// The send time of the most recently transmitted message that has been acknowledged
+    /// (`RACK.xmit_ts` in RFC 8985).
     latest_acked_sent_at: Option<LocalTime>,
-    /// The time of the last window reduction. Losses of messages sent before then do not reduce the window again.
+    /// The time of the last window reduction. Losses of messages sent before then do not reduce the
+    /// window again.
     recovery_start: Option<LocalTime>,
 }
 
@@ -54,8 +59,9 @@ impl CongestionState {
         (self.cwnd as usize).saturating_sub(in_flight)
     }
 
-    /// Handles an ack for a message that was last transmitted at `sent_at`. The window grows only if it was full,
-    /// because an underused window gives no information about the network's capacity (RFC 7661).
+    /// Handles an ack for a message that was last transmitted at `sent_at`. The window grows only
+    /// if it was full, because an underused window gives no information about the network's
+    /// capacity (RFC 7661).
     pub(super) fn on_ack(&mut self, sent_at: LocalTime, was_full: bool) {
         self.latest_acked_sent_at = self.latest_acked_sent_at.max(Some(sent_at));
         if !was_full {
@@ -68,15 +74,17 @@ impl CongestionState {
         }
     }
 
-    /// Returns whether a message transmitted at `sent_at` counts as lost. It does if the receiver has acknowledged
-    /// another message that was transmitted more than `reorder_window` after `sent_at`.
+    /// Returns whether a message transmitted at `sent_at` counts as lost. It does if the receiver
+    /// has acknowledged another message that was transmitted more than `reorder_window` after
+    /// `sent_at`.
     pub(super) fn is_lost(&self, sent_at: LocalTime, reorder_window: SimDuration) -> bool {
         self.latest_acked_sent_at.is_some_and(|latest_acked_sent_at| {
             latest_acked_sent_at > sent_at.after(reorder_window)
         })
     }
 
-    /// Handles the loss of a message that was transmitted at `sent_at`. Halves the window, at most once per round trip.
+    /// Handles the loss of a message that was transmitted at `sent_at`. Halves the window, at most
+    /// once per round trip.
     pub(super) fn on_loss(&mut self, sent_at: LocalTime, now: LocalTime) {
         if self.recovery_start.is_none_or(|recovery_start| sent_at >= recovery_start) {
             self.recovery_start = Some(now);

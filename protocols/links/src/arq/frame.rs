@@ -11,7 +11,8 @@ pub struct TransmissionId {
     pub incarnation: u32,
     /// The sequence number, counted from 0 for each sender incarnation and receiver.
     pub seq: u64,
-    /// The attempt number, which is 0 for the first transmission. The ack echoes it to identify the transmission.
+    /// The attempt number, which is 0 for the first transmission. The ack echoes it to identify the
+    /// transmission.
     pub attempt: u32,
 }
 
@@ -26,15 +27,16 @@ pub enum Frame<M> {
     Msg {
         /// The ID of this transmission.
         id: TransmissionId,
-        /// The sender's lowest unacknowledged sequence number (`SND.UNA` in TCP). A receiver that has lost its state
-        /// resumes from here.
+        /// The sender's lowest unacknowledged sequence number (`SND.UNA` in TCP). A receiver that
+        /// has lost its state resumes from here.
         base: u64,
         /// The payload.
         msg: M,
     },
     /// The acknowledgment of one transmission.
     Ack(TransmissionId),
-    /// A message from a process to itself. It bypasses the network, so it needs no sequence number or ack.
+    /// A message from a process to itself. It bypasses the network, so it needs no sequence number
+    /// or ack.
     Loopback(M),
 }
 
@@ -52,7 +54,8 @@ impl<M> Frame<M> {
     }
 }
 
-/// Formats a first transmission as `Msg{#3 "hello"}`, a second one as `Msg{#3 x2 "hello"}`, and an ack as `Ack{#3}`.
+/// Formats a first transmission as `Msg{#3 "hello"}`, a second one as `Msg{#3 x2 "hello"}`, and an
+/// ack as `Ack{#3}`.
 impl<M: fmt::Display> fmt::Display for Frame<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -1,19 +1,21 @@
-//! Selective-repeat ARQ (automatic repeat request), shared by the reliable link and the logged link. The two links
-//! differ only in whether they persist the receiver state.
+//! Selective-repeat ARQ (automatic repeat request), shared by the reliable link and the logged
+//! link. The two links differ only in whether they persist the receiver state.
 //!
-//! The sender numbers each message and retransmits it until it is acknowledged. The receiver acknowledges every copy
-//! and delivers only the first. Sequence numbers, acks and timeouts are per pair of processes, so a group send becomes
-//! one frame per receiver.
+//! The sender numbers each message and retransmits it until it is acknowledged. The receiver
+//! acknowledges every copy and delivers only the first. Sequence numbers, acks and timeouts are per
+//! pair of processes, so a group send becomes one frame per receiver.
 //!
-//! * **Sender** (`send_buffer.rs`): the send window covers 1,024 sequence numbers from the lowest unacknowledged one.
-//!   Further messages wait in a bounded backlog. Each message has a retransmission deadline. A single timer tracks the
-//!   earliest deadline, and stops when all messages are acknowledged.
-//! * **Congestion control** (`congestion.rs`): an optional congestion window further limits the messages in flight.
-//! * **Receiver** (`receive_window.rs`): a watermark and a 1,024-bit window per sender detect duplicates and tolerate
-//!   reordering in constant memory.
-//! * **Restarts**: each message carries the sender's incarnation and its lowest unacknowledged sequence number. A
-//!   restarted receiver resumes from that number. A restarted sender starts again at 0, and receivers then drop frames
-//!   from its earlier incarnations.
+//! * **Sender** (`send_buffer.rs`): the send window covers 1,024 sequence numbers from the lowest
+//!   unacknowledged one. Further messages wait in a bounded backlog. Each message has a
+//!   retransmission deadline. A single timer tracks the earliest deadline, and stops when all
+//!   messages are acknowledged.
+//! * **Congestion control** (`congestion.rs`): an optional congestion window further limits the
+//!   messages in flight.
+//! * **Receiver** (`receive_window.rs`): a watermark and a 1,024-bit window per sender detect
+//!   duplicates and tolerate reordering in constant memory.
+//! * **Restarts**: each message carries the sender's incarnation and its lowest unacknowledged
+//!   sequence number. A restarted receiver resumes from that number. A restarted sender starts
+//!   again at 0, and receivers then drop frames from its earlier incarnations.
 
 mod congestion;
 mod frame;
@@ -44,11 +46,11 @@ pub(super) use rtt::RttEstimator;
 pub struct RetransmissionConfig {
     /// The retransmission timeout.
     pub rto: Rto,
-    /// The maximum number of transmissions per message, at least 1. `None` means unlimited, which reliable delivery
-    /// requires.
+    /// The maximum number of transmissions per message, at least 1. `None` means unlimited, which
+    /// reliable delivery requires.
     pub max_attempts: Option<u32>,
-    /// The maximum number of messages per receiver that can wait for space in the send window. Further messages are
-    /// dropped.
+    /// The maximum number of messages per receiver that can wait for space in the send window.
+    /// Further messages are dropped.
     pub max_backlog: u32,
     /// The congestion control algorithm.
     pub congestion_control: CongestionControl,
@@ -82,7 +84,8 @@ pub(super) const BACKLOG_FULL: &str = "link_backlog_full";
 pub(super) const RETRANSMITTED: &str = "link_retransmitted";
 /// Mark: a duplicate of a delivered message was dropped.
 const DUPLICATE: &str = "link_duplicate_dropped";
-/// Mark: a sequence number was beyond the receive window, which never happens with a correct sender.
+/// Mark: a sequence number was beyond the receive window, which never happens with a correct
+/// sender.
 const BEYOND_WINDOW: &str = "link_above_window";
 /// Mark: a frame from an earlier incarnation of its sender was dropped.
 const STALE_INCARNATION: &str = "link_stale_incarnation";
@@ -92,8 +95,8 @@ pub(super) const UNEXPECTED_FRAME: &str = "link_wrong_frame_type";
 /// The data that a receiver must persist about a delivered message.
 #[payload]
 pub struct DeliveryRecord<M> {
-    /// The transmission ID, and the value that the receiver's watermark had before the delivery. `None` if the process
-    /// sent the message to itself.
+    /// The transmission ID, and the value that the receiver's watermark had before the delivery.
+    /// `None` if the process sent the message to itself.
     pub position: Option<(TransmissionId, Watermark)>,
     /// The delivered message and its sender.
     pub arrival: Arrival<M>,
@@ -131,7 +134,8 @@ pub(super) trait ArqLayer<M: Payload>:
     /// The guarantee that the layer requires from the link below.
     type Required: Guarantee;
 
-    /// Persists the record if the layer has stable storage. Called before the message is delivered and acknowledged.
+    /// Persists the record if the layer has stable storage. Called before the message is delivered
+    /// and acknowledged.
     fn persist_delivery(record: DeliveryRecord<M>, fx: &mut impl Effects<Self>);
 }
 
@@ -144,7 +148,8 @@ pub(super) struct Arq<M> {
     send_buffers: PeerMap<SendBuffer<M>>,
     /// The total number of unacknowledged messages in all send windows.
     unacked_count: u64,
-    /// The expiry time of the timer, if it is armed. It is never later than the earliest retransmission deadline.
+    /// The expiry time of the timer, if it is armed. It is never later than the earliest
+    /// retransmission deadline.
     timer_deadline: Option<LocalTime>,
     receiver_state: ReceiverState,
 }
@@ -242,8 +247,8 @@ impl<M: Payload> Arq<M> {
     ) {
         if self.timer_deadline.is_none_or(|timer_deadline| deadline < timer_deadline) {
             self.timer_deadline = Some(deadline);
-            // Clock rounding can make a timer fire early. Wait at least 1 ns, so that it cannot fire repeatedly at the
-            // same instant.
+            // Clock rounding can make a timer fire early. Wait at least 1 ns, so that it cannot
+            // fire repeatedly at the same instant.
             fx.arm(Retransmit, deadline.since(now).max(SimDuration::from_nanos(1)));
         }
     }
@@ -284,7 +289,8 @@ impl<M: Payload> Arq<M> {
                 let position = Some((id, Watermark(watermark)));
                 P::persist_delivery(DeliveryRecord { position, arrival: arrival.clone() }, fx);
                 fx.indicate(arrival);
-                // Acknowledge only after the delivery is recorded, because the ack stops the sender's retransmissions.
+                // Acknowledge only after the delivery is recorded, because the ack stops the
+                // sender's retransmissions.
                 fx.send(from, Frame::Ack(id));
             }
             Admission::Duplicate => {

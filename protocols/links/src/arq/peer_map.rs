@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 
 /// A map from nodes to values, in blocks of 64 consecutive nodes.
 ///
-/// With many peers, it takes half the memory of a `BTreeMap`, whose leaves are half empty, and a lookup has fewer cache misses.
+/// With many peers, it takes half the memory of a `BTreeMap`, whose leaves are half empty, and a
+/// lookup has fewer cache misses.
 #[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct PeerMap<T>(Vec<Block<T>>);
 

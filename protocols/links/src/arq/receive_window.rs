@@ -13,12 +13,15 @@ pub const WINDOW_SIZE: u64 = 1_024;
 
 const BITMAP_WORDS: usize = 16;
 
-/// The set of received sequence numbers: all numbers below the watermark, plus those whose bit is set.
+/// The set of received sequence numbers: all numbers below the watermark, plus those whose bit is
+/// set.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 struct ReceiveWindow {
-    /// The start of the window. Every lower sequence number was received or will never be sent again.
+    /// The start of the window. Every lower sequence number was received or will never be sent
+    /// again.
     watermark: u64,
-    /// A circular bitmap, indexed by sequence number modulo the window size. It exists only while there is a gap.
+    /// A circular bitmap, indexed by sequence number modulo the window size. It exists only while
+    /// there is a gap.
     bits: Option<Box<[u64; BITMAP_WORDS]>>,
 }
 
@@ -42,7 +45,8 @@ impl ReceiveWindow {
         }
     }
 
-    /// Slides the window forward to `base`. The sender will not retransmit any lower sequence number.
+    /// Slides the window forward to `base`. The sender will not retransmit any lower sequence
+    /// number.
     fn advance(&mut self, base: u64) {
         if base.saturating_sub(self.watermark) >= WINDOW_SIZE {
             *self = ReceiveWindow { watermark: base, ..ReceiveWindow::EMPTY };
@@ -91,7 +95,8 @@ fn bit_position(seq: u64) -> (usize, u64) {
     ((seq / 64 % BITMAP_WORDS as u64) as usize, 1 << (seq % 64))
 }
 
-/// The receive windows for all senders. A window takes 24 bytes, and 128 more while a message is missing.
+/// The receive windows for all senders. A window takes 24 bytes, and 128 more while a message is
+/// missing.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ReceiverState(PeerMap<PeerState>);
 
@@ -111,8 +116,8 @@ struct PeerState {
 /// The receiver's classification of an incoming message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Admission {
-    /// A new message, which must be delivered. `watermark` is the start of the receive window before the message was
-    /// recorded.
+    /// A new message, which must be delivered. `watermark` is the start of the receive window
+    /// before the message was recorded.
     New { watermark: u64 },
     /// A duplicate. It must be acknowledged again, because the first ack may have been lost.
     Duplicate,
@@ -141,8 +146,8 @@ impl ReceiverState {
         if id.incarnation > peer.incarnation {
             *peer = initial_state;
         }
-        // The sender never retransmits a sequence number below `base`, so a frame with a lower number is a delayed
-        // copy.
+        // The sender never retransmits a sequence number below `base`, so a frame with a lower
+        // number is a delayed copy.
         peer.window.advance(base);
         let watermark = peer.window.watermark;
         match peer.window.status(id.seq) {
@@ -178,8 +183,8 @@ mod tests {
         matches!(admission, Admission::New { .. })
     }
 
-    /// Compares the window with a `BTreeSet`. Sequence numbers arrive shuffled and duplicated, and wrap around the
-    /// bitmap several times.
+    /// Compares the window with a `BTreeSet`. Sequence numbers arrive shuffled and duplicated, and
+    /// wrap around the bitmap several times.
     #[test]
     fn matches_reference_set() {
         let mut state = ReceiverState::default();

@@ -1,19 +1,21 @@
-//! Round-trip time (RTT) estimation and the retransmission timeout (RTO) of RFC 6298, in integer nanoseconds.
+//! Round-trip time (RTT) estimation and the retransmission timeout (RTO) of RFC 6298, in integer
+//! nanoseconds.
 
 use kernel::time::SimDuration;
 
 /// The retransmission timeout (RTO): the time that a sender waits for an ack before it retransmits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Rto {
-    /// An adaptive timeout, computed from RTT samples as in RFC 6298. It is 200 ms before the first sample, and between
-    /// 10 ms and 60 s afterward.
+    /// An adaptive timeout, computed from RTT samples as in RFC 6298. It is 200 ms before the first
+    /// sample, and between 10 ms and 60 s afterward.
     ///
-    /// The timeout doubles with each retransmission (exponential backoff), but only while the receiver acknowledges
-    /// nothing. New messages start with the doubled timeout until the next RTT sample (Karn's algorithm). Timeouts after a
-    /// retransmission have ±10% jitter, so that senders do not synchronize.
+    /// The timeout doubles with each retransmission (exponential backoff), but only while the
+    /// receiver acknowledges nothing. New messages start with the doubled timeout until the next
+    /// RTT sample (Karn's algorithm). Timeouts after a retransmission have ±10% jitter, so that
+    /// senders do not synchronize.
     Estimated,
-    /// A constant timeout, which must be greater than zero. If it exceeds every RTT, there are no spurious
-    /// retransmissions.
+    /// A constant timeout, which must be greater than zero. If it exceeds every RTT, there are no
+    /// spurious retransmissions.
     Fixed(SimDuration),
 }
 
@@ -29,7 +31,8 @@ const GRANULARITY_NS: u64 = 1_000_000;
 /// The number of possible jitter values.
 pub(super) const JITTER_STEPS: u32 = 1_001;
 
-/// The smoothed RTT (SRTT) and the RTT variation (RTTVAR) for one peer, or `None` before the first sample.
+/// The smoothed RTT (SRTT) and the RTT variation (RTTVAR) for one peer, or `None` before the first
+/// sample.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct RttEstimator(pub(super) Option<RttStats>);
 
@@ -73,7 +76,8 @@ impl RttEstimator {
         SimDuration::from_nanos(ns.clamp(MIN_RTO_NS, MAX_RTO_NS))
     }
 
-    /// Returns the reordering window of RFC 8985: a quarter of the SRTT, but at least the clock granularity.
+    /// Returns the reordering window of RFC 8985: a quarter of the SRTT, but at least the clock
+    /// granularity.
     pub(super) fn reorder_window(&self) -> SimDuration {
         let ns = self.0.map_or(INITIAL_RTO_NS, |stats| stats.srtt_ns) / 4;
         SimDuration::from_nanos(ns.max(GRANULARITY_NS))
@@ -104,8 +108,8 @@ mod tests {
         SimDuration::from_millis(ms)
     }
 
-    /// The expected values are computed by hand. The first sample gives SRTT = 100 ms and RTTVAR = 50 ms. Each later
-    /// sample keeps 7/8 of the old SRTT and 3/4 of the old RTTVAR.
+    /// The expected values are computed by hand. The first sample gives SRTT = 100 ms and RTTVAR =
+    /// 50 ms. Each later sample keeps 7/8 of the old SRTT and 3/4 of the old RTTVAR.
     #[test]
     fn follows_rfc_6298() {
         let mut estimator = RttEstimator::default();

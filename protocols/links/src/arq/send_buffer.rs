@@ -12,7 +12,8 @@ use super::receive_window::WINDOW_SIZE;
 use super::rtt::RttEstimator;
 use super::send_window::SendWindow;
 
-/// The sender's state for one receiver. A large cluster has one per pair of nodes, so the parts that few pairs need are boxed.
+/// The sender's state for one receiver. A large cluster has one per pair of nodes, so the parts
+/// that few pairs need are boxed.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct SendBuffer<M> {
     /// The lowest unacknowledged sequence number, which belongs to the first slot of `window`.
@@ -23,7 +24,8 @@ pub(super) struct SendBuffer<M> {
     #[expect(clippy::box_collection, reason = "a pointer is a quarter of the size")]
     backlog: Option<Box<VecDeque<M>>>,
     pub(super) rtt: RttEstimator,
-    /// The number of times that the timeout has doubled since the last RTT sample. New messages start with it.
+    /// The number of times that the timeout has doubled since the last RTT sample. New messages
+    /// start with it.
     pub(super) backoffs: u8,
     /// The time of the last ack that was not a duplicate.
     pub(super) last_ack_at: Option<LocalTime>,
@@ -49,8 +51,8 @@ pub(super) struct UnackedMessage<M> {
     pub(super) timeout: SimDuration,
     /// The retransmission deadline. With congestion control, acks for other messages can extend it.
     pub(super) deadline: LocalTime,
-    /// Whether the latest transmission counts as lost, so that the message is waiting to be retransmitted. Used only
-    /// with congestion control.
+    /// Whether the latest transmission counts as lost, so that the message is waiting to be
+    /// retransmitted. Used only with congestion control.
     pub(super) lost: bool,
 }
 
@@ -72,7 +74,8 @@ impl<M> SendBuffer<M> {
         }
     }
 
-    /// Returns the message if it can enter the window immediately, and otherwise appends it to the backlog.
+    /// Returns the message if it can enter the window immediately, and otherwise appends it to the
+    /// backlog.
     pub(super) fn enqueue(&mut self, msg: M, max_backlog: u32) -> Result<Option<M>, BacklogFull> {
         match self.backlog.as_ref().map_or(0, |it| it.len()) {
             0 if self.has_space() => return Ok(Some(msg)),
@@ -94,8 +97,9 @@ impl<M> SendBuffer<M> {
         msg
     }
 
-    /// Returns whether a new message can be sent. A message that was acknowledged out of order still occupies its slot,
-    /// because the receive window cannot advance past an earlier missing message.
+    /// Returns whether a new message can be sent. A message that was acknowledged out of order
+    /// still occupies its slot, because the receive window cannot advance past an earlier missing
+    /// message.
     fn has_space(&self) -> bool {
         (self.window.len() as u64) < WINDOW_SIZE && self.available_cwnd() > 0
     }
@@ -122,15 +126,15 @@ impl<M> SendBuffer<M> {
         self.base
     }
 
-    /// Handles an ack that arrived at `now`. Returns whether it is the first ack for its message. If it ends a
-    /// backoff, the caller must update the next deadline.
+    /// Handles an ack that arrived at `now`. Returns whether it is the first ack for its message.
+    /// If it ends a backoff, the caller must update the next deadline.
     pub(super) fn on_ack(&mut self, id: TransmissionId, now: LocalTime) -> bool {
         let was_full = self.available_cwnd() == 0;
         let Some(pending) = self.remove(id.seq) else {
             return false;
         };
-        // Only the times of the first and the latest transmission are stored, so an ack for any other transmission
-        // yields no RTT sample (compare Karn 1987).
+        // Only the times of the first and the latest transmission are stored, so an ack for any
+        // other transmission yields no RTT sample (compare Karn 1987).
         if id.attempt == 0 {
             self.add_rtt_sample(now.since(pending.first_sent_at));
         } else if id.attempt == pending.attempt {
@@ -154,7 +158,8 @@ impl<M> SendBuffer<M> {
         true
     }
 
-    /// Updates the estimate. If that ends a backoff, every message gets the new timeout (RFC 6298, section 5).
+    /// Updates the estimate. If that ends a backoff, every message gets the new timeout (RFC 6298,
+    /// section 5).
     fn add_rtt_sample(&mut self, rtt: SimDuration) {
         self.rtt.add_sample(rtt);
         if core::mem::take(&mut self.backoffs) > 0 {
@@ -169,9 +174,9 @@ impl<M> SendBuffer<M> {
 
     /// Handles the retransmission timer if congestion control is enabled.
     ///
-    /// If a message is overdue but an ack for another message arrived recently, the deadline is extended to one timeout
-    /// after that ack. If no ack arrived within the last timeout period, a retransmission timeout occurs and all
-    /// messages in flight are marked as lost.
+    /// If a message is overdue but an ack for another message arrived recently, the deadline is
+    /// extended to one timeout after that ack. If no ack arrived within the last timeout period, a
+    /// retransmission timeout occurs and all messages in flight are marked as lost.
     pub(super) fn on_timer(&mut self, now: LocalTime) {
         let Some(congestion) = &mut self.congestion else {
             return;
@@ -203,7 +208,8 @@ impl<M> SendBuffer<M> {
         Some(pending)
     }
 
-    /// Abandons the overdue messages that have been transmitted `max_attempts` times, and returns their count.
+    /// Abandons the overdue messages that have been transmitted `max_attempts` times, and returns
+    /// their count.
     pub(super) fn abandon_exhausted(&mut self, now: LocalTime, max_attempts: u32) -> u32 {
         let exhausted: Vec<u64> = (self.base..)
             .zip(self.window.iter())
@@ -215,8 +221,8 @@ impl<M> SendBuffer<M> {
         exhausted.into_iter().map(|seq| u32::from(self.remove(seq).is_some())).sum()
     }
 
-    /// Returns the messages to retransmit at `now`, with their sequence numbers. The caller must give each one a new
-    /// deadline.
+    /// Returns the messages to retransmit at `now`, with their sequence numbers. The caller must
+    /// give each one a new deadline.
     pub(super) fn due_for_retransmission(
         &mut self,
         now: LocalTime,
@@ -233,7 +239,8 @@ impl<M> SendBuffer<M> {
             .take(available)
     }
 
-    /// Returns whether a message is marked as lost and the congestion window has space to retransmit it.
+    /// Returns whether a message is marked as lost and the congestion window has space to
+    /// retransmit it.
     pub(super) fn can_retransmit_lost(&self) -> bool {
         self.congestion.is_some()
             && self.window.iter().flatten().any(|message| message.lost)

@@ -5,10 +5,11 @@ use alloc::collections::VecDeque;
 use core::fmt;
 use core::hash::{Hash, Hasher};
 
-/// A queue of slots. A slot is `None` if its message was acknowledged or abandoned, and the first slot is never `None`.
+/// A queue of slots. A slot is `None` if its message was acknowledged or abandoned, and the first
+/// slot is never `None`.
 ///
-/// In a large cluster, most pairs of nodes never have two messages in flight. The first slot is therefore inline, and such a
-/// pair allocates nothing.
+/// In a large cluster, most pairs of nodes never have two messages in flight. The first slot is
+/// therefore inline, and such a pair allocates nothing.
 #[derive(Clone)]
 pub(super) struct SendWindow<T> {
     /// The first slot, or `None` if there are no slots.

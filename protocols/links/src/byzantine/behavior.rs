@@ -7,9 +7,10 @@ use kernel::prelude::*;
 
 /// A way in which a Byzantine process deviates from its algorithm.
 ///
-/// `kinds` selects the affected messages, and an empty list selects all of them. A message matches a kind, such as
-/// `Data`, if that word appears in its summary, outside quotes. A link frame therefore also matches the kinds of the
-/// messages that it carries. Messages from the process to itself are unaffected, unless `to` includes the process.
+/// `kinds` selects the affected messages, and an empty list selects all of them. A message matches
+/// a kind, such as `Data`, if that word appears in its summary, outside quotes. A link frame
+/// therefore also matches the kinds of the messages that it carries. Messages from the process to
+/// itself are unaffected, unless `to` includes the process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum ByzantineBehavior {
     /// Withholds messages. Emits the mark `byzantine_silent`.
@@ -19,26 +20,28 @@ pub enum ByzantineBehavior {
         /// The receivers to withhold messages from. Empty means all other processes.
         to: Vec<NodeId>,
     },
-    /// Sends an altered message to some receivers and the original to the rest. Within one send, all targeted receivers
-    /// get the same altered message. Emits the mark `byzantine_equivocated`.
+    /// Sends an altered message to some receivers and the original to the rest. Within one send,
+    /// all targeted receivers get the same altered message. Emits the mark `byzantine_equivocated`.
     Equivocate {
         /// The message kinds to alter. Empty means all kinds.
         kinds: Vec<String>,
-        /// A string and its replacement. Every occurrence is replaced, and messages without the string are unchanged.
-        /// If `None`, one bit of the message is flipped instead.
+        /// A string and its replacement. Every occurrence is replaced, and messages without the
+        /// string are unchanged. If `None`, one bit of the message is flipped instead.
         values: Option<[String; 2]>,
-        /// The receivers of the altered message. Empty means the upper half of the node IDs. If the number of nodes is
-        /// odd, the middle node belongs to the lower half.
+        /// The receivers of the altered message. Empty means the upper half of the node IDs. If the
+        /// number of nodes is odd, the middle node belongs to the lower half.
         to: Vec<NodeId>,
     },
-    /// Flips one bit in each copy of a message, chosen independently per receiver. Emits the mark `byzantine_mutated`.
+    /// Flips one bit in each copy of a message, chosen independently per receiver. Emits the mark
+    /// `byzantine_mutated`.
     Mutate {
         /// The message kinds to alter. Empty means all kinds.
         kinds: Vec<String>,
     },
-    /// Whenever the process sends a message, regardless of `kinds`, it also sends an earlier message to the same
-    /// receivers (but never to itself). The earlier message is one of the last 16 that the process either sent or
-    /// received from another process. Emits the mark `byzantine_replayed`.
+    /// Whenever the process sends a message, regardless of `kinds`, it also sends an earlier
+    /// message to the same receivers (but never to itself). The earlier message is one of the last
+    /// 16 that the process either sent or received from another process. Emits the mark
+    /// `byzantine_replayed`.
     Replay {
         /// The message kinds to replay. Empty means all kinds.
         kinds: Vec<String>,

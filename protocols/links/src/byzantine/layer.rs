@@ -1,12 +1,13 @@
 //! A wrapper that lets an adversary rewrite the outgoing messages of a correct protocol.
 //!
-//! The wrapper works with any protocol that runs directly on a link, and has the same ports, timers and disk as that
-//! protocol. The driver can enable and disable behaviors at any time. A behavior fires when it changes the outgoing
-//! messages, and the wrapper reports each firing.
+//! The wrapper works with any protocol that runs directly on a link, and has the same ports, timers
+//! and disk as that protocol. The driver can enable and disable behaviors at any time. A behavior
+//! fires when it changes the outgoing messages, and the wrapper reports each firing.
 //!
 //! * Source: Cachin, Guerraoui and Rodrigues, §2.2.6 (arbitrary faults).
 //! * Cost: only a null-pointer check for a correct process.
-//! * Limitations: the adversary controls only messages. It cannot change the protocol's state or indications.
+//! * Limitations: the adversary controls only messages. It cannot change the protocol's state or
+//!   indications.
 
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
@@ -44,8 +45,8 @@ pub struct Byzantine<P: Protocol> {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Attack {
     behaviors: Vec<ByzantineBehavior>,
-    /// The most recent messages that this process either sent or received from another process. A message is kept only
-    /// if a `Replay` behavior applies to it.
+    /// The most recent messages that this process either sent or received from another process. A
+    /// message is kept only if a `Replay` behavior applies to it.
     history: VecDeque<Transmit<AnyMessage>>,
 }
 
@@ -58,9 +59,9 @@ impl<P: Protocol> Byzantine<P> {
 
     /// Creates a process with these Byzantine behaviors.
     ///
-    /// Behavior `i` is enabled while bit `i` of [`Adversary::active`](kernel::env::Adversary) is set. When it
-    /// fires, it sets bit `i` of [`Adversary::fired`](kernel::env::Adversary). Enabled behaviors apply in
-    /// order, each to the output of the previous one.
+    /// Behavior `i` is enabled while bit `i` of [`Adversary::active`](kernel::env::Adversary) is
+    /// set. When it fires, it sets bit `i` of [`Adversary::fired`](kernel::env::Adversary). Enabled
+    /// behaviors apply in order, each to the output of the previous one.
     ///
     /// # Panics
     /// Panics if there are more than 64 behaviors.
@@ -88,7 +89,8 @@ where
     type Timer = P::Timer;
     type Disk = P::Disk;
 
-    #[inline(always)] // The caller knows the event's variant, so inlining optimizes the conversion away.
+    // The caller knows the event's variant, so inlining optimizes the conversion away.
+    #[inline(always)]
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         if let (Some(attack), Event::Indication(indication)) = (&mut self.attack, &event)
             && attack.has_replay_behavior()
@@ -122,7 +124,8 @@ where
     }
 }
 
-/// Passes an event to the protocol. Never inlined, so that the handler is compiled once for all link types.
+/// Passes an event to the protocol. Never inlined, so that the handler is compiled once for all
+/// link types.
 #[inline(never)]
 fn dispatch<P, M, Q>(honest: &mut P, event: Event<P>, mut interceptor: Interceptor<'_, P>)
 where
@@ -197,8 +200,8 @@ impl Attack {
         }
     }
 
-    /// Applies the enabled behaviors to a send. Returns the marks of the behaviors that fired, and the messages to send
-    /// instead.
+    /// Applies the enabled behaviors to a send. Returns the marks of the behaviors that fired, and
+    /// the messages to send instead.
     fn on_send(
         &mut self,
         transmit: Transmit<AnyMessage>,
@@ -214,7 +217,8 @@ impl Attack {
                 continue;
             }
             let fired = match behavior {
-                // Replay once per original send, even if earlier behaviors split it into several sends.
+                // Replay once per original send, even if earlier behaviors split it into several
+                // sends.
                 ByzantineBehavior::Replay { kinds } => self.replay(kinds, to, &mut sends, env),
                 _ => rewrite(behavior, &mut sends, env),
             };
@@ -229,8 +233,8 @@ impl Attack {
         (marks, sends)
     }
 
-    /// Sends a random earlier message to the receivers in `to`, except this process. Returns whether a message was
-    /// sent.
+    /// Sends a random earlier message to the receivers in `to`, except this process. Returns
+    /// whether a message was sent.
     fn replay(
         &self,
         kinds: &[String],
@@ -534,7 +538,8 @@ mod tests {
         let mut harness = new_harness(vec![ByzantineBehavior::Mutate { kinds: vec![] }]);
         let sent =
             vec![(to_node(0), HI), (to_node(1), "hh"), (to_node(2), "ii"), (to_node(3), "hh")];
-        // Flipping bit 0 makes the length prefix exceed the data. That message is invalid, so another bit is drawn.
+        // Flipping bit 0 makes the length prefix exceed the data. That message is invalid, so
+        // another bit is drawn.
         multicast(harness.choices(&[16, 8, 0, 16]));
         assert_sends(&mut harness, sent, &["byzantine_mutated"], 1);
         multicast(harness.choices(&[0; 96]));
@@ -567,7 +572,8 @@ mod tests {
         assert_sends(multicast(&mut new_harness(vec![flood(0)])), vec![(Group::All, HI)], &[], 0);
     }
 
-    /// Each behavior applies to the output of the previous one, and reports separately whether it fired.
+    /// Each behavior applies to the output of the previous one, and reports separately whether it
+    /// fired.
     #[test]
     fn behaviors_apply_in_order() {
         let mut both = new_harness(vec![silent(&[1, 2]), equivocate(Some([HI, "ha!"]), &[2, 3])]);

@@ -1,8 +1,9 @@
-//! Byzantine processes: correct protocol code whose messages an adversary controls (Cachin, Guerraoui and Rodrigues,
-//! §2.2.6).
+//! Byzantine processes: correct protocol code whose messages an adversary controls (Cachin,
+//! Guerraoui and Rodrigues, §2.2.6).
 //!
-//! [`Byzantine`] wraps a protocol and rewrites its outgoing messages. It edits the encoded bytes, so it needs no
-//! support from the protocol. Delaying messages and spoofing senders are part of the network model instead.
+//! [`Byzantine`] wraps a protocol and rewrites its outgoing messages. It edits the encoded bytes,
+//! so it needs no support from the protocol. Delaying messages and spoofing senders are part of the
+//! network model instead.
 
 mod behavior;
 mod layer;

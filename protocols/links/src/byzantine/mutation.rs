@@ -1,7 +1,8 @@
 //! Message tampering: creates a different message of the same type by editing its encoded bytes.
 //!
-//! The encoding has no length prefixes around nested values, so one encoded string can be replaced with another of any
-//! length. The edited bytes are then decoded, and discarded if they are not a valid message.
+//! The encoding has no length prefixes around nested values, so one encoded string can be replaced
+//! with another of any length. The edited bytes are then decoded, and discarded if they are not a
+//! valid message.
 
 use alloc::vec::Vec;
 
@@ -10,12 +11,12 @@ use kernel::wire;
 
 use crate::AnyMessage;
 
-/// The minimum number of bit flips to try before leaving a message unchanged. A longer message gets one attempt per bit, because
-/// few of its bits may belong to values.
+/// The minimum number of bit flips to try before leaving a message unchanged. A longer message gets
+/// one attempt per bit, because few of its bits may belong to values.
 const MIN_ATTEMPTS: u32 = 32;
 
-/// Returns `msg` with one bit flipped. `pick(n)` selects one of the `n` bits. Returns `None` if no attempt produces a
-/// different valid message.
+/// Returns `msg` with one bit flipped. `pick(n)` selects one of the `n` bits. Returns `None` if no
+/// attempt produces a different valid message.
 pub(super) fn flip_bit(msg: &AnyMessage, mut pick: impl FnMut(u32) -> u32) -> Option<AnyMessage> {
     let mut bytes = wire::encode(msg);
     let bits = u32::try_from(bytes.len()).unwrap_or(u32::MAX).saturating_mul(8);
@@ -33,8 +34,8 @@ pub(super) fn flip_bit(msg: &AnyMessage, mut pick: impl FnMut(u32) -> u32) -> Op
     })
 }
 
-/// Returns `msg` with every string equal to `from` replaced by `to`, keeping any padding. Returns `None` if the result is unchanged or
-/// invalid.
+/// Returns `msg` with every string equal to `from` replaced by `to`, keeping any padding. Returns
+/// `None` if the result is unchanged or invalid.
 pub(super) fn replace_string(msg: &AnyMessage, from: &str, to: &str) -> Option<AnyMessage> {
     let bytes = wire::encode(msg);
     let mut altered = Vec::with_capacity(bytes.len());

@@ -12,15 +12,15 @@ use super::ledger::{LinkEvent, MessageEntry, MessageLedger, Port};
 /// The number of sends that approximates "infinitely often" in a finite run.
 pub const MIN_SENDS: u32 = 100;
 
-/// Checker for fair loss (FLL1): if a correct process sends a message infinitely often to a correct process, the
-/// receiver delivers it infinitely often.
+/// Checker for fair loss (FLL1): if a correct process sends a message infinitely often to a correct
+/// process, the receiver delivers it infinitely often.
 ///
-/// The checker uses a finite approximation. If a message has been sent [`MIN_SENDS`] times since the last repair (a
-/// recovery or the end of a temporary fault), at least one copy must be delivered after that repair. The time limit
-/// starts at the send that reaches this count.
+/// The checker uses a finite approximation. If a message has been sent [`MIN_SENDS`] times since
+/// the last repair (a recovery or the end of a temporary fault), at least one copy must be
+/// delivered after that repair. The time limit starts at the send that reaches this count.
 ///
-/// Random loss can cause a false positive. Its probability is 2^-100 at a loss rate of 50%, and about 1 in 40,000 at
-/// 90%.
+/// Random loss can cause a false positive. Its probability is 2^-100 at a loss rate of 50%, and
+/// about 1 in 40,000 at 90%.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct FairDelivery<M>(pub(super) MessageLedger<M>);
 

@@ -10,16 +10,17 @@ use kernel::summary::summary;
 
 use super::ledger::{LinkEvent, MessageLedger, Port};
 
-/// Checker for FIFO delivery (FPL4): if a process sends `m1` and then `m2` to the same receiver, the receiver does not
-/// deliver `m2` unless it has already delivered `m1`.
+/// Checker for FIFO delivery (FPL4): if a process sends `m1` and then `m2` to the same receiver,
+/// the receiver does not deliver `m2` unless it has already delivered `m1`.
 ///
-/// Once the sender or the receiver has crashed, messages between them may be lost. Such losses are checked by
-/// `reliable_delivery`. After a crash, this checker therefore allows gaps, and the only violation is delivering `m1`
-/// after `m2`.
+/// Once the sender or the receiver has crashed, messages between them may be lost. Such losses are
+/// checked by `reliable_delivery`. After a crash, this checker therefore allows gaps, and the only
+/// violation is delivering `m1` after `m2`.
 ///
-/// A delivery is matched to the oldest undelivered send of an identical message. Sends that the receiver has already
-/// skipped are matched only if there is no other match. Only undelivered messages are stored. Messages from a Byzantine
-/// sender are not checked, nor are deliveries that a process replays at the instant of its recovery.
+/// A delivery is matched to the oldest undelivered send of an identical message. Sends that the
+/// receiver has already skipped are matched only if there is no other match. Only undelivered
+/// messages are stored. Messages from a Byzantine sender are not checked, nor are deliveries that a
+/// process replays at the instant of its recovery.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct FifoDelivery<M> {
     ledger: MessageLedger<M>,
@@ -40,7 +41,8 @@ struct Endpoints {
 struct Channel<M> {
     /// The sequence number of the next message.
     next: u64,
-    /// The highest sequence number delivered so far. Undelivered messages with lower numbers have been skipped.
+    /// The highest sequence number delivered so far. Undelivered messages with lower numbers have
+    /// been skipped.
     highest_delivered: u64,
     /// The sequence numbers of the undelivered messages. `numbers` indexes the same set by payload.
     undelivered: BTreeSet<u64>,
@@ -125,9 +127,9 @@ impl<M: Payload> Channel<M> {
         self.next += 1;
     }
 
-    /// Removes and returns the sequence number of a delivered message. Among identical undelivered messages, picks the
-    /// oldest that has not been skipped. If all of them have been skipped, picks the oldest. Returns `None` if no
-    /// undelivered message equals `msg`.
+    /// Removes and returns the sequence number of a delivered message. Among identical undelivered
+    /// messages, picks the oldest that has not been skipped. If all of them have been skipped,
+    /// picks the oldest. Returns `None` if no undelivered message equals `msg`.
     fn deliver(&mut self, msg: &M) -> Option<u64> {
         let numbers = self.numbers.get_mut(msg)?;
         let index = numbers.iter().position(|number| *number >= self.highest_delivered);

@@ -9,11 +9,11 @@ use kernel::property::{
 
 use super::ledger::{LinkEvent, MessageLedger, Port};
 
-/// Checker for finite duplication (FLL2): if a correct process sends a message a finite number of times, the receiver
-/// does not deliver it infinitely often.
+/// Checker for finite duplication (FLL2): if a correct process sends a message a finite number of
+/// times, the receiver does not deliver it infinitely often.
 ///
-/// The checker uses a finite approximation: no copy may be delivered after the time limit that starts at the last send.
-/// It stores the last send and the last delivery of each message.
+/// The checker uses a finite approximation: no copy may be delivered after the time limit that
+/// starts at the last send. It stores the last send and the last delivery of each message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct FiniteDuplication<M>(pub(super) MessageLedger<M>);
 

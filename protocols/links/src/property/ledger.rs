@@ -1,4 +1,5 @@
-//! Shared state of the link checkers, with one entry per combination of sender, receiver and payload.
+//! Shared state of the link checkers, with one entry per combination of sender, receiver and
+//! payload.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -17,8 +18,8 @@ use kernel::property::{
 use kernel::summary::{pluralize, summary};
 use kernel::time::SimTime;
 
-/// The port that the checkers observe. All link guarantees have the same requests and indications, so using one port
-/// type compiles each checker only once.
+/// The port that the checkers observe. All link guarantees have the same requests and indications,
+/// so using one port type compiles each checker only once.
 pub(super) type Port<M> = Link<M, Reliable>;
 
 /// A message with its sender and receiver. Identical messages share one ledger entry.
@@ -44,7 +45,8 @@ pub(super) enum LinkEvent {
     Delivered,
 }
 
-/// The send and delivery counts and times of a message. Each checker updates only the fields that it needs.
+/// The send and delivery counts and times of a message. Each checker updates only the fields that
+/// it needs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct MessageEntry {
     pub(super) sent: u32,
@@ -54,8 +56,8 @@ pub(super) struct MessageEntry {
     pub(super) repairs: u32,
 }
 
-/// The longest wait for a delivery, measured only while no disruption was active. If this wait met its deadline, so did
-/// all others.
+/// The longest wait for a delivery, measured only while no disruption was active. If this wait met
+/// its deadline, so did all others.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct LongestWait(pub(super) Option<(Moment, SimTime)>);
 
@@ -68,7 +70,8 @@ impl LongestWait {
         }
     }
 
-    /// Returns the start and the status of the wait if it missed its deadline, and `None` otherwise.
+    /// Returns the start and the status of the wait if it missed its deadline, and `None`
+    /// otherwise.
     pub(super) fn late(&self, end: &RunEnd) -> Option<(Moment, ObligationStatus)> {
         let (since, until) = self.0?;
         let status = end.obligation_status(since.at, Some(until));
@@ -108,7 +111,8 @@ pub(super) struct MessageLedger<M, T = MessageEntry> {
     /// The overlay, which is constant and shared with the engine.
     overlay: Ignored<Overlay>,
     pub(super) failures: FailurePattern,
-    /// The number of repairs so far. A repair is a recovery, a join or the end of a temporary fault.
+    /// The number of repairs so far. A repair is a recovery, a join or the end of a temporary
+    /// fault.
     pub(super) repairs: u32,
     pub(super) disruptions: Ignored<Disruptions>,
     pub(super) entries: BTreeMap<Transmission<M>, T>,
@@ -125,8 +129,8 @@ impl<M: Payload, T> MessageLedger<M, T> {
         }
     }
 
-    /// Updates the fault state, and returns the link events that `observation` represents: one send per receiver, or
-    /// one delivery. Deliveries at a Byzantine or excluded node are ignored.
+    /// Updates the fault state, and returns the link events that `observation` represents: one send
+    /// per receiver, or one delivery. Deliveries at a Byzantine or excluded node are ignored.
     pub(super) fn observe(
         &mut self,
         moment: Moment,
@@ -155,9 +159,10 @@ impl<M: Payload, T> MessageLedger<M, T> {
 
     /// Combines the obligations of all entries into the result of the run.
     ///
-    /// `status` returns the start and the status of a message's obligation, or `None` if the message has no obligation.
-    /// `describe` returns the text that follows the [`Transmission`] in a violation. `discharged` follows the message
-    /// count if the property held, and `pending` follows it if the result is pending.
+    /// `status` returns the start and the status of a message's obligation, or `None` if the
+    /// message has no obligation. `describe` returns the text that follows the [`Transmission`] in
+    /// a violation. `discharged` follows the message count if the property held, and `pending`
+    /// follows it if the result is pending.
     pub(super) fn finish(
         &self,
         [discharged, pending]: [&str; 2],
@@ -183,7 +188,8 @@ impl<M: Payload, T> MessageLedger<M, T> {
         }
     }
 
-    /// Returns whether the sender and the receiver are both correct and have been members since `moment`.
+    /// Returns whether the sender and the receiver are both correct and have been members since
+    /// `moment`.
     pub(super) fn has_correct_members_since(
         &self,
         transmission: &Transmission<M>,

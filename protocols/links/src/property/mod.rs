@@ -1,10 +1,10 @@
 //! Properties of point-to-point links and their checkers (CGR §2.4).
 //!
-//! The literature assumes that messages are unique. Workloads can repeat a payload, so the checkers count sends: two
-//! identical messages with the same sender and receiver are two messages.
+//! The literature assumes that messages are unique. Workloads can repeat a payload, so the checkers
+//! count sends: two identical messages with the same sender and receiver are two messages.
 //!
-//! A process is *correct* if it is up and has never omitted a message or deviated from its algorithm. A crashed process
-//! is correct again after it recovers.
+//! A process is *correct* if it is up and has never omitted a message or deviated from its
+//! algorithm. A crashed process is correct again after it recovers.
 
 mod fair_loss;
 mod fifo_delivery;
@@ -91,7 +91,8 @@ impl Guarantees for Authenticated {
         &[RELIABLE_DELIVERY.numbered("AL1"), NO_DUPLICATION.numbered("AL2"), AUTHENTICITY];
 }
 
-/// Returns the properties that a scenario can assert for a link: first those that `Q` guarantees, then the others.
+/// Returns the properties that a scenario can assert for a link: first those that `Q` guarantees,
+/// then the others.
 pub fn assertable<Q: Guarantees>() -> impl Iterator<Item = PropertyInfo> {
     PropertyInfo::assertable(Q::GUARANTEED, ALL)
 }
@@ -125,7 +126,8 @@ properties! {
          message to it.";
 }
 
-/// Returns the checker of the property `name` for the processes of `overlay`, or `None` if the name is unknown.
+/// Returns the checker of the property `name` for the processes of `overlay`, or `None` if the name
+/// is unknown.
 #[must_use]
 pub fn checker<M: Payload, Q: Guarantees>(
     name: &str,

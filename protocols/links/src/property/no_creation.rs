@@ -10,10 +10,11 @@ use kernel::summary::summary;
 
 use super::ledger::{Port, Transmission};
 
-/// Checker for no creation (FLL3, SL2, PL3, LPL3, FPL3): if a process `q` delivers a message with sender `p`, then `p`
-/// previously sent that message to `q`.
+/// Checker for no creation (FLL3, SL2, PL3, LPL3, FPL3): if a process `q` delivers a message with
+/// sender `p`, then `p` previously sent that message to `q`.
 ///
-/// Authenticity (AL3) is the same property, restricted to senders that are neither Byzantine nor excluded.
+/// Authenticity (AL3) is the same property, restricted to senders that are neither Byzantine nor
+/// excluded.
 pub(super) fn no_creation<M: Payload>(
     overlay: Overlay,
     checks_untrusted_senders: bool,

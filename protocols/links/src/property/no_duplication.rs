@@ -12,11 +12,12 @@ use super::ledger::{Port, Transmission};
 
 /// Checker for no duplication (PL2, LPL2, FPL2, AL2): no process delivers a message more than once.
 ///
-/// Identical messages may be delivered as often as they were sent. A message that was never sent may be delivered once,
-/// because the no-creation property covers that case. A delivery that a process replays from its log at the instant of
-/// its recovery is not a duplicate.
+/// Identical messages may be delivered as often as they were sent. A message that was never sent
+/// may be delivered once, because the no-creation property covers that case. A delivery that a
+/// process replays from its log at the instant of its recovery is not a duplicate.
 ///
-/// Messages from a Byzantine sender are not checked, because such a sender may send a message any number of times.
+/// Messages from a Byzantine sender are not checked, because such a sender may send a message any
+/// number of times.
 pub(super) fn no_duplication<M: Payload>(overlay: Overlay) -> impl Checker<Port<M>> {
     // The number of sends and deliveries of each message.
     let counts = BTreeMap::<Transmission<M>, (u32, u32)>::new();

@@ -15,15 +15,18 @@ use super::ledger::{LinkEvent, LongestWait, MessageLedger, Port};
 pub enum Senders {
     /// All correct processes.
     Correct,
-    /// Correct processes that have never crashed. A logged link persists received messages, but not outgoing ones.
+    /// Correct processes that have never crashed. A logged link persists received messages, but not
+    /// outgoing ones.
     NeverCrashed,
 }
 
-/// Checker for reliable delivery (PL1, LPL1, FPL1, AL1): if a correct process sends a message to a correct process, the
-/// receiver eventually delivers it. For LPL1, the sender must never have crashed.
+/// Checker for reliable delivery (PL1, LPL1, FPL1, AL1): if a correct process sends a message to a
+/// correct process, the receiver eventually delivers it. For LPL1, the sender must never have
+/// crashed.
 ///
-/// Identical messages are separate obligations, each with its own deadline. A delivery discharges the oldest pending
-/// one. Deliveries that a recovering process replays from its log discharge nothing.
+/// Identical messages are separate obligations, each with its own deadline. A delivery discharges
+/// the oldest pending one. Deliveries that a recovering process replays from its log discharge
+/// nothing.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct ReliableDelivery<M> {
     pub(super) senders: Senders,
@@ -40,12 +43,14 @@ pub(super) struct Copies {
     slowest: LongestWait,
     /// The number of deliveries, including duplicates.
     deliveries: u32,
-    /// When the receiver last replayed this message while recovering, and how many copies it replayed then.
+    /// When the receiver last replayed this message while recovering, and how many copies it
+    /// replayed then.
     replayed: Option<(Moment, u32)>,
 }
 
 impl Copies {
-    /// Counts a delivery that occurs at the instant of `recovery`. Returns whether it repeats an earlier delivery.
+    /// Counts a delivery that occurs at the instant of `recovery`. Returns whether it repeats an
+    /// earlier delivery.
     fn record_recovery_delivery(&mut self, recovery: Moment) -> bool {
         let earlier = self.replayed.filter(|(last, _)| *last == recovery);
         let reports = earlier.map_or(1, |(_, reports)| reports + 1);

@@ -9,12 +9,13 @@ use kernel::property::{
 
 use super::ledger::{LinkEvent, LongestWait, MessageLedger, Port};
 
-/// Checker for stubborn delivery (SL1): if a correct process sends a message once to a correct process, the receiver
-/// delivers it infinitely often.
+/// Checker for stubborn delivery (SL1): if a correct process sends a message once to a correct
+/// process, the receiver delivers it infinitely often.
 ///
-/// The checker uses a finite approximation: the first send and every delivery must be followed by another delivery
-/// within the time limit. A run that goes idle violates the property. The result is pending until the message has been
-/// delivered twice and the deadline of the first send has passed.
+/// The checker uses a finite approximation: the first send and every delivery must be followed by
+/// another delivery within the time limit. A run that goes idle violates the property. The result
+/// is pending until the message has been delivered twice and the deadline of the first send has
+/// passed.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct StubbornDelivery<M>(pub(super) MessageLedger<M, Deliveries>);
 

@@ -21,7 +21,8 @@ impl Reno {
         self.cwnd < self.ssthresh
     }
 
-    /// Grows the window by the acknowledged bytes in slow start, and otherwise by one segment per round trip (§3.1).
+    /// Grows the window by the acknowledged bytes in slow start, and otherwise by one segment per
+    /// round trip (§3.1).
     pub(super) fn on_ack(&mut self, bytes: u64) {
         if self.is_slow_start() {
             self.cwnd = self.ssthresh.min(self.cwnd + bytes);
@@ -41,7 +42,8 @@ impl Reno {
         self.bytes_acked = 0;
     }
 
-    /// Halves the window for each retransmission timeout of idle time, down to the initial window (RFC 2861, §3).
+    /// Halves the window for each retransmission timeout of idle time, down to the initial window
+    /// (RFC 2861, §3).
     pub(super) fn on_idle(&mut self, timeouts: u64) {
         self.cwnd = (self.cwnd >> timeouts.min(63)).max(self.cwnd.min(INITIAL_WINDOW));
     }

@@ -15,7 +15,8 @@ const TLS_FLIGHT: u16 = 512;
 /// The maximum number of retransmissions of a SYN-ACK or a FIN.
 const MAX_CONTROL_RETRIES: u32 = 5;
 
-/// The times after which Linux gives up a handshake (`tcp_syn_retries` = 6) and unacknowledged data (`tcp_retries2` = 15).
+/// The times after which Linux gives up a handshake (`tcp_syn_retries` = 6) and unacknowledged data
+/// (`tcp_retries2` = 15).
 const CONNECT_TIMEOUT: SimDuration = SimDuration::from_secs(127);
 const DATA_TIMEOUT: SimDuration = SimDuration::from_millis(924_600);
 /// The time that is added to two round trips before a tail loss probe.
@@ -24,7 +25,8 @@ const PROBE_MARGIN: SimDuration = SimDuration::from_millis(2);
 /// The result of an event. An error ends the connection.
 pub(super) type Status = Result<(), CloseReason>;
 
-/// The environment of one event. The effect sink is type-erased, so the handlers are compiled once per message type.
+/// The environment of one event. The effect sink is type-erased, so the handlers are compiled once
+/// per message type.
 pub(super) struct Context<'a, M: Payload> {
     pub(super) settings: TcpSettings,
     pub(super) now: LocalTime,
@@ -49,7 +51,8 @@ pub(super) enum State {
     SynSent,
     /// The server awaits the segment that completes the TCP handshake.
     SynReceived,
-    /// The connection has this position in the server's accept queue. Data is acknowledged but not delivered.
+    /// The connection has this position in the server's accept queue. Data is acknowledged but not
+    /// delivered.
     Queued(u64),
     /// The TLS handshake, if any, is in progress.
     Securing,
@@ -65,7 +68,8 @@ pub(super) struct Connection<M> {
     id: ConnectionId,
     pub(super) peer: NodeId,
     pub(super) state: State,
-    /// The server's token. A client has none before the SYN-ACK, and a connection to the node itself never has one.
+    /// The server's token. A client has none before the SYN-ACK, and a connection to the node
+    /// itself never has one.
     pub(super) token: Option<Token>,
     /// The time of this connection's entry in the endpoint's wakeups.
     pub(super) wakeup: Option<LocalTime>,
@@ -80,7 +84,8 @@ pub(super) struct Connection<M> {
     idle_deadline: Option<LocalTime>,
     /// The number of `Flush` requests that await their `Writable`.
     pending_flushes: u32,
-    /// Whether the peer's FIN has arrived. The connection then remains only to deliver its buffered messages.
+    /// Whether the peer's FIN has arrived. The connection then remains only to deliver its buffered
+    /// messages.
     is_peer_closed: bool,
 }
 
@@ -211,7 +216,8 @@ impl<M: Payload> Connection<M> {
         }
     }
 
-    /// Completes the TCP handshake at the client. The final ack is piggybacked if there is data to send.
+    /// Completes the TCP handshake at the client. The final ack is piggybacked if there is data to
+    /// send.
     pub(super) fn on_syn_ack(&mut self, token: Token, window: u64, tls: Tls, now: LocalTime) {
         if self.state == State::SynSent {
             self.state = State::Securing;
@@ -258,7 +264,8 @@ impl<M: Payload> Connection<M> {
                 self.timer.backoffs = 0;
                 self.timer.start(cx.now);
             }
-            // Without a sample, the next segment inherits the backoff, because the RTT may have grown (Karn).
+            // Without a sample, the next segment inherits the backoff, because the RTT may have
+            // grown (Karn).
             (true, false) => self.timer.stop(),
             // A peer that responds to zero-window probes is alive.
             (false, false) => self.timer.waiting_since = None,
@@ -307,7 +314,8 @@ impl<M: Payload> Connection<M> {
         Ok(())
     }
 
-    /// Handles an RST. After the peer's FIN, an RST only responds to a delayed segment and is ignored.
+    /// Handles an RST. After the peer's FIN, an RST only responds to a delayed segment and is
+    /// ignored.
     pub(super) fn on_reset(&self) -> Status {
         match self.state {
             State::SynSent => Err(CloseReason::Refused),
@@ -340,7 +348,8 @@ impl<M: Payload> Connection<M> {
     }
 
     fn on_retransmission_timeout(&mut self, cx: &mut Context<'_, M>) -> Status {
-        // The client may already have sent data, which would be lost if the server forgot the handshake.
+        // The client may already have sent data, which would be lost if the server forgot the
+        // handshake.
         let is_bounded = self.state == State::FinSent
             || self.state == State::SynReceived && !cx.settings.keeps_connections();
         if is_bounded && self.timer.backoffs >= MAX_CONTROL_RETRIES {
@@ -358,7 +367,8 @@ impl<M: Payload> Connection<M> {
         Ok(())
     }
 
-    /// Delivers and sends everything that the current state allows. Runs after every event of this connection.
+    /// Delivers and sends everything that the current state allows. Runs after every event of this
+    /// connection.
     pub(super) fn advance(&mut self, cx: &mut Context<'_, M>) -> Status {
         self.retransmit_data(cx);
         if self.state == State::Securing {
@@ -389,8 +399,9 @@ impl<M: Payload> Connection<M> {
         Ok(())
     }
 
-    /// Sends the next TLS flight, and opens the connection after the last one. The flights alternate and are the first
-    /// bytes of each stream, so the stream offsets are the state of the handshake.
+    /// Sends the next TLS flight, and opens the connection after the last one. The flights
+    /// alternate and are the first bytes of each stream, so the stream offsets are the state of the
+    /// handshake.
     fn advance_tls(&mut self, cx: &mut Context<'_, M>) {
         let flight = u64::from(TLS_FLIGHT);
         let received = self.incoming.next() / flight;
@@ -412,7 +423,8 @@ impl<M: Payload> Connection<M> {
         }
     }
 
-    /// Sends new segments. Starts probing if the peer's window blocks the data and no ack is expected.
+    /// Sends new segments. Starts probing if the peer's window blocks the data and no ack is
+    /// expected.
     fn send_data(&mut self, cx: &mut Context<'_, M>) {
         let mut was_idle = !self.outgoing.has_in_flight();
         if was_idle && self.outgoing.len() > 0 {
@@ -460,7 +472,8 @@ impl<M: Payload> Connection<M> {
             cx.fx.mark("tcp_congestion");
         }
         while let Some(segment) = self.outgoing.retransmit(cx.now) {
-            // A retransmission of the first segment gets a whole timeout, but does not extend the user timeout.
+            // A retransmission of the first segment gets a whole timeout, but does not extend the
+            // user timeout.
             if self.outgoing.is_first(&segment) {
                 self.timer.deadline = Some(cx.now.after(self.timer.rto()));
             }
@@ -481,7 +494,8 @@ impl<M: Payload> Connection<M> {
         cx.fx.send(self.peer, segment);
     }
 
-    /// Returns the header of an empty segment, which replaces any pending ack. Returns `None` without a token.
+    /// Returns the header of an empty segment, which replaces any pending ack. Returns `None`
+    /// without a token.
     fn header(&mut self) -> Option<Header> {
         self.ack_deadline = None;
         let (ack, window_end) = self.incoming.advertise();

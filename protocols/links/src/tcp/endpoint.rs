@@ -48,7 +48,8 @@ impl<M> Tcp<M> {
         }
     }
 
-    /// Returns the number of connections that use memory, including those that are opening or closing.
+    /// Returns the number of connections that use memory, including those that are opening or
+    /// closing.
     #[must_use]
     pub fn connection_count(&self) -> usize {
         self.connections.len()
@@ -235,8 +236,8 @@ impl<M: Payload> Tcp<M> {
         (connection.peer == peer && connection.token == token).then_some(connection.state)
     }
 
-    /// Returns whether a segment belongs to an established connection, and completes the handshake if necessary.
-    /// Responds with an RST if the connection does not exist.
+    /// Returns whether a segment belongs to an established connection, and completes the handshake
+    /// if necessary. Responds with an RST if the connection does not exist.
     fn admit(&mut self, from: NodeId, header: &Header, cx: &mut Context<'_, M>) -> bool {
         let id = header.connection;
         let token = Some(header.token);
@@ -285,8 +286,8 @@ impl<M: Payload> Tcp<M> {
         self.update(id, cx, |_, _| Ok(()));
     }
 
-    /// Applies an event to a connection, if it exists. Then schedules the connection's wakeup, or removes the
-    /// connection if it has ended.
+    /// Applies an event to a connection, if it exists. Then schedules the connection's wakeup, or
+    /// removes the connection if it has ended.
     fn update<'a>(
         &mut self,
         id: ConnectionId,

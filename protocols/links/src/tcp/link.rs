@@ -1,10 +1,10 @@
 //! A point-to-point link on top of TCP connections.
 //!
-//! * Provides: FIFO links between nodes that never restart, if [`TcpSettings::keeps_connections`] holds. Otherwise,
-//!   fair-loss links without duplication.
+//! * Provides: FIFO links between nodes that never restart, if [`TcpSettings::keeps_connections`]
+//!   holds. Otherwise, fair-loss links without duplication.
 //! * Cost: one connection per direction, so acks are not piggybacked on responses.
-//! * Limitations: the messages on a connection that ends are lost. This includes messages that are sent after the
-//!   receiver has restarted, until its RST arrives.
+//! * Limitations: the messages on a connection that ends are lost. This includes messages that are
+//!   sent after the receiver has restarted, until its RST arrives.
 //!
 //! [`TcpSettings::keeps_connections`]: super::TcpSettings::keeps_connections
 
@@ -35,7 +35,8 @@ pub struct TcpLink<M> {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Outgoing {
     connection: ConnectionId,
-    /// The number of messages since the send buffer last had room. It bounds the memory that a crashed receiver uses.
+    /// The number of messages since the send buffer last had room. It bounds the memory that a
+    /// crashed receiver uses.
     backlog: u32,
 }
 
@@ -103,7 +104,8 @@ impl<M: Payload> TcpLink<M> {
     fn on_socket_event(&mut self, event: SocketEvent<M>, fx: &mut impl Effects<Self>) {
         match event {
             SocketEvent::Connected(_) => (),
-            // A sender uses only its newest connection. It cannot close an older one if it has restarted.
+            // A sender uses only its newest connection. It cannot close an older one if it has
+            // restarted.
             SocketEvent::Accepted(connection) => {
                 let latest = self.incoming.entry(connection.client).or_insert(connection);
                 if *latest != connection {

@@ -6,7 +6,8 @@ use core::marker::PhantomData;
 use kernel::prelude::*;
 use macros::payload;
 
-/// The ID of a connection at both of its ends. The layer that connects chooses the ID and must never reuse it.
+/// The ID of a connection at both of its ends. The layer that connects chooses the ID and must
+/// never reuse it.
 #[payload(Copy)]
 #[display("c{}.{number}", client.0)]
 pub struct ConnectionId {
@@ -18,7 +19,8 @@ pub struct ConnectionId {
     pub number: u32,
 }
 
-/// The port of connections that carry messages of type `M`. Requests for an unknown connection are ignored.
+/// The port of connections that carry messages of type `M`. Requests for an unknown connection are
+/// ignored.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Sockets<M>(PhantomData<fn() -> M>);
 
@@ -32,8 +34,8 @@ impl<M: Payload> Port for Sockets<M> {
 pub enum SocketRequest<M> {
     /// Opens a connection. Writes may follow immediately, and wait for the handshake.
     ///
-    /// A connection from a node to itself has only one end, which receives its own writes. A node can use only one
-    /// such connection at a time.
+    /// A connection from a node to itself has only one end, which receives its own writes. A node
+    /// can use only one such connection at a time.
     Connect {
         /// A new ID whose `client` is this node.
         connection: ConnectionId,
@@ -49,17 +51,18 @@ pub enum SocketRequest<M> {
         /// The message, which takes its wire size plus a length prefix. `None` is a partial write.
         msg: Option<M>,
     },
-    /// Requests one `Writable` as soon as the unacknowledged and unsent bytes fit in the send buffer.
+    /// Requests one `Writable` as soon as the unacknowledged and unsent bytes fit in the send
+    /// buffer.
     Flush(ConnectionId),
     /// Allows the delivery of the next message. The first message of a connection needs no `Read`.
     Read(ConnectionId),
-    /// Closes both directions, without a `Closed` indication. Sends a FIN if all bytes are acknowledged, and an RST
-    /// otherwise.
+    /// Closes both directions, without a `Closed` indication. Sends a FIN if all bytes are
+    /// acknowledged, and an RST otherwise.
     Close(ConnectionId),
     /// Starts or stops listening. A node listens when it boots.
     ///
-    /// `false` models a dead process on a live host: it resets all connections without indications, and refuses new
-    /// ones.
+    /// `false` models a dead process on a live host: it resets all connections without indications,
+    /// and refuses new ones.
     Listen(bool),
 }
 
@@ -101,7 +104,8 @@ pub enum SocketEvent<M> {
     /// The response to a `Flush`.
     #[display("Writable {_0}")]
     Writable(ConnectionId),
-    /// An accepted connection carried no data for `idle_timeout`. This repeats until the connection is used or closed.
+    /// An accepted connection carried no data for `idle_timeout`. This repeats until the connection
+    /// is used or closed.
     #[display("Idle {_0}")]
     Idle(ConnectionId),
     /// A connection ended for a reason other than a local `Close`.
@@ -114,7 +118,8 @@ pub enum SocketEvent<M> {
     },
 }
 
-/// The reason why a connection ended. After `Refused`, `NoPorts` and `ConnectTimeout`, no message was delivered.
+/// The reason why a connection ended. After `Refused`, `NoPorts` and `ConnectTimeout`, no message
+/// was delivered.
 #[payload(Copy)]
 #[derive(derive_more::Display)]
 pub enum CloseReason {
@@ -126,7 +131,8 @@ pub enum CloseReason {
     ConnectTimeout,
     /// The peer aborted the connection or no longer has it. Unread messages are discarded.
     Reset,
-    /// The peer closed the connection, and all of its messages were delivered. This needs no `Read`.
+    /// The peer closed the connection, and all of its messages were delivered. This needs no
+    /// `Read`.
     Eof,
     /// Data remained unacknowledged for `user_timeout`.
     TimedOut,

@@ -102,8 +102,8 @@ impl<M> ReceiveBuffer<M> {
         self.is_reading = true;
     }
 
-    /// Returns the next message if the reader is waiting for it. A waiting reader also consumes the start of an
-    /// incomplete message, so a message can be larger than the buffer.
+    /// Returns the next message if the reader is waiting for it. A waiting reader also consumes the
+    /// start of an incomplete message, so a message can be larger than the buffer.
     pub(super) fn deliver(&mut self) -> Option<M> {
         if !self.is_reading {
             return None;
@@ -123,8 +123,8 @@ impl<M> ReceiveBuffer<M> {
         (self.advertised_ack, self.advertised_end)
     }
 
-    /// Returns whether an ack must not be delayed: two full segments are unacknowledged, or the peer has used half of
-    /// its window and an update would at least double the remainder.
+    /// Returns whether an ack must not be delayed: two full segments are unacknowledged, or the
+    /// peer has used half of its window and an update would at least double the remainder.
     pub(super) fn needs_ack(&self) -> bool {
         let remaining = self.advertised_end.saturating_sub(self.next);
         let available = self.window_end() - self.next;

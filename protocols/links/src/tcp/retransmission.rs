@@ -6,11 +6,13 @@ use crate::arq::RttEstimator;
 
 /// The retransmission timeout (RTO) before the first RTT sample.
 const INITIAL_RTO: SimDuration = SimDuration::from_secs(1);
-/// The time that is added to the RTT estimate, so that a delayed ack does not cause a retransmission.
+/// The time that is added to the RTT estimate, so that a delayed ack does not cause a
+/// retransmission.
 const RTO_MARGIN: SimDuration = SimDuration::from_millis(200);
 const MAX_RTO: SimDuration = SimDuration::from_secs(120);
 
-/// The deadline for retransmitting a SYN, a SYN-ACK, data or a FIN, or for sending a zero-window probe.
+/// The deadline for retransmitting a SYN, a SYN-ACK, data or a FIN, or for sending a zero-window
+/// probe.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct RetransmissionTimer {
     pub(super) rtt: RttEstimator,

@@ -73,7 +73,8 @@ impl Scoreboard {
         self.pipe += len;
     }
 
-    /// Records an acknowledgment. Returns the newly delivered bytes, and a round-trip time if there is an unambiguous one.
+    /// Records an acknowledgment. Returns the newly delivered bytes, and a round-trip time if there
+    /// is an unambiguous one.
     pub(super) fn on_ack(
         &mut self,
         ack: u64,

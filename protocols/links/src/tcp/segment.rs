@@ -14,8 +14,8 @@ use kernel::canonical::SentEarlier;
 /// The maximum segment size: the number of stream bytes in a full segment.
 pub const MSS: u64 = 1460;
 
-/// A value that the server chooses for each SYN that opens a connection. Like an initial sequence number, it separates
-/// a connection from one that a duplicate of its SYN opens later.
+/// A value that the server chooses for each SYN that opens a connection. Like an initial sequence
+/// number, it separates a connection from one that a duplicate of its SYN opens later.
 #[payload(Copy)]
 pub struct Token {
     /// The server's incarnation.
@@ -24,7 +24,8 @@ pub struct Token {
     pub number: u32,
 }
 
-/// The fields of every segment on an established connection. Offsets count bytes from the start of a stream.
+/// The fields of every segment on an established connection. Offsets count bytes from the start of
+/// a stream.
 #[payload(Copy)]
 pub struct Header {
     /// The connection.
@@ -37,7 +38,8 @@ pub struct Header {
     pub len: u16,
     /// The offset of the first byte that the sender of this segment has not received.
     pub ack: u64,
-    /// The offsets of the latest segments that arrived after a gap, while that gap exists (selective acknowledgment).
+    /// The offsets of the latest segments that arrived after a gap, while that gap exists
+    /// (selective acknowledgment).
     pub sack: Option<[u64; 3]>,
     /// The offset at which the receive window ends.
     pub window_end: u64,
@@ -45,7 +47,8 @@ pub struct Header {
     pub padding: Padding,
 }
 
-/// A number of payload bytes, at most [`MSS`]. It is serialized as that many zeros, so that it uses bandwidth.
+/// A number of payload bytes, at most [`MSS`]. It is serialized as that many zeros, so that it uses
+/// bandwidth.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Padding(pub(super) u16);
 
@@ -136,13 +139,16 @@ pub struct DataSegment<M> {
 
 /// A TCP segment that can carry messages of type `M`.
 #[payload]
-#[serde(rename = "Either")] // If a type's serde name is `Either`, the message kind is taken from the inner value.
+// If a type's serde name is `Either`, the message kind is taken from the inner value.
+#[serde(rename = "Either")]
 pub enum Segment<M> {
-    /// A segment without data. Its type is not generic, so that its serialization is compiled only once.
+    /// A segment without data. Its type is not generic, so that its serialization is compiled only
+    /// once.
     Control(Control),
     /// A part of the byte stream.
     Stream(DataSegment<M>),
-    /// A message on a connection from a node to itself. It bypasses the network, so it needs no offset or ack.
+    /// A message on a connection from a node to itself. It bypasses the network, so it needs no
+    /// offset or ack.
     Loopback(M),
 }
 
@@ -172,7 +178,8 @@ impl<M> Segment<M> {
     }
 }
 
-/// Formats a data segment as `Segment{"hello" c0.1 #20+10}`: its first message, connection, offset and length.
+/// Formats a data segment as `Segment{"hello" c0.1 #20+10}`: its first message, connection, offset
+/// and length.
 impl<M: fmt::Display> fmt::Display for Segment<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -1,4 +1,5 @@
-//! The sending half of a byte stream: segmentation, the peer's window, Nagle's algorithm and loss recovery.
+//! The sending half of a byte stream: segmentation, the peer's window, Nagle's algorithm and loss
+//! recovery.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -62,7 +63,8 @@ pub(super) struct SendBuffer<M> {
     recover: u64,
     pub(super) scoreboard: Scoreboard,
     pub(super) reno: Reno,
-    /// The value of `next` when `cwnd` last delayed a segment. An unused window does not grow (RFC 2861).
+    /// The value of `next` when `cwnd` last delayed a segment. An unused window does not grow (RFC
+    /// 2861).
     limited_until: u64,
     /// Whether the next retransmission may exceed `cwnd`.
     is_urgent: bool,
@@ -130,7 +132,8 @@ impl<M: Payload> SendBuffer<M> {
 
     /// Sends the next segment, if the window and Nagle's algorithm allow it.
     ///
-    /// As in Linux, Nagle's algorithm delays a small segment only while another small segment is unacknowledged.
+    /// As in Linux, Nagle's algorithm delays a small segment only while another small segment is
+    /// unacknowledged.
     pub(super) fn send_next(&mut self, nodelay: bool, now: LocalTime) -> Option<SentSegment<M>> {
         let len = self.unsent_bytes.min(MSS);
         let is_delayed = !nodelay && len < MSS && self.small_segment_end > self.acked;
@@ -192,7 +195,8 @@ impl<M: Payload> SendBuffer<M> {
             && self.scoreboard.pipe > 2 * MSS
     }
 
-    /// Returns whether a tail loss probe is useful. For a single segment, it would have to wait for a delayed ack.
+    /// Returns whether a tail loss probe is useful. For a single segment, it would have to wait for
+    /// a delayed ack.
     pub(super) fn can_probe(&self) -> bool {
         self.scoreboard.pipe >= 2 * MSS && self.acked >= self.recover
     }
@@ -225,7 +229,8 @@ impl<M: Payload> SendBuffer<M> {
         AckOutcome { is_progress: self.acked > before, rtt }
     }
 
-    /// Starts fast recovery if a segment is lost. Returns whether the smaller window delays any data.
+    /// Starts fast recovery if a segment is lost. Returns whether the smaller window delays any
+    /// data.
     pub(super) fn detect_losses(&mut self, srtt: SimDuration, now: LocalTime) -> bool {
         let is_recovering = self.acked < self.recover;
         let starts = self.scoreboard.detect_losses(is_recovering, srtt, now) && !is_recovering;

@@ -3,7 +3,8 @@
 use kernel::prelude::*;
 use macros::payload;
 
-/// The smallest window, in bytes. A window must hold two full segments, or every ack would be delayed.
+/// The smallest window, in bytes. A window must hold two full segments, or every ack would be
+/// delayed.
 pub(super) const MIN_WINDOW: u64 = 4096;
 
 /// The version of the TLS handshake that follows the TCP handshake.
@@ -48,7 +49,8 @@ pub struct TcpSettings {
     /// TLS handshake that this node requires after it accepts a connection.
     #[setting(default = Off)]
     pub tls: Tls,
-    /// Send small writes immediately (`TCP_NODELAY`). If false, Nagle's algorithm delays and combines them.
+    /// Send small writes immediately (`TCP_NODELAY`). If false, Nagle's algorithm delays and
+    /// combines them.
     #[setting(default = true)]
     pub nodelay: bool,
     /// Maximum time that an acknowledgment waits for data to piggyback on.
@@ -60,10 +62,12 @@ pub struct TcpSettings {
     /// Capacity of the accept queue. Handshake segments are dropped while it is full.
     #[setting(default = 128, range = 1..=1_000_000)]
     pub backlog: u32,
-    /// Maximum number of accepted connections. Further connections wait in the accept queue. Default: unlimited.
+    /// Maximum number of accepted connections. Further connections wait in the accept queue.
+    /// Default: unlimited.
     #[setting(range = 1..=1_000_000)]
     pub max_connections: Option<u32>,
-    /// Time without data after which an accepted connection is idle and can be closed. Default: never.
+    /// Time without data after which an accepted connection is idle and can be closed. Default:
+    /// never.
     #[setting(positive)]
     pub idle_timeout: Option<SimDuration>,
     /// Number of ephemeral ports per destination.
@@ -72,7 +76,8 @@ pub struct TcpSettings {
     /// Time for which a client holds the port of a connection that it closed first (`TIME_WAIT`).
     #[setting(default = "60s")]
     pub time_wait: SimDuration,
-    /// Time after which an unacknowledged SYN or unacknowledged data fails the connection. Default: 127s and 924.6s, as in Linux.
+    /// Time after which an unacknowledged SYN or unacknowledged data fails the connection. Default:
+    /// 127s and 924.6s, as in Linux.
     #[setting(positive)]
     pub user_timeout: Option<SimDuration>,
 }
@@ -92,8 +97,8 @@ impl TcpSettings {
         user_timeout: None,
     };
 
-    /// Returns whether no timeout or limit can end or starve a connection between two live nodes, except during an outage
-    /// of several minutes.
+    /// Returns whether no timeout or limit can end or starve a connection between two live nodes,
+    /// except during an outage of several minutes.
     #[must_use]
     pub const fn keeps_connections(&self) -> bool {
         self.idle_timeout.is_none() && self.user_timeout.is_none() && self.max_connections.is_none()

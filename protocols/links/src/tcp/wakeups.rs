@@ -9,7 +9,8 @@ use crate::Retransmit;
 
 /// At most one wakeup per connection, no later than the connection's earliest deadline.
 ///
-/// A deadline that is postponed or canceled keeps its wakeup, so most segments change neither the set nor the timer.
+/// A deadline that is postponed or canceled keeps its wakeup, so most segments change neither the
+/// set nor the timer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Wakeups {
     entries: BTreeSet<(LocalTime, ConnectionId)>,
@@ -18,7 +19,8 @@ pub(super) struct Wakeups {
 }
 
 impl Wakeups {
-    /// Ensures that a connection wakes up by `deadline`. `wakeup` is the connection's current entry.
+    /// Ensures that a connection wakes up by `deadline`. `wakeup` is the connection's current
+    /// entry.
     pub(super) fn schedule(
         &mut self,
         id: ConnectionId,

@@ -1,14 +1,16 @@
-//! The broker of a partitioned log. It stores records and committed offsets, and coordinates consumer groups.
+//! The broker of a partitioned log. It stores records and committed offsets, and coordinates
+//! consumer groups.
 //!
-//! Source: Kreps, Narkhede and Rao 2011; Kafka's group protocol (KIP-62), idempotent producers and transactions
-//! (KIP-98). Requires fair-loss links.
+//! Source: Kreps, Narkhede and Rao 2011; Kafka's group protocol (KIP-62), idempotent producers and
+//! transactions (KIP-98). Requires fair-loss links.
 //!
-//! Cost without failures: one disk write and one confirm per record, and the same per offset commit.
+//! Cost without failures: one disk write and one confirm per record, and the same per offset
+//! commit.
 //!
 //! Fault model: crash-recovery.
 //!
-//! Limitations: a consumer whose session times out loses its partitions, even if it is still processing records.
-//! Records with the same key stay in order only if they are partitioned by key.
+//! Limitations: a consumer whose session times out loses its partitions, even if it is still
+//! processing records. Records with the same key stay in order only if they are partitioned by key.
 
 use alloc::collections::BTreeMap;
 use alloc::vec;
@@ -37,8 +39,9 @@ use crate::{
 /// The settings of a log broker.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct BrokerSettings {
-    /// The only partition that this broker leads, or `None` if it stores all partitions. The leader of partition 0
-    /// coordinates the consumer groups. In a pipeline, a broker leads the corresponding partition of every topic.
+    /// The only partition that this broker leads, or `None` if it stores all partitions. The leader
+    /// of partition 0 coordinates the consumer groups. In a pipeline, a broker leads the
+    /// corresponding partition of every topic.
     pub partition: Option<u32>,
     /// Strategy for assigning records to partitions.
     pub partitioner: Partitioner,
@@ -50,7 +53,8 @@ pub struct BrokerSettings {
     pub groups: ConsumerGroups,
     /// Starting position for a group without a valid committed offset (`auto.offset.reset`).
     pub offset_reset: OffsetReset,
-    /// When consumers commit offsets: before processing, after processing, or atomically with the results.
+    /// When consumers commit offsets: before processing, after processing, or atomically with the
+    /// results.
     pub commit_mode: CommitMode,
     /// Whether the result of processing is a count of the records per key.
     pub count_by_key: bool,
@@ -62,8 +66,8 @@ pub struct BrokerSettings {
     pub retention: Retention,
     /// Capacity limits.
     pub limits: LogLimits,
-    /// Time without a poll after which a consumer is removed from its group (`session.timeout.ms`). Measured on the
-    /// broker's monotonic clock.
+    /// Time without a poll after which a consumer is removed from its group (`session.timeout.ms`).
+    /// Measured on the broker's monotonic clock.
     pub session_timeout: SimDuration,
 }
 
@@ -72,7 +76,8 @@ pub struct BrokerSettings {
 pub struct LogLimits {
     /// Maximum size of the whole log, in bytes. `None` means unlimited.
     pub max_bytes: Option<u64>,
-    /// Maximum number of records by which the slowest group may lag in any partition. `None` means unlimited.
+    /// Maximum number of records by which the slowest group may lag in any partition. `None` means
+    /// unlimited.
     pub max_lag: Option<u32>,
 }
 
@@ -85,12 +90,13 @@ pub struct SessionTimer(pub NodeId);
 ///
 /// Marks:
 /// * `rebalanced`: a group rebalanced.
-/// * `offset_reset_to_latest`: a group whose committed offset was missing or out of range skipped the existing records.
+/// * `offset_reset_to_latest`: a group whose committed offset was missing or out of range skipped
+///   the existing records.
 /// * `commit_rejected`: the broker rejected a commit from a stale generation.
 /// * `broker_message_rejected`: the broker received an unexpected message.
 ///
-/// Gauges: `lag` is the consumer lag. `log_bytes` is the size of the log, and is reported only if a disk limit,
-/// retention or compaction is configured.
+/// Gauges: `lag` is the consumer lag. `log_bytes` is the size of the log, and is reported only if a
+/// disk limit, retention or compaction is configured.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Broker<Q> {
     settings: BrokerSettings,
@@ -143,9 +149,10 @@ impl<Q: AtLeast<FairLoss>> Protocol for Broker<Q> {
                 self.store = boot.disk;
                 self.last_transaction = TransactionId { epoch: boot.incarnation, seq: 0 };
                 if self.settings.commit_mode == CommitMode::WithResult && boot.incarnation > 0 {
-                    // The broker may have crashed after it persisted a result but before it reported the result. Only
-                    // the last commit in each partition can be affected, because a consumer waits for each commit to
-                    // be confirmed. Report those results again.
+                    // The broker may have crashed after it persisted a result but before it
+                    // reported the result. Only the last commit in each partition can be affected,
+                    // because a consumer waits for each commit to be confirmed. Report those
+                    // results again.
                     fx.indicate(MessageEvent::TookOver {
                         epoch: boot.incarnation,
                         partition: self.settings.partition,
@@ -230,7 +237,8 @@ impl<Q> Broker<Q> {
         self.groups.entry(group_number).or_default()
     }
 
-    /// Returns the member that may fetch and commit in a partition, and the generation that its requests must carry.
+    /// Returns the member that may fetch and commit in a partition, and the generation that its
+    /// requests must carry.
     fn owner(&self, group_number: u8, partition: u32) -> Option<(NodeId, Generation)> {
         if self.settings.partition.is_some() {
             return self.claims.owner(group_number);
@@ -242,8 +250,8 @@ impl<Q> Broker<Q> {
 
 /// Handlers for producer requests.
 impl<Q: AtLeast<FairLoss>> Broker<Q> {
-    /// Appends a batch in one atomic write, or rejects the whole batch if it exceeds a limit. If `idempotent` is set,
-    /// duplicate records are skipped.
+    /// Appends a batch in one atomic write, or rejects the whole batch if it exceeds a limit. If
+    /// `idempotent` is set, duplicate records are skipped.
     fn on_publish(
         &mut self,
         id: MessageId,
@@ -284,7 +292,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         Self::confirm(id, ConfirmStatus::Accepted, fx);
     }
 
-    /// Appends the output of a pipeline stage. If `idempotent` is set, a retransmission is only confirmed.
+    /// Appends the output of a pipeline stage. If `idempotent` is set, a retransmission is only
+    /// confirmed.
     fn on_produce(
         &mut self,
         id: MessageId,
@@ -299,7 +308,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         fx.send(id.producer.node, Either::Right(GroupMessage::Produced(id)));
     }
 
-    /// Writes `changes` and appends `records` atomically, then serves the fetches that were waiting for the records.
+    /// Writes `changes` and appends `records` atomically, then serves the fetches that were waiting
+    /// for the records.
     fn append(
         &mut self,
         records: Vec<(u32, LogRecord)>,
@@ -356,7 +366,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
                 );
             }
             self.write(changes, fx);
-            // An output waits only for the writes before it, and the write of a deposed leader never commits.
+            // An output waits only for the writes before it, and the write of a deposed leader
+            // never commits.
             fx.indicate(MessageEvent::Replayed { id, replay, partition });
             self.report_counts(self.store.counts(), fx);
             let groups = self.settings.groups.numbers();
@@ -399,8 +410,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         positions: &[PartitionOffset],
         fx: &mut impl Effects<Self>,
     ) {
-        // Ignore a poll from an earlier incarnation, because such a poll does not show that the current incarnation is
-        // alive.
+        // Ignore a poll from an earlier incarnation, because such a poll does not show that the
+        // current incarnation is alive.
         let group_number = self.settings.groups.group_of(member);
         let group = self.group(group_number);
         if group.is_stale_incarnation(member, incarnation) {
@@ -429,7 +440,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
     }
 
-    /// Handles a claim to the partition that this broker leads, and responds with the group's offset.
+    /// Handles a claim to the partition that this broker leads, and responds with the group's
+    /// offset.
     fn on_offset_fetch(
         &mut self,
         member: NodeId,
@@ -448,7 +460,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
         let committed = self.store.resume_offset(group, partition);
         let offset = committed.or_else(|| self.reset_offset(group, partition, fx));
-        // Commit the end of the log, as Kafka's auto-commit does. Otherwise, a failover would skip records again.
+        // Commit the end of the log, as Kafka's auto-commit does. Otherwise, a failover would skip
+        // records again.
         if let (None, Some(offset), OffsetReset::Latest) =
             (committed, offset, self.settings.offset_reset)
         {
@@ -485,16 +498,16 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         fx.send(member, Either::Right(GroupMessage::Fenced { token, partition }));
     }
 
-    /// Removes a member and rebalances its group. Called when the member's session times out or the member exceeds the
-    /// maximum poll interval.
+    /// Removes a member and rebalances its group. Called when the member's session times out or the
+    /// member exceeds the maximum poll interval.
     fn on_leave(&mut self, member: NodeId, fx: &mut impl Effects<Self>) {
         let group_number = self.settings.groups.group_of(member);
         self.group(group_number).leave(member);
         self.rebalance(group_number, fx);
     }
 
-    /// Sends the records starting at `from` to the partition's owner in `group`. If there are none, the fetch stays
-    /// pending until a record is appended.
+    /// Sends the records starting at `from` to the partition's owner in `group`. If there are none,
+    /// the fetch stays pending until a record is appended.
     fn serve_fetch(&mut self, group: u8, from: PartitionOffset, fx: &mut impl Effects<Self>) {
         let stored_partition = self.store.partition(from.partition);
         // If retention has deleted the requested offset, apply the offset reset policy.
@@ -522,8 +535,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
     }
 
-    /// Handles an offset commit. The commit takes effect only if it comes from the partition's owner in the current
-    /// generation and continues from the last committed offset.
+    /// Handles an offset commit. The commit takes effect only if it comes from the partition's
+    /// owner in the current generation and continues from the last committed offset.
     fn on_commit(
         &mut self,
         member: NodeId,
@@ -542,8 +555,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
         let committed = self.store.committed_offset(group_number, from.partition);
         let committed_position = PartitionOffset { offset: committed, ..from };
-        // A commit may start after the committed offset in two cases: the skipped range has no retained records, or
-        // the offset reset policy chose the starting position.
+        // A commit may start after the committed offset in two cases: the skipped range has no
+        // retained records, or the offset reset policy chose the starting position.
         let started_from_reset = self.settings.offset_reset != OffsetReset::Earliest
             && self.store.resume_offset(group_number, from.partition).is_none();
         let is_contiguous =
@@ -632,7 +645,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
     }
 
-    /// Sends each member its assignment, and cancels the pending fetches that belong to the previous generation.
+    /// Sends each member its assignment, and cancels the pending fetches that belong to the
+    /// previous generation.
     fn send_assignments(&mut self, group_number: u8, fx: &mut impl Effects<Self>) {
         if self.settings.partition.is_none() {
             self.pending_fetches.retain(|(group, _), _| *group != group_number);
@@ -643,8 +657,9 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
     }
 
-    /// Sends a member its assigned partitions and their starting offsets. Sends `NoOffset` instead if any of those
-    /// partitions has no valid offset. A broker that leads only one partition sends no offsets.
+    /// Sends a member its assigned partitions and their starting offsets. Sends `NoOffset` instead
+    /// if any of those partitions has no valid offset. A broker that leads only one partition sends
+    /// no offsets.
     fn send_assignment(&self, group_number: u8, member: NodeId, fx: &mut impl Effects<Self>) {
         let group = &self.groups[&group_number];
         let generation = group.generation();
@@ -667,8 +682,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         fx.send(member, Either::Right(msg));
     }
 
-    /// Returns the starting offset for a group without a valid committed offset in `partition`. Returns `None` if the
-    /// policy is `OffsetReset::None` and no replay has set an offset.
+    /// Returns the starting offset for a group without a valid committed offset in `partition`.
+    /// Returns `None` if the policy is `OffsetReset::None` and no replay has set an offset.
     fn reset_offset(&self, group: u8, partition: u32, fx: &mut impl Effects<Self>) -> Option<u64> {
         let stored_partition = self.store.partition(partition);
         match (self.settings.offset_reset, self.store.replay_start(group, partition)) {

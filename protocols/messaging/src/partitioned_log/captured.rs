@@ -1,4 +1,5 @@
-//! Captures the effects of an inner protocol, so that the outer protocol can inspect, rewrite or defer them.
+//! Captures the effects of an inner protocol, so that the outer protocol can inspect, rewrite or
+//! defer them.
 
 use alloc::vec::Vec;
 

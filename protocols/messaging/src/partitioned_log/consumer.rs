@@ -6,9 +6,10 @@
 //!
 //! Fault model: crash-recovery. A restarted consumer resumes from the group's committed offsets.
 //!
-//! Limitations: if the consumer commits before processing, a crash loses records. If it commits after processing, a
-//! crash or a rebalance causes duplicates. Each record takes effect exactly once only if the offset and the results are
-//! written atomically. If every batch exceeds the maximum poll interval, the consumer makes no progress.
+//! Limitations: if the consumer commits before processing, a crash loses records. If it commits
+//! after processing, a crash or a rebalance causes duplicates. Each record takes effect exactly
+//! once only if the offset and the results are written atomically. If every batch exceeds the
+//! maximum poll interval, the consumer makes no progress.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
@@ -33,13 +34,14 @@ use crate::{
 
 /// The amount of data that an event carries.
 ///
-/// Source: Fowler 2017 ("What do you mean by event-driven?"): event-carried state transfer, and event notification.
+/// Source: Fowler 2017 ("What do you mean by event-driven?"): event-carried state transfer, and
+/// event notification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum EventStyle {
     /// Event-carried state transfer: the event contains everything that a consumer needs.
     Fat,
-    /// Event notification: the event only identifies the change, and the consumer fetches the details from the
-    /// producer.
+    /// Event notification: the event only identifies the change, and the consumer fetches the
+    /// details from the producer.
     Thin,
 }
 
@@ -48,19 +50,22 @@ pub enum EventStyle {
 pub struct LogConsumerSettings {
     /// Broker that hosts the log.
     pub broker: NodeId,
-    /// Whether each partition has its own leader. A poll then concerns either one partition or the group coordinator.
+    /// Whether each partition has its own leader. A poll then concerns either one partition or the
+    /// group coordinator.
     pub has_partition_leaders: bool,
     /// Assignment of consumers to groups.
     pub groups: ConsumerGroups,
-    /// When the consumer commits offsets: before processing, after processing, or atomically with the results.
+    /// When the consumer commits offsets: before processing, after processing, or atomically with
+    /// the results.
     pub commit_mode: CommitMode,
-    /// Whether to count records per key. With `CommitMode::WithResult`, the broker stores the counts. In the other
-    /// modes, they are stored on the consumer's disk.
+    /// Whether to count records per key. With `CommitMode::WithResult`, the broker stores the
+    /// counts. In the other modes, they are stored on the consumer's disk.
     pub count_by_key: bool,
-    /// Whether events are self-contained or the consumer must fetch their details from the producer.
+    /// Whether events are self-contained or the consumer must fetch their details from the
+    /// producer.
     pub events: EventStyle,
-    /// Handling of records with an unknown version. If `None`, the consumer understands all versions. A log has no
-    /// dead-letter queue, so `Fail` behaves like `Stop`.
+    /// Handling of records with an unknown version. If `None`, the consumer understands all
+    /// versions. A log has no dead-letter queue, so `Fail` behaves like `Stop`.
     pub unknown_version: Option<UnknownVersionPolicy>,
     /// Maximum number of records that the consumer buffers per partition (`max.poll.records`).
     pub max_poll_records: u32,
@@ -68,8 +73,8 @@ pub struct LogConsumerSettings {
     pub processing_time: Option<Sampler>,
     /// Interval between heartbeats and between retries of unanswered requests.
     pub heartbeat_interval: SimDuration,
-    /// Maximum processing time per batch (`max.poll.interval.ms`). A consumer that exceeds this limit leaves the group,
-    /// and rejoins after finishing the batch. `None` means unlimited.
+    /// Maximum processing time per batch (`max.poll.interval.ms`). A consumer that exceeds this
+    /// limit leaves the group, and rejoins after finishing the batch. `None` means unlimited.
     pub max_poll_interval: Option<SimDuration>,
     /// Rebalance protocol.
     pub rebalance: RebalanceProtocol,
@@ -103,7 +108,8 @@ pub struct LogConsumer<Q> {
     generation: Generation,
     /// Current batch of each assigned partition.
     partitions: BTreeMap<u32, Batch>,
-    /// Partitions whose batch is ready for processing. The consumer is processing the batch of the first partition.
+    /// Partitions whose batch is ready for processing. The consumer is processing the batch of the
+    /// first partition.
     work_queue: VecDeque<u32>,
     /// ID of the last thin event for which the consumer received the details.
     details_received: Option<MessageId>,
@@ -111,20 +117,23 @@ pub struct LogConsumer<Q> {
     counts: KeyCounts,
     /// Sequence number of the next `Produce` request.
     next_sequence: u32,
-    /// Whether the consumer has left its group because the current batch exceeded the maximum poll interval.
+    /// Whether the consumer has left its group because the current batch exceeded the maximum poll
+    /// interval.
     has_left: bool,
     /// Whether the consumer has stopped because of an unknown record version or a missing offset.
     has_stopped: bool,
     link: PhantomData<fn() -> Q>,
 }
 
-/// The partitions of a consumer, each with its starting offset if the coordinator stores that offset.
+/// The partitions of a consumer, each with its starting offset if the coordinator stores that
+/// offset.
 type Assignment = Vec<(u32, Option<u64>)>;
 
 /// The consumer's current batch in one partition.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Batch {
-    /// Generation that fetches and commits carry: the group's generation, or the partition leader's fencing token.
+    /// Generation that fetches and commits carry: the group's generation, or the partition leader's
+    /// fencing token.
     generation: Generation,
     /// Offset of the first record.
     offset: u64,
@@ -205,7 +214,8 @@ impl<Q: AtLeast<FairLoss>> Protocol for LogConsumer<Q> {
             Event::Boot(boot) => {
                 self.incarnation = boot.incarnation;
                 self.counts = boot.disk;
-                // The consumer may have crashed after it persisted a count but before it reported the count.
+                // The consumer may have crashed after it persisted a count but before it reported
+                // the count.
                 for count in self.counts.iter() {
                     fx.indicate(count.into_event(None));
                 }
@@ -236,7 +246,8 @@ impl<Q: AtLeast<FairLoss>> Protocol for LogConsumer<Q> {
         }
     }
 
-    /// Leaves the group, so that the broker reassigns the partitions without waiting for the session timeout.
+    /// Leaves the group, so that the broker reassigns the partitions without waiting for the
+    /// session timeout.
     fn leave(&mut self, fx: &mut impl Effects<Self>) {
         let generation = self.generation;
         fx.send(self.settings.broker, Either::Right(GroupMessage::Leave { generation }));
@@ -384,8 +395,8 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
         }
     }
 
-    /// Applies a cooperative rebalance. The consumer continues its batches in the partitions that it keeps, and commits
-    /// its progress in the revoked ones.
+    /// Applies a cooperative rebalance. The consumer continues its batches in the partitions that
+    /// it keeps, and commits its progress in the revoked ones.
     fn on_cooperative_assignment(
         &mut self,
         generation: Generation,
@@ -396,9 +407,11 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
         let mut old_batches = mem::take(&mut self.partitions);
         let keep_batch = |(partition, offset): (u32, Option<u64>)| {
             let batch = match (old_batches.remove(&partition), offset) {
-                // If another consumer has claimed the partition in the meantime, its leader fences this one.
+                // If another consumer has claimed the partition in the meantime, its leader fences
+                // this one.
                 (Some(batch), None) => batch,
-                // Discard the batch unless the group's offset matches the start or the end of the batch.
+                // Discard the batch unless the group's offset matches the start or the end of the
+                // batch.
                 (Some(batch), Some(offset))
                     if [batch.offset, batch.end_offset()].contains(&offset) =>
                 {
@@ -425,8 +438,8 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
         }
     }
 
-    /// Applies a new assignment. In an eager rebalance, the consumer discards all its batches and resumes from the
-    /// group's committed offsets.
+    /// Applies a new assignment. In an eager rebalance, the consumer discards all its batches and
+    /// resumes from the group's committed offsets.
     fn on_assignment(
         &mut self,
         generation: Generation,
@@ -437,8 +450,9 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
             return;
         }
         self.has_left = false;
-        // A broker restart or a replay can move the group's offsets back. Committing a batch that was fetched earlier
-        // could then skip records. A partition leader fences the consumer in these cases.
+        // A broker restart or a replay can move the group's offsets back. Committing a batch that
+        // was fetched earlier could then skip records. A partition leader fences the consumer in
+        // these cases.
         let keeps_offsets = self.settings.has_partition_leaders
             || generation.incarnation == self.generation.incarnation
                 && generation.rewinds == self.generation.rewinds;
@@ -490,8 +504,8 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
         let Some(batch) = self.partitions.get_mut(&from.partition) else {
             return;
         };
-        // Ignore duplicate responses. The records may start after the requested offset if retention or compaction has
-        // removed some.
+        // Ignore duplicate responses. The records may start after the requested offset if retention
+        // or compaction has removed some.
         if batch.state == BatchState::Polling && batch.offset <= from.offset {
             batch.offset = from.offset;
             batch.records = records;
@@ -524,8 +538,9 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
         fx.send(self.settings.broker, Either::Right(msg));
     }
 
-    /// Returns whether the consumer must write the output of `partition` to the next topic in a separate request. With
-    /// `CommitMode::WithResult`, the broker writes the output atomically with the offset.
+    /// Returns whether the consumer must write the output of `partition` to the next topic in a
+    /// separate request. With `CommitMode::WithResult`, the broker writes the output atomically
+    /// with the offset.
     fn produces_output(&self, partition: u32) -> bool {
         self.settings.commit_mode != CommitMode::WithResult
             && self.settings.groups.output_partition(partition).is_some()
@@ -602,7 +617,8 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
         }
     }
 
-    /// Removes the discarded batches from the work queue. Returns `true` if that includes the batch being processed.
+    /// Removes the discarded batches from the work queue. Returns `true` if that includes the batch
+    /// being processed.
     fn prune_work_queue(&mut self) -> bool {
         let current_partition = self.work_queue.front().copied();
         let is_processing = |batch: &Batch| batch.state == BatchState::Processing;
@@ -618,8 +634,8 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
         self.process(fx);
     }
 
-    /// Restarts the maximum poll interval for the first batch in the work queue, or cancels the timer if the queue is
-    /// empty.
+    /// Restarts the maximum poll interval for the first batch in the work queue, or cancels the
+    /// timer if the queue is empty.
     fn reset_poll_timer(&self, fx: &mut impl Effects<Self>) {
         match self.settings.max_poll_interval {
             Some(limit) if !self.work_queue.is_empty() => {
@@ -630,7 +646,8 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
         }
     }
 
-    /// Leaves the group after the maximum poll interval has elapsed. The consumer keeps processing its current batch.
+    /// Leaves the group after the maximum poll interval has elapsed. The consumer keeps processing
+    /// its current batch.
     fn on_poll_timeout(&mut self, fx: &mut impl Effects<Self>) {
         fx.mark("poll_overdue");
         self.has_left = true;
@@ -639,15 +656,17 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
         fx.send(self.settings.broker, msg);
     }
 
-    /// Rejoins the group after finishing a batch that exceeded the maximum poll interval. The consumer's partitions
-    /// have already been reassigned, so the broker rejects the batch's commit.
+    /// Rejoins the group after finishing a batch that exceeded the maximum poll interval. The
+    /// consumer's partitions have already been reassigned, so the broker rejects the batch's
+    /// commit.
     fn rejoin(&mut self, partition: u32, fx: &mut impl Effects<Self>) {
         if self.produces_output(partition) {
             self.produce(partition, fx);
         }
         if self.commits_without_output(partition) {
             match self.settings.has_partition_leaders {
-                // The partition leader has not received the `Leave` message, so the consumer rejects its own commit.
+                // The partition leader has not received the `Leave` message, so the consumer
+                // rejects its own commit.
                 true => fx.mark("commit_rejected"),
                 false => self.commit(partition, fx),
             }
@@ -655,12 +674,14 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
         self.has_left = false;
         self.partitions.clear();
         self.work_queue.clear();
-        // Reset the generation so that the broker sends an assignment even if the `Leave` message was lost.
+        // Reset the generation so that the broker sends an assignment even if the `Leave` message
+        // was lost.
         self.generation = Generation::default();
         self.poll(&[], fx);
     }
 
-    /// Processes the batches in the work queue until the consumer must wait for a timer or for the details of an event.
+    /// Processes the batches in the work queue until the consumer must wait for a timer or for the
+    /// details of an event.
     fn process(&mut self, fx: &mut impl Effects<Self>) {
         while !self.has_stopped
             && let Some(partition) = self.work_queue.front().copied()
@@ -702,8 +723,8 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
         }
     }
 
-    /// Finishes processing the current record. With `CommitMode::WithResult`, the record takes effect later, when the
-    /// broker writes the commit.
+    /// Finishes processing the current record. With `CommitMode::WithResult`, the record takes
+    /// effect later, when the broker writes the commit.
     fn finish_record(&mut self, fx: &mut impl Effects<Self>) {
         let Some(partition) = self.work_queue.front().copied() else {
             return;
@@ -740,7 +761,8 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
         }
     }
 
-    /// Returns the policy for a record with this version, or `None` if the consumer supports the version.
+    /// Returns the policy for a record with this version, or `None` if the consumer supports the
+    /// version.
     fn version_policy(&self, version: u32) -> Option<UnknownVersionPolicy> {
         // Each restart upgrades the consumer to the next release.
         let release = self.incarnation + 1;

@@ -1,7 +1,8 @@
 //! A stream aggregation that counts the processed records per key.
 //!
-//! Source: Wang et al. 2021 ("Consistency and completeness: rethinking distributed stream processing in Apache Kafka").
-//! The counts are correct only if they are updated atomically with the committed offset.
+//! Source: Wang et al. 2021 ("Consistency and completeness: rethinking distributed stream
+//! processing in Apache Kafka"). The counts are correct only if they are updated atomically with
+//! the committed offset.
 
 use alloc::collections::BTreeMap;
 use core::fmt;
@@ -39,7 +40,8 @@ impl fmt::Display for KeyCount {
 }
 
 impl KeyCount {
-    /// Returns the event that reports this count. `partition` is the partition whose leader stores the count, if any.
+    /// Returns the event that reports this count. `partition` is the partition whose leader stores
+    /// the count, if any.
     pub(super) fn into_event(self, partition: Option<u32>) -> MessageEvent {
         let KeyCount { key, count, group } = self;
         MessageEvent::Counted { key, count, group, partition }
@@ -65,8 +67,8 @@ impl KeyCounts {
         })
     }
 
-    /// Returns the counts that result from incrementing each key in `keys` for `group`. The result contains only those
-    /// keys, and `self` is not modified.
+    /// Returns the counts that result from incrementing each key in `keys` for `group`. The result
+    /// contains only those keys, and `self` is not modified.
     #[must_use]
     pub fn incremented<'a>(
         &self,

@@ -1,7 +1,8 @@
 //! Partition ownership at a leader that cannot consult the group coordinator.
 //!
-//! Source: fencing tokens (Kleppmann 2017, chapter 8). A consumer claims each partition that the coordinator assigns to
-//! it. The claim from the latest generation wins, and invalidates the token of the previous owner.
+//! Source: fencing tokens (Kleppmann 2017, chapter 8). A consumer claims each partition that the
+//! coordinator assigns to it. The claim from the latest generation wins, and invalidates the token
+//! of the previous owner.
 
 use alloc::collections::BTreeMap;
 
@@ -33,8 +34,9 @@ impl Claims {
         }
     }
 
-    /// Makes `member` the owner and returns its token, unless there is a claim from a later generation. A repeated claim
-    /// gets the same token if that token is greater than `previous_token`.
+    /// Makes `member` the owner and returns its token, unless there is a claim from a later
+    /// generation. A repeated claim gets the same token if that token is greater than
+    /// `previous_token`.
     pub(super) fn claim(
         &mut self,
         group: u8,

@@ -38,11 +38,13 @@ impl fmt::Display for Generation {
 pub struct ConsumerGroups {
     /// Number of groups, at least 1.
     pub count: u8,
-    /// The first consumer. Consumers are assigned to groups in round-robin order, starting with this node.
+    /// The first consumer. Consumers are assigned to groups in round-robin order, starting with
+    /// this node.
     pub first_consumer: NodeId,
     /// Number of partitions per topic, at least 1.
     pub partitions: u32,
-    /// Whether each group reads its own topic, which the previous group writes. Otherwise, there is only one topic.
+    /// Whether each group reads its own topic, which the previous group writes. Otherwise, there is
+    /// only one topic.
     ///
     /// Partitions are numbered consecutively across the topics.
     pub is_pipeline: bool,
@@ -69,7 +71,8 @@ impl ConsumerGroups {
         self.numbers().filter(move |group| self.input_partitions(*group).contains(&partition))
     }
 
-    /// Returns the partition to which the reader of `partition` writes its output, or `None` if there is no next topic.
+    /// Returns the partition to which the reader of `partition` writes its output, or `None` if
+    /// there is no next topic.
     pub(super) fn output_partition(self, partition: u32) -> Option<u32> {
         let output = partition.checked_add(self.partitions)?;
         self.readers(output).next().map(|_| output)
@@ -92,7 +95,8 @@ pub enum RebalanceProtocol {
     /// All members abandon their current work and receive a new assignment.
     #[default]
     Eager,
-    /// Only the partitions needed to balance the group move, and each moves only after its owner has released it.
+    /// Only the partitions needed to balance the group move, and each moves only after its owner
+    /// has released it.
     Cooperative,
 }
 
@@ -147,7 +151,8 @@ impl GroupState {
             .is_some_and(|(_, joined)| (*joined..=self.generation).contains(&generation))
     }
 
-    /// Adds a member. If the node or its incarnation is new, starts a new generation and returns `true`.
+    /// Adds a member. If the node or its incarnation is new, starts a new generation and returns
+    /// `true`.
     pub(super) fn join(&mut self, node: NodeId, incarnation: u32) -> bool {
         let is_new = self.members.get(&node).is_none_or(|(known, _)| *known != incarnation);
         if is_new {
@@ -168,7 +173,8 @@ impl GroupState {
         self.generation.number += 1;
     }
 
-    /// Starts a generation in which members must discard their positions, because the offsets were rewound.
+    /// Starts a generation in which members must discard their positions, because the offsets were
+    /// rewound.
     pub(super) fn rewind(&mut self) {
         self.generation.rewinds += 1;
         self.bump_generation();
@@ -210,8 +216,8 @@ impl GroupState {
         }
     }
 
-    /// Returns the target number of partitions for each member. If the partitions do not divide evenly, the members
-    /// that currently own the most partitions each get one more.
+    /// Returns the target number of partitions for each member. If the partitions do not divide
+    /// evenly, the members that currently own the most partitions each get one more.
     fn quotas(&self, partitions: u32) -> BTreeMap<NodeId, u32> {
         let mut members: Vec<NodeId> = self.members().collect();
         let owned_count =
@@ -223,8 +229,8 @@ impl GroupState {
         members.map(|(node, extra)| (node, partitions / count + extra)).collect()
     }
 
-    /// Transfers the partitions revoked from `member` to their next owners, after the member has acknowledged the
-    /// current generation. Returns `true` if any partition moved.
+    /// Transfers the partitions revoked from `member` to their next owners, after the member has
+    /// acknowledged the current generation. Returns `true` if any partition moved.
     pub(super) fn complete_revocation(&mut self, member: NodeId) -> bool {
         let mut moved_any = false;
         for owner in self.owners.values_mut() {

@@ -1,7 +1,7 @@
 //! The single-node broker, hosted by the leader of a replication protocol.
 //!
-//! The host replicates the broker's disk writes. The broker's messages and indications become visible only after the
-//! writes that precede them have committed.
+//! The host replicates the broker's disk writes. The broker's messages and indications become
+//! visible only after the writes that precede them have committed.
 
 use core::convert::identity;
 
@@ -43,15 +43,16 @@ pub(super) struct HostedBroker<Q: AtLeast<FairLoss>> {
 }
 
 impl<Q: AtLeast<FairLoss>> HostedBroker<Q> {
-    /// Creates a broker that has not booted. It releases no output until `required` writes have committed.
+    /// Creates a broker that has not booted. It releases no output until `required` writes have
+    /// committed.
     pub(super) fn new(settings: BrokerSettings, confirms: Confirms, required: u64) -> Self {
         HostedBroker { broker: Broker::new(settings), confirms, required, outputs: Withheld::new() }
     }
 
     /// Passes an event to the broker and withholds its outputs until [`Self::release`].
     ///
-    /// Calls `replicate` with each write and the number of writes that outputs currently wait for. `replicate` returns
-    /// the number of writes that later outputs must wait for.
+    /// Calls `replicate` with each write and the number of writes that outputs currently wait for.
+    /// `replicate` returns the number of writes that later outputs must wait for.
     pub(super) fn on<H: BrokerHost, F: Effects<H>>(
         &mut self,
         event: Event<Broker<Q>>,
@@ -81,7 +82,8 @@ impl<Q: AtLeast<FairLoss>> HostedBroker<Q> {
         self.outputs.retain(|output| !Self::is_confirm(output));
     }
 
-    /// Discards the withheld outputs and cancels the consumers' session timers. The next leader starts new sessions.
+    /// Discards the withheld outputs and cancels the consumers' session timers. The next leader
+    /// starts new sessions.
     pub(super) fn stop<H: BrokerHost>(self, fx: &mut impl Effects<H>) {
         for member in self.broker.members() {
             fx.disarm(H::wrap_timer(SessionTimer(member)));
@@ -90,8 +92,8 @@ impl<Q: AtLeast<FairLoss>> HostedBroker<Q> {
 
     fn must_withhold(&self, effect: &Effect<Broker<Q>>) -> bool {
         match effect {
-            // These events make no durability guarantee. If one were withheld and this leader crashed, the write could
-            // survive without the report.
+            // These events make no durability guarantee. If one were withheld and this leader
+            // crashed, the write could survive without the report.
             Effect::Indicate(
                 MessageEvent::Routed { .. }
                 | MessageEvent::ReplayReceived { .. }

@@ -42,11 +42,12 @@ type ClusterLink<N> = Link<Partitioned<Either<N, ClusterMessage>>, FairLoss>;
     offset_missing = "a consumer stopped because its group has no offset (`offset_reset: None`)"
 )]
 pub(super) struct LogSettings {
-    /// Number of consumer groups; consumers are assigned round-robin, and each group reads all records.
+    /// Number of consumer groups; consumers are assigned round-robin, and each group reads all
+    /// records.
     #[setting(default = 1, range = 1..=GROUPS_MAX)]
     groups: u8,
-    /// Whether the `groups` are the stages of a stream pipeline: each group writes its records to another topic, which
-    /// the next group reads.
+    /// Whether the `groups` are the stages of a stream pipeline: each group writes its records to
+    /// another topic, which the next group reads.
     #[setting(name = "pipeline", default = false)]
     is_pipeline: bool,
     /// Number of partitions per topic; each is assigned to one consumer per group.
@@ -61,26 +62,27 @@ pub(super) struct LogSettings {
     /// Durability of a message when the broker confirms it.
     #[setting(default = OnDisk, when = !has_replicas, otherwise = Durability::OnDisk)]
     durability: Durability,
-    /// Time at which a consumer commits its offset: before processing, after processing, or atomically with the result.
+    /// Time at which a consumer commits its offset: before processing, after processing, or
+    /// atomically with the result.
     #[setting(name = "commit", default = AfterProcessing, vary = [WithResult])]
     commit_mode: CommitMode,
-    /// Start position of a group without a valid offset: the earliest record, the end of the log, or none (its
-    /// consumers stop).
+    /// Start position of a group without a valid offset: the earliest record, the end of the log,
+    /// or none (its consumers stop).
     #[setting(default = Earliest)]
     offset_reset: OffsetReset,
-    /// Whether consumers count the records per key. The counts are stored on their local disks or, with `commit:
-    /// WithResult`, atomically with the offset.
+    /// Whether consumers count the records per key. The counts are stored on their local disks or,
+    /// with `commit: WithResult`, atomically with the offset.
     #[setting(name = "counts", default = false, vary = [true])]
     count_by_key: bool,
     /// Maximum number of records per fetch.
     #[setting(name = "batch", default = 10, range = 1..=MAX_COUNT, vary = [1, 2])]
     max_poll_records: u32,
-    /// Session timeout, after which a silent consumer loses its partitions; heartbeats are sent three times per
-    /// session.
+    /// Session timeout, after which a silent consumer loses its partitions; heartbeats are sent
+    /// three times per session.
     #[setting(name = "session", default = "9s", positive, vary = ["1s", "3s"])]
     session_timeout: SimDuration,
-    /// Maximum time to process one fetch before the consumer leaves its group (max.poll.interval.ms). Default:
-    /// unlimited.
+    /// Maximum time to process one fetch before the consumer leaves its group
+    /// (max.poll.interval.ms). Default: unlimited.
     #[setting(name = "poll_max", positive)]
     max_poll_interval: Option<SimDuration>,
     /// Rebalance protocol: revoke all partitions, or move only those that must move.
@@ -96,8 +98,8 @@ pub(super) struct LogSettings {
     #[setting(map = response_body(details_size, reader), when = !has_replicas)]
     #[setting(otherwise = MessageBody(0))]
     details_size: MessageBody,
-    /// Handling of a record with an unsupported version (`headers: ["version=2"]`): skip it, or stop until a restart
-    /// upgrades the consumer. Default: all versions are supported.
+    /// Handling of a record with an unsupported version (`headers: ["version=2"]`): skip it, or
+    /// stop until a restart upgrades the consumer. Default: all versions are supported.
     #[setting(name = "on_unknown_version", options = [Drop, Stop])]
     unknown_version: Option<UnknownVersionPolicy>,
     /// Processing time per record. Default: zero.
@@ -107,16 +109,18 @@ pub(super) struct LogSettings {
     #[setting(vary = [(time: "100ms", keep_unread: true), (compact: true)])]
     #[setting(forfeits = &["every_record_replayed"])]
     retention: Option<Retention>,
-    /// Maximum size of the log, or of each partition if the log is replicated; the broker rejects records that do not
-    /// fit. Default: unlimited.
+    /// Maximum size of the log, or of each partition if the log is replicated; the broker rejects
+    /// records that do not fit. Default: unlimited.
     #[setting(name = "disk", size)]
     max_bytes: Option<u64>,
-    /// Maximum number of unconsumed records per partition; the broker rejects further records. Default: unlimited.
+    /// Maximum number of unconsumed records per partition; the broker rejects further records.
+    /// Default: unlimited.
     #[setting(name = "backlog", range = 1..=MAX_COUNT, vary = [1, 3])]
     max_lag: Option<u32>,
     #[setting(flatten)]
     producer: ProducerParameters,
-    /// Method for publishing the event of a state change: transactional outbox, or a dual write in either order.
+    /// Method for publishing the event of a state change: transactional outbox, or a dual write in
+    /// either order.
     #[setting(name = "publishing", default = Outbox, options = [Outbox, StateFirst, EventFirst])]
     strategy: PublishStrategy,
 }
@@ -156,7 +160,8 @@ impl LogSettings {
         }
     }
 
-    /// Returns the settings of a broker that leads `partition`, or all partitions. The consumers start at `first_consumer`.
+    /// Returns the settings of a broker that leads `partition`, or all partitions. The consumers
+    /// start at `first_consumer`.
     pub(super) fn broker(&self, partition: Option<u32>, first_consumer: NodeId) -> BrokerSettings {
         BrokerSettings {
             partition,
@@ -199,7 +204,8 @@ impl LogSettings {
         self.producer.settings(self.strategy, self.details_size)
     }
 
-    /// Returns the layers of a producer of a replicated log. The nodes `0..controllers` announce the partition leaders.
+    /// Returns the layers of a producer of a replicated log. The nodes `0..controllers` announce
+    /// the partition leaders.
     pub(super) fn routed_producer<N: Payload>(
         &self,
         await_confirms: bool,
@@ -210,7 +216,8 @@ impl LogSettings {
             .over(LeaderRouter::new(controllers, self.partitions))
     }
 
-    /// Returns the layers of a consumer of a replicated log. The nodes `0..controllers` announce the partition leaders.
+    /// Returns the layers of a consumer of a replicated log. The nodes `0..controllers` announce
+    /// the partition leaders.
     pub(super) fn routed_consumer<N: Payload>(
         self,
         first_consumer: NodeId,
@@ -222,8 +229,9 @@ impl LogSettings {
         LogConsumer::new(settings).over(ConsumerLink(PhantomData)).over(router)
     }
 
-    /// Reports an invalid consumer group, and message options that only queues support. These options do not apply to a
-    /// log, which has no exchanges and delivers all records in append order.
+    /// Reports an invalid consumer group, and message options that only queues support. These
+    /// options do not apply to a log, which has no exchanges and delivers all records in append
+    /// order.
     pub(super) fn check(&self, operation: &dyn Reader, request: &Req<MessagingCluster<Messaging>>) {
         check_group(operation, request, self.groups);
         let Either::Left(MessagingRequest::Publish(publish) | MessagingRequest::Change(publish)) =

@@ -26,8 +26,9 @@ pub type Message = Either<ProducerMessage, GroupMessage>;
 
 /// A message between the broker and a member of a consumer group.
 ///
-/// If partitions have their own leaders, a `Poll` without positions is a heartbeat to the group coordinator, and fetches
-/// and commits carry the fencing token from `OffsetFetchResponse` as their generation.
+/// If partitions have their own leaders, a `Poll` without positions is a heartbeat to the group
+/// coordinator, and fetches and commits carry the fencing token from `OffsetFetchResponse` as their
+/// generation.
 #[payload]
 pub enum GroupMessage {
     /// Consumer to broker: a heartbeat that also fetches records.
@@ -57,7 +58,8 @@ pub enum GroupMessage {
     },
     /// Consumer to broker: commits a range of offsets.
     Commit {
-        /// The consumer's generation. In a later generation, another consumer may own the partition.
+        /// The consumer's generation. In a later generation, another consumer may own the
+        /// partition.
         generation: Generation,
         /// Start of the range.
         from: PartitionOffset,
@@ -71,7 +73,8 @@ pub enum GroupMessage {
         /// Committed position (exclusive).
         end: PartitionOffset,
     },
-    /// Broker to consumer: the group has no valid offset in an assigned partition, and no reset policy is configured.
+    /// Broker to consumer: the group has no valid offset in an assigned partition, and no reset
+    /// policy is configured.
     NoOffset {
         /// Current generation.
         generation: Generation,
@@ -83,7 +86,8 @@ pub enum GroupMessage {
         /// The consumer's generation.
         generation: Generation,
     },
-    /// Group coordinator to consumer: a partition assignment without offsets, which only the partition leaders store.
+    /// Group coordinator to consumer: a partition assignment without offsets, which only the
+    /// partition leaders store.
     SyncGroup {
         /// Generation of the assignment.
         generation: Generation,
@@ -129,8 +133,8 @@ pub enum GroupMessage {
 }
 
 impl GroupMessage {
-    /// Returns the partition whose leader handles this request from a consumer. The leader of partition 0 is the group
-    /// coordinator.
+    /// Returns the partition whose leader handles this request from a consumer. The leader of
+    /// partition 0 is the group coordinator.
     pub(super) fn destination(&self) -> u32 {
         match self {
             GroupMessage::Poll { fetch_positions, .. } => {

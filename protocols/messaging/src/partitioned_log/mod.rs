@@ -1,15 +1,16 @@
-//! A Kafka-style partitioned log. Producers append records, and consumer groups read them. Within a group, each
-//! partition is assigned to one consumer.
+//! A Kafka-style partitioned log. Producers append records, and consumer groups read them. Within a
+//! group, each partition is assigned to one consumer.
 //!
-//! Source: Kreps, Narkhede and Rao 2011 ("Kafka: a distributed messaging system for log processing"); Kleppmann 2017,
-//! chapter 11. Reading a record does not remove it. Instead, each group has a committed offset in each partition.
-//! Records are ordered within a partition.
+//! Source: Kreps, Narkhede and Rao 2011 ("Kafka: a distributed messaging system for log
+//! processing"); Kleppmann 2017, chapter 11. Reading a record does not remove it. Instead, each
+//! group has a committed offset in each partition. Records are ordered within a partition.
 //!
-//! Without failures, a single record costs 6 messages: `Publish`, `Confirm`, `Poll`, `Records`, `Commit` and
-//! `Committed`. Records in the same batch share the last four.
+//! Without failures, a single record costs 6 messages: `Publish`, `Confirm`, `Poll`, `Records`,
+//! `Commit` and `Committed`. Records in the same batch share the last four.
 //!
-//! In the replicated logs, each partition has its own leader. A broker node runs one [`Broker`] for each partition that
-//! it leads, and the leader of partition 0 also coordinates the consumer groups.
+//! In the replicated logs, each partition has its own leader. A broker node runs one [`Broker`] for
+//! each partition that it leads, and the leader of partition 0 also coordinates the consumer
+//! groups.
 
 mod broker;
 mod captured;

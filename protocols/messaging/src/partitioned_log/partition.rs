@@ -1,4 +1,5 @@
-//! One partition of the log. A record keeps its offset when other records are deleted or compacted away.
+//! One partition of the log. A record keeps its offset when other records are deleted or compacted
+//! away.
 
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
@@ -81,8 +82,8 @@ impl Partition {
         records.map(|stored| (stored.offset, &stored.record))
     }
 
-    /// Returns up to `limit` records with consecutive offsets, starting at or after `from`. Also returns the offset of
-    /// the first record.
+    /// Returns up to `limit` records with consecutive offsets, starting at or after `from`. Also
+    /// returns the offset of the first record.
     #[must_use]
     pub fn fetch(&self, from: u64, limit: u32) -> (u64, Vec<LogRecord>) {
         let records = self.records.range(self.index_of(from)..);
@@ -93,8 +94,8 @@ impl Partition {
         (first_offset, contiguous.map(|(stored, _)| stored.record.clone()).collect())
     }
 
-    /// Returns the offset below which retention deletes records. Retention deletes all records appended before
-    /// `cutoff`, and then the oldest records until the partition fits in `bytes`.
+    /// Returns the offset below which retention deletes records. Retention deletes all records
+    /// appended before `cutoff`, and then the oldest records until the partition fits in `bytes`.
     #[must_use]
     pub fn retention_offset(&self, cutoff: Option<LocalTime>, bytes: Option<u64>) -> u64 {
         let mut remaining = self.bytes;
@@ -115,8 +116,8 @@ impl Partition {
         record_count > 2 * compacted_count
     }
 
-    /// Returns the records that compaction up to `end` would remove, with their offsets. A record is superseded if a
-    /// later record before `end` has the same key.
+    /// Returns the records that compaction up to `end` would remove, with their offsets. A record
+    /// is superseded if a later record before `end` has the same key.
     pub fn superseded_records(&self, end: u64) -> impl Iterator<Item = (u64, &LogRecord)> {
         let mut later_keys = BTreeSet::new();
         let before = self.records.range(..self.index_of(end)).rev();

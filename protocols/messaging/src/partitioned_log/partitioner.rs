@@ -1,4 +1,5 @@
-//! The assignment of records to partitions, and a producer that sends each record to the leader of its partition.
+//! The assignment of records to partitions, and a producer that sends each record to the leader of
+//! its partition.
 //!
 //! Source: Kafka's producer, which batches records per partition.
 
@@ -23,7 +24,8 @@ pub enum Partitioner {
 }
 
 impl Partitioner {
-    /// Returns the partition for a record. `sequence` is the number of earlier records in all partitions.
+    /// Returns the partition for a record. `sequence` is the number of earlier records in all
+    /// partitions.
     pub(super) fn partition(self, key: &Text, sequence: u64, partitions: u32) -> u32 {
         let partition = match self {
             Partitioner::ByKey => hash(key.as_str()),
@@ -42,14 +44,15 @@ fn hash(key: &str) -> u64 {
 
 type Producers<Q> = PerPartition<Producer<GroupMessage, Q>>;
 
-/// A producer with separate batches, in-flight limits and outboxes for each partition, so that an unavailable partition
-/// does not block the others. A replay goes to every partition.
+/// A producer with separate batches, in-flight limits and outboxes for each partition, so that an
+/// unavailable partition does not block the others. A replay goes to every partition.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct PartitionedProducer<Q> {
     producers: Producers<Q>,
     partitioner: Partitioner,
     partitions: u32,
-    /// Sequence number of the next request. All partitions share it, so that message IDs are unique.
+    /// Sequence number of the next request. All partitions share it, so that message IDs are
+    /// unique.
     next_sequence: u32,
 }
 

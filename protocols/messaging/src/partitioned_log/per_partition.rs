@@ -1,7 +1,9 @@
-//! Runs one instance of a protocol for each partition, so that each partition is replicated and fails over separately.
+//! Runs one instance of a protocol for each partition, so that each partition is replicated and
+//! fails over separately.
 //!
-//! Source: Kafka's partition replicas and Redpanda's Raft group per partition. Both systems combine the heartbeats of
-//! all partitions between two brokers into one message. Here, each partition sends its own.
+//! Source: Kafka's partition replicas and Redpanda's Raft group per partition. Both systems combine
+//! the heartbeats of all partitions between two brokers into one message. Here, each partition
+//! sends its own.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -38,7 +40,8 @@ impl<D: Disk> Disk for PartitionDisks<D> {
     }
 }
 
-/// Independent instances of `P`, one per partition, that share a link and a disk. Every instance receives each request.
+/// Independent instances of `P`, one per partition, that share a link and a disk. Every instance
+/// receives each request.
 ///
 /// The invariants of `P` are not checked, because they assume one instance per node.
 ///
@@ -126,10 +129,12 @@ where
     }
 }
 
-/// Returns the brokers `0..brokers` in the order in which they are preferred as the leader of `partition`.
+/// Returns the brokers `0..brokers` in the order in which they are preferred as the leader of
+/// `partition`.
 ///
-/// As in Kafka's replica assignment, the first choices rotate over the brokers, and partitions with the same first
-/// choice have different second choices. The partitions of a failed broker therefore move to several brokers.
+/// As in Kafka's replica assignment, the first choices rotate over the brokers, and partitions with
+/// the same first choice have different second choices. The partitions of a failed broker therefore
+/// move to several brokers.
 pub(super) fn preferred_leaders(partition: u32, brokers: u32) -> impl Iterator<Item = u32> {
     let first = partition % brokers;
     let shift = partition / brokers;

@@ -15,7 +15,8 @@ use crate::{Messaging, MessagingCluster, Producer};
 #[settings(validate = Self::validate)]
 #[marks(..LogSettings::MARKS)]
 pub struct PartitionedLogSettings {
-    /// Number of consumers, starting at node 1. Node 0 is the broker, and the remaining nodes are producers.
+    /// Number of consumers, starting at node 1. Node 0 is the broker, and the remaining nodes are
+    /// producers.
     #[setting(default = 1, range = 1..=MAX_COUNT, map = fit_consumers(consumers, reader))]
     consumers: u32,
     #[setting(flatten)]

@@ -1,20 +1,21 @@
 //! One partition of a log, whose brokers replicate every change through consensus.
 //!
-//! Source: Schneider 1990 (state machine approach); Redpanda and RabbitMQ's quorum queues, which are built on Raft.
-//! Requires a [replicated log](consensus::replicated_log) and fair-loss links.
+//! Source: Schneider 1990 (state machine approach); Redpanda and RabbitMQ's quorum queues, which
+//! are built on Raft. Requires a [replicated log](consensus::replicated_log) and fair-loss links.
 //!
-//! Cost: one replicated log entry per write, plus the cost of the [single-node broker](super::Broker).
+//! Cost: one replicated log entry per write, plus the cost of the [single-node
+//! broker](super::Broker).
 //!
-//! Fault model: the same as the replicated log's. A broker persists nothing itself and rebuilds its state from the
-//! replicated log after a restart.
+//! Fault model: the same as the replicated log's. A broker persists nothing itself and rebuilds its
+//! state from the replicated log after a restart.
 //!
-//! The leader of the replicated log runs the single-node broker. The leader appends each of the broker's disk writes to
-//! the replicated log, tagged with the leader's term and a sequence number. The effects of a write become visible only
-//! after the entry commits.
+//! The leader of the replicated log runs the single-node broker. The leader appends each of the
+//! broker's disk writes to the replicated log, tagged with the leader's term and a sequence number.
+//! The effects of a write become visible only after the entry commits.
 //!
-//! A new leader first appends a `LeaderChange` entry. Brokers apply only the changes from the term of the latest
-//! `LeaderChange` entry, in order and exactly once. They ignore all other entries, which is safe because the effects of
-//! those entries were never visible.
+//! A new leader first appends a `LeaderChange` entry. Brokers apply only the changes from the term
+//! of the latest `LeaderChange` entry, in order and exactly once. They ignore all other entries,
+//! which is safe because the effects of those entries were never visible.
 
 use consensus::replicated_log::{LogIndication, LogRequest, ReplicatedLog};
 use kernel::prelude::*;
@@ -196,8 +197,9 @@ impl<Q: AtLeast<FairLoss>> QuorumBroker<Q> {
         }
     }
 
-    /// Starts serving as the broker after this leader's `LeaderChange` entry has committed. The committed state is then
-    /// complete, because brokers ignore any entry from an earlier term that follows the `LeaderChange`.
+    /// Starts serving as the broker after this leader's `LeaderChange` entry has committed. The
+    /// committed state is then complete, because brokers ignore any entry from an earlier term that
+    /// follows the `LeaderChange`.
     fn become_leader(&mut self, fx: &mut impl Effects<Self>) {
         let settings = self.settings.clone();
         self.broker = Some(HostedBroker::new(settings, Confirms::AfterCommit, 0));
@@ -235,12 +237,14 @@ impl<Q: AtLeast<FairLoss>> QuorumBroker<Q> {
         }
     }
 
-    /// Passes an event to the broker, if this node is serving, and appends the broker's writes to the replicated log.
+    /// Passes an event to the broker, if this node is serving, and appends the broker's writes to
+    /// the replicated log.
     fn run_broker(&mut self, event: Event<Broker<Q>>, fx: &mut impl Effects<Self>) {
         let Some(broker) = &mut self.broker else {
             return;
         };
-        // Outputs wait for every write of this term, so that count is also the next sequence number.
+        // Outputs wait for every write of this term, so that count is also the next sequence
+        // number.
         broker.on(event, fx, |change, sequence_number, fx| {
             let command =
                 QuorumCommand::Write { term: self.committed.term, sequence_number, change };

@@ -1,8 +1,9 @@
 //! Time-based retention, size-based retention and log compaction.
 //!
-//! Source: Kafka's `retention.ms`, `retention.bytes` and `cleanup.policy=compact`. There are no segments, so a record
-//! is removed as soon as it is eligible. Compaction skips records that some group has not consumed, so that no group
-//! misses an update. Retention deletes such records unless `keep_unconsumed` is set.
+//! Source: Kafka's `retention.ms`, `retention.bytes` and `cleanup.policy=compact`. There are no
+//! segments, so a record is removed as soon as it is eligible. Compaction skips records that some
+//! group has not consumed, so that no group misses an update. Retention deletes such records unless
+//! `keep_unconsumed` is set.
 
 use alloc::vec::Vec;
 
@@ -24,7 +25,8 @@ pub struct Retention {
     pub max_bytes: Option<u64>,
     /// Whether unconsumed records are exempt from deletion.
     ///
-    /// Such records stay until every group has consumed them, even if they exceed `max_age` or `max_bytes`.
+    /// Such records stay until every group has consumed them, even if they exceed `max_age` or
+    /// `max_bytes`.
     #[setting(name = "keep_unread", default = false)]
     pub keep_unconsumed: bool,
     /// Whether to keep only the last consumed record of each key (log compaction).
@@ -37,8 +39,9 @@ impl Retention {
         self.max_age.is_some() || self.max_bytes.is_some() || self.compact
     }
 
-    /// Returns the changes that delete the records beyond the retention limits and compact the partitions that need it.
-    /// Reports the affected records as removed, so the caller must write the changes.
+    /// Returns the changes that delete the records beyond the retention limits and compact the
+    /// partitions that need it. Reports the affected records as removed, so the caller must write
+    /// the changes.
     pub(super) fn clean<P: Protocol<Offers = IndicationOnly<Messaging>>>(
         &self,
         store: &LogStore,
@@ -74,7 +77,8 @@ impl Retention {
                 changes.push(LogChange::Compacted(position(committed)));
             }
         }
-        // Report the removals before the write. A crash can then cause a duplicate report, but never a missing one.
+        // Report the removals before the write. A crash can then cause a duplicate report, but
+        // never a missing one.
         for (LogRecord { id, .. }, reason) in removed {
             let failures = 0;
             fx.indicate(MessageEvent::Removed { id, reason, failures });

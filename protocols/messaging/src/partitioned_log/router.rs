@@ -1,4 +1,5 @@
-//! Leader discovery for producers and consumers: routes each message to the current leader of its partition.
+//! Leader discovery for producers and consumers: routes each message to the current leader of its
+//! partition.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -12,12 +13,12 @@ use super::message::Message;
 use super::per_partition::Partitioned;
 use crate::common::BROKER;
 
-/// Maximum number of messages buffered per partition until its first leader is known. Further messages are dropped,
-/// and the client retransmits them.
+/// Maximum number of messages buffered per partition until its first leader is known. Further
+/// messages are dropped, and the client retransmits them.
 const MAX_BUFFERED: usize = 1_000;
 
-/// A link on which node 0 stands for the current leader of a message's partition. `N` is the type of the messages that
-/// only brokers exchange.
+/// A link on which node 0 stands for the current leader of a message's partition. `N` is the type
+/// of the messages that only brokers exchange.
 ///
 /// Marks `broker_message_rejected` for an unexpected message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -38,7 +39,8 @@ struct Route {
 }
 
 impl<N, Q> LeaderRouter<N, Q> {
-    /// Creates a router that queries the nodes `0..controllers` for the leaders of `partitions` partitions.
+    /// Creates a router that queries the nodes `0..controllers` for the leaders of `partitions`
+    /// partitions.
     #[must_use]
     pub fn new(controllers: u32, partitions: u32) -> Self {
         LeaderRouter {
@@ -127,7 +129,8 @@ impl<N: Payload, Q: AtLeast<FairLoss>> LeaderRouter<N, Q> {
     }
 }
 
-/// A stateless layer between a consumer and a [`LeaderRouter`] that addresses each request to a partition.
+/// A stateless layer between a consumer and a [`LeaderRouter`] that addresses each request to a
+/// partition.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ConsumerLink<Q>(pub(super) PhantomData<fn() -> Q>);
 

@@ -28,9 +28,10 @@ pub struct LogStore {
     now: LocalTime,
     /// Record counts per key, which are the processing results if `count_by_key` is set.
     counts: KeyCounts,
-    /// Records of the latest commit, with their offsets, by group and partition. They are saved before retention or
-    /// compaction removes them, so that a broker can report their results again after a failover. Each entry holds at
-    /// most one batch and does not count toward the size of the log.
+    /// Records of the latest commit, with their offsets, by group and partition. They are saved
+    /// before retention or compaction removes them, so that a broker can report their results again
+    /// after a failover. Each entry holds at most one batch and does not count toward the size of
+    /// the log.
     saved_results: BTreeMap<(u8, u32), Vec<(u64, LogRecord)>>,
     /// The transaction of the latest results, by group and partition.
     transactions: BTreeMap<(u8, u32), TransactionId>,
@@ -41,8 +42,8 @@ pub struct LogStore {
 pub enum LogChange {
     /// A record was appended to the given partition.
     Appended(u32, LogRecord),
-    /// An offset commit: the group, the start position and the end offset. With `CommitMode::WithResult`, the same
-    /// write contains the processing results.
+    /// An offset commit: the group, the start position and the end offset. With
+    /// `CommitMode::WithResult`, the same write contains the processing results.
     Committed(u8, PartitionOffset, u64),
     /// Committed offsets were rewound for a replay.
     Replayed {
@@ -108,7 +109,8 @@ impl LogChange {
 }
 
 impl LogStore {
-    /// Returns `true` if the message `id` was ever accepted. The broker uses this check to detect retransmissions.
+    /// Returns `true` if the message `id` was ever accepted. The broker uses this check to detect
+    /// retransmissions.
     #[must_use]
     pub fn has_accepted(&self, id: MessageId) -> bool {
         self.accepted_ids.contains_from(id.producer, id.seq)
@@ -126,8 +128,8 @@ impl LogStore {
         self.partitions.get(&number)
     }
 
-    /// Returns a group's committed offset in a partition. Returns the log start offset instead if the group has no
-    /// commit or its offset is below the log start.
+    /// Returns a group's committed offset in a partition. Returns the log start offset instead if
+    /// the group has no commit or its offset is below the log start.
     #[must_use]
     pub fn committed_offset(&self, group: u8, partition: u32) -> u64 {
         let start = self.partition(partition).map_or(0, Partition::start_offset);
@@ -135,8 +137,8 @@ impl LogStore {
         committed.unwrap_or(0).max(start)
     }
 
-    /// Returns the offset at which a group resumes in a partition. Returns `None` if the group has no committed offset
-    /// there or if the offset is below the log start offset.
+    /// Returns the offset at which a group resumes in a partition. Returns `None` if the group has
+    /// no committed offset there or if the offset is below the log start offset.
     #[must_use]
     pub fn resume_offset(&self, group: u8, partition: u32) -> Option<u64> {
         let start = self.partition(partition).map_or(0, Partition::start_offset);
@@ -144,8 +146,8 @@ impl LogStore {
         committed.filter(|offset| *offset >= start)
     }
 
-    /// Returns the starting offset that a replay set for a group without a committed offset. The result is at least the
-    /// log start offset.
+    /// Returns the starting offset that a replay set for a group without a committed offset. The
+    /// result is at least the log start offset.
     #[must_use]
     pub fn replay_start(&self, group: u8, partition: u32) -> Option<u64> {
         let start = self.partition(partition).map_or(0, Partition::start_offset);
@@ -161,7 +163,8 @@ impl LogStore {
         committed.min().unwrap_or(0)
     }
 
-    /// Returns the retained records from position `from` up to offset `end` (exclusive), with their positions.
+    /// Returns the retained records from position `from` up to offset `end` (exclusive), with their
+    /// positions.
     pub fn read(
         &self,
         from: PartitionOffset,
@@ -199,8 +202,8 @@ impl LogStore {
         }))
     }
 
-    /// Saves the records of each group's latest commit if they start before `removed_before`, because retention or
-    /// compaction may then remove some of them.
+    /// Saves the records of each group's latest commit if they start before `removed_before`,
+    /// because retention or compaction may then remove some of them.
     fn save_last_results(&mut self, removed_before: PartitionOffset) {
         for (group, from, end) in self.offsets.last_commits() {
             let key = (group, from.partition);
@@ -216,7 +219,8 @@ impl LogStore {
         }
     }
 
-    /// Returns the per-key counts, which the broker stores if results are committed with the offset.
+    /// Returns the per-key counts, which the broker stores if results are committed with the
+    /// offset.
     #[must_use]
     pub const fn counts(&self) -> &KeyCounts {
         &self.counts
@@ -234,7 +238,8 @@ impl LogStore {
         self.partitions.values().map(Partition::bytes).sum()
     }
 
-    /// Returns the consumer lag: the number of retained records that at least one group has not consumed.
+    /// Returns the consumer lag: the number of retained records that at least one group has not
+    /// consumed.
     #[must_use]
     pub fn lag(&self, groups: ConsumerGroups) -> u64 {
         let partitions = self.partitions.keys();
@@ -271,7 +276,8 @@ impl Disk for LogStore {
                     (*number, [partition.start_offset(), partition.end_offset()])
                 };
                 let bounds = self.partitions.iter().map(bounds).collect();
-                // The results of the last commits may not have been reported yet, and their records may never be replayed.
+                // The results of the last commits may not have been reported yet, and their records
+                // may never be replayed.
                 for partition in Vec::from_iter(self.partitions.keys().copied()) {
                     self.save_last_results(PartitionOffset { partition, offset: u64::MAX });
                 }

@@ -63,7 +63,8 @@ pub(super) fn settings(commit_mode: CommitMode, idempotent: bool) -> BrokerSetti
     }
 }
 
-/// Delivers `msg` to the broker and returns the messages that it sends to consumers, with their receivers.
+/// Delivers `msg` to the broker and returns the messages that it sends to consumers, with their
+/// receivers.
 fn receive(
     harness: &mut TestHarness<TestBroker>,
     from: NodeId,
@@ -198,7 +199,8 @@ fn every_group_reads_all_records() {
     assert_eq!(poll(&mut harness, 2, 0, &[]), [(2, expected(0))]);
 }
 
-/// Returns the partitions assigned to each of `members`, and checks that each member owns its partitions.
+/// Returns the partitions assigned to each of `members`, and checks that each member owns its
+/// partitions.
 fn assignments(group: &group::GroupState, members: [u32; 3]) -> [Vec<u32>; 3] {
     let assigned = members.map(|node| group.assignment(NodeId(node)).collect::<Vec<u32>>());
     for (node, partitions) in members.into_iter().zip(&assigned) {
@@ -226,8 +228,8 @@ fn cooperative_rebalance_moves_only_necessary_partitions() {
         group.join(NodeId(node), 0);
         group.assign_partitions(0..6);
     }
-    // The first member keeps three of its six partitions. It still owns the other three until it acknowledges the
-    // revocation.
+    // The first member keeps three of its six partitions. It still owns the other three until it
+    // acknowledges the revocation.
     assert_eq!(assignments(&group, [2, 4, 7]), [vec![0, 1, 2], vec![], vec![]]);
     assert_eq!(group.owner(5), Some(NodeId(2)));
     assert!(group.complete_revocation(NodeId(2)) && !group.complete_revocation(NodeId(2)));
@@ -244,7 +246,8 @@ fn cooperative_rebalance_moves_only_necessary_partitions() {
     assert_eq!(assignments(&group, [2, 4, 7]), after_leave);
 }
 
-/// Accepting the stale poll would cause two extra rebalances: one for the old incarnation and another for the new one.
+/// Accepting the stale poll would cause two extra rebalances: one for the old incarnation and
+/// another for the new one.
 #[test]
 fn poll_from_earlier_incarnation_is_ignored() {
     let mut harness = broker(CommitMode::AfterProcessing, true);
@@ -357,8 +360,8 @@ fn replay_can_target_a_single_group() {
     assert_eq!(receive(&mut harness, PRODUCER, replay), reassignment);
 }
 
-/// Delivers three records to a consumer that understands only version 1. The second record has version 2. Returns the
-/// number of records processed and the committed offset.
+/// Delivers three records to a consumer that understands only version 1. The second record has
+/// version 2. Returns the number of records processed and the committed offset.
 fn process_new_version(policy: UnknownVersionPolicy) -> (usize, Option<u64>) {
     let mut harness = booted(TestConsumer::new(LogConsumerSettings {
         unknown_version: Some(policy),
@@ -403,7 +406,8 @@ fn consumer_settings(commit_mode: CommitMode) -> LogConsumerSettings {
     }
 }
 
-/// Returns the order in which a consumer processes two records (`p`) and commits their offsets (`c`).
+/// Returns the order in which a consumer processes two records (`p`) and commits their offsets
+/// (`c`).
 fn effect_order(commit: CommitMode) -> Vec<char> {
     let mut harness = TestHarness::new(TestConsumer::new(LogConsumerSettings {
         processing_time: Delay::Fixed(SimDuration::from_millis(10)).sampler().ok(),
@@ -475,8 +479,8 @@ fn sent_messages(effects: Vec<Effect<TestConsumer>>) -> Vec<GroupMessage> {
     sent(&effects).filter_map(|(_, msg)| msg.right()).collect()
 }
 
-/// The consumer still commits the overdue batch, although its partitions have been reassigned and the broker will
-/// reject the commit.
+/// The consumer still commits the overdue batch, although its partitions have been reassigned and
+/// the broker will reject the commit.
 #[test]
 fn slow_consumer_leaves_and_rejoins() {
     let mut harness = TestHarness::new(TestConsumer::new(LogConsumerSettings {

@@ -13,13 +13,14 @@ use kernel::time::SimTime;
 use crate::MessageId;
 use crate::port::{MessageEvent, Messaging, RemovalReason};
 
-/// An observer that measures how quickly a broker accepts messages and how long it retains them. It stores the publish
-/// time of each message until the message is rejected or removed.
+/// An observer that measures how quickly a broker accepts messages and how long it retains them. It
+/// stores the publish time of each message until the message is rejected or removed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct AcceptanceMetrics {
     failures: FailurePattern,
     unconfirmed: Operations<MessageId>,
-    /// The publish time of each stored message. It is no open operation, because a broker may retain it forever.
+    /// The publish time of each stored message. It is no open operation, because a broker may
+    /// retain it forever.
     stored: BTreeMap<MessageId, SimTime>,
     retention_times: Operations<()>,
     confirmed: SeenSet<ProducerId>,

@@ -17,7 +17,8 @@ pub(super) enum DualWritePart {
     Change,
 }
 
-/// Checks that a state change and the event that announces it either both take effect or neither does.
+/// Checks that a state change and the event that announces it either both take effect or neither
+/// does.
 ///
 /// * `no_lost_event`: if a producer commits a state change, its event is eventually processed.
 /// * `no_ghost_event`: if an event is processed, its state change is eventually committed.

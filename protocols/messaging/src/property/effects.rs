@@ -1,5 +1,5 @@
-//! Distinguishes a new effect from a repeated report. A node that finds a result on disk cannot know whether that result was
-//! already reported, so each stored result has a key.
+//! Distinguishes a new effect from a repeated report. A node that finds a result on disk cannot
+//! know whether that result was already reported, so each stored result has a key.
 
 use alloc::collections::BTreeSet;
 
@@ -21,7 +21,8 @@ enum Storage {
 }
 
 impl ReportedEffects {
-    /// Records an event of `node`, and returns whether it is an effect that has not been reported before.
+    /// Records an event of `node`, and returns whether it is an effect that has not been reported
+    /// before.
     pub(super) fn insert(&mut self, node: NodeId, event: &MessageEvent) -> bool {
         match *event {
             MessageEvent::Processed { id, inbox_position, is_recovered, .. } => {

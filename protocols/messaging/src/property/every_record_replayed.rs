@@ -12,13 +12,16 @@ use crate::Replay;
 use crate::port::{MessageEvent, Messaging};
 use crate::{MessageId, ProducerId};
 
-/// Checks that a replay from offset 0 eventually processes every record that was accepted before the replay started.
+/// Checks that a replay from offset 0 eventually processes every record that was accepted before
+/// the replay started.
 ///
-/// Each consumer group to which the replay applies must process the record. Records that the log reports as removed are
-/// exempt, even if they are removed during the replay. Replays from other offsets are not checked.
+/// Each consumer group to which the replay applies must process the record. Records that the log
+/// reports as removed are exempt, even if they are removed during the replay. Replays from other
+/// offsets are not checked.
 ///
-/// A deposed leader can learn that its replay committed long after its successor served that replay. A record therefore
-/// counts if it was processed at any time after the leader received the replay.
+/// A deposed leader can learn that its replay committed long after its successor served that
+/// replay. A record therefore counts if it was processed at any time after the leader received the
+/// replay.
 pub(super) fn every_record_replayed() -> impl Checker<Messaging> {
     leads_to::<Messaging, MessageId, (), _>(
         "record",
@@ -83,9 +86,11 @@ struct Log {
     removed: SeenSet<ProducerId>,
     /// The consumer groups that read the log. Empty if there is only one group.
     groups: Vec<u8>,
-    /// The partition that the producer chose for each record, if partitions are replayed separately.
+    /// The partition that the producer chose for each record, if partitions are replayed
+    /// separately.
     partitions: BTreeMap<MessageId, u32>,
-    /// The records that have not been processed since a leader last received a replay, by leader and partition.
+    /// The records that have not been processed since a leader last received a replay, by leader
+    /// and partition.
     unread: BTreeMap<(NodeId, Option<u32>, Replay), BTreeSet<MessageId>>,
 }
 

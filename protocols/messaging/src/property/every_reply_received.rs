@@ -10,10 +10,11 @@ use kernel::property::{
 use crate::MessageId;
 use crate::port::{MessageEvent, Messaging};
 
-/// Checks that a producer eventually receives a reply to each of its requests and correlates it with the request.
+/// Checks that a producer eventually receives a reply to each of its requests and correlates it
+/// with the request.
 ///
-/// The property applies to producers that are correct at the end of the run, including those that crashed and
-/// recovered. A request that the broker rejects needs no reply.
+/// The property applies to producers that are correct at the end of the run, including those that
+/// crashed and recovered. A request that the broker rejects needs no reply.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct EveryReplyReceived {
     failures: FailurePattern,

@@ -14,18 +14,21 @@ use crate::port::{MessageEvent, Messaging, MessagingRequest};
 use crate::{MAX_QUEUES, MessageId};
 use kernel::property::FailurePattern;
 
-/// Checks that a stream processor that counts records by key eventually counts each record exactly once.
+/// Checks that a stream processor that counts records by key eventually counts each record exactly
+/// once.
 ///
-/// For each consumer group, the count of a key is the sum of the counts that the nodes report. The sum is exact if it
-/// is at least the number of accepted records and at most the number of published records. An inexact count must become
-/// exact within the time limit, which restarts with each accepted record of that key. A takeover
-/// (`MessageEvent::TookOver`) discards all earlier counts of its partition.
+/// For each consumer group, the count of a key is the sum of the counts that the nodes report. The
+/// sum is exact if it is at least the number of accepted records and at most the number of
+/// published records. An inexact count must become exact within the time limit, which restarts with
+/// each accepted record of that key. A takeover (`MessageEvent::TookOver`) discards all earlier
+/// counts of its partition.
 ///
 /// The property is not exercised if no node reports a count.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ExactCounts {
     failures: FailurePattern,
-    /// The highest epoch in which each node has led a partition. The partition `None` stands for a log with only one leader.
+    /// The highest epoch in which each node has led a partition. The partition `None` stands for a
+    /// log with only one leader.
     epochs: BTreeMap<Option<u32>, BTreeMap<NodeId, u32>>,
     reported: super::effects::ReportedEffects,
     /// The key of each producer's latest publish request.
@@ -45,8 +48,8 @@ pub struct ExactCounts {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Counts {
     accepted: u64,
-    /// The number of records that were published but not accepted. The log may contain even the rejected ones, because
-    /// the broker can reject one transmission of a record and store another.
+    /// The number of records that were published but not accepted. The log may contain even the
+    /// rejected ones, because the broker can reject one transmission of a record and store another.
     unconfirmed: u64,
     /// The latest count of each consumer group, partition and node.
     counted: BTreeMap<(u8, Option<u32>, NodeId), u64>,
@@ -66,7 +69,8 @@ impl Counts {
 }
 
 impl ExactCounts {
-    /// Returns whether another node has replaced `node` as the leader of `partition`, possibly without its knowledge.
+    /// Returns whether another node has replaced `node` as the leader of `partition`, possibly
+    /// without its knowledge.
     fn is_replaced(&self, node: NodeId, partition: Option<u32>) -> bool {
         self.epochs
             .get(&partition)

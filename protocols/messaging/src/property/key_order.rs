@@ -14,16 +14,18 @@ use kernel::text::Text;
 use crate::port::{MessageEvent, Messaging};
 use crate::{MessageId, ProducerId};
 
-/// Checks that messages with the same producer and key are processed in the order in which they were published.
+/// Checks that messages with the same producer and key are processed in the order in which they
+/// were published.
 ///
-/// The order spans all incarnations of a producer, and applies to each queue or consumer group separately. Only the
-/// first processing of a message counts, so a duplicate is never out of order.
+/// The order spans all incarnations of a producer, and applies to each queue or consumer group
+/// separately. Only the first processing of a message counts, so a duplicate is never out of order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct KeyOrder {
     failures: FailurePattern,
 
     processed: SeenSet<ProducerId>,
-    /// The last processed message for each producer, queue and key. Message IDs increase across incarnations.
+    /// The last processed message for each producer, queue and key. Message IDs increase across
+    /// incarnations.
     last: BTreeMap<(NodeId, u8, Text), (MessageId, Ignored<Moment>)>,
     count: u64,
 }

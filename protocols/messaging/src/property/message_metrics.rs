@@ -1,4 +1,5 @@
-//! Metrics for processed messages: end-to-end latency, throughput, delivery attempts and dead letters.
+//! Metrics for processed messages: end-to-end latency, throughput, delivery attempts and dead
+//! letters.
 
 use kernel::property::{
     CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Violation,
@@ -10,7 +11,8 @@ use crate::MessageId;
 use crate::port::{MessageEvent, Messaging, RemovalReason};
 use kernel::property::FailurePattern;
 
-/// An observer that measures message processing. It stores the publish time of each message in flight.
+/// An observer that measures message processing. It stores the publish time of each message in
+/// flight.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct MessageMetrics {
     failures: FailurePattern,
@@ -74,7 +76,8 @@ impl Property<Messaging> for MessageMetrics {
                     MessageEvent::Processed { attempt, .. } => *attempt,
                     _ => 1,
                 };
-                // Only the first processing ends the operation. Later ones are duplicates or replays.
+                // Only the first processing ends the operation. Later ones are duplicates or
+                // replays.
                 let is_first = self.published.end(
                     id,
                     moment,

@@ -1,13 +1,15 @@
 //! Messaging properties and their checkers.
 //!
-//! Checkers identify messages by their IDs. They ignore indications from Byzantine and excluded nodes.
+//! Checkers identify messages by their IDs. They ignore indications from Byzantine and excluded
+//! nodes.
 //!
-//! The checkers assume a well-formed history. A producer reports `Published` once, before any other event of that
-//! message except `Partitioned`, which directly precedes it. It reports `Announced` before the change is committed and
-//! before the change's event is processed. A rejected message is not accepted later.
+//! The checkers assume a well-formed history. A producer reports `Published` once, before any other
+//! event of that message except `Partitioned`, which directly precedes it. It reports `Announced`
+//! before the change is committed and before the change's event is processed. A rejected message is
+//! not accepted later.
 //!
-//! An obligation is canceled if the producer of the message becomes Byzantine. An obligation to replay a record is
-//! canceled if the broker that started the replay becomes Byzantine.
+//! An obligation is canceled if the producer of the message becomes Byzantine. An obligation to
+//! replay a record is canceled if the broker that started the replay becomes Byzantine.
 
 mod acceptance_metrics;
 mod dual_write;

@@ -14,17 +14,19 @@ use kernel::property::FailurePattern;
 
 /// Checks that each message is processed at most once per queue or consumer group.
 ///
-/// After a replay, each earlier message in its range may be processed once more. A repeated report of a stored result is no
-/// new effect.
+/// After a replay, each earlier message in its range may be processed once more. A repeated report
+/// of a stored result is no new effect.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct NoDuplicateEffect {
     failures: FailurePattern,
-    /// For each message, the last moment at which it was processed and the number of times that it was processed.
+    /// For each message, the last moment at which it was processed and the number of times that it
+    /// was processed.
     processed: BTreeMap<MessageId, (Ignored<Moment>, usize)>,
     reported: ReportedEffects,
     /// The partition that the producer chose for each record, if any.
     partitions: BTreeMap<MessageId, u32>,
-    /// The replays that may have started, by request and partition, each with the number of its latest report.
+    /// The replays that may have started, by request and partition, each with the number of its
+    /// latest report.
     replays: BTreeMap<(MessageId, Option<u32>, Replay), u64>,
     replay_reports: u64,
     /// The value of `replay_reports` when each message was published, unless it was 0.

@@ -8,8 +8,8 @@ use kernel::property::{Checker, Description, Observation, always};
 use crate::port::{MessageEvent, Messaging};
 use crate::{MessageId, ProducerId};
 
-/// Checks that an event is processed only after the state change that the event announces has been committed. A
-/// consumer that receives the event can therefore read the change.
+/// Checks that an event is processed only after the state change that the event announces has been
+/// committed. A consumer that receives the event can therefore read the change.
 ///
 /// Events from Byzantine producers are ignored.
 pub(super) fn no_early_event() -> impl Checker<Messaging> {

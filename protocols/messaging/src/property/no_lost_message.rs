@@ -12,10 +12,11 @@ use kernel::property::{
 use crate::MessageId;
 use crate::port::{MessageEvent, Messaging, RemovalReason};
 
-/// Checks that every message that a producer reports as accepted is eventually processed, expired, dropped or
-/// dead-lettered, in each queue to which it was routed.
+/// Checks that every message that a producer reports as accepted is eventually processed, expired,
+/// dropped or dead-lettered, in each queue to which it was routed.
 ///
-/// The obligation survives a crash of the producer. Deleting or compacting a log record does not discharge it.
+/// The obligation survives a crash of the producer. Deleting or compacting a log record does not
+/// discharge it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct NoLostMessage {
     failures: FailurePattern,
@@ -25,17 +26,20 @@ pub struct NoLostMessage {
     completed: u64,
 }
 
-/// The reports about one message. They only grow, so a repeated one changes nothing. Queue 0 stands for the message itself.
+/// The reports about one message. They only grow, so a repeated one changes nothing. Queue 0 stands
+/// for the message itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Reports {
-    /// The source and the destinations of each move. After a failover, two brokers can disagree on the moves of a copy.
+    /// The source and the destinations of each move. After a failover, two brokers can disagree on
+    /// the moves of a copy.
     moves: BTreeSet<(u8, Vec<u8>)>,
     /// The queues whose copy was processed, expired, dropped or dead-lettered.
     completed: BTreeSet<u8>,
 }
 
 impl Reports {
-    /// Returns the queues whose copy is completed, or has moved to queues whose copies are all settled.
+    /// Returns the queues whose copy is completed, or has moved to queues whose copies are all
+    /// settled.
     fn settled(&self) -> BTreeSet<u8> {
         let mut settled = self.completed.clone();
         while let Some((from, _)) = self
@@ -84,7 +88,8 @@ impl Property<Messaging> for NoLostMessage {
         observation: &Observation<'_, Messaging>,
     ) -> Result<(), Violation> {
         self.failures.observe(moment, observation);
-        // A crash cancels nothing: after a restart, the producer can publish the messages in its outbox.
+        // A crash cancels nothing: after a restart, the producer can publish the messages in its
+        // outbox.
         self.accepted.observe(moment, observation, Exempt::Untrusted);
         let Observation::Indicated(node, event) = *observation else { return Ok(()) };
         match *event {

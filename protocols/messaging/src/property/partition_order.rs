@@ -9,11 +9,11 @@ use kernel::property::{Checker, Description, Ignored, Moment, Observation, alway
 use crate::port::{MessageEvent, Messaging};
 use crate::{MessageId, ProducerId};
 
-/// Checks that the records of a partition, or the messages of a queue, are processed in order of increasing offset.
-/// Each consumer group is checked separately.
+/// Checks that the records of a partition, or the messages of a queue, are processed in order of
+/// increasing offset. Each consumer group is checked separately.
 ///
-/// Only the first processing of a record counts. A new record at an already processed offset is not a violation: it
-/// means that the log lost the earlier record, not that the records were reordered.
+/// Only the first processing of a record counts. A new record at an already processed offset is not
+/// a violation: it means that the log lost the earlier record, not that the records were reordered.
 pub(super) fn partition_order() -> impl Checker<Messaging> {
     always::<Messaging, _>("record", State::default(), |state, cx, observation| {
         let Observation::Indicated(node, event) = *observation else {

@@ -72,7 +72,8 @@ fn each_violation_is_detected_only_by_its_checker() {
     assert_eq!(with(&[processed(1, 1), processed(1, 0)]), ["key_order"]);
     let dead_letter = ended(0, RemovalReason::DeadLettered);
     assert_eq!(with(&[dead_letter, processed(1, 1)]), [""; 0]);
-    // The first message is processed before its producer receives the confirmation. The second is never confirmed.
+    // The first message is processed before its producer receives the confirmation. The second is
+    // never confirmed.
     let unanswered = [published(0), published(1), processed(1, 0), accepted(0), processed(1, 1)];
     assert_eq!(violated(&unanswered), ["every_publish_answered"]);
     let refused = (PRODUCER, MessageEvent::Rejected(id(0)));
@@ -96,8 +97,8 @@ fn message_accepted_after_producer_restart_must_not_be_lost() {
     assert_eq!(violated_properties(ASSERTABLE, checker, &all), ["no_lost_message"]);
 }
 
-/// An expired event satisfies `no_lost_message` but violates `no_lost_event`, because no consumer has learned of the
-/// change.
+/// An expired event satisfies `no_lost_message` but violates `no_lost_event`, because no consumer
+/// has learned of the change.
 #[test]
 fn event_counts_only_when_processed() {
     let announced = (PRODUCER, MessageEvent::Announced(id(0)));
@@ -156,8 +157,9 @@ fn partitions_are_ordered_independently() {
     assert_eq!(violated(&after_restart), [""; 0]);
 }
 
-/// A consumer that crashes between its inbox write and its report first reports the effect when it recovers. A
-/// restarted broker can reuse an attempt number, so an equal number does not identify a repeated report.
+/// A consumer that crashes between its inbox write and its report first reports the effect when it
+/// recovers. A restarted broker can reuse an attempt number, so an equal number does not identify a
+/// repeated report.
 #[test]
 fn recovering_consumer_may_repeat_only_its_own_effect() {
     let history = [published(0), processed(1, 0)];
@@ -180,7 +182,8 @@ fn recovering_consumer_may_repeat_only_its_own_effect() {
     }
 }
 
-/// A new leader repeats the last result because it cannot know whether that result was already reported.
+/// A new leader repeats the last result because it cannot know whether that result was already
+/// reported.
 #[test]
 fn only_a_result_of_another_transaction_is_a_duplicate() {
     let stored = |node, epoch| {

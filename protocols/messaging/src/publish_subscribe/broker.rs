@@ -2,13 +2,14 @@
 //!
 //! Source: MQTT 3.1.1. Requires fair-loss links.
 //!
-//! Cost without failures: one message per subscriber, plus one to the publisher if events are acknowledged.
+//! Cost without failures: one message per subscriber, plus one to the publisher if events are
+//! acknowledged.
 //!
 //! Fault model: crash-recovery. The broker persists subscriptions and unacknowledged events.
 //!
-//! Limitations: at QoS 0, an event that the network drops is lost. Without persistent sessions, a client that restarts
-//! loses its subscriptions and receives no more events. A broker crash resets the event counts of each
-//! [`Watch`](super::Watch).
+//! Limitations: at QoS 0, an event that the network drops is lost. Without persistent sessions, a
+//! client that restarts loses its subscriptions and receives no more events. A broker crash resets
+//! the event counts of each [`Watch`](super::Watch).
 
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -56,11 +57,13 @@ pub struct BrokerSettings {
     pub persistent_sessions: bool,
     /// Time to wait for an acknowledgment before retransmitting.
     pub retry_interval: SimDuration,
-    /// Whether to notify the publisher when a subscriber does not acknowledge an event within the retry interval.
+    /// Whether to notify the publisher when a subscriber does not acknowledge an event within the
+    /// retry interval.
     pub receipts: bool,
     /// Maximum number of unacknowledged notifications in flight per client. `None` means unlimited.
     pub prefetch: Option<u32>,
-    /// Maximum number of pending events per client, in addition to the `prefetch` window. `None` means unlimited.
+    /// Maximum number of pending events per client, in addition to the `prefetch` window. `None`
+    /// means unlimited.
     pub max_backlog: Option<u32>,
     /// Behavior when a client's backlog is full.
     pub overflow: BacklogOverflow,
@@ -80,8 +83,9 @@ pub struct RedeliveryTimer(pub NodeId);
 
 /// A publish/subscribe broker, over links with the guarantee `Q`.
 ///
-/// Marks `notification_dropped` when it drops a notification because a client's backlog is full, and `broker_message_rejected`
-/// for an unexpected message. The `depth` gauge is the total number of pending notifications.
+/// Marks `notification_dropped` when it drops a notification because a client's backlog is full,
+/// and `broker_message_rejected` for an unexpected message. The `depth` gauge is the total number
+/// of pending notifications.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Broker<Q> {
     settings: BrokerSettings,
@@ -251,7 +255,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
     }
 
-    /// Counts an event on `topic` toward all matching watches. Returns the clients whose watches reach their threshold.
+    /// Counts an event on `topic` toward all matching watches. Returns the clients whose watches
+    /// reach their threshold.
     fn triggered_watchers(
         &mut self,
         topic: &Topic,
@@ -266,8 +271,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         triggered
     }
 
-    /// Applies the overflow policy to the subscribers of `topic` whose backlogs are full. Returns the subscribers that do
-    /// not receive the event, or `None` if the event must be rejected.
+    /// Applies the overflow policy to the subscribers of `topic` whose backlogs are full. Returns
+    /// the subscribers that do not receive the event, or `None` if the event must be rejected.
     fn reserve_capacity(
         &mut self,
         topic: &Topic,
@@ -294,8 +299,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         capacity.is_some_and(|capacity| self.store.backlog(node) >= capacity)
     }
 
-    /// Drops the client's oldest notification beyond the prefetch window. Dropping a notification in flight would not stop
-    /// it from reaching the client.
+    /// Drops the client's oldest notification beyond the prefetch window. Dropping a notification
+    /// in flight would not stop it from reaching the client.
     fn drop_oldest(&mut self, node: NodeId, fx: &mut impl Effects<Self>) {
         let pending = self.store.pending(node, 0);
         let in_flight = self.settings.prefetch.map_or(0, |limit| limit as usize);
@@ -306,8 +311,9 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
     }
 
-    /// Queues a notification for a single client. If the client's backlog is full, the overflow policy determines
-    /// whether the new or an old notification is dropped. The request that caused the notification is never rejected.
+    /// Queues a notification for a single client. If the client's backlog is full, the overflow
+    /// policy determines whether the new or an old notification is dropped. The request that caused
+    /// the notification is never rejected.
     fn enqueue_for(&mut self, node: NodeId, event: Published, fx: &mut impl Effects<Self>) {
         if self.is_full(node) {
             if self.settings.overflow != BacklogOverflow::DropOldest {
@@ -318,7 +324,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         self.write(SessionChange::Queued(node, event), fx);
     }
 
-    /// Sends the notification that enters the client's prefetch window after an acknowledgment, if any.
+    /// Sends the notification that enters the client's prefetch window after an acknowledgment, if
+    /// any.
     fn send_next(&self, node: NodeId, fx: &mut impl Effects<Self>) {
         let last_index = self.settings.prefetch.and_then(|limit| limit.checked_sub(1));
         let next = last_index.and_then(|last_index| {
@@ -336,8 +343,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
     }
 
-    /// Sends a client its pending notifications, starting at `first_sequence` and stopping at the prefetch limit.
-    /// Starts the client's redelivery timer.
+    /// Sends a client its pending notifications, starting at `first_sequence` and stopping at the
+    /// prefetch limit. Starts the client's redelivery timer.
     fn notify_client(&mut self, node: NodeId, first_sequence: u64, fx: &mut impl Effects<Self>) {
         let pending = self.store.pending(node, first_sequence);
         if !pending.is_empty() && self.awaiting_ack.insert(node) {

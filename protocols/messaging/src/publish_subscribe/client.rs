@@ -2,13 +2,14 @@
 //!
 //! Source: MQTT 3.1.1. Requires fair-loss links.
 //!
-//! Cost without failures: 2 messages per request, or 1 for a publish at QoS 0, plus 1 per acknowledged notification.
+//! Cost without failures: 2 messages per request, or 1 for a publish at QoS 0, plus 1 per
+//! acknowledged notification.
 //!
 //! Fault model: crash-recovery. A crash loses the client's pending requests.
 //!
-//! Several publishes can be in flight concurrently. If one is lost, its retransmission arrives out of order, so
-//! preserving order requires an in-flight limit of 1. The client changes its subscriptions only while no other request
-//! is in flight.
+//! Several publishes can be in flight concurrently. If one is lost, its retransmission arrives out
+//! of order, so preserving order requires an in-flight limit of 1. The client changes its
+//! subscriptions only while no other request is in flight.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use core::marker::PhantomData;
@@ -65,14 +66,15 @@ pub struct RequestRetryTimer(pub MessageId);
 
 /// A publish/subscribe client, over links with the guarantee `Q`.
 ///
-/// Marks `duplicate_event` for a duplicate event, and `broker_message_rejected` for an unexpected message.
+/// Marks `duplicate_event` for a duplicate event, and `broker_message_rejected` for an unexpected
+/// message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Client<Q> {
     settings: ClientSettings,
     incarnation: u32,
     next_sequence: u32,
-    /// Requests in flight: either any number of publishes or one other request. `None` stands for a reconnect after a
-    /// restart.
+    /// Requests in flight: either any number of publishes or one other request. `None` stands for a
+    /// reconnect after a restart.
     pending: BTreeMap<MessageId, Option<Request>>,
     /// Requests that have not been sent yet.
     unsent: VecDeque<(MessageId, Option<Request>)>,
@@ -112,12 +114,13 @@ impl<Q: AtLeast<FairLoss>> Protocol for Client<Q> {
             Event::Indication(Arrival { from, msg }) if from == self.settings.broker => match msg {
                 Message::Ack(id) => self.on_response(id, true, fx),
                 Message::Rejected(id) => self.on_response(id, false, fx),
-                // The broker resends the backlog in order after the reconnect. An earlier notification would overtake it.
+                // The broker resends the backlog in order after the reconnect. An earlier
+                // notification would overtake it.
                 Message::Notify { .. } if self.is_reconnecting() => (),
                 Message::Notify { sequence, event } => self.on_notification(sequence, event, fx),
                 Message::Missed { id, node } => {
-                    // The broker repeats this message after every retry interval. Report each missed delivery only
-                    // once.
+                    // The broker repeats this message after every retry interval. Report each
+                    // missed delivery only once.
                     if self.missed.insert((id, node)) {
                         fx.indicate(Indication::Missed { id, node });
                     }
@@ -135,7 +138,8 @@ impl<Q: AtLeast<FairLoss>> Client<Q> {
         let is_recovery = boot.is_recovery();
         self.incarnation = boot.incarnation;
         self.received = boot.disk;
-        // The client may have crashed after it persisted the event but before it delivered the event.
+        // The client may have crashed after it persisted the event but before it delivered the
+        // event.
         if let Some(Published { id, topic }) = self.received.last.clone() {
             fx.indicate(Indication::Notified { id, topic });
         }
@@ -146,7 +150,8 @@ impl<Q: AtLeast<FairLoss>> Client<Q> {
         }
     }
 
-    /// Returns `true` if the client has restarted and the broker has not acknowledged its reconnect.
+    /// Returns `true` if the client has restarted and the broker has not acknowledged its
+    /// reconnect.
     fn is_reconnecting(&self) -> bool {
         matches!(self.pending.first_key_value(), Some((_, None)))
     }
@@ -183,8 +188,8 @@ impl<Q: AtLeast<FairLoss>> Client<Q> {
         }
     }
 
-    /// Returns `true` if `request` can be sent now. Only publishes can be in flight concurrently, up to
-    /// `max_in_flight`.
+    /// Returns `true` if `request` can be sent now. Only publishes can be in flight concurrently,
+    /// up to `max_in_flight`.
     fn can_send(&self, request: Option<&Request>) -> bool {
         let is_publish = |request| matches!(request, Some(&Request::Publish { .. }));
         let Some(in_flight) = self.pending.values().next() else {

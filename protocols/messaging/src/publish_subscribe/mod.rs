@@ -1,8 +1,8 @@
 //! Topic-based publish/subscribe. A broker forwards each event to all subscribers of its topic.
 //!
-//! Source: Eugster, Felber, Guerraoui and Kermarrec 2003 ("The many faces of publish/subscribe"); MQTT 3.1.1 for
-//! topics, QoS levels, sessions and retained messages. With S subscribers, an event costs 1 + S messages, or 2 + 2S
-//! with acknowledgments.
+//! Source: Eugster, Felber, Guerraoui and Kermarrec 2003 ("The many faces of publish/subscribe");
+//! MQTT 3.1.1 for topics, QoS levels, sessions and retained messages. With S subscribers, an event
+//! costs 1 + S messages, or 2 + 2S with acknowledgments.
 
 mod broker;
 mod client;

@@ -18,8 +18,8 @@ pub enum Request {
     Publish {
         /// The topic of the event.
         topic: Topic,
-        /// Whether the broker retains the event for future subscribers, until a newer event on the same topic replaces
-        /// it.
+        /// Whether the broker retains the event for future subscribers, until a newer event on the
+        /// same topic replaces it.
         retain: bool,
     },
     /// Subscribes to the topics that match the filter.

@@ -37,7 +37,8 @@ pub enum Operation {
     /// Subscribe to bursts of events on a topic.
     #[setting(omit_names)]
     Watch {
-        /// Topic filter: `+` matches one level, and `#` matches any number of levels. Each topic is counted separately.
+        /// Topic filter: `+` matches one level, and `#` matches any number of levels. Each topic is
+        /// counted separately.
         pattern: Text,
         /// Number of events required on one topic.
         #[setting(range = 1..=1_000_000)]
@@ -51,8 +52,8 @@ pub enum Operation {
 /// The arguments that describe an event.
 #[derive(macros::Settings)]
 pub struct EventArguments {
-    /// Hierarchical topic of the event, such as "house/kitchen/heat". A retained event is also delivered to later
-    /// subscribers.
+    /// Hierarchical topic of the event, such as "house/kitchen/heat". A retained event is also
+    /// delivered to later subscribers.
     topic: Text,
     /// Event headers, such as `total=120`.
     headers: Vec<Text>,

@@ -28,20 +28,24 @@ pub struct TopicsSettings {
     /// Retransmission timeout of clients and the broker.
     #[setting(name = "retry_every", default = "1s", positive, vary = ["200ms", "500ms"])]
     retry_interval: SimDuration,
-    /// Maximum number of unacknowledged publishes per client; 1 preserves their order. Default: unlimited.
+    /// Maximum number of unacknowledged publishes per client; 1 preserves their order. Default:
+    /// unlimited.
     #[setting(name = "in_flight", range = 1..=MAX_COUNT, vary = [1, 2])]
     max_in_flight: Option<u32>,
-    /// Whether publishers are notified of subscribers that have not acknowledged an event within `retry_every`.
+    /// Whether publishers are notified of subscribers that have not acknowledged an event within
+    /// `retry_every`.
     #[setting(default = false, vary = [true])]
     receipts: bool,
     /// Maximum number of unacknowledged events per subscriber. Default: unlimited.
     #[setting(range = 1..=MAX_COUNT, vary = [1, 2])]
     prefetch: Option<u32>,
-    /// Maximum number of queued events per subscriber, in addition to `prefetch`. Default: unlimited.
+    /// Maximum number of queued events per subscriber, in addition to `prefetch`. Default:
+    /// unlimited.
     #[setting(name = "limit", range = 1..=MAX_COUNT, vary = [1, 3])]
     #[setting(forfeits = &["every_subscriber_notified", "every_miss_reported"])]
     max_backlog: Option<u32>,
-    /// Behavior of a full queue: drop the new or the oldest event for that subscriber, or reject the publish.
+    /// Behavior of a full queue: drop the new or the oldest event for that subscriber, or reject
+    /// the publish.
     #[setting(default = DropNewest)]
     overflow: BacklogOverflow,
 }
@@ -55,7 +59,8 @@ impl ProtocolSpec for TopicsSettings {
         layers: &["Client or Broker"],
         fault_model: FaultModel::CrashRecovery,
         gauges: &[Metric::gauge("depth", "unacknowledged events, counted once per subscriber")],
-        // A lost message is retransmitted only after a timeout, so the template needs a long deadline.
+        // A lost message is retransmitted only after a timeout, so the template needs a long
+        // deadline.
         template: Template { parameters: "qos: ExactlyOnce", ..Template::LONG_DEADLINE },
         ..ProtocolInfo::DEFAULT
     };

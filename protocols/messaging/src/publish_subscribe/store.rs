@@ -32,8 +32,8 @@ pub struct SessionStore {
     last_request: BTreeMap<NodeId, MessageId>,
 }
 
-/// A change to the store. The `MessageId` in a variant is the ID of the request, and it identifies the client that made
-/// the request.
+/// A change to the store. The `MessageId` in a variant is the ID of the request, and it identifies
+/// the client that made the request.
 #[payload]
 pub enum SessionChange {
     /// A client subscribed to a topic filter.
@@ -54,27 +54,30 @@ pub enum SessionChange {
     /// A client's notification with the given sequence number was acknowledged or dropped.
     #[display("notification {_1} dequeued for {_0}")]
     Dequeued(NodeId, u64),
-    /// A client reconnected with a clean session, which discards its subscriptions and pending notifications.
+    /// A client reconnected with a clean session, which discards its subscriptions and pending
+    /// notifications.
     #[display("{_0} cleared the session")]
     SessionCleared(MessageId),
     /// A client registered a watch, which notifies it only after several matching events.
     #[display("{_0} watches {_1}")]
     WatchAdded(MessageId, Watch),
-    /// An event was published, and a notification was queued for each subscriber except those listed.
+    /// An event was published, and a notification was queued for each subscriber except those
+    /// listed.
     #[display("{} published, except to full backlogs", _0.id)]
     PublishedExcept(Published, Vec<NodeId>),
 }
 
 impl SessionStore {
-    /// Returns `true` if the event `id` was already published. The broker uses this check to detect retransmissions.
+    /// Returns `true` if the event `id` was already published. The broker uses this check to detect
+    /// retransmissions.
     #[must_use]
     pub fn has_published(&self, id: MessageId) -> bool {
         self.published_ids.contains_from(id.producer, id.seq)
     }
 
-    /// Returns `true` if the subscription request `id` is a duplicate or has been superseded. A client makes such
-    /// requests one at a time, so a request is stale if the broker has already handled one with the same or a higher
-    /// ID. Requests from earlier incarnations are stale too.
+    /// Returns `true` if the subscription request `id` is a duplicate or has been superseded. A
+    /// client makes such requests one at a time, so a request is stale if the broker has already
+    /// handled one with the same or a higher ID. Requests from earlier incarnations are stale too.
     #[must_use]
     pub fn is_stale(&self, id: MessageId) -> bool {
         let last = self.last_request.get(&id.producer.node);
@@ -90,8 +93,8 @@ impl SessionStore {
         subscribers.map(|(node, _)| *node).collect()
     }
 
-    /// Returns the watches that match `topic`, with their clients. Omits clients that also subscribe to the topic,
-    /// because they receive every event.
+    /// Returns the watches that match `topic`, with their clients. Omits clients that also
+    /// subscribe to the topic, because they receive every event.
     #[must_use]
     pub fn watches(&self, topic: &Topic) -> Vec<(NodeId, Watch)> {
         let subscribers = self.subscribers(topic);

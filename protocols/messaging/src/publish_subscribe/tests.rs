@@ -36,8 +36,9 @@ const fn id(node: u32, number: u32) -> MessageId {
     MessageId::in_first_incarnation(NodeId(node), number)
 }
 
-/// Delivers `msg` to the broker and returns one pair for each message that the broker sends. A pair holds the receiver
-/// and the notification's sequence number. The sequence number is `None` if the message is not a notification.
+/// Delivers `msg` to the broker and returns one pair for each message that the broker sends. A pair
+/// holds the receiver and the notification's sequence number. The sequence number is `None` if the
+/// message is not a notification.
 fn receive(
     harness: &mut TestHarness<TestBroker>,
     from: u32,
@@ -127,7 +128,8 @@ fn slow_subscriber_has_bounded_backlog() {
     }
 }
 
-/// A new subscriber receives the retained event of every matching topic, which can exceed its backlog limit.
+/// A new subscriber receives the retained event of every matching topic, which can exceed its
+/// backlog limit.
 #[test]
 fn retained_events_respect_backlog_limit() {
     let mut harness = booted(Broker::new(BrokerSettings {
@@ -196,8 +198,8 @@ fn stale_event_does_not_replace_retained_event() {
     assert_eq!(notified, Some(id(3, 1)));
 }
 
-/// Delivers one event to a client three times: the original, a duplicate, and a duplicate after a restart. Returns the
-/// number of indications and acknowledgments for each delivery.
+/// Delivers one event to a client three times: the original, a duplicate, and a duplicate after a
+/// restart. Returns the number of indications and acknowledgments for each delivery.
 fn delivery_counts(qos: QoS) -> [(usize, usize); 3] {
     let settings = ClientSettings {
         broker: NodeId(3),
@@ -252,7 +254,8 @@ fn client(max_in_flight: Option<u32>) -> TestHarness<TestClient> {
     }))
 }
 
-/// Acknowledges request `number` of node 0. Returns the sequence numbers of the requests that the client sends next.
+/// Acknowledges request `number` of node 0. Returns the sequence numbers of the requests that the
+/// client sends next.
 fn acknowledge(harness: &mut TestHarness<TestClient>, number: u32) -> Vec<u32> {
     sent_requests(harness.receive(NodeId(3), Message::Ack(id(0, number))))
 }
@@ -275,7 +278,8 @@ fn publish() -> Request {
     Request::Publish { topic, retain }
 }
 
-/// The broker detects stale subscription changes by their sequence numbers, so the client must send them in order.
+/// The broker detects stale subscription changes by their sequence numbers, so the client must send
+/// them in order.
 #[test]
 fn subscription_changes_wait_for_in_flight_requests() {
     let mut harness = client(None);

@@ -27,8 +27,8 @@ impl From<&str> for Topic {
     }
 }
 
-/// The delimiter between the name and the headers in the string encoding. A topic without headers is encoded as just
-/// its name.
+/// The delimiter between the name and the headers in the string encoding. A topic without headers
+/// is encoded as just its name.
 const SEPARATOR: &str = "\u{1f}";
 
 impl From<Text> for Topic {
@@ -64,8 +64,9 @@ impl fmt::Display for Topic {
 pub struct TopicFilter(pub Topic);
 
 impl TopicFilter {
-    /// Returns whether `topic` matches the filter's name and satisfies all of its conditions. A filter that
-    /// starts with a wildcard does not match a topic that starts with `$` (MQTT 3.1.1, section 4.7.2).
+    /// Returns whether `topic` matches the filter's name and satisfies all of its conditions. A
+    /// filter that starts with a wildcard does not match a topic that starts with `$` (MQTT 3.1.1,
+    /// section 4.7.2).
     #[must_use]
     pub fn matches(&self, topic: &Topic) -> bool {
         let TopicFilter(Topic { name, headers }) = self;
@@ -81,15 +82,15 @@ impl TopicFilter {
     }
 }
 
-/// Returns whether `topic` matches `pattern`. Both are split into levels at `separator`. In the pattern,
-/// `single_wildcard` matches exactly one level and `#` matches zero or more levels.
+/// Returns whether `topic` matches `pattern`. Both are split into levels at `separator`. In the
+/// pattern, `single_wildcard` matches exactly one level and `#` matches zero or more levels.
 pub fn matches(pattern: &str, topic: &str, separator: char, single_wildcard: &str) -> bool {
     let pattern: Vec<&str> = pattern.split(separator).collect();
     let topic: Vec<&str> = topic.split(separator).collect();
     let mut pattern_index = 0;
     let mut level = 0;
-    // The backtracking point: the pattern index after the last `#`, and the first topic level that this `#` has not
-    // consumed.
+    // The backtracking point: the pattern index after the last `#`, and the first topic level that
+    // this `#` has not consumed.
     let mut backtrack = None;
     while level < topic.len() {
         match pattern.get(pattern_index) {

@@ -1,4 +1,5 @@
-//! Threshold subscriptions, which fire when enough events occur on one topic within a sliding time window.
+//! Threshold subscriptions, which fire when enough events occur on one topic within a sliding time
+//! window.
 //!
 //! This is the simplest form of complex event processing (Luckham 2002, *The Power of Events*).
 
@@ -11,7 +12,8 @@ use macros::payload;
 
 use super::topic::TopicFilter;
 
-/// A subscription that fires only for repeated events, such as three failures of the same door within a minute.
+/// A subscription that fires only for repeated events, such as three failures of the same door
+/// within a minute.
 #[payload]
 #[display("{pattern} {threshold} times within {window}")]
 pub struct Watch {

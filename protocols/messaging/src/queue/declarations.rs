@@ -1,4 +1,5 @@
-//! The queues, exchanges and bindings of `Queue` in a scenario. The terms follow RabbitMQ's definitions format.
+//! The queues, exchanges and bindings of `Queue` in a scenario. The terms follow RabbitMQ's
+//! definitions format.
 
 use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
@@ -17,23 +18,25 @@ use super::{
 use crate::common::fit_consumers;
 use crate::{HeaderCondition, MAX_QUEUES, MessageProperties, MessagingRequest, Publish};
 
-/// The maximum number of queues. Message IDs contain a queue number, and the higher numbers are reserved for consumer
-/// groups.
+/// The maximum number of queues. Message IDs contain a queue number, and the higher numbers are
+/// reserved for consumer groups.
 const QUEUES_MAX: usize = MAX_QUEUES as usize;
 
 /// The queues, exchanges and bindings as declared in the scenario.
 #[derive(Clone, Debug, macros::Settings)]
 pub(super) struct Declarations {
-    /// Number of consumers, starting at node 1. Node 0 is the broker, and the remaining nodes are producers.
+    /// Number of consumers, starting at node 1. Node 0 is the broker, and the remaining nodes are
+    /// producers.
     #[setting(default = 1, range = 1..=MAX_COUNT, map = fit_consumers(consumers, reader))]
     consumers: u32,
     /// Message time to live, on the broker's wall clock. Default: unlimited.
     #[setting(positive)]
     ttl: Option<SimDuration>,
-    /// Named queues; a message is routed to zero or more of them. Default: a single queue for all messages.
+    /// Named queues; a message is routed to zero or more of them. Default: a single queue for all
+    /// messages.
     queues: Vec<NamedQueue>,
-    /// Exchanges that route messages to queues. The default exchange always exists and routes to the queue named by the
-    /// key.
+    /// Exchanges that route messages to queues. The default exchange always exists and routes to
+    /// the queue named by the key.
     exchanges: Vec<NamedExchange>,
     /// Bindings from an exchange to a queue or to another exchange.
     bindings: Vec<NamedBinding>,
@@ -49,7 +52,8 @@ struct NamedQueue {
     consumers: u32,
     /// Consumers that are authorized to read the queue. Default: all.
     readers: Vec<NodeId>,
-    /// Nodes that are authorized to publish to the queue through the default exchange. Default: all.
+    /// Nodes that are authorized to publish to the queue through the default exchange. Default:
+    /// all.
     publishers: Vec<NodeId>,
     /// For a reply queue, the producer that reads it; its requests name this queue in `reply_to`.
     requester: Option<NodeId>,
@@ -62,7 +66,8 @@ struct NamedQueue {
     /// Maximum total body size of the undelivered messages.
     #[setting(size)]
     limit_bytes: Option<u64>,
-    /// Number of failed deliveries before a message is dead-lettered. Default: the broker's `attempts`.
+    /// Number of failed deliveries before a message is dead-lettered. Default: the broker's
+    /// `attempts`.
     #[setting(range = 1..=MAX_COUNT)]
     attempts: Option<u32>,
     /// Visibility timeout. Default: the broker's `visibility`.
@@ -71,20 +76,23 @@ struct NamedQueue {
     /// Fields that consumers need to process a message, such as `total` for the header `total=120`.
     #[setting(from = Vec<SpannedText>, map = field_names(required_fields, reader))]
     required_fields: Vec<Text>,
-    /// Fields that consumers are permitted to see; checked by `no_leaked_field`, not enforced. Default: all.
+    /// Fields that consumers are permitted to see; checked by `no_leaked_field`, not enforced.
+    /// Default: all.
     #[setting(from = Option<Vec<SpannedText>>)]
     #[setting(map = allowed_fields.map(|names| field_names(names, reader)))]
     allowed_fields: Option<Vec<Text>>,
     /// Dead-letter queue or exchange for messages that expire, overflow or exceed their attempts.
     dead_letters: Option<SpannedText>,
-    /// Event that a consumer publishes for each message that it processes, as specified by `publishing`. Default: none.
+    /// Event that a consumer publishes for each message that it processes, as specified by
+    /// `publishing`. Default: none.
     emits: Option<EmittedEvent>,
 }
 
 /// The event that the consumers of a queue publish, as declared in the scenario.
 #[derive(Clone, Debug, macros::Settings)]
 struct EmittedEvent {
-    /// Exchange to publish to. Default: the default exchange, which routes to the queue named by the key.
+    /// Exchange to publish to. Default: the default exchange, which routes to the queue named by
+    /// the key.
     exchange: Option<SpannedText>,
     /// Routing key.
     key: SpannedText,
@@ -121,7 +129,8 @@ struct NamedBinding {
     source: SpannedText,
     /// Destination queue or exchange.
     destination: SpannedText,
-    /// Binding key. For `Topic` it is a pattern in which `*` matches one dot-separated word and `#` any number.
+    /// Binding key. For `Topic` it is a pattern in which `*` matches one dot-separated word and `#`
+    /// any number.
     #[setting(default = "")]
     key: Text,
     /// Header conditions for a `Headers` exchange, such as `format=pdf` or `total>=100`.
@@ -138,12 +147,14 @@ struct NamedBinding {
 /// The queues of a broker. If the scenario declares named queues, this includes the routing table.
 #[derive(Clone, Debug)]
 pub(super) struct Queues {
-    /// The settings of each queue. Consumers are assigned to the queues in order, starting at node 1.
+    /// The settings of each queue. Consumers are assigned to the queues in order, starting at
+    /// node 1.
     pub(super) queues: Vec<QueueConfig>,
     pub(super) routes: Option<RoutingTable>,
     /// The total number of consumer nodes.
     pub(super) consumers: u32,
-    /// For each named queue, the message fields that its consumers require and the fields that they may see.
+    /// For each named queue, the message fields that its consumers require and the fields that they
+    /// may see.
     fields: Vec<FieldPolicy>,
     /// For each named queue, the event that its consumers publish.
     events: Vec<Option<Publish>>,
@@ -233,8 +244,8 @@ impl Queues {
         event.clone()
     }
 
-    /// Returns the field policy of the queue that `consumer` reads. Returns the default policy if `consumer` does not
-    /// read a named queue.
+    /// Returns the field policy of the queue that `consumer` reads. Returns the default policy if
+    /// `consumer` does not read a named queue.
     pub(super) fn field_policy(&self, consumer: NodeId) -> FieldPolicy {
         let mut queues = self.queues.iter().zip(&self.fields);
         let assigned = queues.find(|(queue, _)| queue.consumers.contains(&consumer));
@@ -309,8 +320,8 @@ impl Declarations {
         }
     }
 
-    /// Reports events that no consumer publishes, and the first event that causes itself. Consumers publish
-    /// unconditionally, so such a cycle would never end.
+    /// Reports events that no consumer publishes, and the first event that causes itself. Consumers
+    /// publish unconditionally, so such a cycle would never end.
     fn check_events(&self, events: &[Option<Publish>], routes: &RoutingTable, reader: &dyn Reader) {
         let route = |event: &Option<Publish>| routes.route(event.as_ref()?);
         let targets: Vec<_> = events.iter().map(route).collect();
@@ -339,7 +350,8 @@ impl Declarations {
         }
     }
 
-    /// Reports invalid requesters, exchanges without queues, too many queues, and consumers without a queue.
+    /// Reports invalid requesters, exchanges without queues, too many queues, and consumers without
+    /// a queue.
     fn check_queues(&self, reader: &dyn Reader) {
         let consumers = self.named_consumers();
         for (index, queue) in self.queues.iter().enumerate() {
@@ -377,8 +389,8 @@ impl Declarations {
     }
 }
 
-/// Converts a list of field names. Reports an error for each entry that is a whole header (`field=value`) rather than a
-/// field name.
+/// Converts a list of field names. Reports an error for each entry that is a whole header
+/// (`field=value`) rather than a field name.
 fn field_names(names: Vec<SpannedText>, reader: &dyn Reader) -> Vec<Text> {
     for SpannedText { span, text } in &names {
         let name = text.as_str();

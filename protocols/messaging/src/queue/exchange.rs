@@ -1,8 +1,9 @@
 //! Exchanges and bindings, which route messages to queues.
 //!
-//! Source: AMQP 0-9-1, section 3.1.3, and RabbitMQ's extensions: exchange-to-exchange bindings, alternate exchanges and
-//! the consistent hash exchange. Consistent hashing uses rendezvous (highest random weight) hashing (Thaler and
-//! Ravishankar 1998), so adding or removing a queue moves only the keys of that queue.
+//! Source: AMQP 0-9-1, section 3.1.3, and RabbitMQ's extensions: exchange-to-exchange bindings,
+//! alternate exchanges and the consistent hash exchange. Consistent hashing uses rendezvous
+//! (highest random weight) hashing (Thaler and Ravishankar 1998), so adding or removing a queue
+//! moves only the keys of that queue.
 
 use alloc::collections::BTreeSet;
 use alloc::vec;
@@ -21,8 +22,8 @@ use crate::{MessageProperties, Publish};
 pub enum ExchangeType {
     /// Matches bindings whose key equals the routing key.
     Direct,
-    /// Matches bindings whose pattern matches the routing key. `*` matches one dot-separated word, and `#` matches any
-    /// number of words.
+    /// Matches bindings whose pattern matches the routing key. `*` matches one dot-separated word,
+    /// and `#` matches any number of words.
     Topic,
     /// Matches all bindings.
     Fanout,
@@ -83,8 +84,9 @@ pub struct RoutingTable {
 }
 
 impl RoutingTable {
-    /// Returns the indices of the queues that a message is routed to, or `None` if its exchange does not exist. The
-    /// default exchange routes a message to the queue whose name equals the routing key.
+    /// Returns the indices of the queues that a message is routed to, or `None` if its exchange
+    /// does not exist. The default exchange routes a message to the queue whose name equals the
+    /// routing key.
     #[must_use]
     pub fn route(&self, publish: &Publish) -> Option<BTreeSet<usize>> {
         match exchange_name(publish) {
@@ -96,7 +98,8 @@ impl RoutingTable {
         }
     }
 
-    /// Returns the index of the queue that a message addresses through the default exchange, if any.
+    /// Returns the index of the queue that a message addresses through the default exchange, if
+    /// any.
     #[must_use]
     pub fn default_exchange_queue(&self, publish: &Publish) -> Option<usize> {
         match exchange_name(publish) {
@@ -116,8 +119,8 @@ impl RoutingTable {
         })
     }
 
-    /// Returns the indices of the queues that a message reaches through the queue or exchange named `destination`.
-    /// Ignores the message's own exchange property.
+    /// Returns the indices of the queues that a message reaches through the queue or exchange named
+    /// `destination`. Ignores the message's own exchange property.
     #[must_use]
     pub fn route_to(&self, destination: &Text, publish: &Publish) -> BTreeSet<usize> {
         match self.exchange(destination.as_str()) {
@@ -137,8 +140,8 @@ impl RoutingTable {
         exchanges.find(|exchange| exchange.name.as_str() == name)
     }
 
-    /// Returns the queues that a message reaches from the given exchange. Visits each exchange once, so routing
-    /// terminates even if the bindings form a cycle.
+    /// Returns the queues that a message reaches from the given exchange. Visits each exchange
+    /// once, so routing terminates even if the bindings form a cycle.
     fn route_from(&self, source_exchange: &Exchange, publish: &Publish) -> BTreeSet<usize> {
         let mut queues = BTreeSet::new();
         let mut visited = vec![&source_exchange.name];
@@ -208,8 +211,8 @@ impl Binding {
         }
     }
 
-    /// Returns this binding's rendezvous hashing score for `key`. The key and the destination are hashed `weight`
-    /// times, and the score is the highest hash.
+    /// Returns this binding's rendezvous hashing score for `key`. The key and the destination are
+    /// hashed `weight` times, and the score is the highest hash.
     fn rendezvous_score(&self, key: &Text) -> Option<u64> {
         let draws = 0..self.weight;
         draws.map(|draw| digest(&(key, &self.destination, draw)).hash).max()
@@ -237,7 +240,8 @@ mod tests {
         }
     }
 
-    /// Returns a routing table with the queues `a`, `b` and `c`, an exchange `x` of the given type, and `bindings`.
+    /// Returns a routing table with the queues `a`, `b` and `c`, an exchange `x` of the given type,
+    /// and `bindings`.
     fn routes(exchange_type: ExchangeType, bindings: Vec<Binding>) -> RoutingTable {
         RoutingTable {
             queues: ["a", "b", "c"].map(Text::from).to_vec(),
@@ -257,7 +261,8 @@ mod tests {
         }
     }
 
-    /// Returns the concatenated names of the destination queues, or `-` if the exchange does not exist.
+    /// Returns the concatenated names of the destination queues, or `-` if the exchange does not
+    /// exist.
     fn routed_queues(routes: &RoutingTable, publish: &Publish) -> alloc::string::String {
         let Some(queues) = routes.route(publish) else {
             return "-".into();
@@ -313,8 +318,8 @@ mod tests {
         assert_eq!(route(&[]), "");
     }
 
-    /// Each key maps to one queue, the shares are proportional to the weights, and removing a queue remaps only that
-    /// queue's keys.
+    /// Each key maps to one queue, the shares are proportional to the weights, and removing a queue
+    /// remaps only that queue's keys.
     #[test]
     fn consistent_hashing_is_weighted_and_stable() {
         let mut bindings = ["a", "b", "c"].map(|queue| binding("x", "", queue)).to_vec();

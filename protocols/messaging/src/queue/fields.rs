@@ -1,9 +1,9 @@
 //! Message fields, and the fields that consumers require or are allowed to see.
 //!
-//! Source: Fowler 2017 ("What do you mean by event-driven?"), on event-carried state transfer. The header `total=120`
-//! defines the field `total`. The publisher alone chooses the fields of a message, and every consumer of the message
-//! receives all of them. A consumer may therefore see data that it is not entitled to, or depend on a field that the
-//! publisher later removes.
+//! Source: Fowler 2017 ("What do you mean by event-driven?"), on event-carried state transfer. The
+//! header `total=120` defines the field `total`. The publisher alone chooses the fields of a
+//! message, and every consumer of the message receives all of them. A consumer may therefore see
+//! data that it is not entitled to, or depend on a field that the publisher later removes.
 
 use alloc::vec::Vec;
 
@@ -39,8 +39,8 @@ impl FieldPolicy {
     }
 }
 
-/// Returns the names of the message's fields. The `version` header is not a field, because it only identifies the
-/// schema of the other headers.
+/// Returns the names of the message's fields. The `version` header is not a field, because it only
+/// identifies the schema of the other headers.
 fn field_names(publish: &Publish) -> impl Iterator<Item = &str> {
     let headers = publish.properties.iter().flat_map(|properties| &properties.headers);
     let names = headers.map(|header| split_header(header).0);

@@ -13,7 +13,8 @@ use crate::{MessageId, ProducerMessage, Publish};
 /// Any message in a queue cluster.
 pub type Message = Either<ProducerMessage, ConsumerMessage>;
 
-/// A message between a broker and a consumer, a broker and its mirror, or a consumer and the idempotency store.
+/// A message between a broker and a consumer, a broker and its mirror, or a consumer and the
+/// idempotency store.
 #[payload]
 pub enum ConsumerMessage {
     /// Broker to consumer: delivers a message.
@@ -41,7 +42,8 @@ pub enum ConsumerMessage {
     },
     /// Broker to consumer: a heartbeat request.
     Heartbeat,
-    /// Consumer to broker: a heartbeat response with the consumer's incarnation. Also sent after a restart.
+    /// Consumer to broker: a heartbeat response with the consumer's incarnation. Also sent after a
+    /// restart.
     HeartbeatAck(u32),
     /// A message between the primary and its mirror.
     Mirror(MirrorMessage),
@@ -60,7 +62,8 @@ pub enum ConsumerMessage {
     Lookup {
         /// Message ID.
         id: MessageId,
-        /// The consumer's incarnation, and the sequence number of the lookup within the incarnation.
+        /// The consumer's incarnation, and the sequence number of the lookup within the
+        /// incarnation.
         request: (u32, u32),
     },
     /// Store to consumer: the result of a lookup.
@@ -70,7 +73,8 @@ pub enum ConsumerMessage {
         /// Whether the store contains the message ID.
         found: bool,
     },
-    /// Consumer to store: records a message as processed. A transactional store also applies the message's effect.
+    /// Consumer to store: records a message as processed. A transactional store also applies the
+    /// message's effect.
     Record {
         /// The processed message.
         entry: InboxEntry,
@@ -86,8 +90,8 @@ pub enum ConsumerMessage {
 pub struct Delivery {
     /// The broker's incarnation.
     pub incarnation: u32,
-    /// Delivery tag, which lets the consumer detect network duplicates. Tags start at 0 for each consumer and broker
-    /// incarnation.
+    /// Delivery tag, which lets the consumer detect network duplicates. Tags start at 0 for each
+    /// consumer and broker incarnation.
     pub delivery_tag: u32,
     /// Offset of the message in the broker's store.
     pub offset: u64,

@@ -1,7 +1,8 @@
-//! A message queue. Producers publish messages to a broker, which ensures that one consumer processes each message.
+//! A message queue. Producers publish messages to a broker, which ensures that one consumer
+//! processes each message.
 //!
-//! Source: the models of AMQP 0-9-1 and Amazon SQS; Kleppmann 2017, chapter 11. Without failures, each message costs 4
-//! network messages: publish, confirm, deliver and acknowledge.
+//! Source: the models of AMQP 0-9-1 and Amazon SQS; Kleppmann 2017, chapter 11. Without failures,
+//! each message costs 4 network messages: publish, confirm, deliver and acknowledge.
 
 mod broker;
 mod consumer;

@@ -51,23 +51,25 @@ const NEED_PROCESSING: &[&str] = &["no_lost_message", "no_lost_event", "every_re
     broker_message_rejected = "a node received an unexpected message"
 )]
 pub struct QueueSettings {
-    /// Product whose defaults apply. `RabbitMq`: `visibility: "30min"`, `heartbeat_every: "30s"`, `overflow: DropOldest`. `Sqs`:
-    /// `poll_every: "100ms"`. Both: `idempotent: false`. Default: none.
+    /// Product whose defaults apply. `RabbitMq`: `visibility: "30min"`, `heartbeat_every: "30s"`,
+    /// `overflow: DropOldest`. `Sqs`: `poll_every: "100ms"`. Both: `idempotent: false`. Default:
+    /// none.
     like: Option<Product>,
     #[setting(flatten, from = Declarations, map = Queues::new(queues, reader))]
     queues: Queues,
-    /// Durability of a message when the broker confirms it. With `AtReplica`, the node after the consumers mirrors the
-    /// broker and takes over if it fails.
+    /// Durability of a message when the broker confirms it. With `AtReplica`, the node after the
+    /// consumers mirrors the broker and takes over if it fails.
     #[setting(default = OnDisk)]
     durability: ConfirmLevel,
-    /// Group commit interval of the broker. Default: write each message individually, or never with `durability:
-    /// InMemory`.
+    /// Group commit interval of the broker. Default: write each message individually, or never with
+    /// `durability: InMemory`.
     #[setting(name = "flush_every", positive, vary = ["1ms", "20ms"])]
     flush_interval: Option<SimDuration>,
     /// Whether the broker relays messages to available consumers without storing them.
     #[setting(default = false)]
     transient: bool,
-    /// How long a producer retransmits a message: not at all, or until the message is accepted, delivered or processed.
+    /// How long a producer retransmits a message: not at all, or until the message is accepted,
+    /// delivered or processed.
     #[setting(name = "wait", default = UntilAccepted, vary = [UntilDelivered, UntilProcessed])]
     confirm_mode: ConfirmMode,
     /// Time at which a consumer acknowledges a message.
@@ -77,7 +79,8 @@ pub struct QueueSettings {
     /// Visibility timeout, after which an unacknowledged message is redelivered.
     #[setting(name = "visibility", default = { Product::visibility_timeout(like) }, positive, vary = ["1s", "5s"])]
     visibility_timeout: SimDuration,
-    /// Heartbeat interval; the broker requeues the messages of a consumer that misses two heartbeats or restarts.
+    /// Heartbeat interval; the broker requeues the messages of a consumer that misses two
+    /// heartbeats or restarts.
     /// Default: no heartbeats.
     #[setting(map = heartbeat_interval.or(Product::heartbeat_interval(like)))]
     #[setting(name = "heartbeat_every", positive, vary = ["200ms", "1s"])]
@@ -100,11 +103,12 @@ pub struct QueueSettings {
     /// Maximum total body size of the undelivered messages in a queue. Default: unlimited.
     #[setting(size)]
     limit_bytes: Option<u64>,
-    /// Behavior of a full queue: reject the new message, or drop the oldest ones. Default: `Reject`.
+    /// Behavior of a full queue: reject the new message, or drop the oldest ones. Default:
+    /// `Reject`.
     #[setting(from = Option<Overflow>, map = overflow.unwrap_or(Product::overflow(like)))]
     overflow: Overflow,
-    /// Messages that are delivered one at a time, in order: none, those with the same key, or all. `SingleActive` instead
-    /// delivers to one consumer at a time, up to `prefetch`.
+    /// Messages that are delivered one at a time, in order: none, those with the same key, or all.
+    /// `SingleActive` instead delivers to one consumer at a time, up to `prefetch`.
     #[setting(default = Off, vary = [ByKey, Total])]
     order: QueueOrdering,
     /// Processing time per message. Default: zero.
@@ -113,14 +117,16 @@ pub struct QueueSettings {
     /// Probability that an attempt to process a message fails.
     #[setting(name = "failure", default = 0, vary = [0.2])]
     failure_probability: Probability,
-    /// Whether consumers deduplicate messages with an inbox that is written atomically with each effect.
+    /// Whether consumers deduplicate messages with an inbox that is written atomically with each
+    /// effect.
     #[setting(default = false, vary = [true])]
     inbox: bool,
-    /// Inbox that all consumers share, on the node before the producers: a database that commits each message ID with its
-    /// effect, or a store that is read before the effect and written afterward. Default: none.
+    /// Inbox that all consumers share, on the node before the producers: a database that commits
+    /// each message ID with its effect, or a store that is read before the effect and written
+    /// afterward. Default: none.
     idempotency_store: Option<StoreMode>,
-    /// Handling of a message with an unsupported version (`headers: ["version=2"]`): drop it, fail, or stop until a
-    /// restart upgrades the consumer. Default: all versions are supported.
+    /// Handling of a message with an unsupported version (`headers: ["version=2"]`): drop it, fail,
+    /// or stop until a restart upgrades the consumer. Default: all versions are supported.
     #[setting(name = "on_unknown_version")]
     unknown_version: Option<UnknownVersionPolicy>,
     /// Whether a message carries all data, or consumers must query the producer for it.
@@ -139,11 +145,12 @@ pub struct QueueSettings {
     poll_wait: SimDuration,
     #[setting(flatten)]
     producer: ProducerParameters,
-    /// Method for publishing the event of a state change: transactional outbox, a dual write in either order, or
-    /// two-phase commit with a database, which is the node after the consumers.
+    /// Method for publishing the event of a state change: transactional outbox, a dual write in
+    /// either order, or two-phase commit with a database, which is the node after the consumers.
     #[setting(name = "publishing", default = Outbox)]
     strategy: PublishStrategy,
-    /// Whether producers persist their pending requests, so that they can match replies after a restart.
+    /// Whether producers persist their pending requests, so that they can match replies after a
+    /// restart.
     #[setting(default = true)]
     persist_requests: bool,
 }
@@ -156,7 +163,8 @@ impl ProtocolSpec for QueueSettings {
         source: "AMQP 0-9-1; Amazon SQS",
         layers: &["Producer, Broker or Consumer"],
         fault_model: FaultModel::CrashRecovery,
-        // After a visibility timeout, a consumer may still hold a message that the broker no longer counts.
+        // After a visibility timeout, a consumer may still hold a message that the broker no longer
+        // counts.
         fault_free_only: &["bounded_buffer"],
         not_guaranteed: &["partition_order", "every_record_replayed", "exact_counts"],
         warning_marks: &["visibility_timeout", "heartbeat_missed", "failover", "dead_letter_cycle"],
@@ -202,8 +210,8 @@ impl ProtocolSpec for QueueSettings {
         self.queues.routes.is_some().then_some(ROUTED)
     }
 
-    /// The broker must restart because it is the only one. A producer must restart because it holds the only copy of a
-    /// message until the broker accepts that message.
+    /// The broker must restart because it is the only one. A producer must restart because it holds
+    /// the only copy of a message until the broker accepts that message.
     fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
         let is_one_queue = self.queues.routes.is_none();
         let consumers = self.queues.consumers;
@@ -282,7 +290,8 @@ impl Product {
         }
     }
 
-    /// Returns the default polling interval. SQS cannot push messages, and leaves the interval to the application.
+    /// Returns the default polling interval. SQS cannot push messages, and leaves the interval to
+    /// the application.
     fn poll_interval(like: Option<Product>) -> Option<SimDuration> {
         (like == Some(Product::Sqs)).then_some(SimDuration::from_millis(100))
     }

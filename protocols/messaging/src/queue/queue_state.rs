@@ -1,4 +1,5 @@
-//! The in-memory state of one queue: delivery order, message groups and round-robin dispatch to consumers.
+//! The in-memory state of one queue: delivery order, message groups and round-robin dispatch to
+//! consumers.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
@@ -36,7 +37,8 @@ impl AddAssign for Usage {
     }
 }
 
-/// The message offsets and consumers of one queue. The broker rebuilds this state from its store after a restart.
+/// The message offsets and consumers of one queue. The broker rebuilds this state from its store
+/// after a restart.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct QueueState {
     order: QueueOrdering,
@@ -44,7 +46,8 @@ pub(super) struct QueueState {
     offsets: BTreeSet<u64>,
     /// Total size of the message bodies.
     bytes: u64,
-    /// Body size of each message that no consumer holds, in delivery order. Includes delayed and blocked messages.
+    /// Body size of each message that no consumer holds, in delivery order. Includes delayed and
+    /// blocked messages.
     undelivered: BTreeMap<DeliveryOrder, u64>,
     /// Sum of the sizes in `undelivered`.
     undelivered_bytes: u64,
@@ -53,7 +56,8 @@ pub(super) struct QueueState {
     /// Active message groups, each with the messages that are blocked behind its first message.
     groups: BTreeMap<Text, VecDeque<DeliveryOrder>>,
     consumers: Vec<ConsumerState>,
-    /// Indices of the consumers that are not blocked, in round-robin order. A single active consumer stays in front.
+    /// Indices of the consumers that are not blocked, in round-robin order. A single active
+    /// consumer stays in front.
     rotation: VecDeque<usize>,
 }
 
@@ -65,10 +69,11 @@ pub(super) struct ConsumerState {
     pub(super) in_flight: u32,
     /// Whether the consumer has left the rotation because it had no credit at its turn.
     is_blocked: bool,
-    /// Next delivery tag, which equals the number of deliveries to this consumer in the broker's current incarnation.
+    /// Next delivery tag, which equals the number of deliveries to this consumer in the broker's
+    /// current incarnation.
     pub(super) next_delivery_tag: u32,
-    /// Whether the consumer has exceeded a visibility timeout or missed too many heartbeats, and has not responded
-    /// since.
+    /// Whether the consumer has exceeded a visibility timeout or missed too many heartbeats, and
+    /// has not responded since.
     pub(super) is_unresponsive: bool,
     /// Number of consecutive unanswered heartbeats.
     pub(super) missed_heartbeats: u32,
@@ -143,7 +148,8 @@ impl QueueState {
         self.undelivered_bytes -= self.undelivered.remove(&order_key).unwrap_or(0);
     }
 
-    /// Marks a message as ready for delivery, or blocks it behind the earlier messages of its group.
+    /// Marks a message as ready for delivery, or blocks it behind the earlier messages of its
+    /// group.
     pub(super) fn make_ready(&mut self, offset: u64, publish: &Publish) {
         let order_key = (Reverse(publish.priority), offset);
         if let Some(group) = self.group_of(publish) {
@@ -161,7 +167,8 @@ impl QueueState {
         self.add_undelivered(offset, publish);
     }
 
-    /// Removes a message. If it was the first in its group, the next message of the group becomes ready.
+    /// Removes a message. If it was the first in its group, the next message of the group becomes
+    /// ready.
     pub(super) fn remove(&mut self, offset: u64, publish: &Publish, is_unacked: bool) {
         self.offsets.remove(&offset);
         self.bytes -= Usage::of(publish).bytes;
@@ -203,8 +210,9 @@ impl QueueState {
         }
     }
 
-    /// Assigns the next ready message to a consumer for which `has_credit` is true. Returns the offset and the consumer,
-    /// or `None` if no consumer is available or the next message has expired.
+    /// Assigns the next ready message to a consumer for which `has_credit` is true. Returns the
+    /// offset and the consumer, or `None` if no consumer is available or the next message has
+    /// expired.
     pub(super) fn deliver(
         &mut self,
         has_credit: impl Fn(&ConsumerState) -> bool,
@@ -227,8 +235,8 @@ impl QueueState {
         Some((order_key.1, state))
     }
 
-    /// Returns the index of the consumer that receives the next message. As in RabbitMQ, a consumer without credit
-    /// leaves the rotation at its turn, and later rejoins at the end.
+    /// Returns the index of the consumer that receives the next message. As in RabbitMQ, a consumer
+    /// without credit leaves the rotation at its turn, and later rejoins at the end.
     fn next_consumer(&mut self, has_credit: impl Fn(&ConsumerState) -> bool) -> Option<usize> {
         if self.order == QueueOrdering::SingleActive {
             let is_responsive = |index: &usize| !self.consumers[*index].is_unresponsive;
@@ -253,8 +261,8 @@ impl QueueState {
         self.consumers.get_mut(consumer)
     }
 
-    /// Records whether `node` is unresponsive, and moves it to the end of the rotation. Does nothing if `node` is not a
-    /// consumer of this queue.
+    /// Records whether `node` is unresponsive, and moves it to the end of the rotation. Does
+    /// nothing if `node` is not a consumer of this queue.
     pub(super) fn set_unresponsive(&mut self, node: NodeId, is_unresponsive: bool) {
         if let Some(index) = self.consumers.iter().position(|state| state.node == node) {
             self.consumers[index].is_unresponsive = is_unresponsive;

@@ -10,8 +10,8 @@ use super::exchange::RoutingTable;
 use super::mirror::MirrorSettings;
 use crate::Durability;
 
-/// The ordering guarantee of a queue. With `ByKey` and `Total`, a message is delivered only after its predecessor has
-/// left the queue.
+/// The ordering guarantee of a queue. With `ByKey` and `Total`, a message is delivered only after
+/// its predecessor has left the queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum QueueOrdering {
     /// No ordering. All consumers can process messages concurrently.
@@ -20,8 +20,8 @@ pub enum QueueOrdering {
     ByKey,
     /// All messages are ordered.
     Total,
-    /// One consumer receives all messages until it fails (`x-single-active-consumer`). A requeued message follows the
-    /// messages that the consumer has prefetched.
+    /// One consumer receives all messages until it fails (`x-single-active-consumer`). A requeued
+    /// message follows the messages that the consumer has prefetched.
     SingleActive,
 }
 
@@ -61,13 +61,13 @@ pub enum ConfirmMode {
 pub struct BrokerSettings {
     /// Per-queue settings.
     pub queues: Vec<QueueConfig>,
-    /// Routing table, which lists the queues in the same order as `queues`. If `None`, a single queue receives all
-    /// messages.
+    /// Routing table, which lists the queues in the same order as `queues`. If `None`, a single
+    /// queue receives all messages.
     pub routes: Option<RoutingTable>,
     /// Durability of an accepted message.
     pub durability: Durability,
-    /// Time for which changes are buffered before they are written together (group commit). If `None`, durable queues
-    /// write each change immediately, and in-memory queues write nothing.
+    /// Time for which changes are buffered before they are written together (group commit). If
+    /// `None`, durable queues write each change immediately, and in-memory queues write nothing.
     pub flush_interval: Option<SimDuration>,
     /// Mirroring settings, if the broker is one of a mirrored pair.
     pub mirror: Option<MirrorSettings>,
@@ -77,7 +77,8 @@ pub struct BrokerSettings {
     pub confirm_mode: ConfirmMode,
     /// Interval between heartbeats to consumers that hold messages. `None` disables heartbeats.
     pub heartbeat_interval: Option<SimDuration>,
-    /// Time after which an unacknowledged message is redelivered. Measured on the broker's monotonic clock.
+    /// Time after which an unacknowledged message is redelivered. Measured on the broker's
+    /// monotonic clock.
     pub visibility_timeout: SimDuration,
     /// Number of failed attempts after which a message is dead-lettered. `None` means unlimited.
     pub max_attempts: Option<u32>,
@@ -87,8 +88,8 @@ pub struct BrokerSettings {
     pub max_message_size: Option<u64>,
     /// Maximum number of unacknowledged messages per consumer. `None` means unlimited.
     pub prefetch: Option<u32>,
-    /// Maximum time that a poll waits for a message before the broker returns an empty response. If `None`, consumers
-    /// do not poll and the broker pushes messages.
+    /// Maximum time that a poll waits for a message before the broker returns an empty response. If
+    /// `None`, consumers do not poll and the broker pushes messages.
     pub poll_wait: Option<SimDuration>,
     /// Default capacity of each queue.
     pub limit: QueueLimit,
@@ -111,7 +112,8 @@ pub struct QueueConfig {
     pub requester: Option<NodeId>,
     /// Queue or exchange that receives this queue's dead letters.
     pub dead_letter_target: Option<Text>,
-    /// Producers that may publish to this queue through the default exchange. If empty, all may publish.
+    /// Producers that may publish to this queue through the default exchange. If empty, all may
+    /// publish.
     pub publishers: Vec<NodeId>,
     /// Capacity. Overrides the broker's default.
     pub limit: Option<QueueLimit>,
@@ -122,8 +124,8 @@ pub struct QueueConfig {
 }
 
 impl QueueConfig {
-    /// Returns `true` if messages never leave this queue for another one: the queue has no consumers and does not
-    /// dead-letter expired messages.
+    /// Returns `true` if messages never leave this queue for another one: the queue has no
+    /// consumers and does not dead-letter expired messages.
     #[must_use]
     pub fn is_terminal(&self) -> bool {
         self.consumers.is_empty() && (self.ttl.is_none() || self.dead_letter_target.is_none())

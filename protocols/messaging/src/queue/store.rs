@@ -1,6 +1,7 @@
 //! The message store of a queue broker, in memory and on disk.
 //!
-//! The store gives each enqueued message an offset. Offsets increase in arrival order across all queues of the broker.
+//! The store gives each enqueued message an offset. Offsets increase in arrival order across all
+//! queues of the broker.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -38,7 +39,8 @@ pub struct QueueStore {
     pub deliver_at: BTreeMap<u64, LocalTime>,
     /// The source queue number of each moved message, by offset.
     pub source_queues: BTreeMap<u64, u8>,
-    /// The queues that have expired or dropped each message since it last exhausted its attempts, by offset.
+    /// The queues that have expired or dropped each message since it last exhausted its attempts,
+    /// by offset.
     pub deaths: BTreeMap<u64, Vec<u8>>,
     /// Events of prepared transactions, with the IDs of their copies in the destination queues.
     pub prepared: BTreeMap<MessageId, (Vec<MessageId>, Publish)>,
@@ -73,7 +75,8 @@ pub enum QueueChange {
     Moved {
         /// Offset of the message.
         offset: u64,
-        /// One entry per destination queue: the queue number and the message's expiry time in that queue.
+        /// One entry per destination queue: the queue number and the message's expiry time in that
+        /// queue.
         queues: Vec<(u8, Option<LocalTime>)>,
         /// The message's new entry in [`QueueStore::deaths`].
         deaths: Vec<u8>,
@@ -118,7 +121,8 @@ impl fmt::Display for QueueChange {
 }
 
 impl QueueStore {
-    /// Returns `true` if the message `id` was ever accepted. The broker uses this check to detect retransmissions.
+    /// Returns `true` if the message `id` was ever accepted. The broker uses this check to detect
+    /// retransmissions.
     #[must_use]
     pub fn has_accepted(&self, id: MessageId) -> bool {
         self.accepted_ids.contains_from(id.producer, id.seq)

@@ -1,14 +1,14 @@
-//! The saga coordinator (orchestrator). It calls the services in order. If a service rejects its step, the coordinator
-//! compensates the completed steps.
+//! The saga coordinator (orchestrator). It calls the services in order. If a service rejects its
+//! step, the coordinator compensates the completed steps.
 //!
 //! Source: the saga execution component and its log in Garcia-Molina and Salem 1987.
 //!
 //! * Requires fair-loss links.
 //! * Cost without failures: 2 messages and one disk write per step.
-//! * Fault model: crash-recovery. The coordinator retries each request until the service responds. After a restart, it
-//!   resumes its sagas from the log.
-//! * Limitations: sagas remain incomplete if a service fails permanently, or if the coordinator does not persist its
-//!   log.
+//! * Fault model: crash-recovery. The coordinator retries each request until the service responds.
+//!   After a restart, it resumes its sagas from the log.
+//! * Limitations: sagas remain incomplete if a service fails permanently, or if the coordinator
+//!   does not persist its log.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -27,8 +27,8 @@ use crate::saga::{Begin, SagaEvent, SagaId, Sagas};
 /// Coordinator settings. All coordinators must use the same values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct CoordinatorSettings {
-    /// Number of services, at least 1. The services are processes 1, 2 and so on. Each executes one step of a saga,
-    /// starting with process 1.
+    /// Number of services, at least 1. The services are processes 1, 2 and so on. Each executes one
+    /// step of a saga, starting with process 1.
     pub services: u32,
     /// Time to wait for a response before retrying.
     pub retry_interval: SimDuration,
@@ -100,7 +100,8 @@ pub struct RetryTimer(pub SagaId);
 
 /// A process that coordinates sagas, over links `Q`.
 ///
-/// The coordinator emits the mark `saga_message_rejected` when it receives a message that is meant for a service.
+/// The coordinator emits the mark `saga_message_rejected` when it receives a message that is meant
+/// for a service.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Coordinator<Q> {
     settings: CoordinatorSettings,
@@ -148,7 +149,8 @@ impl<Q: AtLeast<FairLoss>> Coordinator<Q> {
     fn on_boot(&mut self, boot: Boot<SagaLog>, fx: &mut impl Effects<Self>) {
         self.incarnation = boot.incarnation;
         self.log = boot.disk;
-        // The coordinator may have crashed after it logged the outcome but before it indicated the outcome.
+        // The coordinator may have crashed after it logged the outcome but before it indicated the
+        // outcome.
         if let Some((saga, outcome)) = self.log.last_ended {
             fx.indicate(SagaEvent::Finished(saga, outcome));
         }

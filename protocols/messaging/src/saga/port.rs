@@ -37,8 +37,8 @@ impl fmt::Display for SagaId {
     }
 }
 
-/// An indication from a coordinator or a service about a saga. After a restart, a node repeats the last event that it
-/// persisted.
+/// An indication from a coordinator or a service about a saga. After a restart, a node repeats the
+/// last event that it persisted.
 #[payload(Copy)]
 pub enum SagaEvent {
     /// A coordinator started the saga and is responsible for finishing it.

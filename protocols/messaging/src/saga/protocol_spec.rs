@@ -16,14 +16,16 @@ use super::{
 #[settings(validate = Self::validate)]
 #[marks(saga_message_rejected = "a node received an unexpected message")]
 pub struct SagaSettings {
-    /// Number of services, starting at node 1; each executes one step of a saga, in order. The other nodes are
-    /// coordinators.
+    /// Number of services, starting at node 1; each executes one step of a saga, in order. The
+    /// other nodes are coordinators.
     #[setting(default = 2, range = 1..=MAX_COUNT)]
     services: u32,
-    /// Number of sagas that each service can accept, in order; services without an entry are unlimited.
+    /// Number of sagas that each service can accept, in order; services without an entry are
+    /// unlimited.
     #[setting(range = 0..=MAX_COUNT)]
     capacity: Vec<u32>,
-    /// Interval at which services advertise spare capacity; coordinators then reject sagas based on the last report.
+    /// Interval at which services advertise spare capacity; coordinators then reject sagas based on
+    /// the last report.
     /// Default: services reject steps themselves.
     #[setting(positive)]
     report_every: Option<SimDuration>,

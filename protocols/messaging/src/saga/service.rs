@@ -1,16 +1,17 @@
-//! A saga participant. The service executes one step of each saga if it has capacity, and compensates the step on
-//! request.
+//! A saga participant. The service executes one step of each saga if it has capacity, and
+//! compensates the step on request.
 //!
 //! Source: Garcia-Molina and Salem 1987.
 //!
 //! * Requires fair-loss links.
 //! * Cost: one disk write and one response per request.
 //! * Fault model: crash-recovery.
-//! * Limitations: if compensation is not idempotent, duplicate requests free capacity that is still in use.
+//! * Limitations: if compensation is not idempotent, duplicate requests free capacity that is still
+//!   in use.
 //!
-//! The service records the result for every saga, because requests can be duplicated and delayed. Without that record,
-//! a duplicate of a rejected request could arrive when capacity is available again, and the service would execute a
-//! step of a saga that has already aborted.
+//! The service records the result for every saga, because requests can be duplicated and delayed.
+//! Without that record, a duplicate of a rejected request could arrive when capacity is available
+//! again, and the service would execute a step of a saga that has already aborted.
 
 use alloc::collections::BTreeMap;
 use core::marker::PhantomData;
@@ -29,8 +30,8 @@ use crate::saga::{SagaEvent, SagaId, Sagas};
 pub struct ServiceSettings {
     /// Maximum number of completed, uncompensated steps. `None` means unlimited.
     pub capacity: Option<u32>,
-    /// Interval between capacity reports. If set, the service accepts every step, and coordinators use the reports for
-    /// admission control. If `None`, the service rejects steps itself.
+    /// Interval between capacity reports. If set, the service accepts every step, and coordinators
+    /// use the reports for admission control. If `None`, the service rejects steps itself.
     pub report_interval: Option<SimDuration>,
     /// Deliberate bug to enable, if any.
     pub bug: Option<Bug>,
@@ -83,8 +84,8 @@ pub struct ReportTimer;
 
 /// A process that executes one step of each saga, over links `Q`.
 ///
-/// The service emits the mark `saga_message_rejected` when it drops an invalid request. The gauge `used_capacity` reports the
-/// capacity in use.
+/// The service emits the mark `saga_message_rejected` when it drops an invalid request. The gauge
+/// `used_capacity` reports the capacity in use.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct SagaService<Q> {
     settings: ServiceSettings,

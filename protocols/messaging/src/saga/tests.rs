@@ -119,8 +119,8 @@ fn deliver_request(
     }
 }
 
-/// The second saga is rejected, but capacity is free again by the time a duplicate of its request arrives. If the
-/// service executed the duplicate, the step would never be compensated.
+/// The second saga is rejected, but capacity is free again by the time a duplicate of its request
+/// arrives. If the service executed the duplicate, the step would never be compensated.
 #[test]
 fn delayed_duplicate_request_has_no_effect() {
     let first = saga(0);

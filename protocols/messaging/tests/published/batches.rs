@@ -1,6 +1,6 @@
-//! Producer batching: batch size and batching delay. Messages arrive as a Poisson process, `rate` per millisecond. A
-//! batch is sent when it has `max_size` messages, or 5 ms after its first message. The mean batch size is then the mean
-//! of `min(max_size, 1 + Poisson(rate · 5))`.
+//! Producer batching: batch size and batching delay. Messages arrive as a Poisson process, `rate`
+//! per millisecond. A batch is sent when it has `max_size` messages, or 5 ms after its first
+//! message. The mean batch size is then the mean of `min(max_size, 1 + Poisson(rate · 5))`.
 
 use builtin::builtin_registry;
 use format::{Overrides, Sources, read};

@@ -33,9 +33,10 @@ fn flatten(indications: &[Event<Ind<Port>>]) -> Vec<Event<MessageEvent>> {
     select(indications, |(Left(e) | Right(Left(e) | Right(e)))| Some(e.clone()))
 }
 
-/// Returns whether a history meets the preconditions of the reference checks. A producer publishes each message once,
-/// before any other event for that message except the choice of its partition. It announces a change before the change
-/// is committed or processed. A rejected message is never accepted later.
+/// Returns whether a history meets the preconditions of the reference checks. A producer publishes
+/// each message once, before any other event for that message except the choice of its partition.
+/// It announces a change before the change is committed or processed. A rejected message is never
+/// accepted later.
 pub fn is_well_formed(h: &History) -> bool {
     let events = flatten(&h.all_indications());
     events.iter().all(|e| {
@@ -112,7 +113,8 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
             _ => Holds,
         }),
         "no_duplicate_effect" => {
-            // The record of a Byzantine producer also belongs to a partition, whose new leader may report it again.
+            // The record of a Byzantine producer also belongs to a partition, whose new leader may
+            // report it again.
             let all_events = flatten(&h.all_indications());
             let is_repeat = |x: &Event<Effect>| {
                 events_before(&effects, x.index).iter().filter(|y| y.value.id == x.value.id).any(
@@ -260,7 +262,8 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
     })
 }
 
-/// Returns the point at which a copy of a message was settled (processed, read or removed). `path` has the copies from which it moved.
+/// Returns the point at which a copy of a message was settled (processed, read or removed). `path`
+/// has the copies from which it moved.
 fn settlement_point(events: &Events, copy: MessageId, path: &[MessageId]) -> Option<Point> {
     if path.contains(&copy) {
         return None;
@@ -287,7 +290,8 @@ fn settlement_point(events: &Events, copy: MessageId, path: &[MessageId]) -> Opt
     indirect.chain(direct).min()
 }
 
-/// Returns the consumer groups of a log, or `None` if they change after the first record is accepted or counted.
+/// Returns the consumer groups of a log, or `None` if they change after the first record is
+/// accepted or counted.
 fn groups(events: &Events) -> Option<Vec<u8>> {
     let routes = select(events, |event| match event {
         Routed { queues, .. } => Some(queues),
@@ -323,7 +327,8 @@ fn takeovers(
         .filter(move |e| matches!(e.value, TookOver { partition, .. } if partition == scope))
 }
 
-/// Returns the `TookOver` event of a partition that has the highest epoch among those before `index`.
+/// Returns the `TookOver` event of a partition that has the highest epoch among those before
+/// `index`.
 fn latest_takeover(
     events: &Events,
     index: usize,

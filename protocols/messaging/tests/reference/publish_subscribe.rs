@@ -12,7 +12,8 @@ fn client_side<T: Clone>(value: &Either<T, Never>) -> Option<T> {
     Some(value)
 }
 
-/// Returns whether each event is published once, by its producer, before any other indication refers to the event.
+/// Returns whether each event is published once, by its producer, before any other indication
+/// refers to the event.
 pub fn is_well_formed(h: &History) -> bool {
     let indications = select(&h.indications::<Ind<PubSubCluster>>(), client_side);
     indications.iter().all(|e| {

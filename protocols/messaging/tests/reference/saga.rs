@@ -13,8 +13,8 @@ fn events(h: &History) -> Vec<Event<SagaEvent>> {
     select(&h.indications::<Ind<SagaCluster>>(), |(Either::Left(e) | Either::Right(e))| Some(*e))
 }
 
-/// Returns whether each saga begins before any other event for that saga. Only a recovering coordinator may begin a
-/// saga again, and only if the saga has not ended.
+/// Returns whether each saga begins before any other event for that saga. Only a recovering
+/// coordinator may begin a saga again, and only if the saga has not ended.
 pub fn is_well_formed(h: &History) -> bool {
     let events = events(h);
     events.iter().all(|e| {
@@ -45,7 +45,8 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
     let has_reported = |node, progress: SagaEvent, index| {
         events_before(&events, index).iter().any(|e| e.node == node && e.value == progress)
     };
-    // Returns whether a service has executed its step of the saga and has not compensated that step.
+    // Returns whether a service has executed its step of the saga and has not compensated that
+    // step.
     let is_in_effect = |saga: SagaId, node, index| {
         let last = events_before(&events, index).iter().rfind(|e| {
             e.node == node && (e.value == Executed(saga) || e.value == Compensated(saga))

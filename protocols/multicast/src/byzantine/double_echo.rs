@@ -1,22 +1,24 @@
-//! Authenticated Double-Echo Broadcast (Bracha's reliable broadcast). A process sends `Ready` after a quorum of `Echo`
-//! messages and delivers after more than 2f `Ready` messages.
+//! Authenticated Double-Echo Broadcast (Bracha's reliable broadcast). A process sends `Ready` after
+//! a quorum of `Echo` messages and delivers after more than 2f `Ready` messages.
 //!
-//! Source: Bracha, *Asynchronous Byzantine agreement protocols* (1987); Cachin, Guerraoui and Rodrigues, Alg. 3.18.
-//! Uses authenticated links. Implements Byzantine reliable multicast (BRB1 to BRB5).
+//! Source: Bracha, *Asynchronous Byzantine agreement protocols* (1987); Cachin, Guerraoui and
+//! Rodrigues, Alg. 3.18. Uses authenticated links. Implements Byzantine reliable multicast (BRB1 to
+//! BRB5).
 //!
 //! Cost: (N−1)(2N+1) messages per multicast and three message delays (fewer if f = 0).
 //!
 //! Model: asynchronous, f Byzantine processes, N > 3f.
 //!
-//! Totality relies on the amplification step. A process that delivers has received more than 2f `Ready` messages, and
-//! more than f of them came from correct processes. Every correct process eventually receives the `Ready` messages of
-//! those correct processes, and then sends its own `Ready`.
+//! Totality relies on the amplification step. A process that delivers has received more than 2f
+//! `Ready` messages, and more than f of them came from correct processes. Every correct process
+//! eventually receives the `Ready` messages of those correct processes, and then sends its own
+//! `Ready`.
 //!
-//! Limitations: if N = 3f, or if the quorum size is set too low, the algorithm fails in the same way as authenticated
-//! echo multicast.
+//! Limitations: if N = 3f, or if the quorum size is set too low, the algorithm fails in the same
+//! way as authenticated echo multicast.
 //!
-//! Memory: a delivered message takes a few bits. State for an instance that never completes is kept forever, and
-//! Byzantine processes can start any number of instances.
+//! Memory: a delivered message takes a few bits. State for an instance that never completes is kept
+//! forever, and Byzantine processes can start any number of instances.
 
 use base::quorums::Quorums;
 use kernel::prelude::*;
@@ -72,7 +74,8 @@ pub struct Bracha<P> {
     quorums: Quorums,
     bug: Option<Bug>,
     send_phase: SendPhase,
-    /// Received `Echo` votes. An instance is closed when this process sends `Ready` (`sentready` in the book).
+    /// Received `Echo` votes. An instance is closed when this process sends `Ready` (`sentready` in
+    /// the book).
     echoes: Votes<P>,
     /// Received `Ready` votes. An instance is closed when this process delivers.
     readies: Votes<P>,
@@ -174,8 +177,8 @@ impl ProtocolSpec for BrachaSettings {
             arguments: "",
             to_others: "(n-1)*(2*n+1)",
             with_self: "2*n*n+n",
-            // With n <= 3, f is 0. Each node sends READY after one step and delivers on the first READY that it
-            // receives.
+            // With n <= 3, f is 0. Each node sends READY after one step and delivers on the first
+            // READY that it receives.
             steps: "max(2, min(3, n-1))",
             kinds: &[],
         }]),
@@ -208,8 +211,8 @@ mod tests {
 
     const ID: MsgId = MsgId::new(NodeId(1), 0);
 
-    /// Returns a harness for process 0 of 4 with f = 1. Three `Echo` or two `Ready` messages trigger `Ready`, and three
-    /// `Ready` messages trigger delivery.
+    /// Returns a harness for process 0 of 4 with f = 1. Three `Echo` or two `Ready` messages
+    /// trigger `Ready`, and three `Ready` messages trigger delivery.
     fn setup(bug: Option<Bug>) -> TestHarness<Layer> {
         let mut harness = TestHarness::new(Bracha::new(Quorums::new(None, None), bug));
         harness.as_node(NodeId(0), 4).boot();
@@ -258,8 +261,8 @@ mod tests {
         assert_eq!(harness.marks(), [""; 0]);
     }
 
-    /// BRB5 Totality: f+1 `Ready` messages include one from a correct process, so a process can send `Ready` without an
-    /// echo quorum.
+    /// BRB5 Totality: f+1 `Ready` messages include one from a correct process, so a process can
+    /// send `Ready` without an echo quorum.
     #[test]
     fn amplifies_after_f_plus_one_ready_messages() {
         let mut harness = setup(None);
@@ -279,7 +282,8 @@ mod tests {
         assert_eq!(receive(&mut harness, 2, ready(7)), []);
         assert_eq!(receive(&mut harness, 3, ready(7)), []);
         assert_eq!(receive(&mut harness, 1, ready(7)), [delivery(7)]);
-        // The process has delivered but must still send `Ready`, because other processes may need its vote.
+        // The process has delivered but must still send `Ready`, because other processes may need
+        // its vote.
         for from in 1..3 {
             assert_eq!(receive(&mut harness, from, echo(7)), []);
         }

@@ -1,19 +1,20 @@
-//! Authenticated Echo Broadcast. A process delivers a payload once a Byzantine quorum has echoed it.
+//! Authenticated Echo Broadcast. A process delivers a payload once a Byzantine quorum has echoed
+//! it.
 //!
-//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.16. Uses authenticated links. Implements Byzantine consistent
-//! multicast (BCB1 to BCB4).
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.16. Uses authenticated links. Implements
+//! Byzantine consistent multicast (BCB1 to BCB4).
 //!
 //! Cost: N²−1 messages per multicast and two message delays.
 //!
 //! Model: asynchronous, f Byzantine processes, N > 3f.
 //!
-//! Limitations: there is no totality. If the sender omits some receivers, some correct processes may deliver while
-//! others never do. With N = 3f, the correct processes alone do not form a quorum, so silent Byzantine processes block
-//! all delivery. If the quorum size is set too low, an equivocating sender can make two halves of the group deliver
-//! different payloads.
+//! Limitations: there is no totality. If the sender omits some receivers, some correct processes
+//! may deliver while others never do. With N = 3f, the correct processes alone do not form a
+//! quorum, so silent Byzantine processes block all delivery. If the quorum size is set too low, an
+//! equivocating sender can make two halves of the group deliver different payloads.
 //!
-//! Memory: a delivered message takes a few bits. State for an instance that never reaches a quorum is kept forever. The
-//! algorithm does not limit how many instances Byzantine processes can start.
+//! Memory: a delivered message takes a few bits. State for an instance that never reaches a quorum
+//! is kept forever. The algorithm does not limit how many instances Byzantine processes can start.
 
 use base::quorums::Quorums;
 use kernel::prelude::*;
@@ -192,7 +193,8 @@ mod tests {
         }
     }
 
-    /// If a process echoed twice, an equivocating sender could collect votes for two payloads from that process.
+    /// If a process echoed twice, an equivocating sender could collect votes for two payloads from
+    /// that process.
     #[test]
     fn echoes_only_the_first_send() {
         let mut harness = setup();
@@ -234,8 +236,8 @@ mod tests {
         assert_eq!(receive_echo(&mut harness, 3, id, 7), []);
     }
 
-    /// Only the ID of a delivered message is kept, and late echoes do not recreate the vote tally. A late `Send` is
-    /// still echoed, because other processes may need the vote.
+    /// Only the ID of a delivered message is kept, and late echoes do not recreate the vote tally.
+    /// A late `Send` is still echoed, because other processes may need the vote.
     #[test]
     fn discards_echoes_after_delivery() {
         let mut harness = setup();

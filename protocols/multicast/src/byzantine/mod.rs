@@ -1,8 +1,10 @@
-//! Byzantine consistent multicast and Byzantine reliable multicast (Cachin, Guerraoui and Rodrigues, §3.10 and §3.11).
+//! Byzantine consistent multicast and Byzantine reliable multicast (Cachin, Guerraoui and
+//! Rodrigues, §3.10 and §3.11).
 //!
-//! A Byzantine sender can equivocate, that is, send different payloads to different processes under the same message
-//! ID. To prevent conflicting deliveries, each process echoes the payload that it received, and delivery requires a
-//! quorum of echoes. Any two quorums intersect in a correct process, so at most one payload reaches a quorum.
+//! A Byzantine sender can equivocate, that is, send different payloads to different processes under
+//! the same message ID. To prevent conflicting deliveries, each process echoes the payload that it
+//! received, and delivery requires a quorum of echoes. Any two quorums intersect in a correct
+//! process, so at most one payload reaches a quorum.
 
 mod double_echo;
 mod echo;

@@ -1,8 +1,8 @@
-//! The first phase of every echo multicast. The sender sends `Send` to all processes, and each process echoes it at
-//! most once.
+//! The first phase of every echo multicast. The sender sends `Send` to all processes, and each
+//! process echoes it at most once.
 //!
-//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.16 to 3.18 (the variable `sentecho`). The three algorithms differ in
-//! the content of an echo and in how they use a quorum of echoes.
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.16 to 3.18 (the variable `sentecho`). The three
+//! algorithms differ in the content of an echo and in how they use a quorum of echoes.
 
 use base::seen::SeenSet;
 use kernel::prelude::*;
@@ -26,8 +26,9 @@ impl SendPhase {
 
     /// Handles a `Send` message and returns whether to echo it.
     ///
-    /// A process echoes only a `Send` that comes directly from the origin, and only the first one per ID. Otherwise an
-    /// equivocating sender could collect votes for two payloads from one process.
+    /// A process echoes only a `Send` that comes directly from the origin, and only the first one
+    /// per ID. Otherwise an equivocating sender could collect votes for two payloads from one
+    /// process.
     pub(super) fn accept_send<L: Protocol>(
         &mut self,
         from: NodeId,

@@ -1,21 +1,22 @@
-//! Signed Echo Broadcast. The sender collects a quorum of signed echoes and sends them to all processes as a
-//! certificate.
+//! Signed Echo Broadcast. The sender collects a quorum of signed echoes and sends them to all
+//! processes as a certificate.
 //!
-//! Source: Reiter, *Secure agreement protocols* (1994); Cachin, Guerraoui and Rodrigues, Alg. 3.17. Uses authenticated
-//! links and digital signatures. Implements Byzantine consistent multicast (BCB1 to BCB4).
+//! Source: Reiter, *Secure agreement protocols* (1994); Cachin, Guerraoui and Rodrigues, Alg. 3.17.
+//! Uses authenticated links and digital signatures. Implements Byzantine consistent multicast (BCB1
+//! to BCB4).
 //!
-//! Cost: 3(N−1) messages per multicast and three message delays. The `Final` message carries a quorum of signatures.
-//! The message count is linear, unlike that of authenticated echo multicast, because a signed echo goes only to the
-//! sender.
+//! Cost: 3(N−1) messages per multicast and three message delays. The `Final` message carries a
+//! quorum of signatures. The message count is linear, unlike that of authenticated echo multicast,
+//! because a signed echo goes only to the sender.
 //!
 //! Model: asynchronous, f Byzantine processes, N > 3f.
 //!
-//! Limitations: there is no totality, because a Byzantine sender can send `Final` to only some processes. With N = 3f,
-//! the algorithm fails in the same way as authenticated echo multicast.
+//! Limitations: there is no totality, because a Byzantine sender can send `Final` to only some
+//! processes. With N = 3f, the algorithm fails in the same way as authenticated echo multicast.
 //!
-//! Memory: a delivered message takes a few bits. A local multicast is kept until it has a quorum of signatures. The IDs
-//! of echoed messages are kept, and this set grows without bound if Byzantine senders use non-consecutive sequence
-//! numbers.
+//! Memory: a delivered message takes a few bits. A local multicast is kept until it has a quorum of
+//! signatures. The IDs of echoed messages are kept, and this set grows without bound if Byzantine
+//! senders use non-consecutive sequence numbers.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -30,7 +31,8 @@ use macros::payload;
 use super::send_phase::{SendPhase, WRONG_SENDER, check_origin};
 use crate::{Consistent, Deliver, Multicast, MulticastPort};
 
-/// Domain separation tag. It prevents a signature made for another purpose from being valid as an echo.
+/// Domain separation tag. It prevents a signature made for another purpose from being valid as an
+/// echo.
 const ECHO_DOMAIN: &str = "signed echo";
 
 /// A wire message of signed echo multicast.
@@ -188,7 +190,8 @@ impl<P: Payload> SignedEcho<P> {
 
     /// Returns whether a quorum of distinct processes has signed the payload.
     ///
-    /// Only the first signature per signer is verified, so a Byzantine message costs at most N verifications.
+    /// Only the first signature per signer is verified, so a Byzantine message costs at most N
+    /// verifications.
     fn verify_certificate(
         &self,
         nodes: u32,
@@ -275,8 +278,8 @@ mod tests {
         harness.indication(Arrival { from, msg }).effects()
     }
 
-    /// Builds a `Final` message for `payload`. Its certificate contains the signatures of `signers` over
-    /// `signed_payload`.
+    /// Builds a `Final` message for `payload`. Its certificate contains the signatures of `signers`
+    /// over `signed_payload`.
     fn final_message(id: MsgId, payload: u8, signers: &[u32], signed_payload: u8) -> Message {
         let certificate = signers.iter().map(|signer| SignedVote {
             signer: NodeId(*signer),
@@ -285,7 +288,8 @@ mod tests {
         SignedEchoMessage::Final { id, payload, certificate: certificate.collect() }
     }
 
-    /// Runs a complete multicast with both signature schemes: `Send`, signed echoes, `Final` and delivery.
+    /// Runs a complete multicast with both signature schemes: `Send`, signed echoes, `Final` and
+    /// delivery.
     #[test]
     fn delivers_with_quorum_of_signatures() {
         for scheme in [SignatureScheme::Symbolic, SignatureScheme::Ed25519] {

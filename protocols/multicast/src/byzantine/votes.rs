@@ -1,11 +1,13 @@
-//! Vote counting for `Echo` and `Ready` messages. Only the first vote of each process counts in a multicast instance.
+//! Vote counting for `Echo` and `Ready` messages. Only the first vote of each process counts in a
+//! multicast instance.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 
 use base::seen::SeenSet;
 use kernel::prelude::*;
 
-/// Vote tallies for the open multicast instances. Only the ID of a closed instance is kept, which takes a few bits.
+/// Vote tallies for the open multicast instances. Only the ID of a closed instance is kept, which
+/// takes a few bits.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Votes<P> {
     closed: SeenSet,
@@ -19,8 +21,8 @@ impl<P> Votes<P> {
 
     /// Counts the vote of `from` and returns the new number of votes for `payload`.
     ///
-    /// Returns `None` and ignores the vote if the instance is closed, its origin does not exist, or `from` has already
-    /// voted in it.
+    /// Returns `None` and ignores the vote if the instance is closed, its origin does not exist, or
+    /// `from` has already voted in it.
     pub(super) fn add<L: Protocol>(
         &mut self,
         from: NodeId,
@@ -51,8 +53,8 @@ impl<P> Votes<P> {
     }
 }
 
-/// The voters and the vote count per payload for one instance. The size is bounded because each process adds at most
-/// one vote.
+/// The voters and the vote count per payload for one instance. The size is bounded because each
+/// process adds at most one vote.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct VoteTally<P> {
     voters: BTreeSet<NodeId>,

@@ -1,5 +1,5 @@
-//! Multicast with logical timestamps. The checkers in [`property`] compare the order of the timestamps with the
-//! happened-before relation.
+//! Multicast with logical timestamps. The checkers in [`property`] compare the order of the
+//! timestamps with the happened-before relation.
 
 mod port;
 mod port_spec;

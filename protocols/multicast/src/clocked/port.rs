@@ -1,4 +1,5 @@
-//! The port of a process that timestamps its events: multicasts, point-to-point messages and local events.
+//! The port of a process that timestamps its events: multicasts, point-to-point messages and local
+//! events.
 
 use core::fmt;
 use core::marker::PhantomData;
@@ -105,12 +106,13 @@ impl<P: fmt::Display, T: fmt::Display> fmt::Display for Indication<P, T> {
 ///
 /// ```
 /// use clocks::{AnyClock, AnyTime, Clock, ClockKind};
-/// use multicast::clocked::{Indication, Timed};
 /// use kernel::prelude::*;
+/// use multicast::clocked::{Indication, Timed};
 ///
 /// // Node 0 multicasts 7 as its first event.
 /// let at = AnyClock::new(ClockKind::Lamport).tick(NodeId(0), LocalTime::default);
-/// let indication: Indication<u32, AnyTime> = Indication::Multicast(Timed { at: at.clone(), payload: 7 });
+/// let indication: Indication<u32, AnyTime> =
+///     Indication::Multicast(Timed { at: at.clone(), payload: 7 });
 /// assert_eq!(at.to_string(), "1/n0");
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

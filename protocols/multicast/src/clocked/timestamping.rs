@@ -1,15 +1,16 @@
 //! A layer that adds logical timestamps to any multicast algorithm.
 //!
-//! Source: the update rules of the configured clock (Lamport 1978; Fidge 1988; Mattern 1989; Kulkarni et al. 2014).
-//! Uses any multicast and provides the same guarantee. Also uses a link for point-to-point messages. Every local event,
-//! send event and receive event advances the clock, and a message carries the timestamp of its send event.
+//! Source: the update rules of the configured clock (Lamport 1978; Fidge 1988; Mattern 1989;
+//! Kulkarni et al. 2014). Uses any multicast and provides the same guarantee. Also uses a link for
+//! point-to-point messages. Every local event, send event and receive event advances the clock, and
+//! a message carries the timestamp of its send event.
 //!
 //! Cost: one timestamp per message and no extra messages.
 //!
 //! Model: same as the underlying multicast.
 //!
-//! Limitations: the clock is not persisted. After a restart, a process's timestamps are inconsistent with those of its
-//! earlier events.
+//! Limitations: the clock is not persisted. After a restart, a process's timestamps are
+//! inconsistent with those of its earlier events.
 
 use core::marker::PhantomData;
 
@@ -25,8 +26,8 @@ use crate::{BestEffort, BestEffortMulticast, Deliver, Multicast, MulticastPort};
 
 /// The timestamping layer of one process.
 ///
-/// If the clock could not have produced a message's timestamp, the layer drops the message and records the mark
-/// `timestamp_rejected`.
+/// If the clock could not have produced a message's timestamp, the layer drops the message and
+/// records the mark `timestamp_rejected`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ClockedMulticast<C: Clock, P, G> {
     clock: C,
@@ -94,8 +95,8 @@ impl<C: Clock, P: Payload, G: Guarantee> ClockedMulticast<C, P, G> {
         }
     }
 
-    /// Advances the clock for a received message. Returns the message with the timestamps of its receive event and its
-    /// send event, or `None` if the clock rejects the message.
+    /// Advances the clock for a received message. Returns the message with the timestamps of its
+    /// receive event and its send event, or `None` if the clock rejects the message.
     fn receive(
         &mut self,
         origin: NodeId,
@@ -124,7 +125,8 @@ pub struct ClockedMulticastSettings {
     /// Clock that timestamps events: Lamport, vector, matrix, hybrid logical or wall clock.
     #[setting(default = Vector, vary = [Matrix])]
     clock: ClockKind,
-    /// Maximum time by which a received hybrid timestamp may be ahead of the wall clock. Default: unlimited.
+    /// Maximum time by which a received hybrid timestamp may be ahead of the wall clock. Default:
+    /// unlimited.
     #[setting(positive)]
     max_offset: Option<SimDuration>,
 }

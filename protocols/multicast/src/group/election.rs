@@ -1,13 +1,15 @@
 //! Coordinator election. Message names follow Coulouris et al. 2011, §15.3.
 //!
-//! **Bully** (Garcia-Molina 1982): the live process with the highest ID wins. The algorithm tolerates any number of
-//! crashes, but the timeout must exceed every round trip. Otherwise, two processes can win. If process 0 starts, an
-//! election takes N²−1 messages, or N²−N−1 if the highest process has crashed. Unlike in the book, the highest process
-//! also waits for one timeout, so that it announces its victory once instead of once per `Election` message.
+//! **Bully** (Garcia-Molina 1982): the live process with the highest ID wins. The algorithm
+//! tolerates any number of crashes, but the timeout must exceed every round trip. Otherwise, two
+//! processes can win. If process 0 starts, an election takes N²−1 messages, or N²−N−1 if the
+//! highest process has crashed. Unlike in the book, the highest process also waits for one timeout,
+//! so that it announces its victory once instead of once per `Election` message.
 //!
-//! **Chang-Roberts** (Chang and Roberts 1979): candidacies travel around a unidirectional ring, and only the highest
-//! identifier returns to its owner. The algorithm is asynchronous, but any crash breaks the ring. If all processes
-//! start, it sends between 2N−1 and N(N+1)/2 `Election` messages, N·H(N) on average, and N `Elected` messages.
+//! **Chang-Roberts** (Chang and Roberts 1979): candidacies travel around a unidirectional ring, and
+//! only the highest identifier returns to its owner. The algorithm is asynchronous, but any crash
+//! breaks the ring. If all processes start, it sends between 2N−1 and N(N+1)/2 `Election` messages,
+//! N·H(N) on average, and N `Elected` messages.
 
 use core::cmp::Ordering;
 
@@ -24,7 +26,8 @@ pub enum Algorithm {
     Bully,
     /// Candidacies travel from each node to the next. Tolerates delays, but no crash.
     ChangRoberts {
-        /// Order of the identifiers along the ring. `Ascending` is the best case, and `Descending` is the worst.
+        /// Order of the identifiers along the ring. `Ascending` is the best case, and `Descending`
+        /// is the worst.
         #[setting(default = Ascending, vary = [Descending, Random])]
         order: RingOrder,
     },
@@ -58,7 +61,8 @@ enum Phase {
     Answered,
 }
 
-/// The election state of one process. A handler returns the winner if its event ends the election at this process.
+/// The election state of one process. A handler returns the winner if its event ends the election
+/// at this process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Election {
     algorithm: Algorithm,
@@ -130,8 +134,8 @@ impl Election {
         None
     }
 
-    /// Handles a timeout of the bully algorithm. The process wins if no higher process has answered. Otherwise, the
-    /// higher processes have crashed since, and the election starts again.
+    /// Handles a timeout of the bully algorithm. The process wins if no higher process has
+    /// answered. Otherwise, the higher processes have crashed since, and the election starts again.
     pub(super) fn on_timeout(&mut self, fx: &mut impl Effects<ProcessGroup>) -> Option<NodeId> {
         if self.phase == Phase::Answered {
             self.phase = Phase::Idle;

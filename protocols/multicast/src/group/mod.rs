@@ -1,19 +1,21 @@
 //! Process groups: multicast and anycast to named groups, with or without a coordinator.
 //!
-//! Source: flat and hierarchical groups in Tanenbaum and van Steen 2007, §8.2.1. Requires FIFO links. Membership is
-//! static, and the failure model is crash-stop.
+//! Source: flat and hierarchical groups in Tanenbaum and van Steen 2007, §8.2.1. Requires FIFO
+//! links. Membership is static, and the failure model is crash-stop.
 //!
-//! * In an *egalitarian* group, the sender transmits directly: to each of the k members for a multicast (k messages),
-//!   or to a random member for an anycast (1 message). A crash affects no other process, but members can deliver
-//!   concurrent multicasts in different orders.
-//! * In a *coordinator-based* group, the sender forwards each message to the coordinator, which relays and acknowledges
-//!   it. That takes 2 more messages. The coordinator orders multicasts, and assigns anycasts round-robin. A sender
-//!   starts an election if it knows no coordinator or if an acknowledgment is overdue, and then forwards its
-//!   unacknowledged messages again. All groups share one coordinator.
+//! * In an *egalitarian* group, the sender transmits directly: to each of the k members for a
+//!   multicast (k messages), or to a random member for an anycast (1 message). A crash affects no
+//!   other process, but members can deliver concurrent multicasts in different orders.
+//! * In a *coordinator-based* group, the sender forwards each message to the coordinator, which
+//!   relays and acknowledges it. That takes 2 more messages. The coordinator orders multicasts, and
+//!   assigns anycasts round-robin. A sender starts an election if it knows no coordinator or if an
+//!   acknowledgment is overdue, and then forwards its unacknowledged messages again. All groups
+//!   share one coordinator.
 //!
-//! Limitations: an anycast to a crashed member is lost. If the coordinator crashes while it relays a message, its
-//! successor can relay a multicast in another order, or an anycast to another member. A message is lost if the coordinator
-//! acknowledges it and crashes before the members have received it.
+//! Limitations: an anycast to a crashed member is lost. If the coordinator crashes while it relays
+//! a message, its successor can relay a multicast in another order, or an anycast to another
+//! member. A message is lost if the coordinator acknowledges it and crashes before the members have
+//! received it.
 
 mod election;
 mod port;

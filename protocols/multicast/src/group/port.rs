@@ -48,7 +48,8 @@ pub enum GroupRequest {
 /// A membership, a delivery or the result of an election.
 #[payload]
 pub enum GroupIndication {
-    /// The process is a member of the named group. A process reports its memberships when it starts.
+    /// The process is a member of the named group. A process reports its memberships when it
+    /// starts.
     #[display("Member of {_0}")]
     Member(Text),
     /// The process delivers a message.

@@ -18,9 +18,11 @@ use crate::group::{GroupCommunication, GroupRequest};
 pub struct ProcessGroupSettings {
     /// Named groups and their members, such as `{"workers": [1, 2, 3]}`.
     groups: Named<Vec<NodeId>>,
-    /// Algorithm that elects a coordinator, which then relays all messages. Default: none (an egalitarian group).
+    /// Algorithm that elects a coordinator, which then relays all messages. Default: none (an
+    /// egalitarian group).
     election: Option<Algorithm>,
-    /// Timeout for a response from the coordinator or from a higher candidate. Must exceed every round trip.
+    /// Timeout for a response from the coordinator or from a higher candidate. Must exceed every
+    /// round trip.
     #[setting(default = "100ms", positive, vary = ["50ms", "200ms"])]
     timeout: SimDuration,
 }

@@ -54,7 +54,8 @@ pub enum IpMulticastMessage<P> {
     },
 }
 
-/// A lower bound on a sender's message count, based on the messages that the reporting process has buffered.
+/// A lower bound on a sender's message count, based on the messages that the reporting process has
+/// buffered.
 #[payload(Copy)]
 #[display("{origin} {count}")]
 pub struct SenderCount {

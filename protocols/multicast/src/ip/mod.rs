@@ -1,52 +1,58 @@
-//! Reliable multicast over IP multicast. The sender sends one frame to the whole group, and lost messages are repaired
-//! by unicast.
+//! Reliable multicast over IP multicast. The sender sends one frame to the whole group, and lost
+//! messages are repaired by unicast.
 //!
-//! Source: Coulouris, Dollimore, Kindberg and Blair, 5th ed., §15.4.2. Session messages come from Scalable Reliable
-//! Multicast (SRM; Floyd et al. 1997). Towsley, Kurose and Pingali (1997) compare ACK-based and NACK-based repair. Uses
-//! fair-loss links. Implements best-effort multicast (BEB1 to BEB3). Delivery takes one message delay without loss.
+//! Source: Coulouris, Dollimore, Kindberg and Blair, 5th ed., §15.4.2. Session messages come from
+//! Scalable Reliable Multicast (SRM; Floyd et al. 1997). Towsley, Kurose and Pingali (1997) compare
+//! ACK-based and NACK-based repair. Uses fair-loss links. Implements best-effort multicast (BEB1 to
+//! BEB3). Delivery takes one message delay without loss.
 //!
 //! Model: crash-stop, any number of crashes.
 //!
 //! # ACK-based repair
 //!
-//! Every receiver acknowledges each message, and the sender retransmits to receivers that have not acknowledged.
+//! Every receiver acknowledges each message, and the sender retransmits to receivers that have not
+//! acknowledged.
 //!
 //! Cost: 2(N−1) messages per multicast, or N frames on a bus. The protocol is then quiescent.
 //!
 //! # NACK-based repair
 //!
-//! Receivers detect gaps in the sender's sequence numbers and request the missing messages. Losing the last message
-//! leaves no gap, so the sender also announces its message count in periodic session messages. Session messages never
-//! stop, because the sender never learns that all receivers are up to date.
+//! Receivers detect gaps in the sender's sequence numbers and request the missing messages. Losing
+//! the last message leaves no gap, so the sender also announces its message count in periodic
+//! session messages. Session messages never stop, because the sender never learns that all
+//! receivers are up to date.
 //!
 //! Cost: N−1 messages per multicast, or one frame on a bus. Each session message costs the same.
 //!
 //! # Peer repair
 //!
-//! Peer repair extends NACK-based repair: any process that has a message can retransmit it. A receiver sends one
-//! request per period, first to the sender and then, if that fails, to the other processes in round-robin order. If a
-//! sender is silent for two to six periods, a receiver announces that sender's message count to the group in a `Report`
-//! message.
+//! Peer repair extends NACK-based repair: any process that has a message can retransmit it. A
+//! receiver sends one request per period, first to the sender and then, if that fails, to the other
+//! processes in round-robin order. If a sender is silent for two to six periods, a receiver
+//! announces that sender's message count to the group in a `Report` message.
 //!
-//! Cost: no extra messages while there is no loss and all senders send session messages. Once a sender is silent, the
-//! group sends one report (N−1 messages) every two to three periods, forever. A process that receives a report
-//! suppresses its own. Suppression fails if reports are sent concurrently or are lost. In the worst case, every process
-//! then sends a report every two periods. Every process buffers the most recent messages of every sender.
+//! Cost: no extra messages while there is no loss and all senders send session messages. Once a
+//! sender is silent, the group sends one report (N−1 messages) every two to three periods, forever.
+//! A process that receives a report suppresses its own. Suppression fails if reports are sent
+//! concurrently or are lost. In the worst case, every process then sends a report every two
+//! periods. Every process buffers the most recent messages of every sender.
 //!
 //! # Limitations
 //!
-//! Without peer repair, the messages of a crashed sender cannot be repaired, so only some processes deliver them. Only
-//! the last `history` messages of a sender are buffered. A receiver that misses an older message never delivers it,
-//! which violates BEB1.
+//! Without peer repair, the messages of a crashed sender cannot be repaired, so only some processes
+//! deliver them. Only the last `history` messages of a sender are buffered. A receiver that misses
+//! an older message never delivers it, which violates BEB1.
 //!
-//! In the textbook algorithm, every receiver keeps all delivered messages and can retransmit them, which provides
-//! agreement (RB4). A receiver must then keep each message until every live process has received it. This
-//! implementation bounds memory, so its port guarantees only best-effort multicast in every mode.
+//! In the textbook algorithm, every receiver keeps all delivered messages and can retransmit them,
+//! which provides agreement (RB4). A receiver must then keep each message until every live process
+//! has received it. This implementation bounds memory, so its port guarantees only best-effort
+//! multicast in every mode.
 //!
-//! With peer repair, agreement still holds if every missing message is among the last `history` messages of its sender.
-//! In that case, a correct process that has delivered the message still buffers it. That process reports the sender's
-//! message count and eventually receives a request for the message. A message that reached no surviving process cannot
-//! be repaired, and any process that has noticed the gap keeps requesting the message forever.
+//! With peer repair, agreement still holds if every missing message is among the last `history`
+//! messages of its sender. In that case, a correct process that has delivered the message still
+//! buffers it. That process reports the sender's message count and eventually receives a request
+//! for the message. A message that reached no surviving process cannot be repaired, and any process
+//! that has noticed the gap keeps requesting the message forever.
 
 mod message;
 mod receive_window;
@@ -65,20 +71,22 @@ use crate::{BestEffort, Deliver, Multicast, MulticastPort};
 pub use message::{IpMulticastMessage, SenderCount};
 use receive_window::ReceiveWindow;
 
-/// Maximum number of sequence numbers per NACK or repair request, chosen to fit one datagram. The oldest are requested
-/// first.
+/// Maximum number of sequence numbers per NACK or repair request, chosen to fit one datagram. The
+/// oldest are requested first.
 const MAX_NACK_ENTRIES: usize = 64;
 
 /// Maximum number of senders per report, chosen to fit one datagram.
 const MAX_REPORT_ENTRIES: usize = 64;
 
-/// Minimum number of periods that a sender must be silent before receivers report its message count.
+/// Minimum number of periods that a sender must be silent before receivers report its message
+/// count.
 const SILENCE_PERIODS: u64 = 2;
 
 /// The loss detection scheme.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum RepairMode {
-    /// Sender-initiated: the sender waits for an acknowledgment from every receiver and retransmits on timeout.
+    /// Sender-initiated: the sender waits for an acknowledgment from every receiver and retransmits
+    /// on timeout.
     Acks,
     /// Receiver-initiated: receivers detect gaps and request the missing messages.
     Nacks(RepairSource),
@@ -105,7 +113,8 @@ pub struct IpMulticastSettings {
     /// Repair method: NACKs to the sender, NACKs to all peers, or positive acknowledgments.
     #[setting(default = Nacks, vary = [Peers, Acks], from = RepairMethod, map = repair.into())]
     pub repair: RepairMode,
-    /// Interval at which retransmissions, NACKs and announcements of the sender's last sequence number are repeated.
+    /// Interval at which retransmissions, NACKs and announcements of the sender's last sequence
+    /// number are repeated.
     ///
     /// It is also the delay before the first repair request.
     #[setting(name = "every", default = "1s", positive, vary = ["200ms", "500ms"])]
@@ -136,16 +145,17 @@ pub enum Timer {
 
 /// The reliable IP multicast layer of one process, which acts as both sender and receiver.
 ///
-/// A sender records the mark `sender_retransmitted` when it retransmits a message. It records `history_exceeded` when a
-/// requested or unacknowledged message is no longer among its last `history` messages. A receiver records `gap_skipped`
-/// when it abandons a missing message, and `peer_retransmitted` when it retransmits a message for another sender.
+/// A sender records the mark `sender_retransmitted` when it retransmits a message. It records
+/// `history_exceeded` when a requested or unacknowledged message is no longer among its last
+/// `history` messages. A receiver records `gap_skipped` when it abandons a missing message, and
+/// `peer_retransmitted` when it retransmits a message for another sender.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct IpMulticast<P, Q> {
     settings: IpMulticastSettings,
     /// Number of messages that this process has multicast, which is also the next sequence number.
     next_seq: u32,
-    /// This process's recent messages. With ACK-based repair, the buffer holds only messages that are not fully
-    /// acknowledged.
+    /// This process's recent messages. With ACK-based repair, the buffer holds only messages that
+    /// are not fully acknowledged.
     send_buffer: BTreeMap<u32, BufferedMessage<P>>,
     /// Receive state per sender.
     windows: BTreeMap<NodeId, ReceiveWindow<P>>,
@@ -162,8 +172,8 @@ struct BufferedMessage<P> {
     payload: P,
     /// Receivers that have not acknowledged the message.
     unacked_by: BTreeSet<NodeId>,
-    /// Whether the message was sent after [`Timer::Retransmit`] last fired. If so, its acknowledgments may still be in
-    /// flight.
+    /// Whether the message was sent after [`Timer::Retransmit`] last fired. If so, its
+    /// acknowledgments may still be in flight.
     sent_this_period: bool,
 }
 
@@ -342,8 +352,8 @@ impl<P: Payload, Q: AtLeast<FairLoss>> IpMulticast<P, Q> {
         }
     }
 
-    /// Arms the request timer if a message is missing. The request is delayed because the message may only have been
-    /// reordered.
+    /// Arms the request timer if a message is missing. The request is delayed because the message
+    /// may only have been reordered.
     fn schedule_request(&mut self, origin: NodeId, fx: &mut impl Effects<Self>) {
         let window = self.windows.entry(origin).or_default();
         let uses_nacks = matches!(self.settings.repair, RepairMode::Nacks(_));
@@ -389,8 +399,8 @@ impl<P: Payload, Q: AtLeast<FairLoss>> IpMulticast<P, Q> {
 
     /// Returns whether to accept repairs and reports about `origin` from peers.
     ///
-    /// A process needs no repairs or reports for its own messages. Unknown node IDs are rejected so that invalid input
-    /// cannot exhaust memory.
+    /// A process needs no repairs or reports for its own messages. Unknown node IDs are rejected so
+    /// that invalid input cannot exhaust memory.
     fn accepts_peer_messages_about(&self, origin: NodeId, fx: &mut impl Effects<Self>) -> bool {
         self.uses_peer_repair() && origin != fx.me() && origin.0 < fx.nodes()
     }
@@ -425,24 +435,24 @@ impl<P: Payload, Q: AtLeast<FairLoss>> IpMulticast<P, Q> {
             if self.accepts_peer_messages_about(origin, fx) {
                 self.update_count(origin, count, fx);
                 let window = self.windows.entry(origin).or_default();
-                // If `count` is below the end of the local buffer, the reporter is missing a message that this process
-                // has. In that case, do not suppress the local report.
+                // If `count` is below the end of the local buffer, the reporter is missing a
+                // message that this process has. In that case, do not suppress the local report.
                 window.count_announced |= window.buffered_end().is_none_or(|end| end <= count);
                 self.schedule_request(origin, fx);
             }
         }
     }
 
-    /// Records that a message came directly from `origin`. This suppresses the next report of that sender's message
-    /// count.
+    /// Records that a message came directly from `origin`. This suppresses the next report of that
+    /// sender's message count.
     fn record_sender_activity(&mut self, origin: NodeId) {
         if self.uses_peer_repair() {
             self.windows.entry(origin).or_default().count_announced = true;
         }
     }
 
-    /// Arms the report timer if it is not yet armed. A group of two needs no reports, because there is no other
-    /// receiver.
+    /// Arms the report timer if it is not yet armed. A group of two needs no reports, because there
+    /// is no other receiver.
     fn schedule_report(&mut self, fx: &mut impl Effects<Self>) {
         if self.uses_peer_repair() && !self.report_timer_armed && fx.nodes() > 2 {
             self.report_timer_armed = true;
@@ -450,8 +460,8 @@ impl<P: Payload, Q: AtLeast<FairLoss>> IpMulticast<P, Q> {
         }
     }
 
-    /// Arms the report timer. The delay is random so that one process reports first and suppresses the reports of the
-    /// others.
+    /// Arms the report timer. The delay is random so that one process reports first and suppresses
+    /// the reports of the others.
     fn arm_report(&self, fx: &mut impl Effects<Self>) {
         let distribution = Delay::Uniform {
             min: self.settings.period.saturating_mul(SILENCE_PERIODS),
@@ -482,8 +492,8 @@ impl<P: Payload, Q: AtLeast<FairLoss>> IpMulticast<P, Q> {
 
 /// Returns the process to ask for messages from `sender`.
 ///
-/// Turn 0 is the sender itself. Later turns cycle through the other processes, starting after `me`. Each receiver
-/// starts at a different peer, which spreads the repair load.
+/// Turn 0 is the sender itself. Later turns cycle through the other processes, starting after `me`.
+/// Each receiver starts at a different peer, which spreads the repair load.
 fn repair_target(turn: u32, sender: NodeId, me: NodeId, nodes: u32) -> NodeId {
     if turn == 0 {
         return sender;

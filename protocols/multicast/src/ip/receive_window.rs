@@ -2,18 +2,20 @@
 
 use alloc::collections::{BTreeMap, BTreeSet};
 
-/// The messages received from one sender. All sequence numbers below `next_expected` have been received or abandoned.
-/// `out_of_order` holds the higher sequence numbers that have been received.
+/// The messages received from one sender. All sequence numbers below `next_expected` have been
+/// received or abandoned. `out_of_order` holds the higher sequence numbers that have been received.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct ReceiveWindow<P> {
     pub(super) next_expected: u32,
     pub(super) out_of_order: BTreeSet<u32>,
     /// Highest known message count of the sender.
     pub(super) count: u32,
-    /// Received messages that are among the sender's last `history` messages. Used only for peer repair.
+    /// Received messages that are among the sender's last `history` messages. Used only for peer
+    /// repair.
     pub(super) buffer: BTreeMap<u32, P>,
-    /// Whether the sender's message count has been announced since the report timer last fired. The announcement can
-    /// come from the sender, or from a peer that is at least as up to date as this process.
+    /// Whether the sender's message count has been announced since the report timer last fired. The
+    /// announcement can come from the sender, or from a peer that is at least as up to date as this
+    /// process.
     pub(super) count_announced: bool,
     /// The oldest sequence number in the previous repair request.
     pub(super) last_requested: Option<u32>,
@@ -36,8 +38,8 @@ impl<P> Default for ReceiveWindow<P> {
 }
 
 impl<P> ReceiveWindow<P> {
-    /// Raises the known message count to `count` and slides the window to the last `history` messages. Returns `true`
-    /// if this abandons a missing message.
+    /// Raises the known message count to `count` and slides the window to the last `history`
+    /// messages. Returns `true` if this abandons a missing message.
     pub(super) fn update_count(&mut self, count: u32, history: u32) -> bool {
         self.count = self.count.max(count);
         let oldest = self.count.saturating_sub(history);
@@ -57,8 +59,8 @@ impl<P> ReceiveWindow<P> {
 
     /// Records a received message. Returns `false` if it is a duplicate or was already abandoned.
     pub(super) fn insert(&mut self, seq: u32) -> bool {
-        // Reject `u32::MAX` as well. No correct sender reaches that sequence number, and incrementing it would
-        // overflow.
+        // Reject `u32::MAX` as well. No correct sender reaches that sequence number, and
+        // incrementing it would overflow.
         if seq < self.next_expected || seq == u32::MAX || !self.out_of_order.insert(seq) {
             return false;
         }
@@ -77,17 +79,18 @@ impl<P> ReceiveWindow<P> {
         (self.next_expected..self.count).filter(|seq| !self.out_of_order.contains(seq))
     }
 
-    /// Returns the highest buffered sequence number plus one, a lower bound on the sender's message count.
+    /// Returns the highest buffered sequence number plus one, a lower bound on the sender's message
+    /// count.
     pub(super) fn buffered_end(&self) -> Option<u32> {
         let (last, _) = self.buffer.last_key_value()?;
         Some(last.saturating_add(1))
     }
 
-    /// Returns the round-robin position of the process to ask next, where 0 is the sender. `oldest` is the oldest
-    /// missing sequence number.
+    /// Returns the round-robin position of the process to ask next, where 0 is the sender. `oldest`
+    /// is the oldest missing sequence number.
     ///
-    /// If the oldest missing message has changed since the previous request, that request made progress, so the same
-    /// process is asked again.
+    /// If the oldest missing message has changed since the previous request, that request made
+    /// progress, so the same process is asked again.
     pub(super) fn request_turn(&mut self, oldest: u32, nodes: u32) -> u32 {
         self.request_turn = match self.last_requested {
             None => 0,

@@ -86,7 +86,8 @@ fn sender_retransmits_unacknowledged_messages() {
     assert_eq!(harness.marks(), ["sender_retransmitted"]);
 }
 
-/// BEB2 No duplication. The duplicate is acknowledged because the first acknowledgment may have been lost.
+/// BEB2 No duplication. The duplicate is acknowledged because the first acknowledgment may have
+/// been lost.
 #[test]
 fn duplicate_is_acknowledged_but_not_delivered() {
     let mut harness = setup(RepairMode::Acks, 8);
@@ -133,7 +134,8 @@ fn session_message_reveals_tail_loss() {
     assert_eq!(repaired, [send_effect(NodeId(2), data(0))]);
 }
 
-/// Memory is bounded: the sender evicts messages older than the history, and receivers abandon them.
+/// Memory is bounded: the sender evicts messages older than the history, and receivers abandon
+/// them.
 #[test]
 fn messages_older_than_history_are_lost() {
     let mut sender = setup(NACKS, 2);
@@ -202,8 +204,8 @@ fn peer_responds_to_repair_request() {
     assert_eq!(response.effects(), []);
 }
 
-/// BEB2 No duplication: several peers and the sender may all retransmit a message. A repaired message is buffered for
-/// further repairs.
+/// BEB2 No duplication: several peers and the sender may all retransmit a message. A repaired
+/// message is buffered for further repairs.
 #[test]
 fn repair_is_delivered_once_and_buffered() {
     let mut harness = setup(PEER_REPAIR, 8);
@@ -215,8 +217,8 @@ fn repair_is_delivered_once_and_buffered() {
     assert_eq!(response, [send_effect(NodeId(2), repair(1, 0))]);
 }
 
-/// A receiver sends one request per period, starting with the sender. It asks the same process again only if the
-/// previous request made progress.
+/// A receiver sends one request per period, starting with the sender. It asks the same process
+/// again only if the previous request made progress.
 #[test]
 fn requests_sender_first_then_peers_round_robin() {
     let mut harness = setup(PEER_REPAIR, 8);
@@ -268,8 +270,8 @@ fn round_robin_covers_every_other_process() {
     }
 }
 
-/// A crashed sender sends no session messages. Without reports, a receiver could not detect that it missed the sender's
-/// last message.
+/// A crashed sender sends no session messages. Without reports, a receiver could not detect that it
+/// missed the sender's last message.
 #[test]
 fn receiver_reports_count_of_silent_sender() {
     let mut harness = setup(PEER_REPAIR, 8);
@@ -299,8 +301,8 @@ fn receiver_reports_count_of_silent_sender() {
     assert_eq!(harness.timer(Timer::Report).effects(), [arm_report_effect()]);
 }
 
-/// A process reports only messages that it can repair. If it reported others, all processes could end up requesting a
-/// message that no process has.
+/// A process reports only messages that it can repair. If it reported others, all processes could
+/// end up requesting a message that no process has.
 #[test]
 fn does_not_report_unbuffered_messages() {
     let mut harness = setup(PEER_REPAIR, 8);
@@ -349,7 +351,8 @@ fn receiver_buffers_recent_messages_per_sender() {
     assert_eq!(harness.marks(), ["peer_retransmitted", "gap_skipped"]);
 }
 
-/// A process ignores reports, repairs and requests about its own messages or about unknown processes.
+/// A process ignores reports, repairs and requests about its own messages or about unknown
+/// processes.
 #[test]
 fn ignores_own_and_unknown_origins() {
     let mut harness = setup(PEER_REPAIR, 8);
@@ -382,8 +385,9 @@ struct CrashedSenderFixture {
 }
 
 impl CrashedSenderFixture {
-    /// Creates the group after process 0 has multicast three messages. Process 1 has received all three. Process 2 has
-    /// received only the last, process 3 only the first, and process 4 has received none.
+    /// Creates the group after process 0 has multicast three messages. Process 1 has received all
+    /// three. Process 2 has received only the last, process 3 only the first, and process 4 has
+    /// received none.
     fn new(repair: RepairMode, history: u32) -> Self {
         let harnesses = (1..5).map(|me| {
             let mut harness = setup(repair, history);

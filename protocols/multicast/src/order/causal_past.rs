@@ -1,13 +1,14 @@
-//! No-Waiting Causal Broadcast. Each message carries its entire causal past, so delivery never has to wait.
+//! No-Waiting Causal Broadcast. Each message carries its entire causal past, so delivery never has
+//! to wait.
 //!
-//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.13, without the garbage collection of Alg. 3.14. Uses reliable
-//! multicast. Implements causal-order reliable multicast (CRB1 to CRB5).
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.13, without the garbage collection of Alg. 3.14.
+//! Uses reliable multicast. Implements causal-order reliable multicast (CRB1 to CRB5).
 //!
-//! Cost: the same number of messages and message delays as the underlying multicast. Message size grows without bound,
-//! because each message contains the sender's causal past.
+//! Cost: the same number of messages and message delays as the underlying multicast. Message size
+//! grows without bound, because each message contains the sender's causal past.
 //!
-//! Model: same as the underlying multicast. Over best-effort multicast, a message still arrives with its causal
-//! predecessors, so delivery never blocks and only agreement is lost.
+//! Model: same as the underlying multicast. Over best-effort multicast, a message still arrives
+//! with its causal predecessors, so delivery never blocks and only agreement is lost.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -177,8 +178,8 @@ mod tests {
         Effect::Indicate(Deliver { origin: NodeId(origin), payload })
     }
 
-    /// CRB5 (causal delivery): message `q` is delivered from the causal past of its reply `a`. When `q` itself arrives
-    /// later, it is ignored.
+    /// CRB5 (causal delivery): message `q` is delivered from the causal past of its reply `a`. When
+    /// `q` itself arrives later, it is ignored.
     #[test]
     fn delivers_causal_past_first() {
         let question = data_message(1, 0, 'q');

@@ -1,15 +1,16 @@
-//! Waiting Causal Broadcast. Each message carries a vector clock and is held back until its causal predecessors have
-//! been delivered.
+//! Waiting Causal Broadcast. Each message carries a vector clock and is held back until its causal
+//! predecessors have been delivered.
 //!
-//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.15; Birman, Schiper and Stephenson 1991. Uses reliable multicast.
-//! Implements causal-order reliable multicast (CRB1 to CRB5).
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.15; Birman, Schiper and Stephenson 1991. Uses
+//! reliable multicast. Implements causal-order reliable multicast (CRB1 to CRB5).
 //!
-//! Cost: the same number of messages and message delays as the underlying multicast, plus N integers per message.
+//! Cost: the same number of messages and message delays as the underlying multicast, plus N
+//! integers per message.
 //!
 //! Model: same as the underlying multicast.
 //!
-//! Limitations: over best-effort multicast, a lost message permanently blocks all messages that causally depend on it,
-//! regardless of their sender.
+//! Limitations: over best-effort multicast, a lost message permanently blocks all messages that
+//! causally depend on it, regardless of their sender.
 
 use alloc::collections::BTreeMap;
 use alloc::vec;
@@ -33,8 +34,8 @@ use crate::{
 #[payload]
 #[serde(rename = "Data")]
 pub struct VectorClockMessage<P> {
-    /// Number of messages that the sender had delivered from each process. The sender's own entry counts its earlier
-    /// multicasts instead.
+    /// Number of messages that the sender had delivered from each process. The sender's own entry
+    /// counts its earlier multicasts instead.
     pub vector_clock: Vec<u32>,
     /// The application payload.
     pub payload: P,
@@ -65,7 +66,8 @@ pub struct CausalMulticast<P, G> {
 
 /// A list of messages in arrival order, with an index by origin and sequence number.
 ///
-/// The arrival numbers depend on messages that have left the queue. Comparisons ignore them, so that an exploration merges equivalent states.
+/// The arrival numbers depend on messages that have left the queue. Comparisons ignore them, so
+/// that an exploration merges equivalent states.
 #[derive(Clone)]
 struct HoldBackQueue<P> {
     /// The messages by origin, sequence number and arrival number.
@@ -174,7 +176,8 @@ impl<P: Payload, G: AtLeast<Reliable>> CausalMulticast<P, G> {
         }
     }
 
-    /// Removes the deliverable message that arrived first. Only the next message of each origin can be deliverable.
+    /// Removes the deliverable message that arrived first. Only the next message of each origin can
+    /// be deliverable.
     fn take_deliverable(&mut self) -> Option<(NodeId, VectorClockMessage<P>)> {
         if self.pending.messages.is_empty() {
             return None;
@@ -254,7 +257,8 @@ mod tests {
         Effect::Indicate(Deliver { origin: NodeId(origin), payload })
     }
 
-    /// CRB5 (causal delivery): node 2's reply `a` arrives before the message `q` from node 1 that it depends on.
+    /// CRB5 (causal delivery): node 2's reply `a` arrives before the message `q` from node 1 that
+    /// it depends on.
     #[test]
     fn holds_back_until_predecessors_are_delivered() {
         let mut harness = TestHarness::new(Layer::new());
@@ -267,8 +271,8 @@ mod tests {
         );
     }
 
-    /// Generates every sequence of up to four of five messages. The state must depend only on the number of delivered messages and
-    /// on the order of the others.
+    /// Generates every sequence of up to four of five messages. The state must depend only on the
+    /// number of delivered messages and on the order of the others.
     #[test]
     fn states_are_equal_if_the_same_messages_wait_in_the_same_order() {
         let mut states = Vec::new();
@@ -306,7 +310,8 @@ mod tests {
         }
     }
 
-    /// The vector clock counts local messages when they are multicast, and remote messages when they are delivered.
+    /// The vector clock counts local messages when they are multicast, and remote messages when
+    /// they are delivered.
     #[test]
     fn multicast_carries_vector_clock() {
         let mut harness = TestHarness::new(Layer::new());

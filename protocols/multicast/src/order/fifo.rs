@@ -1,17 +1,17 @@
-//! FIFO-order multicast with sequence numbers. Each sender's messages are delivered in the order in which they were
-//! multicast.
+//! FIFO-order multicast with sequence numbers. Each sender's messages are delivered in the order in
+//! which they were multicast.
 //!
-//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.12. Uses reliable multicast. Implements FIFO-order reliable
-//! multicast (FRB1 to FRB5).
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.12. Uses reliable multicast. Implements
+//! FIFO-order reliable multicast (FRB1 to FRB5).
 //!
-//! Cost: the same number of messages and message delays as the underlying multicast, plus one sequence number per
-//! message.
+//! Cost: the same number of messages and message delays as the underlying multicast, plus one
+//! sequence number per message.
 //!
 //! Model: same as the underlying multicast.
 //!
-//! Limitations: over best-effort multicast, a message can be lost when its sender crashes. The gap permanently blocks
-//! all later messages from that sender. Sequence numbers are not persisted, so after a restart they no longer match the
-//! numbers that receivers expect.
+//! Limitations: over best-effort multicast, a message can be lost when its sender crashes. The gap
+//! permanently blocks all later messages from that sender. Sequence numbers are not persisted, so
+//! after a restart they no longer match the numbers that receivers expect.
 
 use alloc::collections::BTreeMap;
 use core::marker::PhantomData;

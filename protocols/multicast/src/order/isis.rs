@@ -1,14 +1,14 @@
-//! ISIS total-order multicast (ABCAST). Every process proposes a priority for a message, and the highest proposal
-//! becomes its final priority.
+//! ISIS total-order multicast (ABCAST). Every process proposes a priority for a message, and the
+//! highest proposal becomes its final priority.
 //!
-//! Source: Skeen's algorithm, as described by Birman and Joseph 1987; Coulouris, Dollimore, Kindberg and Blair 2011,
-//! §15.4.3. Uses reliable links and a multicast layer. Implements total-order multicast (TOB1 to TOB5) if no process
-//! crashes.
+//! Source: Skeen's algorithm, as described by Birman and Joseph 1987; Coulouris, Dollimore,
+//! Kindberg and Blair 2011, §15.4.3. Uses reliable links and a multicast layer. Implements
+//! total-order multicast (TOB1 to TOB5) if no process crashes.
 //!
 //! Cost over best-effort multicast: 3(N−1) messages per multicast and three message delays.
 //!
-//! Model: no crashes, because view changes are not implemented. All processes block if a sender crashes before it sends
-//! the final priority, or if any process fails to propose.
+//! Model: no crashes, because view changes are not implemented. All processes block if a sender
+//! crashes before it sends the final priority, or if any process fails to propose.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::marker::PhantomData;
@@ -25,12 +25,13 @@ use crate::{
     MulticastPort, TotalOrder,
 };
 
-/// A position in the total order. Priorities are compared by number, and the proposer's ID breaks ties.
+/// A position in the total order. Priorities are compared by number, and the proposer's ID breaks
+/// ties.
 #[payload(Copy)]
 #[display("{number}.{}", proposer.0)]
 pub struct Priority {
-    /// A number greater than all of the proposer's earlier proposals and all final priorities that the proposer has
-    /// received.
+    /// A number greater than all of the proposer's earlier proposals and all final priorities that
+    /// the proposer has received.
     pub number: u32,
     /// The process that proposed the number.
     pub proposer: NodeId,
@@ -68,21 +69,23 @@ pub enum IsisMessage<P> {
     },
 }
 
-/// Upper bound on valid priority numbers. No correct process reaches this bound, and accepting larger values could
-/// overflow the counter.
+/// Upper bound on valid priority numbers. No correct process reaches this bound, and accepting
+/// larger values could overflow the counter.
 const PRIORITY_LIMIT: u32 = u32::MAX / 2;
 
-/// The ISIS total-order multicast layer of one process, over a link and a multicast with guarantee `G`.
+/// The ISIS total-order multicast layer of one process, over a link and a multicast with guarantee
+/// `G`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct IsisMulticast<P, G> {
     /// Sequence number of the next local multicast.
     next_seq: u32,
-    /// The highest number among this process's own proposals and the final priorities that it has received.
+    /// The highest number among this process's own proposals and the final priorities that it has
+    /// received.
     highest_priority: u32,
     /// Proposals for local multicasts that have no final priority yet, by sequence number.
     proposals: BTreeMap<u32, Proposals>,
-    /// The hold-back queue. Undelivered messages are ordered by their final priority or, until that is known, by the
-    /// local proposal.
+    /// The hold-back queue. Undelivered messages are ordered by their final priority or, until that
+    /// is known, by the local proposal.
     hold_back_queue: BTreeMap<Priority, QueuedMessage<P>>,
     /// The current priority of each queued message.
     priorities: BTreeMap<MsgId, Priority>,
@@ -199,7 +202,8 @@ impl<P: Payload, G: AtLeast<BestEffort>> IsisMulticast<P, G> {
     }
 
     fn on_final(&mut self, id: MsgId, priority: Priority, fx: &mut impl Effects<Self>) {
-        // A valid final priority is at least as high as every proposal and is unique to its message.
+        // A valid final priority is at least as high as every proposal and is unique to its
+        // message.
         let is_valid = |proposed: &Priority| {
             let is_unique = *proposed == priority || !self.hold_back_queue.contains_key(&priority);
             *proposed <= priority && priority.number < PRIORITY_LIMIT && is_unique
@@ -347,7 +351,8 @@ mod tests {
         assert_eq!(harness.marks(), ["isis_rejected"]);
     }
 
-    /// TOB5 (total order): a message with a final priority waits for any message that could still be ordered before it.
+    /// TOB5 (total order): a message with a final priority waits for any message that could still
+    /// be ordered before it.
     #[test]
     fn undeliverable_head_blocks_queue() {
         let mut harness = setup();

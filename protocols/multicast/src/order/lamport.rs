@@ -1,16 +1,17 @@
-//! Total-order multicast with Lamport timestamps. A process delivers the oldest message once it has received a later
-//! timestamp from every other process.
+//! Total-order multicast with Lamport timestamps. A process delivers the oldest message once it has
+//! received a later timestamp from every other process.
 //!
-//! Source: Lamport 1978 (the total ordering of requests); Attiya and Welch 2004, §8.1. Uses FIFO links. Implements
-//! total-order multicast (TOB1 to TOB5) if no process crashes. The order also respects causality.
+//! Source: Lamport 1978 (the total ordering of requests); Attiya and Welch 2004, §8.1. Uses FIFO
+//! links. Implements total-order multicast (TOB1 to TOB5) if no process crashes. The order also
+//! respects causality.
 //!
-//! Cost: N(N−1) messages per multicast and two message delays. Every receiver sends an acknowledgment to all other
-//! processes. The message itself serves as the sender's acknowledgment.
+//! Cost: N(N−1) messages per multicast and two message delays. Every receiver sends an
+//! acknowledgment to all other processes. The message itself serves as the sender's acknowledgment.
 //!
 //! Model: no crashes. Delivery stops after the first crash.
 //!
-//! Limitations: without FIFO links, an acknowledgment can arrive before an older message from the same process. The
-//! receiver may then deliver later messages first, which violates total order.
+//! Limitations: without FIFO links, an acknowledgment can arrive before an older message from the
+//! same process. The receiver may then deliver later messages first, which violates total order.
 
 use alloc::collections::BTreeMap;
 use alloc::vec;
@@ -22,13 +23,15 @@ use macros::payload;
 
 use crate::{Deliver, Multicast, MulticastPort, TotalOrder};
 
-/// A wire message of Lamport total-order multicast. Every message carries its sender's logical clock.
+/// A wire message of Lamport total-order multicast. Every message carries its sender's logical
+/// clock.
 #[payload]
 pub enum LamportOrderMessage<P> {
     /// A multicast message.
     #[display("Data{{@{time} {payload}}}")]
     Data {
-        /// The sender's logical clock. Together with the sender's ID, it determines the delivery order.
+        /// The sender's logical clock. Together with the sender's ID, it determines the delivery
+        /// order.
         time: u64,
         /// The application payload.
         payload: P,
@@ -36,13 +39,14 @@ pub enum LamportOrderMessage<P> {
     /// An acknowledgment of a multicast message.
     #[display("Ack{{@{time}}}")]
     Ack {
-        /// The logical clock of the acknowledging process, which is greater than the message's timestamp.
+        /// The logical clock of the acknowledging process, which is greater than the message's
+        /// timestamp.
         time: u64,
     },
 }
 
-/// Upper bound on valid timestamps. No correct clock reaches this bound, and accepting larger values could overflow
-/// every clock.
+/// Upper bound on valid timestamps. No correct clock reaches this bound, and accepting larger
+/// values could overflow every clock.
 const TIMESTAMP_LIMIT: u64 = u64::MAX / 2;
 
 /// A position in the total order. Keys are compared by timestamp, and the sender's ID breaks ties.
@@ -130,15 +134,15 @@ impl<P: Payload> LamportMulticast<P> {
         self.deliver(fx);
     }
 
-    /// Delivers messages from the head of the queue while they are stable, that is, while no process can still send an
-    /// earlier message.
+    /// Delivers messages from the head of the queue while they are stable, that is, while no
+    /// process can still send an earlier message.
     fn deliver(&mut self, fx: &mut impl Effects<Self>) {
         let me = fx.me();
         while let Some((key, _)) = self.queue.first_key_value() {
             let key = *key;
             let mut others = (0..).map(NodeId).zip(&self.latest_timestamps);
-            // No later timestamp is needed from the message's sender, because the message itself counts as that
-            // sender's acknowledgment.
+            // No later timestamp is needed from the message's sender, because the message itself
+            // counts as that sender's acknowledgment.
             let is_stable = others.all(|(origin, time)| {
                 let time = *time;
                 origin == me || origin == key.origin || OrderKey { time, origin } > key
@@ -231,8 +235,8 @@ mod tests {
         assert_eq!(harness.indication(ack(2, 2)).effects(), [deliver_effect(0, 'x')]);
     }
 
-    /// The message serves as its sender's acknowledgment, so in a group of three only one more acknowledgment is
-    /// needed.
+    /// The message serves as its sender's acknowledgment, so in a group of three only one more
+    /// acknowledgment is needed.
     #[test]
     fn message_counts_as_sender_acknowledgment() {
         let mut harness = setup();
@@ -241,7 +245,8 @@ mod tests {
         assert_eq!(harness.indication(ack(2, 2)).effects(), [deliver_effect(1, 'x')]);
     }
 
-    /// TOB5 (total order): for equal timestamps, the lower process ID comes first, regardless of arrival order.
+    /// TOB5 (total order): for equal timestamps, the lower process ID comes first, regardless of
+    /// arrival order.
     #[test]
     fn sender_id_breaks_timestamp_ties() {
         let mut harness = setup();
@@ -252,8 +257,8 @@ mod tests {
         assert_eq!(harness.indication(ack(1, 2)).effects(), [deliver_effect(2, 'b')]);
     }
 
-    /// Without FIFO links, node 1's acknowledgment makes the queue look stable while an older message from node 1 is
-    /// still in flight.
+    /// Without FIFO links, node 1's acknowledgment makes the queue look stable while an older
+    /// message from node 1 is still in flight.
     #[test]
     fn detects_ack_reordered_before_data() {
         let mut harness = setup();
@@ -261,8 +266,8 @@ mod tests {
         harness.indication(ack(2, 2));
         assert_eq!(harness.indication(ack(1, 2)).effects(), [deliver_effect(0, 'x')]);
         harness.marks();
-        // Node 1 sent this message before its acknowledgment. The message has the same timestamp as 'x', so the sender
-        // IDs determine the order.
+        // Node 1 sent this message before its acknowledgment. The message has the same timestamp as
+        // 'x', so the sender IDs determine the order.
         harness.indication(data(1, 1, 'y'));
         assert_eq!(harness.marks(), ["lamport_out_of_order"]);
     }

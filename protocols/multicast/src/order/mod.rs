@@ -1,7 +1,8 @@
 //! FIFO, causal and total-order multicast (Cachin, Guerraoui and Rodrigues, §3.9 and §6.1).
 //!
-//! Each ordering algorithm is a separate layer over a configurable multicast algorithm, a point-to-point link, or both.
-//! The checkers for the ordering properties are in [`multicast::property`](crate::property).
+//! Each ordering algorithm is a separate layer over a configurable multicast algorithm, a
+//! point-to-point link, or both. The checkers for the ordering properties are in
+//! [`multicast::property`](crate::property).
 
 mod causal_past;
 mod causal_waiting;

@@ -1,9 +1,9 @@
-//! Fixed-sequencer total-order multicast. One process assigns sequence numbers, and all processes deliver in that
-//! order.
+//! Fixed-sequencer total-order multicast. One process assigns sequence numbers, and all processes
+//! deliver in that order.
 //!
-//! Source: Défago, Schiper and Urbán 2004, §3.1 (the UB, BB and UUB variants); Kaashoek, Tanenbaum, Flynn Hummel and
-//! Bal 1989 (where UB is called PB). Uses reliable links and a multicast layer. Implements total-order multicast (TOB1
-//! to TOB5) while the sequencer is up.
+//! Source: Défago, Schiper and Urbán 2004, §3.1 (the UB, BB and UUB variants); Kaashoek, Tanenbaum,
+//! Flynn Hummel and Bal 1989 (where UB is called PB). Uses reliable links and a multicast layer.
+//! Implements total-order multicast (TOB1 to TOB5) while the sequencer is up.
 //!
 //! Cost over best-effort multicast, if the sender is not the sequencer:
 //!
@@ -11,8 +11,9 @@
 //! * BB: 2(N−1) messages and two message delays.
 //! * UUB: N+1 messages and three message delays.
 //!
-//! Model: no crashes. Delivery stops if the sequencer crashes. In UUB, delivery also stops if a sender crashes before
-//! it uses a granted sequence number. Agreement is only as strong as in the underlying multicast.
+//! Model: no crashes. Delivery stops if the sequencer crashes. In UUB, delivery also stops if a
+//! sender crashes before it uses a granted sequence number. Agreement is only as strong as in the
+//! underlying multicast.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use core::marker::PhantomData;
@@ -33,14 +34,16 @@ use crate::{
 /// The variant of the fixed-sequencer algorithm (Défago, Schiper and Urbán 2004).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum SequencerVariant {
-    /// Unicast-broadcast: the sender sends its message to the sequencer, which broadcasts it with a sequence number.
+    /// Unicast-broadcast: the sender sends its message to the sequencer, which broadcasts it with a
+    /// sequence number.
     #[setting(name = "UB")]
     Ub,
-    /// Broadcast-broadcast: the sender broadcasts its message, and the sequencer broadcasts the sequence number.
+    /// Broadcast-broadcast: the sender broadcasts its message, and the sequencer broadcasts the
+    /// sequence number.
     #[setting(name = "BB")]
     Bb,
-    /// Unicast-unicast-broadcast: the sender requests a sequence number from the sequencer and then broadcasts its
-    /// message with that number.
+    /// Unicast-unicast-broadcast: the sender requests a sequence number from the sequencer and then
+    /// broadcasts its message with that number.
     #[setting(name = "UUB")]
     Uub,
 }
@@ -305,8 +308,8 @@ fn send_unicast<P, G>(
     DELIVERED_VIA_RELAY
 )]
 pub struct SequencerMulticastSettings {
-    /// Variant: unicast to the sequencer, which multicasts (UB); multicast, then the sequencer multicasts the number
-    /// (BB); or request a number, then multicast (UUB).
+    /// Variant: unicast to the sequencer, which multicasts (UB); multicast, then the sequencer
+    /// multicasts the number (BB); or request a number, then multicast (UUB).
     #[setting(default = UB, vary = [BB, UUB])]
     variant: SequencerVariant,
     /// Sequencer node.
@@ -413,7 +416,8 @@ mod tests {
         }
     }
 
-    /// TOB5 (total order): sequence numbers determine the delivery order, regardless of arrival order.
+    /// TOB5 (total order): sequence numbers determine the delivery order, regardless of arrival
+    /// order.
     #[test]
     fn delivers_in_sequence_order() {
         let mut harness = setup(SequencerVariant::Ub, 1);

@@ -6,16 +6,17 @@ use kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Viola
 use super::common::Port;
 use super::message_table::{DeliveryObligation, MAX_TIMED_DELIVERIES, MessageTable};
 
-/// Checks that if a correct process delivers a message, every correct process eventually delivers it. Uniform agreement
-/// also requires this if a faulty process delivers the message.
+/// Checks that if a correct process delivers a message, every correct process eventually delivers
+/// it. Uniform agreement also requires this if a faulty process delivers the message.
 ///
-/// The deadline starts at the first delivery that creates an obligation. Each of several identical multicasts has its
-/// own deadline. Duplicates create no obligation, nor do the deliveries of a process that is Byzantine by the end of
-/// the run. Processes that joined after the multicast are exempt.
+/// The deadline starts at the first delivery that creates an obligation. Each of several identical
+/// multicasts has its own deadline. Duplicates create no obligation, nor do the deliveries of a
+/// process that is Byzantine by the end of the run. Processes that joined after the multicast are
+/// exempt.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Agreement<P> {
-    /// Whether to check uniform agreement, in which a delivery by any non-Byzantine process creates an obligation. In
-    /// regular agreement, only deliveries by correct processes create one.
+    /// Whether to check uniform agreement, in which a delivery by any non-Byzantine process creates
+    /// an obligation. In regular agreement, only deliveries by correct processes create one.
     pub(super) uniform: bool,
     pub(super) table: MessageTable<P>,
 }
@@ -40,9 +41,9 @@ impl<P: Payload> Property<Port<P>> for Agreement<P> {
             };
             let mut first_deliveries = timing.first.iter().copied();
             let first = first_deliveries.find(|(_, node)| counts(*node));
-            // If all processes in `timing.first` are faulty, look for a correct process that delivered the message.
-            // Its delivery time was not recorded, so start the deadline when the last process in `timing.first` became
-            // faulty.
+            // If all processes in `timing.first` are faulty, look for a correct process that
+            // delivered the message. Its delivery time was not recorded, so start the deadline when
+            // the last process in `timing.first` became faulty.
             let fallback = || {
                 let first_deliveries = timing.first.get(..MAX_TIMED_DELIVERIES)?.iter();
                 let end =

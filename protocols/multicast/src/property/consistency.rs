@@ -15,21 +15,22 @@ use crate::port::Deliver;
 
 /// Checks that no two correct processes deliver different messages for the same multicast.
 ///
-/// Cachin, Guerraoui and Rodrigues use a separate instance for each multicast. The port has no instance IDs, so this
-/// checker counts payloads instead. The number of distinct payloads that correct processes deliver from a sender must
-/// not exceed the number of that sender's multicasts so far. If the sender has not multicast anything, one payload is
-/// allowed.
+/// Cachin, Guerraoui and Rodrigues use a separate instance for each multicast. The port has no
+/// instance IDs, so this checker counts payloads instead. The number of distinct payloads that
+/// correct processes deliver from a sender must not exceed the number of that sender's multicasts
+/// so far. If the sender has not multicast anything, one payload is allowed.
 ///
-/// The check is sound: a consistent run has at most one payload per multicast. It is not complete: it misses a sender
-/// that equivocates in one multicast and uses one of the conflicting payloads for the next.
+/// The check is sound: a consistent run has at most one payload per multicast. It is not complete:
+/// it misses a sender that equivocates in one multicast and uses one of the conflicting payloads
+/// for the next.
 ///
-/// The checker counts one multicast per `Multicast` request, even if the sender is Byzantine. A Byzantine sender may
-/// replace the requested payloads. If it starts additional multicasts, their payloads exceed the limit and are reported
-/// as equivocation.
+/// The checker counts one multicast per `Multicast` request, even if the sender is Byzantine. A
+/// Byzantine sender may replace the requested payloads. If it starts additional multicasts, their
+/// payloads exceed the limit and are reported as equivocation.
 ///
-/// A delivery counts even if the process crashes later, because the same run without that crash would be inconsistent.
-/// When a process becomes Byzantine, its earlier deliveries are discarded. The property is checked on every prefix of
-/// the run, so a later fault does not undo a violation.
+/// A delivery counts even if the process crashes later, because the same run without that crash
+/// would be inconsistent. When a process becomes Byzantine, its earlier deliveries are discarded.
+/// The property is checked on every prefix of the run, so a later fault does not undo a violation.
 pub(super) fn consistency<P: Payload>(nodes: u32) -> impl Checker<Port<P>> {
     let origins = BTreeMap::<NodeId, OriginRecord<P>>::new();
     always::<Port<P>, _>("delivery", origins, move |origins, cx, observation| {

@@ -1,4 +1,5 @@
-//! Dissemination metrics. Epidemic protocols occasionally miss some processes, and these metrics measure how many.
+//! Dissemination metrics. Epidemic protocols occasionally miss some processes, and these metrics
+//! measure how many.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -16,15 +17,16 @@ use crate::port::MulticastPort;
 
 /// An observer that measures how far multicasts spread. It stores one bit per message and process.
 ///
-/// A delivery is *expected* at every process that is correct at the end of the run and was a member at the time of the
-/// multicast.
+/// A delivery is *expected* at every process that is correct at the end of the run and was a member
+/// at the time of the multicast.
 ///
 /// * `delivery_ratio` is the fraction of the expected deliveries that happened.
-/// * `residue` is the remaining fraction. For a single multicast, it is the fraction of processes that are still
-///   susceptible.
-/// * `atomicity` is 1 if all expected deliveries happened, and 0 otherwise. Its mean over many runs is the probability
-///   that a multicast reaches every process.
-/// * `rounds` is the number of rounds that began after the first multicast, up to the round of the last delivery.
+/// * `residue` is the remaining fraction. For a single multicast, it is the fraction of processes
+///   that are still susceptible.
+/// * `atomicity` is 1 if all expected deliveries happened, and 0 otherwise. Its mean over many runs
+///   is the probability that a multicast reaches every process.
+/// * `rounds` is the number of rounds that began after the first multicast, up to the round of the
+///   last delivery.
 /// * `throughput` is the number of expected deliveries that happened, per second.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Dissemination<P> {
@@ -32,9 +34,11 @@ pub struct Dissemination<P> {
     period: Option<SimDuration>,
     first_multicast: Option<SimTime>,
     last_delivery: Option<SimTime>,
-    /// The time windows. They stay empty, because a later crash changes which deliveries are expected.
+    /// The time windows. They stay empty, because a later crash changes which deliveries are
+    /// expected.
     windows: Operations<(), 2>,
-    /// The running totals for charts over time, based on the processes that were correct at each multicast.
+    /// The running totals for charts over time, based on the processes that were correct at each
+    /// multicast.
     expected: u64,
     delivered: u64,
 }
@@ -69,8 +73,8 @@ impl<P: Payload> Dissemination<P> {
         ),
     ];
 
-    /// Creates an observer for a group of `nodes` processes. `period` is the duration of a round, if the protocol has
-    /// rounds.
+    /// Creates an observer for a group of `nodes` processes. `period` is the duration of a round,
+    /// if the protocol has rounds.
     #[must_use]
     pub fn new(nodes: u32, period: Option<SimDuration>) -> Self {
         Dissemination {

@@ -24,7 +24,8 @@ impl<T: Property<Port>> Harness<T> {
         Harness { checker, at, event: 0 }
     }
 
-    /// Passes an observation to the checker. Returns the violation message as an error, if there is one.
+    /// Passes an observation to the checker. Returns the violation message as an error, if there is
+    /// one.
     pub(super) fn observe(&mut self, observation: &Observation<'_, Port>) -> Result<(), String> {
         self.event += 1;
         let moment = Moment { at: self.at, event: self.event };
@@ -60,10 +61,11 @@ impl<T: Property<Port>> Harness<T> {
         }
     }
 
-    /// Runs about a million deliveries at four nodes, and returns the maximum of `size` during the run.
+    /// Runs about a million deliveries at four nodes, and returns the maximum of `size` during the
+    /// run.
     ///
-    /// The deliveries satisfy FIFO, causal and total order, and some messages are identical. Each node lags a few
-    /// messages behind the previous one. Node 3 crashes halfway through.
+    /// The deliveries satisfy FIFO, causal and total order, and some messages are identical. Each
+    /// node lags a few messages behind the previous one. Node 3 crashes halfway through.
     pub(super) fn peak_size_in_long_run(&mut self, size: impl Fn(&T) -> usize) -> usize {
         let mut peak = 0;
         let multicasts = 20_000;

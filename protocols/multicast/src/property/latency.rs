@@ -9,11 +9,13 @@ use crate::port::{Deliver, MulticastPort};
 
 /// An observer that measures the time from each multicast to its delivery at each other process.
 ///
-/// Only the first delivery of a message at a process counts, and only if neither that process nor the sender is
-/// Byzantine at that time. Later faults do not matter. Undelivered messages have no latency and lower `delivery_ratio`
-/// instead. For identical messages, the k-th delivery at a process is matched to the k-th multicast.
+/// Only the first delivery of a message at a process counts, and only if neither that process nor
+/// the sender is Byzantine at that time. Later faults do not matter. Undelivered messages have no
+/// latency and lower `delivery_ratio` instead. For identical messages, the k-th delivery at a
+/// process is matched to the k-th multicast.
 ///
-/// The observer stores one bit per message and process, and discards a message once every process has delivered it.
+/// The observer stores one bit per message and process, and discards a message once every process
+/// has delivered it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct DeliveryLatency<P> {
     table: MessageTable<P>,
@@ -55,8 +57,9 @@ impl<P: Payload, G: Guarantee> Property<MulticastPort<P, G>> for DeliveryLatency
         {
             self.latencies.record(multicast.at, moment, [Sample::Elapsed]);
         }
-        // Discard the record if every process has delivered the message. Records of late duplicates and of messages
-        // that were never multicast have a `multicast_count` of 0, so they are discarded immediately.
+        // Discard the record if every process has delivered the message. Records of late duplicates
+        // and of messages that were never multicast have a `multicast_count` of 0, so they are
+        // discarded immediately.
         if delivered >= u64::from(count) * u64::from(self.table.nodes) {
             self.table.records.remove(&(*origin, payload.clone()));
         }
@@ -102,7 +105,8 @@ mod tests {
             self
         }
 
-        /// Returns the sample count, the minimum and maximum latency in milliseconds, and the number of stored entries.
+        /// Returns the sample count, the minimum and maximum latency in milliseconds, and the
+        /// number of stored entries.
         fn measured(&self) -> (u64, u64, u64, usize) {
             let [times] = self.checker.latencies.totals().map(|it| it.durations);
             let ms = |time: Option<SimDuration>| time.map_or(0, |time| time.as_nanos() / 1_000_000);
@@ -120,7 +124,8 @@ mod tests {
         harness.at(9).deliver_all(1, &[(0, 7)]);
         assert_eq!(harness.measured(), (1, 3, 3, 1));
         harness.at(15).deliver_all(2, &[(0, 7)]);
-        // Deliver a duplicate after all nodes have the message, and a message that was never multicast.
+        // Deliver a duplicate after all nodes have the message, and a message that was never
+        // multicast.
         harness.at(20).deliver_all(2, &[(0, 7), (1, 9)]);
         assert_eq!(harness.measured(), (2, 3, 10, 0));
     }

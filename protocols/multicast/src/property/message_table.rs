@@ -1,4 +1,5 @@
-//! A table that records which processes have delivered each message. Several multicast checkers use it.
+//! A table that records which processes have delivered each message. Several multicast checkers use
+//! it.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
@@ -17,8 +18,9 @@ use kernel::time::SimTime;
 
 use crate::port::{Deliver, Multicast, MulticastPort};
 
-/// The maximum length of `Timing::first` and of `Timing::last`. The times of the deliveries in between are not stored,
-/// because they matter only if all processes in one of these lists become faulty.
+/// The maximum length of `Timing::first` and of `Timing::last`. The times of the deliveries in
+/// between are not stored, because they matter only if all processes in one of these lists become
+/// faulty.
 pub(super) const MAX_TIMED_DELIVERIES: usize = 8;
 
 /// A record for each message that was multicast or delivered in a group.
@@ -40,17 +42,19 @@ pub(super) struct MessageRecord {
     pub(super) last_multicast: Option<Ignored<Moment>>,
     /// The multicasts of identical messages before the last one.
     earlier_multicasts: Vec<Ignored<Moment>>,
-    /// One entry per multicast, if the table is timed. The k-th delivery at a process belongs to the k-th multicast.
+    /// One entry per multicast, if the table is timed. The k-th delivery at a process belongs to
+    /// the k-th multicast.
     timings: Vec<Ignored<Timing>>,
     /// The number of deliveries at all processes, excluding duplicates.
     pub(super) delivered: u64,
     counts: DeliveryCounts,
-    /// For each process, the last recovery at which it replayed the message from its log, and the number of replays at
-    /// that recovery.
+    /// For each process, the last recovery at which it replayed the message from its log, and the
+    /// number of replays at that recovery.
     repeated: BTreeMap<NodeId, (Moment, u32)>,
 }
 
-/// The time of one multicast and the times of its deliveries. Identical multicasts have separate timings.
+/// The time of one multicast and the times of its deliveries. Identical multicasts have separate
+/// timings.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Timing {
     pub(super) multicast: Option<Moment>,
@@ -79,8 +83,8 @@ impl Timing {
     }
 }
 
-/// The number of times that each process has delivered a message. A bit set stores first deliveries, and a map counts
-/// further ones.
+/// The number of times that each process has delivered a message. A bit set stores first
+/// deliveries, and a map counts further ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct DeliveryCounts {
     once: Vec<u64>,
@@ -102,11 +106,11 @@ impl<P: Payload> MessageTable<P> {
         MessageTable { is_timed: true, ..Self::new(nodes) }
     }
 
-    /// Records an observation. For a delivery, returns the message's record and the number of times that this process
-    /// has now delivered it.
+    /// Records an observation. For a delivery, returns the message's record and the number of times
+    /// that this process has now delivered it.
     ///
-    /// Returns `None` for other observations, for deliveries by untrusted processes, and for deliveries that are
-    /// replayed from a log.
+    /// Returns `None` for other observations, for deliveries by untrusted processes, and for
+    /// deliveries that are replayed from a log.
     pub(super) fn observe<G: Guarantee>(
         &mut self,
         moment: Moment,
@@ -132,7 +136,8 @@ impl<P: Payload> MessageTable<P> {
                     return None;
                 }
                 let times = record.counts.add(node, self.nodes);
-                // Deliveries beyond the number of multicasts are duplicates, which no other process has to deliver.
+                // Deliveries beyond the number of multicasts are duplicates, which no other process
+                // has to deliver.
                 if times <= record.max_deliveries() {
                     record.delivered += 1;
                     if self.is_timed {
@@ -145,8 +150,8 @@ impl<P: Payload> MessageTable<P> {
         }
     }
 
-    /// Returns each delivery of a message that is expected at a correct process: the time of the multicast, the process, and
-    /// whether the delivery has happened.
+    /// Returns each delivery of a message that is expected at a correct process: the time of the
+    /// multicast, the process, and whether the delivery has happened.
     pub(super) fn expected_deliveries(
         &self,
         record: &MessageRecord,
@@ -160,7 +165,8 @@ impl<P: Payload> MessageTable<P> {
         })
     }
 
-    /// Returns the correct processes. At the end of a run, these include processes that crashed and recovered.
+    /// Returns the correct processes. At the end of a run, these include processes that crashed and
+    /// recovered.
     pub(super) fn correct(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.failures.correct(self.nodes)
     }
@@ -183,8 +189,9 @@ impl<P: Payload> MessageTable<P> {
         last.rfind(|(_, node)| self.failures.is_correct_member_since(*node, moment))
     }
 
-    /// Checks the obligations that `obligation_for` returns. The closure is called once per multicast. Its arguments
-    /// are the sender, the message's record, the 1-based index among identical multicasts, and the timing.
+    /// Checks the obligations that `obligation_for` returns. The closure is called once per
+    /// multicast. Its arguments are the sender, the message's record, the 1-based index among
+    /// identical multicasts, and the timing.
     pub(super) fn check_deadlines(
         &self,
         end: &RunEnd,
@@ -229,9 +236,11 @@ impl<P: Payload> MessageTable<P> {
 #[derive(Clone, Debug, Hash)]
 pub(super) struct DeliveryObligation {
     pub(super) since: Moment,
-    /// The moment of the multicast. The obligation applies only to processes that were members at that moment.
+    /// The moment of the multicast. The obligation applies only to processes that were members at
+    /// that moment.
     pub(super) multicast: Moment,
-    /// The process that triggered the obligation, and the verb for its action in the report, such as `delivered`.
+    /// The process that triggered the obligation, and the verb for its action in the report, such
+    /// as `delivered`.
     pub(super) trigger: (NodeId, &'static str),
     /// The processes that have not delivered the message.
     pub(super) missing: Vec<NodeId>,
@@ -276,7 +285,8 @@ impl DeliveryObligation {
 }
 
 impl MessageRecord {
-    /// Returns the multicast to which the delivery with this index, starting at 0, belongs at each process.
+    /// Returns the multicast to which the delivery with this index, starting at 0, belongs at each
+    /// process.
     pub(super) fn multicast(&self, index: u32) -> Option<Moment> {
         self.earlier_multicasts
             .iter()
@@ -285,8 +295,9 @@ impl MessageRecord {
             .map(|it| it.0)
     }
 
-    /// Returns whether a delivery by `node` at the instant of `recovery` is replayed from its log. A process may replay
-    /// a message once for each earlier delivery of that message. Any further delivery is new.
+    /// Returns whether a delivery by `node` at the instant of `recovery` is replayed from its log.
+    /// A process may replay a message once for each earlier delivery of that message. Any further
+    /// delivery is new.
     fn is_repeated(&mut self, node: NodeId, recovery: Moment) -> bool {
         let (last, repeated) = self.repeated.entry(node).or_insert((recovery, 0));
         if *last != recovery {
@@ -323,8 +334,8 @@ impl MessageRecord {
         }
     }
 
-    /// Returns the number of times that a process may deliver the message. The limit is 1 for a message that was never
-    /// multicast, because its first delivery is not a duplicate.
+    /// Returns the number of times that a process may deliver the message. The limit is 1 for a
+    /// message that was never multicast, because its first delivery is not a duplicate.
     pub(super) fn max_deliveries(&self) -> u32 {
         self.multicast_count.max(1)
     }

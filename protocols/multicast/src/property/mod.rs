@@ -1,19 +1,20 @@
 //! Multicast properties and their checkers (CGR ch. 3).
 //!
-//! The textbook definitions assume that messages are unique, but workloads repeat payloads. The checkers therefore
-//! count: two multicasts of the same payload by the same process are two identical messages, and each may be delivered
-//! once.
+//! The textbook definitions assume that messages are unique, but workloads repeat payloads. The
+//! checkers therefore count: two multicasts of the same payload by the same process are two
+//! identical messages, and each may be delivered once.
 //!
-//! A process is correct if it does not crash permanently and never deviates from its algorithm. At the instant of its
-//! recovery, a process may replay earlier deliveries from its log. These do not count as new deliveries.
+//! A process is correct if it does not crash permanently and never deviates from its algorithm. At
+//! the instant of its recovery, a process may replay earlier deliveries from its log. These do not
+//! count as new deliveries.
 //!
-//! The ordering properties are defined for the crash-stop model. A recovered process has lost its position in the
-//! order, so it is no longer checked. Deliveries before a crash are checked, because the same run without that crash
-//! would violate the order.
+//! The ordering properties are defined for the crash-stop model. A recovered process has lost its
+//! position in the order, so it is no longer checked. Deliveries before a crash are checked,
+//! because the same run without that crash would violate the order.
 //!
-//! FIFO and causal order also apply to a process that omits messages. They stop applying to the multicasts of a process
-//! once it recovers, joins or becomes Byzantine. Total order compares two processes only while neither has had any
-//! fault.
+//! FIFO and causal order also apply to a process that omits messages. They stop applying to the
+//! multicasts of a process once it recovers, joins or becomes Byzantine. Total order compares two
+//! processes only while neither has had any fault.
 
 mod agreement;
 mod common;
@@ -89,7 +90,8 @@ impl Guarantees for Uniform {
     const VALIDITY: RequiredReceivers = RequiredReceivers::Sender;
 }
 
-/// Probabilistic validity (PB1) can only be evaluated over many runs. A single run reports `delivery_ratio` instead.
+/// Probabilistic validity (PB1) can only be evaluated over many runs. A single run reports
+/// `delivery_ratio` instead.
 impl Guarantees for Probabilistic {
     const GUARANTEED: &'static [PropertyInfo] =
         &[NO_DUPLICATION.numbered("PB2"), NO_CREATION.numbered("PB3")];
@@ -150,8 +152,8 @@ impl Guarantees for ByzantineReliable {
     const VALIDITY: RequiredReceivers = RequiredReceivers::AllCorrect;
 }
 
-/// Returns the properties that a scenario can assert for a multicast with guarantee `G`. The guaranteed properties come
-/// first.
+/// Returns the properties that a scenario can assert for a multicast with guarantee `G`. The
+/// guaranteed properties come first.
 pub fn assertable<G: Guarantees>() -> impl Iterator<Item = PropertyInfo> {
     // The first entry, `no_creation`, can be asserted only if it is guaranteed.
     PropertyInfo::assertable(G::GUARANTEED, &ALL[1..])
@@ -203,7 +205,8 @@ const VALIDITY: PropertyInfo = PropertyInfo {
     ..VALIDITY_FOR_ALL.numbered("RB1")
 };
 
-/// Returns the checker for the property `name` in a group of `nodes` processes, or `None` if the name is unknown.
+/// Returns the checker for the property `name` in a group of `nodes` processes, or `None` if the
+/// name is unknown.
 #[must_use]
 pub fn checker<P: Payload, G: Guarantees>(
     name: &str,

@@ -1,10 +1,12 @@
 //! The `fifo_order` (FRB5) and `causal_order` (CRB5) properties.
 //!
-//! Both orders require a process to deliver each sender's multicasts in order and without gaps. In causal order, a
-//! multicast also depends on every message that its sender had delivered. Checking stops at the first violation, so the
-//! messages that a process has delivered always include all their causal predecessors. One counter per sender therefore
-//! describes the delivered messages, as in a vector clock. A multicast records only the counters that changed since its
-//! sender's previous multicast. The unchanged counters are checked when that previous multicast is delivered.
+//! Both orders require a process to deliver each sender's multicasts in order and without gaps. In
+//! causal order, a multicast also depends on every message that its sender had delivered. Checking
+//! stops at the first violation, so the messages that a process has delivered always include all
+//! their causal predecessors. One counter per sender therefore describes the delivered messages, as
+//! in a vector clock. A multicast records only the counters that changed since its sender's
+//! previous multicast. The unchanged counters are checked when that previous multicast is
+//! delivered.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -21,11 +23,13 @@ use crate::port::{Deliver, Multicast};
 
 /// Checks FIFO or causal delivery order.
 ///
-/// * FIFO: if a process multicasts m1 before m2, no process delivers m2 unless it has already delivered m1.
-/// * Causal: if m1 potentially caused m2, no process delivers m2 unless it has already delivered m1.
+/// * FIFO: if a process multicasts m1 before m2, no process delivers m2 unless it has already
+///   delivered m1.
+/// * Causal: if m1 potentially caused m2, no process delivers m2 unless it has already delivered
+///   m1.
 ///
-/// A process is no longer checked once it crashes or becomes Byzantine. The checker stores only the messages that some
-/// checked process has not delivered yet.
+/// A process is no longer checked once it crashes or becomes Byzantine. The checker stores only the
+/// messages that some checked process has not delivered yet.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct MulticastOrder<P> {
     /// Whether to check causal order, which also orders multicasts from different senders.
@@ -62,8 +66,8 @@ impl<P: Payload> MulticastOrder<P> {
         self.queues.multicast(node, payload.clone(), causes);
     }
 
-    /// Records a delivery. If `node` has not delivered a predecessor of the message, returns that predecessor and its
-    /// sender.
+    /// Records a delivery. If `node` has not delivered a predecessor of the message, returns that
+    /// predecessor and its sender.
     fn on_delivery(&mut self, node: NodeId, origin: NodeId, payload: &P) -> Option<(P, NodeId)> {
         let causes: Vec<Dependency> = match self.queues.deliver(node, origin, payload) {
             QueuePosition::Unchecked => return None,
@@ -143,8 +147,8 @@ mod tests {
         );
     }
 
-    /// Identical multicasts are interchangeable. Duplicates and messages that were never multicast do not violate the
-    /// order.
+    /// Identical multicasts are interchangeable. Duplicates and messages that were never multicast
+    /// do not violate the order.
     #[test]
     fn identical_messages_are_interchangeable() {
         let mut harness = fifo();
@@ -154,7 +158,8 @@ mod tests {
         harness.deliver_all(1, &[(0, 1), (0, 9), (0, 1), (0, 1), (0, 2), (0, 2)]);
     }
 
-    /// A crashed process may skip messages, even after it recovers. A Byzantine process is not checked at all.
+    /// A crashed process may skip messages, even after it recovers. A Byzantine process is not
+    /// checked at all.
     #[test]
     fn crashed_and_byzantine_processes_are_exempt() {
         let mut harness = fifo();
@@ -173,7 +178,8 @@ mod tests {
         harness.deliver_all(0, &[(1, 2), (0, 1)]);
     }
 
-    /// A sender restarts its sequence numbers when it recovers, so its multicasts are no longer ordered.
+    /// A sender restarts its sequence numbers when it recovers, so its multicasts are no longer
+    /// ordered.
     #[test]
     fn multicasts_of_recovered_sender_are_unordered() {
         let mut harness = fifo();
@@ -213,7 +219,8 @@ mod tests {
         );
     }
 
-    /// The causal chain spans three processes. Message 3 inherits its dependency on message 1 from message 2.
+    /// The causal chain spans three processes. Message 3 inherits its dependency on message 1 from
+    /// message 2.
     #[test]
     fn causal_order_is_transitive() {
         let mut harness = causal();
@@ -233,7 +240,8 @@ mod tests {
         in_order.deliver_all(3, &[(0, 1), (1, 2)]);
     }
 
-    /// Concurrent messages may be delivered in any order, and a process may deliver its own multicasts late.
+    /// Concurrent messages may be delivered in any order, and a process may deliver its own
+    /// multicasts late.
     #[test]
     fn concurrent_messages_are_unordered() {
         let mut harness = causal();

@@ -1,9 +1,10 @@
 //! Per-sender queues of the multicasts that some correct process has not delivered yet.
 //!
-//! As long as a process delivers each sender's multicasts in order, one counter per sender identifies the messages that
-//! it has delivered. A multicast is *stable* once all correct processes have delivered it, and is then discarded. If
-//! several multicasts are identical, a delivery is matched to the first one that the process has not delivered. Other
-//! properties check for duplicates and for messages that were never multicast.
+//! As long as a process delivers each sender's multicasts in order, one counter per sender
+//! identifies the messages that it has delivered. A multicast is *stable* once all correct
+//! processes have delivered it, and is then discarded. If several multicasts are identical, a
+//! delivery is matched to the first one that the process has not delivered. Other properties check
+//! for duplicates and for messages that were never multicast.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec;
@@ -33,7 +34,8 @@ pub(super) struct Dependency {
 /// The multicasts of one sender, in order.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct MulticastQueue<P> {
-    /// The number of multicasts that all correct processes have delivered. These have been discarded.
+    /// The number of multicasts that all correct processes have delivered. These have been
+    /// discarded.
     stable: u64,
     unstable: VecDeque<(P, Vec<Dependency>)>,
     /// The number of multicasts that each process has delivered.
@@ -47,10 +49,11 @@ struct MulticastQueue<P> {
 pub(super) enum QueuePosition<P> {
     /// The message is the next one in order. Holds its causal dependencies.
     Next(Vec<Dependency>),
-    /// The message is out of order. Holds the earliest multicast that the process has not delivered.
+    /// The message is out of order. Holds the earliest multicast that the process has not
+    /// delivered.
     OutOfOrder(P),
-    /// The delivery is not checked: the message was never multicast or is a duplicate, or its sender or receiver is
-    /// exempt.
+    /// The delivery is not checked: the message was never multicast or is a duplicate, or its
+    /// sender or receiver is exempt.
     Unchecked,
 }
 
@@ -78,8 +81,8 @@ impl<P: Payload> MulticastQueues<P> {
         queue.unstable.push_back((payload, dependencies));
     }
 
-    /// Returns the position of a message that `node` delivers. Records the delivery only if it is the next one in
-    /// order.
+    /// Returns the position of a message that `node` delivers. Records the delivery only if it is
+    /// the next one in order.
     pub(super) fn deliver(
         &mut self,
         node: NodeId,
@@ -121,7 +124,8 @@ impl<P: Payload> MulticastQueues<P> {
         queue.map_or(0, |queue| queue.delivered[node.index()])
     }
 
-    /// Returns the earliest of the first `count` multicasts from `origin` that `node` has not delivered, if any.
+    /// Returns the earliest of the first `count` multicasts from `origin` that `node` has not
+    /// delivered, if any.
     pub(super) fn first_missing(&self, node: NodeId, origin: NodeId, count: u64) -> Option<&P> {
         let queue = self.queues.get(&origin)?;
         let delivered = queue.delivered[node.index()];
@@ -170,13 +174,14 @@ impl<P: Payload> MulticastQueue<P> {
     }
 }
 
-/// Returns whether the delivery order of `node` is checked. A node that omits messages is still checked.
+/// Returns whether the delivery order of `node` is checked. A node that omits messages is still
+/// checked.
 fn is_checked(failures: &FailurePattern, node: NodeId) -> bool {
     failures.is_up_and_honest(node) && is_ordered_sender(failures, node)
 }
 
-/// Returns whether the node's multicasts must be delivered in order. A recovered node restarts its sequence, and the
-/// order of a Byzantine node's multicasts is undefined.
+/// Returns whether the node's multicasts must be delivered in order. A recovered node restarts its
+/// sequence, and the order of a Byzantine node's multicasts is undefined.
 fn is_ordered_sender(failures: &FailurePattern, node: NodeId) -> bool {
     !failures.has_recovered(node) && !failures.is_untrusted(node)
 }

@@ -11,10 +11,11 @@ use kernel::summary::summary;
 use super::common::Port;
 use crate::port::{Deliver, Multicast};
 
-/// Checks that if a process delivers a message with sender p, then p previously multicast that message.
+/// Checks that if a process delivers a message with sender p, then p previously multicast that
+/// message.
 ///
-/// A delivery is ignored if the sender or the receiver is Byzantine, because the Byzantine version of the property
-/// (integrity) applies only to correct senders and receivers.
+/// A delivery is ignored if the sender or the receiver is Byzantine, because the Byzantine version
+/// of the property (integrity) applies only to correct senders and receivers.
 pub(super) fn no_creation<P: Payload>() -> impl Checker<Port<P>> {
     let multicasts = BTreeSet::<(NodeId, P)>::new();
     always::<Port<P>, _>("delivery", multicasts, |multicasts, cx, observation| {

@@ -12,19 +12,21 @@ use super::common::Port;
 use super::message_table::{MessageRecord, MessageTable};
 use crate::port::Deliver;
 
-/// Checks that no process delivers a message more often than it was multicast. A message that was never multicast may
-/// be delivered once.
+/// Checks that no process delivers a message more often than it was multicast. A message that was
+/// never multicast may be delivered once.
 ///
-/// Deliveries by Byzantine processes are ignored. A Byzantine sender may replace the payload of each requested
-/// multicast, and may use the same payload twice. A repeated payload from such a sender is therefore a duplicate only
-/// if the receiver has delivered more messages from that sender, in total, than the sender was requested to multicast.
+/// Deliveries by Byzantine processes are ignored. A Byzantine sender may replace the payload of
+/// each requested multicast, and may use the same payload twice. A repeated payload from such a
+/// sender is therefore a duplicate only if the receiver has delivered more messages from that
+/// sender, in total, than the sender was requested to multicast.
 ///
 /// At the instant of its recovery, a process may repeat each of its earlier deliveries once.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct NoDuplication<P> {
     table: MessageTable<P>,
     deliveries: u64,
-    /// The Byzantine senders with a payload that some process delivered more often than it was requested.
+    /// The Byzantine senders with a payload that some process delivered more often than it was
+    /// requested.
     repeating_senders: BTreeSet<NodeId>,
 }
 
@@ -33,8 +35,9 @@ impl<P: Payload> NoDuplication<P> {
         NoDuplication { table, deliveries: 0, repeating_senders: BTreeSet::new() }
     }
 
-    /// Returns a payload from the Byzantine `sender` that `node` has delivered too often. Returns `None` if `node` has
-    /// delivered no more messages from `sender`, in total, than `sender` was requested to multicast.
+    /// Returns a payload from the Byzantine `sender` that `node` has delivered too often. Returns
+    /// `None` if `node` has delivered no more messages from `sender`, in total, than `sender` was
+    /// requested to multicast.
     fn find_duplicate(&self, sender: NodeId, node: NodeId) -> Option<(&P, &MessageRecord)> {
         let all = self.table.records.iter();
         let mut own = all.filter_map(|((origin, payload), record)| {

@@ -1,4 +1,5 @@
-//! Tests for the deadlines of validity and agreement, and for the processes to which consistency applies.
+//! Tests for the deadlines of validity and agreement, and for the processes to which consistency
+//! applies.
 
 use base::test_support::is_violated;
 use kernel::id::NodeId;

@@ -1,8 +1,8 @@
 //! The `total_order` property (TOB5).
 //!
-//! Each process numbers its deliveries with consecutive positions. For each pair of processes, the checker stores the
-//! position at each process of the last message that both have delivered. The next message that both deliver must have
-//! a higher position at both processes.
+//! Each process numbers its deliveries with consecutive positions. For each pair of processes, the
+//! checker stores the position at each process of the last message that both have delivered. The
+//! next message that both deliver must have a higher position at both processes.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
@@ -21,14 +21,17 @@ use kernel::summary::summary;
 use super::common::{Port, order_held};
 use crate::port::{Deliver, Multicast};
 
-/// The number of recent deliveries that are stored per process, so that a violation can name the conflicting message.
+/// The number of recent deliveries that are stored per process, so that a violation can name the
+/// conflicting message.
 const MAX_RECENT_DELIVERIES: usize = 64;
 
-/// Checks that if two correct processes both deliver m1 and m2, they deliver them in the same order.
+/// Checks that if two correct processes both deliver m1 and m2, they deliver them in the same
+/// order.
 ///
-/// As in the textbook definition, processes are compared pairwise. A message that only one of the two delivers is
-/// unconstrained, and a single global order need not exist. For identical messages, the k-th delivery at one process is
-/// matched to the k-th delivery at the other. Other properties check for deliveries beyond the number of multicasts.
+/// As in the textbook definition, processes are compared pairwise. A message that only one of the
+/// two delivers is unconstrained, and a single global order need not exist. For identical messages,
+/// the k-th delivery at one process is matched to the k-th delivery at the other. Other properties
+/// check for deliveries beyond the number of multicasts.
 ///
 /// The checker stores only the messages that some fault-free process has not delivered yet.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -47,8 +50,8 @@ pub(super) struct TotalOrderChecker<P> {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct UnstableMessage {
     multicast_count: usize,
-    /// For each delivered multicast, its position in each process's delivery order. Positions start at 1, and 0 means
-    /// undelivered.
+    /// For each delivered multicast, its position in each process's delivery order. Positions start
+    /// at 1, and 0 means undelivered.
     copies: Vec<Vec<u64>>,
 }
 
@@ -57,7 +60,8 @@ struct UnstableMessage {
 struct DeliveryLog<P> {
     /// The number of delivered messages.
     length: u64,
-    /// For each other process, the position in this log of the last message that both processes have delivered.
+    /// For each other process, the position in this log of the last message that both processes
+    /// have delivered.
     shared: Vec<u64>,
     /// The most recent deliveries, each with its moment.
     recent: VecDeque<(Ignored<Moment>, (NodeId, P))>,
@@ -67,9 +71,11 @@ struct DeliveryLog<P> {
 struct OrderConflict {
     /// The other process.
     other: NodeId,
-    /// A description of the message that the other process delivered second and this process delivered first.
+    /// A description of the message that the other process delivered second and this process
+    /// delivered first.
     later: String,
-    /// The moment at which this process delivered that message, if it is still among the recent deliveries.
+    /// The moment at which this process delivered that message, if it is still among the recent
+    /// deliveries.
     delivered_at: Option<Moment>,
 }
 
@@ -86,7 +92,8 @@ impl<P: Payload> TotalOrderChecker<P> {
         }
     }
 
-    /// Records a delivery. Returns the conflict if another process delivered the message in a different order.
+    /// Records a delivery. Returns the conflict if another process delivered the message in a
+    /// different order.
     fn on_delivery(
         &mut self,
         moment: Moment,
@@ -137,8 +144,8 @@ impl<P: Payload> TotalOrderChecker<P> {
 }
 
 impl UnstableMessage {
-    /// Finds the oldest identical multicast that `node` has not delivered, and returns its entry in `copies`. Returns
-    /// `None` if `node` has delivered all of them.
+    /// Finds the oldest identical multicast that `node` has not delivered, and returns its entry in
+    /// `copies`. Returns `None` if `node` has delivered all of them.
     fn next(&mut self, node: NodeId, nodes: u32) -> Option<&mut Vec<u64>> {
         let position = match self.copies.iter().position(|copy| copy[node.index()] == 0) {
             Some(position) => position,
@@ -151,7 +158,8 @@ impl UnstableMessage {
         Some(&mut self.copies[position])
     }
 
-    /// Returns whether every fault-free process has delivered the message as often as it was multicast.
+    /// Returns whether every fault-free process has delivered the message as often as it was
+    /// multicast.
     fn is_stable(&self, failures: &FailurePattern, nodes: u32) -> bool {
         let by_all = |copy: &Vec<u64>| {
             let mut checked = (0..nodes).map(NodeId).filter(|n| failures.is_fault_free(*n));
@@ -173,7 +181,8 @@ impl<P: Payload> DeliveryLog<P> {
         self.length
     }
 
-    /// Returns the delivery at `position`, or `None` if it is no longer among the recent deliveries.
+    /// Returns the delivery at `position`, or `None` if it is no longer among the recent
+    /// deliveries.
     fn at(&self, position: u64) -> Option<&(Ignored<Moment>, (NodeId, P))> {
         let back = usize::try_from(self.length - position).ok()?;
         self.recent.iter().rev().nth(back)
@@ -253,8 +262,8 @@ mod tests {
         );
     }
 
-    /// The order may differ from the multicast order and may have gaps. A cycle across three processes is allowed if no
-    /// pair disagrees.
+    /// The order may differ from the multicast order and may have gaps. A cycle across three
+    /// processes is allowed if no pair disagrees.
     #[test]
     fn only_common_messages_are_compared() {
         let mut harness = harness();

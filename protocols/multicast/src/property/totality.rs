@@ -13,18 +13,21 @@ use super::common::Port;
 use super::message_table::MessageTable;
 use crate::port::Deliver;
 
-/// Checks that if a correct process delivers a message for a multicast, every correct process eventually delivers a
-/// message for that multicast. The messages need not be equal; the `consistency` property checks that separately.
+/// Checks that if a correct process delivers a message for a multicast, every correct process
+/// eventually delivers a message for that multicast. The messages need not be equal; the
+/// `consistency` property checks that separately.
 ///
-/// Cachin, Guerraoui and Rodrigues use a separate instance for each multicast. The port has no instance IDs, so this
-/// checker applies agreement to delivery counts: if a correct process delivers k messages from a sender, every correct
-/// process must eventually deliver k messages from that sender. Like the agreement checker, it stores less than 1 KiB
-/// per message.
+/// Cachin, Guerraoui and Rodrigues use a separate instance for each multicast. The port has no
+/// instance IDs, so this checker applies agreement to delivery counts: if a correct process
+/// delivers k messages from a sender, every correct process must eventually deliver k messages from
+/// that sender. Like the agreement checker, it stores less than 1 KiB per message.
 ///
-/// The check is sound: if all or none of the correct processes deliver in each instance, their counts are equal. It is
-/// not complete: it misses a run in which one process skips one instance and another process skips the next.
+/// The check is sound: if all or none of the correct processes deliver in each instance, their
+/// counts are equal. It is not complete: it misses a run in which one process skips one instance
+/// and another process skips the next.
 ///
-/// Duplicates and deliveries replayed from a log are not counted. Processes that join during the run are exempt.
+/// Duplicates and deliveries replayed from a log are not counted. Processes that join during the
+/// run are exempt.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Totality<P> {
     /// The table that filters out duplicates and deliveries that are replayed from a log.

@@ -11,16 +11,17 @@ use super::message_table::{DeliveryObligation, MessageTable};
 pub enum RequiredReceivers {
     /// Every correct process, as in best-effort multicast.
     AllCorrect,
-    /// Only the sender, as in reliable multicast. Agreement then extends the delivery to the other processes.
+    /// Only the sender, as in reliable multicast. Agreement then extends the delivery to the other
+    /// processes.
     Sender,
 }
 
-/// Checks that if a correct process multicasts a message, the required receivers eventually deliver it. Depending on
-/// the guarantee, these are all correct processes or only the sender.
+/// Checks that if a correct process multicasts a message, the required receivers eventually deliver
+/// it. Depending on the guarantee, these are all correct processes or only the sender.
 ///
-/// Each of several identical multicasts has its own deadline, and the k-th delivery at a process belongs to the k-th
-/// multicast. A delivery that precedes its multicast violates `no_creation` or `no_duplication`, not validity.
-/// Processes that joined after the multicast are exempt.
+/// Each of several identical multicasts has its own deadline, and the k-th delivery at a process
+/// belongs to the k-th multicast. A delivery that precedes its multicast violates `no_creation` or
+/// `no_duplication`, not validity. Processes that joined after the multicast are exempt.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Validity<P> {
     pub(super) receivers: RequiredReceivers,

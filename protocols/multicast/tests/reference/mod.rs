@@ -1,4 +1,5 @@
-//! Naive implementations of the properties, which `tests/suite/reference` compares with the checkers.
+//! Naive implementations of the properties, which `tests/suite/reference` compares with the
+//! checkers.
 
 mod clock;
 mod group;

@@ -35,8 +35,8 @@ pub fn check_deliveries(
     let deliveries_of = |m: &Message, node| {
         h.without_replays(&points(deliveries, |d| d.node == node && d.value == *m))
     };
-    // The k-th delivery of a message belongs to its k-th multicast. A node that joined late may have missed earlier
-    // multicasts.
+    // The k-th delivery of a message belongs to its k-th multicast. A node that joined late may
+    // have missed earlier multicasts.
     let kth_delivery = |m: &Message, k: usize, node| {
         let multicasts = multicasts_of(m);
         let deliveries = deliveries_of(m, node);
@@ -48,7 +48,8 @@ pub fn check_deliveries(
             .count();
         deliveries.get(k.checked_sub(first_as_member.saturating_sub(caught_up))?).copied()
     };
-    // Returns the index of a delivery among identical deliveries, or `None` if it is a replay or a duplicate.
+    // Returns the index of a delivery among identical deliveries, or `None` if it is a replay or a
+    // duplicate.
     let number = |d: &Event<Message>| {
         let count = multicasts_of(&d.value).iter().filter(|c| c.index < d.index).count();
         (0..count.max(1)).find(|k| kth_delivery(&d.value, *k, d.node) == Some(d.point))
@@ -146,7 +147,8 @@ pub fn check_deliveries(
     })
 }
 
-/// Checks an ordering property. `deliveries[multicast][node]` is the delivery of a multicast at a node.
+/// Checks an ordering property. `deliveries[multicast][node]` is the delivery of a multicast at a
+/// node.
 fn check_order(
     h: &History,
     name: &str,
@@ -172,7 +174,8 @@ fn check_order(
                 })
             });
         }
-        // Direct causes suffice: if every delivery follows its direct causes, it follows the indirect ones.
+        // Direct causes suffice: if every delivery follows its direct causes, it follows the
+        // indirect ones.
         let cause = &multicasts[earlier];
         let multicast = &multicasts[later];
         let was_delivered =

@@ -58,8 +58,8 @@ pub struct BuiltinMetric {
     pub unit: MetricUnit,
     /// How the metric is evaluated in a time window.
     pub windowing: Windowing,
-    /// A function that returns the metric's value for one message kind. `None` if the metric is not a sum over
-    /// messages.
+    /// A function that returns the metric's value for one message kind. `None` if the metric is not
+    /// a sum over messages.
     pub extract_for_kind: Option<fn(MessageCount) -> u64>,
     /// A short description for `list metrics`.
     pub description: &'static str,

@@ -22,7 +22,8 @@ pub struct MetricInfo {
     pub kind: MetricKind,
     /// How the metric is evaluated when an assertion restricts it to a time window.
     pub windowing: Windowing,
-    /// Whether the metric is a sum over messages that assertions can filter by kind, as in `messages(Ack)`.
+    /// Whether the metric is a sum over messages that assertions can filter by kind, as in
+    /// `messages(Ack)`.
     pub is_filterable_by_kind: bool,
     /// A short description of the metric.
     pub description: &'static str,
@@ -43,7 +44,8 @@ pub enum MetricKind {
 pub(crate) const DELIVERIES: Metric =
     Metric::number("deliveries", "messages delivered at the top-level port");
 
-/// The size of a node's state. Measuring it is expensive, so it is sampled periodically and only on request.
+/// The size of a node's state. Measuring it is expensive, so it is sampled periodically and only on
+/// request.
 pub const MEMORY: MetricInfo = MetricInfo {
     name: "memory",
     unit: MetricUnit::Size,
@@ -91,7 +93,8 @@ impl From<Metric> for MetricInfo {
     }
 }
 
-/// The number of times that a mark was emitted. The label is the name of the mark, as in `count(election)`.
+/// The number of times that a mark was emitted. The label is the name of the mark, as in
+/// `count(election)`.
 pub const MARK_COUNT: Metric = Metric::number("count", "number of times that a mark was emitted");
 
 /// Returns the mark that a metric such as `count(election)` counts.

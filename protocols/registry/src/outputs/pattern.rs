@@ -8,7 +8,8 @@ const STRING_BYTES_MAX: usize = 60;
 /// The replacement for a string that patterns must not see.
 const HIDDEN: &str = "\0hidden";
 
-/// A pattern. Names are compared without case, so `balance: 40` and `Balance(40)` match the same values.
+/// A pattern. Names are compared without case, so `balance: 40` and `Balance(40)` match the same
+/// values.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Pattern {
     /// `_`
@@ -108,7 +109,8 @@ pub(super) fn has_name(value: &Value, name: &str) -> bool {
         || children(value).any(|it| has_name(it, name))
 }
 
-/// Returns whether a value or one of its parts is this variant. A nested string does not count, because it may be a payload.
+/// Returns whether a value or one of its parts is this variant. A nested string does not count,
+/// because it may be a payload.
 pub(super) fn has_variant(value: &Value, kind: &str) -> bool {
     variant(value).is_some_and(|(name, _)| name.eq_ignore_ascii_case(kind))
         || children(value).any(|it| has_variant(it, kind))
@@ -124,7 +126,8 @@ pub(super) fn hide_strings(value: &mut Value) {
     }
 }
 
-/// A named argument and a single string match at any depth. Other arguments match a tuple, or the only field of the contents.
+/// A named argument and a single string match at any depth. Other arguments match a tuple, or the
+/// only field of the contents.
 fn match_arguments(arguments: &[Pattern], contents: &Value, precision: Precision) -> bool {
     let (named, positional): (Vec<_>, Vec<_>) =
         arguments.iter().partition(|it| matches!(it, Pattern::Field(..)));

@@ -1,13 +1,13 @@
 //! State-based CRDTs: a PN-counter and an observed-remove set (OR-set), replicated together.
 //!
-//! Sources: Shapiro et al., *A Comprehensive Study of Convergent and Commutative Replicated Data Types* (2011), and
-//! Bieniusa et al., *An Optimized Conflict-free Replicated Set* (2012).
+//! Sources: Shapiro et al., *A Comprehensive Study of Convergent and Commutative Replicated Data
+//! Types* (2011), and Bieniusa et al., *An Optimized Conflict-free Replicated Set* (2012).
 //!
 //! * Works over fair-loss links, on any connected topology. Provides [`Crdt`].
-//! * Cost: one `Update` per neighbor for each update, which is N−1 in a complete graph. In addition, each replica sends
-//!   one `Gossip` per period. Every message contains the full state.
-//! * Fault model: any number of crashes and restarts. A replica persists its state before it sends it, so it never
-//!   reuses a tag. A replica that loses its disk does reuse tags.
+//! * Cost: one `Update` per neighbor for each update, which is N−1 in a complete graph. In
+//!   addition, each replica sends one `Gossip` per period. Every message contains the full state.
+//! * Fault model: any number of crashes and restarts. A replica persists its state before it sends
+//!   it, so it never reuses a tag. A replica that loses its disk does reuse tags.
 
 mod port;
 mod port_spec;
@@ -40,7 +40,8 @@ struct GossipTimer;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 #[settings(example = "protocol: Crdt(bug: ..)")]
 pub enum Bug {
-    /// A replica adds the amount of a received update instead of merging counters, so a duplicate counts twice.
+    /// A replica adds the amount of a received update instead of merging counters, so a duplicate
+    /// counts twice.
     AddsDeltas,
     /// A received removal deletes all tags of its element, including those of concurrent additions.
     RemovesByValue,
@@ -128,7 +129,8 @@ impl Replica {
     state_rejected = "a received state had an invalid version vector"
 )]
 pub struct CrdtSettings {
-    /// Anti-entropy period. In each period, a replica sends its state to one neighbor, in round-robin order.
+    /// Anti-entropy period. In each period, a replica sends its state to one neighbor, in
+    /// round-robin order.
     #[setting(name = "every", default = "100ms", positive, vary = ["30ms", "60ms"])]
     period: SimDuration,
     /// Bug to plant in the protocol.

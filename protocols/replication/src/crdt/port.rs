@@ -20,7 +20,8 @@ pub enum CrdtUpdate {
     /// Adds an element to the set.
     #[display("Add({_0})")]
     Add(Text),
-    /// Removes an element from the set. Cancels only the additions that the replica has already applied.
+    /// Removes an element from the set. Cancels only the additions that the replica has already
+    /// applied.
     #[display("Remove({_0})")]
     Remove(Text),
 }
@@ -29,7 +30,8 @@ pub enum CrdtUpdate {
 #[payload]
 #[derive(Default)]
 pub struct ReplicaView {
-    /// The number of updates of each process that the values include. They are always that process's first updates.
+    /// The number of updates of each process that the values include. They are always that
+    /// process's first updates.
     pub version: VectorTime,
     /// The value of the counter.
     pub counter: i64,

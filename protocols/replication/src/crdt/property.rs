@@ -1,8 +1,9 @@
 //! Properties of CRDTs, and their checkers.
 //!
-//! The safety properties define each value as a function of the updates that a view includes (Burckhardt et al. 2014).
-//! They imply *strong convergence*: replicas with the same updates have the same values (Shapiro et al. 2011). Their
-//! checkers store all updates, and evaluate that function for every view.
+//! The safety properties define each value as a function of the updates that a view includes
+//! (Burckhardt et al. 2014). They imply *strong convergence*: replicas with the same updates have
+//! the same values (Shapiro et al. 2011). Their checkers store all updates, and evaluate that
+//! function for every view.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -47,12 +48,14 @@ type FindError = fn(&ReplicaView, &[(NodeId, &Issued)]) -> Option<String>;
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 struct ReplicaHistory {
     version: VectorTime,
-    /// The updates by the number of earlier updates. If a crash loses an update, the next one takes its number.
+    /// The updates by the number of earlier updates. If a crash loses an update, the next one takes
+    /// its number.
     updates: BTreeMap<u32, Issued>,
 }
 
-/// Returns a checker that calls `find_error` with every view and the updates that the view includes, each with its
-/// origin. Skips the views that include updates of a Byzantine or excluded replica, whose versions are unknown.
+/// Returns a checker that calls `find_error` with every view and the updates that the view
+/// includes, each with its origin. Skips the views that include updates of a Byzantine or excluded
+/// replica, whose versions are unknown.
 fn check_views(nodes: u32, find_error: FindError) -> impl Checker<Crdt> {
     let replicas = BTreeMap::<NodeId, ReplicaHistory>::new();
     always::<Crdt, _>("view", replicas, move |replicas, cx, observation| {
@@ -118,8 +121,8 @@ fn set_error(view: &ReplicaView, included: &[(NodeId, &Issued)]) -> Option<Strin
     })
 }
 
-/// A checker for convergence. The deadline starts at the last update or restart, because a restarted replica can hold
-/// updates that no other replica has.
+/// A checker for convergence. The deadline starts at the last update or restart, because a
+/// restarted replica can hold updates that no other replica has.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 struct Convergence {
     nodes: u32,

@@ -1,4 +1,5 @@
-//! The replicated state: a join semilattice that consists of a counter, a set and their shared version vector.
+//! The replicated state: a join semilattice that consists of a counter, a set and their shared
+//! version vector.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 
@@ -9,8 +10,8 @@ use macros::payload;
 
 use crate::crdt::{CrdtUpdate, ReplicaView};
 
-/// A PN-counter: the sum of the increments and the sum of the decrements of each replica. Each of the two is a
-/// grow-only counter (G-counter).
+/// A PN-counter: the sum of the increments and the sum of the decrements of each replica. Each of
+/// the two is a grow-only counter (G-counter).
 #[payload]
 #[derive(Default)]
 pub(super) struct PnCounter(BTreeMap<NodeId, (u64, u64)>);
@@ -50,9 +51,9 @@ impl PnCounter {
 pub struct CrdtState {
     pub(super) version: VectorTime,
     pub(super) counter: PnCounter,
-    /// The observed-remove set: each element with the unique tag of its addition, which consists of a replica and that
-    /// replica's update number. A tag that `version` covers but that is missing here has been removed, so the set needs
-    /// no tombstones.
+    /// The observed-remove set: each element with the unique tag of its addition, which consists of
+    /// a replica and that replica's update number. A tag that `version` covers but that is missing
+    /// here has been removed, so the set needs no tombstones.
     tagged: BTreeSet<(Text, NodeId, u32)>,
 }
 
@@ -74,7 +75,8 @@ impl CrdtState {
         self.tagged.retain(|(other, ..)| other != element);
     }
 
-    /// Sets the state to the least upper bound of both states. Merging is commutative, associative and idempotent.
+    /// Sets the state to the least upper bound of both states. Merging is commutative, associative
+    /// and idempotent.
     pub(super) fn merge(&mut self, other: &CrdtState) {
         self.counter.merge(&other.counter);
         self.tagged.retain(|tag| other.tagged.contains(tag) || !other.has_observed(tag));

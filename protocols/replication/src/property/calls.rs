@@ -1,6 +1,7 @@
 //! Matches register responses to their invocations.
 //!
-//! A response completes the process's oldest pending read with the same ID, or write of the same value.
+//! A response completes the process's oldest pending read with the same ID, or write of the same
+//! value.
 
 use alloc::collections::{BTreeMap, VecDeque};
 
@@ -12,8 +13,8 @@ use crate::port::{Register, RegisterOperation, Reply};
 
 /// A tracker of the pending operations of each process.
 ///
-/// A crash discards the pending operations of the process. Operations of Byzantine or excluded processes never
-/// complete.
+/// A crash discards the pending operations of the process. Operations of Byzantine or excluded
+/// processes never complete.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct OperationTracker<V> {
     failures: FailurePattern,
@@ -68,7 +69,8 @@ impl<V: Payload> OperationTracker<V> {
                     operation: (*operation).clone(),
                     invoked_at: moment,
                 };
-                // A write by a Byzantine process may take effect, but its response cannot be trusted.
+                // A write by a Byzantine process may take effect, but its response cannot be
+                // trusted.
                 if !self.is_untrusted(*node) {
                     self.pending.entry(*node).or_default().push_back(call.clone());
                 }
@@ -110,7 +112,8 @@ impl<V: Payload> OperationTracker<V> {
             .map(|it| it.invoked_at)
     }
 
-    /// Returns the invocation time of the oldest pending operation. Returns `now` if no operation is pending.
+    /// Returns the invocation time of the oldest pending operation. Returns `now` if no operation
+    /// is pending.
     pub(super) fn oldest_invocation(&self, now: Moment) -> Moment {
         let first = |calls: &VecDeque<Call<V>>| calls.front().map(|call| call.invoked_at);
         self.pending.values().filter_map(first).min().unwrap_or(now)

@@ -15,11 +15,12 @@ use kernel::time::SimTime;
 use super::content::format_content;
 use crate::port::{Register, RegisterOperation, Reply};
 
-/// A checker for convergence: after the last write request, all correct processes eventually hold the same content.
+/// A checker for convergence: after the last write request, all correct processes eventually hold
+/// the same content.
 ///
-/// The property covers the correct processes that have been members since the last write request. Each of them has a
-/// deadline, which is measured from that request. A crash erases the content of a process, so its deadline starts again
-/// when it recovers.
+/// The property covers the correct processes that have been members since the last write request.
+/// Each of them has a deadline, which is measured from that request. A crash erases the content of
+/// a process, so its deadline starts again when it recovers.
 ///
 /// The property is violated in two cases:
 ///
@@ -30,8 +31,8 @@ pub struct Convergence<V> {
     nodes: u32,
     failures: FailurePattern,
     last_write: Option<Moment>,
-    /// The current content of each process and the time of its last change. A process without an entry has empty
-    /// content.
+    /// The current content of each process and the time of its last change. A process without an
+    /// entry has empty content.
     contents: BTreeMap<NodeId, (Vec<V>, Ignored<Moment>)>,
 }
 
@@ -47,14 +48,15 @@ impl<V: Payload> Convergence<V> {
         }
     }
 
-    /// Returns the processes that must converge: the correct ones that have been members since the last write request.
+    /// Returns the processes that must converge: the correct ones that have been members since the
+    /// last write request.
     fn required_nodes(&self) -> impl Iterator<Item = NodeId> + '_ {
         let since = self.last_write.into_iter();
         since.flat_map(|since| self.failures.correct_members_since(self.nodes, since))
     }
 
-    /// Groups the processes that must converge by content. Larger groups come first, and the lowest node ID breaks
-    /// ties.
+    /// Groups the processes that must converge by content. Larger groups come first, and the lowest
+    /// node ID breaks ties.
     fn groups_by_content(&self) -> Vec<(&[V], Vec<NodeId>)> {
         let mut groups = BTreeMap::<&[V], Vec<NodeId>>::new();
         for node in self.required_nodes() {
@@ -66,8 +68,8 @@ impl<V: Payload> Convergence<V> {
         groups
     }
 
-    /// Returns the time from which the deadline of `node` is measured: the later of the last write request (`write`)
-    /// and the node's last recovery.
+    /// Returns the time from which the deadline of `node` is measured: the later of the last write
+    /// request (`write`) and the node's last recovery.
     fn deadline_start(&self, node: NodeId, write: Moment) -> SimTime {
         let recovered = self.failures.last_recovery(node);
         recovered.map_or(write.at, |recovered| recovered.at.max(write.at))

@@ -63,16 +63,17 @@ impl<V: Payload> SequentialSpec for SequentialRegister<V> {
     }
 }
 
-/// A checker for atomicity (NNAR2): every operation appears to take effect at a single instant between its invocation
-/// and its response.
+/// A checker for atomicity (NNAR2): every operation appears to take effect at a single instant
+/// between its invocation and its response.
 ///
 /// A write that never completes may take effect at any time after its invocation, or not at all.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Linearizability<V: Payload> {
     calls: OperationTracker<V>,
     checker: OnlineChecker<SequentialRegister<V>, OperationId>,
-    /// The last completed write. When a read is invoked, this field is copied into `written_before_read`. If that read
-    /// causes a violation, the report cites the copied write as the conflicting event.
+    /// The last completed write. When a read is invoked, this field is copied into
+    /// `written_before_read`. If that read causes a violation, the report cites the copied write as
+    /// the conflicting event.
     last_write: Ignored<Option<CompletedWrite<V>>>,
     written_before_read: Ignored<BTreeMap<(NodeId, u32), CompletedWrite<V>>>,
 }

@@ -1,10 +1,11 @@
 //! Properties of replicated registers, and their checkers.
 //!
-//! The checkers observe only requests and indications, so they identify a write by its value. If a value was written
-//! more than once, the checkers cannot determine which of those writes a process observed, and do not report violations
-//! that depend on this.
+//! The checkers observe only requests and indications, so they identify a write by its value. If a
+//! value was written more than once, the checkers cannot determine which of those writes a process
+//! observed, and do not report violations that depend on this.
 //!
-//! A write that is requested at a Byzantine process never completes, and may take effect at any later time.
+//! A write that is requested at a Byzantine process never completes, and may take effect at any
+//! later time.
 
 mod calls;
 mod content;
@@ -45,8 +46,8 @@ impl Guarantees for Atomic {
     const GUARANTEED: &'static [PropertyInfo] = &[TERMINATION.numbered("NNAR1"), LINEARIZABILITY];
 }
 
-/// Returns all properties that a scenario can assert for a register with the guarantee `G`. The guaranteed properties
-/// come first.
+/// Returns all properties that a scenario can assert for a register with the guarantee `G`. The
+/// guaranteed properties come first.
 pub fn assertable<G: Guarantees>() -> impl Iterator<Item = PropertyInfo> {
     PropertyInfo::assertable(G::GUARANTEED, ALL)
 }

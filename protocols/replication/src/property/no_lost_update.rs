@@ -24,22 +24,24 @@ pub(super) enum WriteScope {
 
 /// A checker for lost updates: no write is overridden by a value that its writer had already seen.
 ///
-/// A process has *seen* a value if it has reported the value in a `Changed` or `Value` indication, or has received a
-/// request to write it. A value is *stale* for a write of v if it differs from v and the writer had seen it before the
-/// write request. A write of v by process p is *lost* in either of two cases:
+/// A process has *seen* a value if it has reported the value in a `Changed` or `Value` indication,
+/// or has received a request to write it. A value is *stale* for a write of v if it differs from v
+/// and the writer had seen it before the write request. A write of v by process p is *lost* in
+/// either of two cases:
 ///
-/// 1. The write completes (`Wrote(v)`), p has not held v at any time since the request, and the content of p is empty
-///    or has only stale values.
-/// 2. The write has completed, no write that p requested later has completed, and p reports a stale value.
+/// 1. The write completes (`Wrote(v)`), p has not held v at any time since the request, and the
+///    content of p is empty or has only stale values.
+/// 2. The write has completed, no write that p requested later has completed, and p reports a stale
+///    value.
 ///
-/// If p reports a value that it had not seen before, a concurrent write has won, which is not a lost update. A value
-/// that was written more than once is never stale.
+/// If p reports a value that it had not seen before, a concurrent write has won, which is not a
+/// lost update. A value that was written more than once is never stale.
 ///
-/// With [`WriteScope::Own`], only values that p wrote itself can be stale. In this scope, empty content is not a
-/// violation, because it does not show that an earlier write has won.
+/// With [`WriteScope::Own`], only values that p wrote itself can be stale. In this scope, empty
+/// content is not a violation, because it does not show that an earlier write has won.
 ///
-/// A crash resets the seen values and the writes of a process, because only a durable register must preserve them.
-/// Byzantine and excluded processes are not checked.
+/// A crash resets the seen values and the writes of a process, because only a durable register must
+/// preserve them. Byzantine and excluded processes are not checked.
 pub(super) fn no_lost_update<V: Payload, G: Guarantee>(
     scope: WriteScope,
 ) -> impl Checker<Register<V, G>> {
@@ -88,8 +90,8 @@ struct Process<V> {
 struct FirstSeen {
     /// The index of the first occurrence in the sequence of values that the process has seen.
     index: usize,
-    /// The index, in the same sequence, of the process's first request to write the value. `None` if the process has
-    /// never written it.
+    /// The index, in the same sequence, of the process's first request to write the value. `None`
+    /// if the process has never written it.
     written: Option<usize>,
 }
 
@@ -185,8 +187,8 @@ impl<V: Payload> State<V> {
         Ok(())
     }
 
-    /// Returns whether a value is stale for `write`: it differs from the written value, and `node` had seen it before
-    /// the request.
+    /// Returns whether a value is stale for `write`: it differs from the written value, and `node`
+    /// had seen it before the request.
     fn is_stale(&self, node: NodeId, write: &Write<V>, reported: &V) -> bool {
         let seen = |process: &Process<V>| process.seen.get(reported).copied();
         let known = |first_seen: FirstSeen| match self.scope {

@@ -11,15 +11,16 @@ use super::calls::{OperationEvent, OperationTracker};
 use super::content::format_content;
 use crate::port::{Register, RegisterOperation, Reply};
 
-/// The maximum number of written values to track. Reads that return an evicted value are not checked.
+/// The maximum number of written values to track. Reads that return an evicted value are not
+/// checked.
 const TRACKED_VALUES_MAX: usize = 1 << 16;
 
-/// A checker for read ordering (ONAR3): no read returns an older value than a read that completed before it was
-/// invoked.
+/// A checker for read ordering (ONAR3): no read returns an older value than a read that completed
+/// before it was invoked.
 ///
-/// Value v is older than value w if the write of v completed before the write of w was invoked. A read that returns
-/// several values is as new as the newest of them. A read is checked only if every value that it returns has been
-/// written exactly once so far.
+/// Value v is older than value w if the write of v completed before the write of w was invoked. A
+/// read that returns several values is as new as the newest of them. A read is checked only if
+/// every value that it returns has been written exactly once so far.
 pub(super) fn read_order<V: Payload, G: Guarantee>() -> impl Checker<Register<V, G>> {
     let state = State::<V> {
         calls: OperationTracker::new(),
@@ -63,10 +64,11 @@ pub(super) fn read_order<V: Payload, G: Guarantee>() -> impl Checker<Register<V,
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct State<V> {
     calls: OperationTracker<V>,
-    /// For each value, the event numbers at which its write was invoked and completed. The entry is `None` if the value
-    /// was written more than once.
+    /// For each value, the event numbers at which its write was invoked and completed. The entry is
+    /// `None` if the value was written more than once.
     written: BTreeMap<V, Option<(u64, u64)>>,
-    /// The newest value that any read has returned, with the invocation of its write and the read that returned it.
+    /// The newest value that any read has returned, with the invocation of its write and the read
+    /// that returned it.
     newest: Option<Newest<V>>,
     /// The value of `newest` when each pending read was invoked, by operation number.
     newest_at_invocation: BTreeMap<u32, Newest<V>>,

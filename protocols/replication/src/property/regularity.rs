@@ -11,11 +11,13 @@ use super::calls::{Call, OperationEvent, OperationTracker};
 use super::content::format_content;
 use crate::port::{Register, RegisterOperation, Reply};
 
-/// A checker for regularity (ONRR2): a read returns the last value written, or the value of a concurrent write.
+/// A checker for regularity (ONRR2): a read returns the last value written, or the value of a
+/// concurrent write.
 ///
-/// With several writers, a read may return the value of any write that has not been overwritten. A write w1 is
-/// *overwritten* if there is a write w2 such that w1 completed before w2 was invoked, and w2 completed before the read
-/// was invoked. A read may return empty content only if no write completed before the read was invoked.
+/// With several writers, a read may return the value of any write that has not been overwritten. A
+/// write w1 is *overwritten* if there is a write w2 such that w1 completed before w2 was invoked,
+/// and w2 completed before the read was invoked. A read may return empty content only if no write
+/// completed before the read was invoked.
 ///
 /// A read that returns several values violates the property.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -46,7 +48,8 @@ impl<V> Regularity<V> {
 }
 
 impl<V: Payload> Regularity<V> {
-    /// Returns whether another write had overwritten `write` before a read that was invoked at event `since`.
+    /// Returns whether another write had overwritten `write` before a read that was invoked at
+    /// event `since`.
     fn is_overwritten(&self, write: &Write<V>, since: u64) -> bool {
         let replaces = |other: &Write<V>| write.ended < other.begun && other.ended < since;
         self.writes.iter().any(replaces)
@@ -76,8 +79,8 @@ impl<V: Payload> Regularity<V> {
         Err(Violation { conflicts_with, ..Violation::new(moment, &[node], message) })
     }
 
-    /// Discards the writes that were overwritten before the oldest pending read. No read may return their values
-    /// anymore.
+    /// Discards the writes that were overwritten before the oldest pending read. No read may return
+    /// their values anymore.
     fn prune(&mut self, moment: Moment) {
         let since = self.calls.oldest_invocation(moment).event;
         let is_old = |write: &Write<V>| self.is_overwritten(write, since);
@@ -86,7 +89,8 @@ impl<V: Payload> Regularity<V> {
         self.writes.retain(|write| !old.contains(&write.number));
     }
 
-    /// Processes an observation. If it completes a read, returns the invocation of that read and the result of its check.
+    /// Processes an observation. If it completes a read, returns the invocation of that read and
+    /// the result of its check.
     pub(super) fn check_read<G: Guarantee>(
         &mut self,
         moment: Moment,

@@ -9,10 +9,11 @@ use kernel::summary::summary;
 use super::calls::{OperationEvent, OperationTracker};
 use crate::port::{Register, RegisterOperation};
 
-/// A checker for termination (ONRR1, NNAR1): every operation that a correct process invokes eventually completes.
+/// A checker for termination (ONRR1, NNAR1): every operation that a correct process invokes
+/// eventually completes.
 ///
-/// A crash cancels the pending operations of the process. Processes that are Byzantine, are excluded or have omitted a
-/// message are not checked.
+/// A crash cancels the pending operations of the process. Processes that are Byzantine, are
+/// excluded or have omitted a message are not checked.
 pub(super) fn termination<V: Payload, G: Guarantee>() -> impl Checker<Register<V, G>> {
     leads_to::<Register<V, G>, u32, RegisterOperation<V>, _>(
         "operation",

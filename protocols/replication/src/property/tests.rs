@@ -1,5 +1,5 @@
-//! Tests that each register checker detects its own anomaly, and that the checkers of stronger properties detect it
-//! too.
+//! Tests that each register checker detects its own anomaly, and that the checkers of stronger
+//! properties detect it too.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -15,7 +15,8 @@ use crate::{Atomic, Register, RegisterOperation, Reply};
 
 type Port = Register<char, Atomic>;
 
-/// An invocation (`Writes`, `Reads`) or a response (`Wrote`, `Read`) at a process. `'-'` stands for empty content.
+/// An invocation (`Writes`, `Reads`) or a response (`Wrote`, `Read`) at a process. `'-'` stands for
+/// empty content.
 enum Step {
     Writes(u32, char),
     Wrote(u32, char),
@@ -25,7 +26,8 @@ enum Step {
 
 use Step::{Read, Reads, Writes, Wrote};
 
-/// Returns the names of the properties that the history violates if the system is idle after the last step.
+/// Returns the names of the properties that the history violates if the system is idle after the
+/// last step.
 fn violated(steps: &[Step]) -> Vec<&'static str> {
     let mut broken = Vec::new();
     for name in ["termination", "regularity", "read_order", "linearizability"] {
@@ -87,7 +89,8 @@ fn each_checker_detects_its_anomaly() {
     ];
     assert_eq!(violated(&good), [""; 0]);
     assert_eq!(violated(&[Reads(1)]), ["termination"]);
-    // A new-old inversion during a write. A regular register allows it, but an atomic register does not.
+    // A new-old inversion during a write. A regular register allows it, but an atomic register does
+    // not.
     let inversion = [Writes(0, 'a'), Reads(1), Read(1, 'a'), Reads(2), Read(2, '-'), Wrote(0, 'a')];
     assert_eq!(violated(&inversion), ["read_order", "linearizability"]);
     // A stale read. No earlier read returned the newer value, so `read_order` holds.

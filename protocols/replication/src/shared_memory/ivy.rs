@@ -1,14 +1,17 @@
 //! IVY: page-based distributed shared memory with write invalidation.
 //!
-//! Source: the fixed distributed manager algorithm of Li and Hudak 1989, in which the manager of a page keeps its copy
-//! set and locks the page until the faulting process confirms the transfer. Page p is managed, and initially owned, by
-//! process p mod N. A page has either one writer or any number of readers.
+//! Source: the fixed distributed manager algorithm of Li and Hudak 1989, in which the manager of a
+//! page keeps its copy set and locks the page until the faulting process confirms the transfer.
+//! Page p is managed, and initially owned, by process p mod N. A page has either one writer or any
+//! number of readers.
 //!
 //! * Requires reliable links. Provides sequential consistency.
-//! * Cost: an access to a local page takes no message. A read fault takes 4 (`Fault`, `Forward`, `Page`,
-//!   `Confirmation`). A write fault takes 4 + 2c, where c is the number of other read copies besides the owner's. These
-//!   counts include the messages that a process with several roles sends to itself.
-//! * Fault model: asynchronous, no crashes. A page is unavailable after its owner or its manager crashes.
+//! * Cost: an access to a local page takes no message. A read fault takes 4 (`Fault`, `Forward`,
+//!   `Page`, `Confirmation`). A write fault takes 4 + 2c, where c is the number of other read
+//!   copies besides the owner's. These counts include the messages that a process with several
+//!   roles sends to itself.
+//! * Fault model: asynchronous, no crashes. A page is unavailable after its owner or its manager
+//!   crashes.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -60,7 +63,8 @@ pub enum Message {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 #[settings(example = "protocol: Ivy(bug: ..)")]
 pub enum Bug {
-    /// The manager grants write access without invalidating the read copies, so their holders read stale values.
+    /// The manager grants write access without invalidating the read copies, so their holders read
+    /// stale values.
     SkipsInvalidation,
 }
 
@@ -185,7 +189,8 @@ impl Ivy {
         }
     }
 
-    /// Forwards the oldest fault on `page` to the owner. A write fault first waits until the copy set is invalidated.
+    /// Forwards the oldest fault on `page` to the owner. A write fault first waits until the copy
+    /// set is invalidated.
     fn serve_fault(&mut self, page: u32, fx: &mut impl Effects<Self>) {
         let invalidates = self.settings.bug != Some(Bug::SkipsInvalidation);
         let info = self.info(page, fx);

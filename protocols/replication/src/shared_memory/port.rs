@@ -33,7 +33,8 @@ pub enum Completion {
     Written,
 }
 
-/// The port of a shared memory. The accesses of a process complete in the order of its requests (program order).
+/// The port of a shared memory. The accesses of a process complete in the order of its requests
+/// (program order).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct SharedMemory;
 

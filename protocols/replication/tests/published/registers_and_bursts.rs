@@ -1,4 +1,5 @@
-//! Reproduces published results that are not specific to one protocol: lost updates due to clock skew, and burst loss.
+//! Reproduces published results that are not specific to one protocol: lost updates due to clock
+//! skew, and burst loss.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -13,17 +14,19 @@ use replication::{LastWriterWins, RegisterOperation, TimestampKind};
 
 use crate::published::{assert_within_tolerance, mean_and_error, seed_sets};
 
-/// Asserts that the mean is within three standard errors, plus one unit in the last digit, of the published value.
+/// Asserts that the mean is within three standard errors, plus one unit in the last digit, of the
+/// published value.
 fn assert_mean_matches(case: &str, values: &[f64], published: f64, last_digit: f64) {
     let (mean, error) = mean_and_error(values);
     assert_within_tolerance(case, published, mean, 3.0 * error + last_digit);
 }
 
-/// The time of node B's only write. By then, node A has been writing for longer than the clock skew.
+/// The time of node B's only write. By then, node A has been writing for longer than the clock
+/// skew.
 const WRITE_TIME: SimDuration = SimDuration::from_secs(2);
 
-/// Returns whether B's write is silently dropped. A's writes form a Poisson process, B's clock lags, and the latency is
-/// one microsecond.
+/// Returns whether B's write is silently dropped. A's writes form a Poisson process, B's clock
+/// lags, and the latency is one microsecond.
 fn loses_an_update(seed: u64, per_second: u64, lag: SimDuration, stamping: TimestampKind) -> bool {
     let a = NodeId(0);
     let b = NodeId(1);
@@ -169,8 +172,9 @@ fn check_burst_loss(runs: u64, messages: u64) {
     }
 }
 
-/// The stationary loss rate is a/(a+b) and the mean burst length is 1/b, where a is `to_bad` and b is `to_good`. This
-/// test uses fewer runs than the slow tier, and a correspondingly wider tolerance.
+/// The stationary loss rate is a/(a+b) and the mean burst length is 1/b, where a is `to_bad` and b
+/// is `to_good`. This test uses fewer runs than the slow tier, and a correspondingly wider
+/// tolerance.
 #[test]
 fn burst_loss_is_as_published() {
     check_burst_loss(50, 10_000);

@@ -68,8 +68,8 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
             }
         }),
         "read_order" => {
-            // Returns the writes that a read observed, or `None` if a value that it read does not match exactly one
-            // write.
+            // Returns the writes that a read observed, or `None` if a value that it read does not
+            // match exactly one write.
             let sources = |r: &Call| -> Option<Vec<&Call>> {
                 let unique_write = |value| match writes_of(value)
                     .into_iter()
@@ -135,7 +135,8 @@ fn check_convergence(h: &History, last_write: Point, replies: &[Event<Reply<Text
     }
 }
 
-/// Returns whether the write `w` is lost, according to the two clauses in the documentation of `no_lost_update`.
+/// Returns whether the write `w` is lost, according to the two clauses in the documentation of
+/// `no_lost_update`.
 fn is_lost(
     h: &History,
     w: &Call,

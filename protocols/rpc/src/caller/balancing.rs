@@ -10,8 +10,8 @@ use super::{Edge, Hosts};
 use crate::policy::LoadBalancing;
 
 impl Edge {
-    /// Selects a host. If the strategy's choice is out of rotation, has an open circuit breaker or has already been
-    /// tried, selects the most suitable other host.
+    /// Selects a host. If the strategy's choice is out of rotation, has an open circuit breaker or
+    /// has already been tried, selects the most suitable other host.
     pub(super) fn pick<Q, P: Protocol>(
         &mut self,
         strategy: LoadBalancing,
@@ -41,7 +41,8 @@ impl Edge {
             let tried = if route.avoids_tried { tried } else { None };
             (hosts.draining == Some(host), is_open, tried)
         };
-        // A cached DNS record is used even if its host has left the rotation, but not if the host is known to fail.
+        // A cached DNS record is used even if its host has left the rotation, but not if the host
+        // is known to fail.
         let record = self.records.get(&first).filter(|(_, expires)| now < *expires);
         if let Some((host, _)) = record
             && matches!(penalty(&(host.0 - first)), (_, false, None))
@@ -126,7 +127,8 @@ pub fn hash_key(key: u64, purpose: &str) -> u64 {
     hasher.finish()
 }
 
-/// Maps a hash to one of `buckets`. Adding a bucket to n buckets moves 1/(n+1) of the hashes, all to the new bucket.
+/// Maps a hash to one of `buckets`. Adding a bucket to n buckets moves 1/(n+1) of the hashes, all
+/// to the new bucket.
 ///
 /// Source: Lamping and Veach 2014, "A fast, minimal memory, consistent hash algorithm".
 pub fn consistent_hash(hash: u64, buckets: u32) -> u32 {

@@ -22,8 +22,8 @@ pub struct NewCall<Q> {
     pub hosts: Hosts,
     /// Deadline from outside the edge's policies, on the monotonic clock.
     pub deadline: Option<LocalTime>,
-    /// Sequence number of the client's oldest incomplete call. If `None`, this process is the client, and the number is
-    /// derived from its pending calls.
+    /// Sequence number of the client's oldest incomplete call. If `None`, this process is the
+    /// client, and the number is derived from its pending calls.
     pub first_incomplete: Option<u32>,
     /// Number of the job that makes the call, or 0 at a client.
     pub job: u32,
@@ -83,7 +83,8 @@ pub struct Timing {
 pub(super) struct Call<Q> {
     pub number: u32,
     pub parameters: NewCall<Q>,
-    /// The frames in order of creation, starting with the root. A frame therefore precedes its descendants.
+    /// The frames in order of creation, starting with the root. A frame therefore precedes its
+    /// descendants.
     pub frames: Vec<Frame>,
     pub attempts: Vec<Attempt>,
     pub was_retried: bool,
@@ -211,7 +212,8 @@ impl<Q> Call<Q> {
         index == ancestor
     }
 
-    /// Returns the outcome of a call that failed. It is definite only if no attempt can have been executed.
+    /// Returns the outcome of a call that failed. It is definite only if no attempt can have been
+    /// executed.
     pub(super) fn failure<R>(&self, cause: ErrorCause, links_duplicate: bool) -> CallOutcome<R> {
         let is_rejected = |attempt: &Attempt| attempt.state == AttemptState::Rejected;
         match cause {

@@ -1,8 +1,9 @@
-//! The calling side of an RPC. Clients and servers contain a [`Caller`], which applies a list of [policies](Policy) to
-//! each call.
+//! The calling side of an RPC. Clients and servers contain a [`Caller`], which applies a list of
+//! [policies](Policy) to each call.
 //!
-//! A call passes through the list like a stack of nested functions (`stack.rs`): the request descends to the network,
-//! and the response ascends. Each call has one timer, which is armed for the earliest time that any policy needs.
+//! A call passes through the list like a stack of nested functions (`stack.rs`): the request
+//! descends to the network, and the response ascends. Each call has one timer, which is armed for
+//! the earliest time that any policy needs.
 
 mod balancing;
 mod call;
@@ -36,7 +37,8 @@ use streams::Stream;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Edge {
     policies: Vec<Policy>,
-    /// Whether calls inherit the deadline of the request that is being handled, and send the remaining time.
+    /// Whether calls inherit the deadline of the request that is being handled, and send the
+    /// remaining time.
     propagates_deadline: bool,
     /// See [`CallPolicy::absolute_deadline`].
     has_absolute_deadline: bool,
@@ -74,7 +76,8 @@ impl Edge {
         }
     }
 
-    /// Sets the offset of the first host in round-robin order, so that callers need not all start with the same host.
+    /// Sets the offset of the first host in round-robin order, so that callers need not all start
+    /// with the same host.
     pub fn starting_at(self, cursor: u32) -> Edge {
         Edge { cursor, ..self }
     }
@@ -90,8 +93,8 @@ impl From<&CallPolicy> for Edge {
     }
 }
 
-/// The state of a process's outgoing calls. After each method that takes an effect sink, the owner must collect the
-/// results with [`Caller::next_completed`].
+/// The state of a process's outgoing calls. After each method that takes an effect sink, the owner
+/// must collect the results with [`Caller::next_completed`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Caller<S: Service> {
     edges: Vec<Edge>,
@@ -166,7 +169,8 @@ impl<S: Service> Caller<S> {
         &mut self,
         fx: &mut impl Effects<P>,
     ) -> Option<CompletedCall<S::Request, S::Reply>> {
-        // One call can affect others through a pool. Those effects are applied here, so that calls are never nested.
+        // One call can affect others through a pool. Those effects are applied here, so that calls
+        // are never nested.
         while self.completed.is_empty() && self.continue_pools(fx) {}
         self.completed.pop_front()
     }
@@ -245,7 +249,8 @@ impl<S: Service> Caller<S> {
     /// Handles the timer of a call.
     pub(crate) fn on_timer<P: RpcLayer<S>>(&mut self, number: u32, fx: &mut impl Effects<P>) {
         if let Some(mut call) = self.calls.take(number) {
-            // With a drifting clock, the timer can fire slightly before the time for which it was armed.
+            // With a drifting clock, the timer can fire slightly before the time for which it was
+            // armed.
             let now = fx.monotonic().max(call.armed.take().unwrap_or_default());
             self.advance(call, Step::Wake, now, fx);
         }

@@ -1,8 +1,9 @@
 //! The policies that an edge applies to its calls.
 //!
-//! Sources: Eriksen 2013 ("Your server as a function") for policies as composable filters; Birrell and Nelson 1984 for
-//! retransmission; Nygard, *Release It!* for circuit breakers and bulkheads; Beyer et al., *Site Reliability
-//! Engineering* (ch. 22) for retry budgets; Dean and Barroso 2013 ("The tail at scale") for hedged requests.
+//! Sources: Eriksen 2013 ("Your server as a function") for policies as composable filters; Birrell
+//! and Nelson 1984 for retransmission; Nygard, *Release It!* for circuit breakers and bulkheads;
+//! Beyer et al., *Site Reliability Engineering* (ch. 22) for retry budgets; Dean and Barroso 2013
+//! ("The tail at scale") for hedged requests.
 
 use alloc::vec::Vec;
 
@@ -20,7 +21,8 @@ const CALLS_PER_CONNECTION: u32 = 100;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 #[settings(example = "")]
 pub enum Policy {
-    /// Limits the time of the rest of the list, and propagates the remaining time to the server and its own calls.
+    /// Limits the time of the rest of the list, and propagates the remaining time to the server and
+    /// its own calls.
     Deadline {
         /// Time limit.
         #[setting(positive)]
@@ -31,18 +33,21 @@ pub enum Policy {
         /// Time limit.
         #[setting(positive)]
         after: SimDuration,
-        /// Handling of an attempt that times out: ignore its response, also cancel it at the server, or accept a
-        /// late response.
+        /// Handling of an attempt that times out: ignore its response, also cancel it at the
+        /// server, or accept a late response.
         #[setting(default = Abandon)]
         then: OnTimeout,
     },
-    /// Repeats the rest of the list after a retryable error. Before `Balance`, a retry goes to another host.
+    /// Repeats the rest of the list after a retryable error. Before `Balance`, a retry goes to
+    /// another host.
     Retry(Retry),
     /// Runs the rest of the list a second time, on another host, if the first run is slow.
     Hedge(HedgingPolicy),
-    /// Fails immediately after repeated failures. After `Balance`, each host has its own circuit breaker.
+    /// Fails immediately after repeated failures. After `Balance`, each host has its own circuit
+    /// breaker.
     Breaker(CircuitBreakerSettings),
-    /// Fails immediately if too many calls are in flight (bulkhead). After `Balance`, the limit applies per host.
+    /// Fails immediately if too many calls are in flight (bulkhead). After `Balance`, the limit
+    /// applies per host.
     Limit {
         /// Maximum number of calls in flight.
         #[setting(range = 1..=MAX_COUNT)]
@@ -50,13 +55,15 @@ pub enum Policy {
     },
     /// Replaces an error with an empty, successful response.
     Fallback,
-    /// Selects a host. Before `Pool`, it balances requests. After `Pool`, it balances only new connections.
+    /// Selects a host. Before `Pool`, it balances requests. After `Pool`, it balances only new
+    /// connections.
     Balance {
         /// Load balancing strategy.
         #[setting(from = Strategy, map = strategy.into())]
         strategy: LoadBalancing,
     },
-    /// Waits for a connection from a pool. Without a pool, each request and response is a single datagram.
+    /// Waits for a connection from a pool. Without a pool, each request and response is a single
+    /// datagram.
     Pool(PoolSettings),
 }
 
@@ -65,7 +72,8 @@ pub enum Policy {
 pub enum OnTimeout {
     /// The response is ignored, and the server continues to work on the request.
     Abandon,
-    /// The response is ignored, and the server drops the request if it is waiting for a thread or a core.
+    /// The response is ignored, and the server drops the request if it is waiting for a thread or a
+    /// core.
     Cancel,
     /// A late success still completes the call, unless the attempt's connection had to be closed.
     AcceptLate,
@@ -80,7 +88,8 @@ pub struct Retry {
     /// Backoff between attempts.
     #[setting(default = Exponential(), from = BackoffKind, map = backoff.into())]
     pub backoff: Backoff,
-    /// Retry budget: the average number of retries and hedged requests allowed per call. Default: unlimited.
+    /// Retry budget: the average number of retries and hedged requests allowed per call. Default:
+    /// unlimited.
     ///
     /// The field holds thousandths.
     #[setting(range = 0.0..=1000.0, from = Option<f64>, map = budget.map(permille))]
@@ -97,7 +106,8 @@ pub struct Retry {
 }
 
 impl Retry {
-    /// Returns whether the policy retries this error. Permanent errors and local rejections are never retried.
+    /// Returns whether the policy retries this error. Permanent errors and local rejections are
+    /// never retried.
     pub(super) const fn applies_to(&self, cause: ErrorCause) -> bool {
         let class = match cause {
             ErrorCause::ConnectFailed | ErrorCause::PortsExhausted => Retryable::ConnectFailure,
@@ -111,7 +121,8 @@ impl Retry {
     }
 }
 
-/// A class of errors that a retry may fix. After the first two, the request is known to have had no effect.
+/// A class of errors that a retry may fix. After the first two, the request is known to have had no
+/// effect.
 #[derive(Clone, Copy, Debug, macros::Settings)]
 enum Retryable {
     ConnectFailure,
@@ -185,7 +196,8 @@ pub struct PoolSettings {
     /// Whether the header and the body of a request are separate writes.
     #[setting(default = false)]
     pub split_writes: bool,
-    /// Time that the caller needs for each message of a streaming response before it reads the next one.
+    /// Time that the caller needs for each message of a streaming response before it reads the next
+    /// one.
     #[setting(default = "0s")]
     pub read_time: SimDuration,
     /// The server's window for each stream, in bytes.

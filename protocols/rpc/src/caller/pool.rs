@@ -1,7 +1,8 @@
 //! Connection pools.
 //!
-//! A pool has a fixed number of slots. A call leases a slot, and the slot opens its connection when a request is
-//! written. The most recently released slot with a connection is reused first, so that few connections stay warm.
+//! A pool has a fixed number of slots. A call leases a slot, and the slot opens its connection when
+//! a request is written. The most recently released slot with a connection is reused first, so that
+//! few connections stay warm.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
@@ -194,8 +195,8 @@ impl<S: Service> Caller<S> {
         }
     }
 
-    /// Fails one attempt whose connection has ended, or continues one call that was waiting for a slot. Returns `false`
-    /// if there is nothing left to do.
+    /// Fails one attempt whose connection has ended, or continues one call that was waiting for a
+    /// slot. Returns `false` if there is nothing left to do.
     pub(super) fn continue_pools<P: RpcLayer<S>>(&mut self, fx: &mut impl Effects<P>) -> bool {
         if let Some(((number, attempt), cause)) = self.pools.broken.pop_front() {
             self.end_attempt(number, attempt, Response::Error(cause), fx);
@@ -219,7 +220,8 @@ impl<S: Service> Caller<S> {
         true
     }
 
-    /// Writes a request to the connection of a slot, or to a new connection to `host`. Returns the connection's host.
+    /// Writes a request to the connection of a slot, or to a new connection to `host`. Returns the
+    /// connection's host.
     pub(super) fn write<P: RpcLayer<S>>(
         &mut self,
         lease: Lease,
@@ -257,8 +259,8 @@ impl<S: Service> Caller<S> {
         host
     }
 
-    /// Handles an attempt whose response is no longer wanted. Without multiplexing, a response is identified only by
-    /// its position in the stream, so the connection cannot be reused.
+    /// Handles an attempt whose response is no longer wanted. Without multiplexing, a response is
+    /// identified only by its position in the stream, so the connection cannot be reused.
     pub(super) fn abandon_on_connection<P: RpcLayer<S>>(
         &mut self,
         lease: Lease,

@@ -1,4 +1,5 @@
-//! The behavior of each policy: when a request descends, when a response ascends, and when its timer fires.
+//! The behavior of each policy: when a request descends, when a response ascends, and when its
+//! timer fires.
 
 use kernel::prelude::*;
 
@@ -11,7 +12,8 @@ use crate::message::{Deadline, Message};
 use crate::policy::LoadBalancing;
 use crate::{ErrorCause, Service};
 
-/// The next step of a call. Steps run in a loop instead of recursively, because a call can have many retries.
+/// The next step of a call. Steps run in a loop instead of recursively, because a call can have
+/// many retries.
 #[derive(Debug)]
 pub(super) enum Step<R> {
     /// Applies the remaining policies of the route below this frame.
@@ -207,7 +209,8 @@ impl<S: Service> Caller<S> {
                 if is_host_failure(cause, &response) {
                     edge.skip_leader(hosts, route.host);
                 } else if matches!(response, Response::Redirect) {
-                    // After more redirects than hosts, no leader is known yet, so the call must back off.
+                    // After more redirects than hosts, no leader is known yet, so the call must
+                    // back off.
                     *redirects += 1;
                     if *redirects as usize <= hosts.nodes.len() {
                         frame.route.host = Some(edge.leader(hosts));
@@ -342,7 +345,8 @@ impl<S: Service> Caller<S> {
 }
 
 impl Edge {
-    /// Withdraws a token for a retry or a hedged request. Returns `false` if the budget is exhausted.
+    /// Withdraws a token for a retry or a hedged request. Returns `false` if the budget is
+    /// exhausted.
     fn withdraw<P: Protocol>(&mut self, fx: &mut impl Effects<P>) -> bool {
         let is_allowed = self.budget.as_mut().is_none_or(RetryBudget::withdraw);
         if !is_allowed {
@@ -356,7 +360,8 @@ fn has_expired(route: &Route, now: LocalTime) -> bool {
     route.deadline.is_some_and(|deadline| deadline <= now)
 }
 
-/// Returns whether an error suggests that the host is unhealthy, as opposed to a valid response of a healthy host.
+/// Returns whether an error suggests that the host is unhealthy, as opposed to a valid response of
+/// a healthy host.
 const fn is_host_failure<R>(cause: ErrorCause, response: &Response<R>) -> bool {
     !matches!(response, Response::Redirect)
         && !matches!(cause, ErrorCause::Expired | ErrorCause::Permanent | ErrorCause::Unimplemented)

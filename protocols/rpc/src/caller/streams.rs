@@ -1,4 +1,5 @@
-//! The caller's side of the streams on multiplexed connections, with flow control per stream (RFC 9113, §5.2).
+//! The caller's side of the streams on multiplexed connections, with flow control per stream (RFC
+//! 9113, §5.2).
 
 use alloc::collections::VecDeque;
 
@@ -41,7 +42,8 @@ pub(super) fn stream_of((call, index): (u32, usize)) -> StreamId {
 }
 
 impl<S: Service> Caller<S> {
-    /// Writes a request to a multiplexed connection, followed by as many of its messages as the window allows.
+    /// Writes a request to a multiplexed connection, followed by as many of its messages as the
+    /// window allows.
     pub(super) fn open_stream<P: RpcLayer<S>>(
         &mut self,
         (connection, host): (ConnectionId, NodeId),

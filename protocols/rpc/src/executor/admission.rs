@@ -49,7 +49,8 @@ impl<S: Service, T: Clone> Job<S, T> {
 }
 
 impl<S: Service, T: Clone> Executor<S, T> {
-    /// Handles a message. For a request, `route` returns the initial task or the result with which to reject it.
+    /// Handles a message. For a request, `route` returns the initial task or the result with which
+    /// to reject it.
     pub fn on_message<P: ServerLayer<S>>(
         &mut self,
         Arrival { from, msg }: Arrival<MessageOf<S>>,
@@ -156,8 +157,8 @@ impl<S: Service, T: Clone> Executor<S, T> {
         }
     }
 
-    /// Returns the mark and the result for a duplicate of an executed call, or `None` if the call is new. A proxy has
-    /// no completion records, so it leaves this check to its backends.
+    /// Returns the mark and the result for a duplicate of an executed call, or `None` if the call
+    /// is new. A proxy has no completion records, so it leaves this check to its backends.
     fn check_duplicate<P: Protocol>(
         &mut self,
         retention: &DedupRetention,
@@ -178,8 +179,8 @@ impl<S: Service, T: Clone> Executor<S, T> {
         }
     }
 
-    /// Returns `true` if `client` has reached its limit on completion records. Calls in progress count toward the
-    /// limit.
+    /// Returns `true` if `client` has reached its limit on completion records. Calls in progress
+    /// count toward the limit.
     fn is_table_full(&self, retention: &DedupRetention, client: NodeId) -> bool {
         let first_key =
             |client| IdempotencyKey { client: NodeId(client), incarnation: 0, seq: 0, subcall: 0 };
@@ -189,7 +190,8 @@ impl<S: Service, T: Clone> Executor<S, T> {
                 >= retention.max_per_client as usize
     }
 
-    /// Handles a cancellation. Drops the job if it has no other waiters and is waiting for a thread or a core.
+    /// Handles a cancellation. Drops the job if it has no other waiters and is waiting for a thread
+    /// or a core.
     fn on_cancel<P: ServerLayer<S>>(
         &mut self,
         caller: NodeId,
@@ -269,8 +271,8 @@ impl<S: Service, T: Clone> Executor<S, T> {
         self.connections.insert(connection, inbound);
     }
 
-    /// Handles `Writable`, `Idle` and `Closed` for an accepted connection. Requests on a closed connection continue to
-    /// run, as in most servers.
+    /// Handles `Writable`, `Idle` and `Closed` for an accepted connection. Requests on a closed
+    /// connection continue to run, as in most servers.
     pub fn on_socket<P: ServerLayer<S>>(
         &mut self,
         event: &SocketEvent<MessageOf<S>>,

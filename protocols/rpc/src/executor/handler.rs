@@ -24,7 +24,8 @@ pub trait Handler: Sized {
     /// The local variables of one job.
     type Task: Clone + Eq + Hash + Debug;
 
-    /// Runs a job until its next action. `result` is the result of the previous action, if that action has one.
+    /// Runs a job until its next action. `result` is the result of the previous action, if that
+    /// action has one.
     ///
     /// If the server drops the job, `result` is an error, so that the handler can clean up.
     fn resume<P: Protocol>(
@@ -59,8 +60,8 @@ pub struct JobContext<'a, H: Handler> {
     pub request: &'a RequestOf<H>,
     /// Whether the server has dropped the job, which may then only clean up.
     pub is_dropped: bool,
-    /// The jobs that are ready to continue, each with its result. A handler adds a job to wake it after
-    /// [`Action::Park`].
+    /// The jobs that are ready to continue, each with its result. A handler adds a job to wake it
+    /// after [`Action::Park`].
     pub runnable: &'a mut VecDeque<(u32, Option<ResultOf<H>>)>,
 }
 
@@ -88,12 +89,14 @@ pub enum Action<H: Handler> {
         /// The operation to perform.
         request: RequestOf<H>,
     },
-    /// Runs at least one branch in parallel, and waits for all of them. Results in their merged results.
+    /// Runs at least one branch in parallel, and waits for all of them. Results in their merged
+    /// results.
     Fork(Vec<H::Task>),
-    /// Sends a message of a streaming response with this size in bytes, and waits for space in the send buffer.
-    /// Results in an error if the connection has ended.
+    /// Sends a message of a streaming response with this size in bytes, and waits for space in the
+    /// send buffer. Results in an error if the connection has ended.
     Stream(u32),
-    /// Waits for the next message of a streaming request. Results in an error if the stream has ended.
+    /// Waits for the next message of a streaming request. Results in an error if the stream has
+    /// ended.
     Receive,
     /// Waits until another job wakes this one.
     Park,
@@ -112,7 +115,8 @@ impl<R> From<CallOutcome<R>> for CallResult<R> {
     }
 }
 
-/// Merges the results of two parallel branches. The whole counts as rejected only if both branches were rejected.
+/// Merges the results of two parallel branches. The whole counts as rejected only if both branches
+/// were rejected.
 pub(super) fn merge_results<H: Handler>(first: ResultOf<H>, second: ResultOf<H>) -> ResultOf<H> {
     use CallResult::{Expired, Permanent, Rejected, Success, Unknown};
     match (first, second) {

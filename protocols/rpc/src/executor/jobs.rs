@@ -39,7 +39,8 @@ impl<S: Service, T: Clone> Executor<S, T> {
         }
     }
 
-    /// Ends the wait of a job for a thread or a core. Drops the job and returns `false` if its deadline has passed.
+    /// Ends the wait of a job for a thread or a core. Drops the job and returns `false` if its
+    /// deadline has passed.
     fn end_wait<P: Protocol>(&mut self, number: u32, fx: &mut impl Effects<P>) -> bool {
         let (Some(job), now) = (self.jobs.get_mut(number), fx.monotonic()) else {
             return false;
@@ -189,7 +190,8 @@ impl<S: Service, T: Clone> Executor<S, T> {
         }
     }
 
-    /// Applies a request to the durable state, stores its completion record and reports the execution.
+    /// Applies a request to the durable state, stores its completion record and reports the
+    /// execution.
     pub fn execute<P: ServerLayer<S>>(
         &mut self,
         key: IdempotencyKey,
@@ -231,7 +233,8 @@ impl<S: Service, T: Clone> Executor<S, T> {
         reply
     }
 
-    /// Finishes a job, releases its thread and sends the result. A branch passes the result to its parent instead.
+    /// Finishes a job, releases its thread and sends the result. A branch passes the result to its
+    /// parent instead.
     fn finish<H, P>(&mut self, number: u32, result: CallResult<S::Reply>, fx: &mut impl Effects<P>)
     where
         H: Handler<Service = S, Task = T>,

@@ -1,5 +1,5 @@
-//! The serving side of an RPC. An [`Executor`] admits requests (`admission.rs`), and runs a [`Handler`] for each one on
-//! its threads and cores (`jobs.rs`).
+//! The serving side of an RPC. An [`Executor`] admits requests (`admission.rs`), and runs a
+//! [`Handler`] for each one on its threads and cores (`jobs.rs`).
 
 mod admission;
 mod handler;
@@ -26,8 +26,8 @@ use admission::Inbound;
 pub use handler::{Action, Handler, JobContext};
 pub use jobs::fixed;
 
-/// The requests in progress at a server, and its durable state. After passing an event to the executor, the owner must
-/// call [`Executor::run`].
+/// The requests in progress at a server, and its durable state. After passing an event to the
+/// executor, the owner must call [`Executor::run`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Executor<S: Service, T> {
     /// The client for the calls that handlers make.
@@ -60,7 +60,8 @@ struct Job<S: Service, T> {
     first_incomplete: u32,
     /// The caller's deadline, on this server's monotonic clock.
     deadline: Option<LocalTime>,
-    /// The attempts that are waiting for the reply. A call that arrives through several proxies has several waiters.
+    /// The attempts that are waiting for the reply. A call that arrives through several proxies has
+    /// several waiters.
     waiters: Vec<Waiter>,
     /// The job that forked this branch.
     parent: Option<u32>,
@@ -157,7 +158,8 @@ impl<S: Service, T: Clone> Executor<S, T> {
         }
     }
 
-    /// Discards all jobs, calls and connections without notifying anyone. The durable state is kept.
+    /// Discards all jobs, calls and connections without notifying anyone. The durable state is
+    /// kept.
     pub fn reset(&mut self) {
         self.caller.reset();
         self.workers = WorkerPool::new(self.workers.model);
@@ -172,7 +174,8 @@ impl<S: Service, T: Clone> Executor<S, T> {
         self.jobs.count()
     }
 
-    /// Describes the requests in progress, including those that wait for a worker, a connection or a reply. The count is rounded, so that a long run has few distinct summaries.
+    /// Describes the requests in progress, including those that wait for a worker, a connection or
+    /// a reply. The count is rounded, so that a long run has few distinct summaries.
     pub fn state_summary(&self) -> StateSummary {
         let phase = match self.in_flight() {
             0..10 => "under 10 requests",
@@ -208,8 +211,8 @@ impl<S: Service, T: Clone> Executor<S, T> {
         }
     }
 
-    /// Runs jobs until all of them wait. This is a loop, not recursion, because a job can finish as soon as it starts
-    /// and the queue can be long.
+    /// Runs jobs until all of them wait. This is a loop, not recursion, because a job can finish as
+    /// soon as it starts and the queue can be long.
     pub fn run<H, P>(&mut self, handler: &mut H, fx: &mut impl Effects<P>)
     where
         H: Handler<Service = S, Task = T>,

@@ -1,4 +1,5 @@
-//! The server's side of the streams on multiplexed connections, with flow control per stream (RFC 9113, §5.2).
+//! The server's side of the streams on multiplexed connections, with flow control per stream (RFC
+//! 9113, §5.2).
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;

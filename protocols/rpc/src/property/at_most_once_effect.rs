@@ -13,11 +13,12 @@ use super::observer::{Observer, Occurrence, RpcObservation};
 use crate::port::{IdempotencyKey, Rpc};
 use crate::service::Service;
 
-/// A checker for at-most-once semantics: no call takes effect twice, whether on the same server or on different
-/// servers.
+/// A checker for at-most-once semantics: no call takes effect twice, whether on the same server or
+/// on different servers.
 ///
-/// Read-only requests and requests that the service rejects have no effect. Replaying a logged effect during recovery
-/// does not count as a second effect. Executions on Byzantine or excluded servers are ignored.
+/// Read-only requests and requests that the service rejects have no effect. Replaying a logged
+/// effect during recovery does not count as a second effect. Executions on Byzantine or excluded
+/// servers are ignored.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct AtMostOnceEffect {
     observer: Observer,
@@ -29,12 +30,14 @@ pub struct AtMostOnceEffect {
 
 /// The set of calls that have taken effect.
 ///
-/// A read-only call never takes effect, so it would leave a permanent gap in the sequence numbers. To avoid such gaps
-/// and keep the [`CallSet`] compact, read-only calls are inserted when they start.
+/// A read-only call never takes effect, so it would leave a permanent gap in the sequence numbers.
+/// To avoid such gaps and keep the [`CallSet`] compact, read-only calls are inserted when they
+/// start.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct EffectSet {
     applied: CallSet,
-    /// The most recent effects and their times, so that a violation can cite the first effect of a duplicated call.
+    /// The most recent effects and their times, so that a violation can cite the first effect of a
+    /// duplicated call.
     recent: VecDeque<(IdempotencyKey, Ignored<Moment>)>,
 }
 
@@ -152,8 +155,8 @@ mod tests {
         );
     }
 
-    /// A server may repeat only its last effect, and only at the instant of recovery. An effect that the server had not
-    /// reported before the crash counts as new.
+    /// A server may repeat only its last effect, and only at the instant of recovery. An effect
+    /// that the server had not reported before the crash counts as new.
     #[test]
     fn replay_during_recovery_is_not_a_duplicate() {
         let mut harness = Harness::new(AtMostOnceEffect::default());

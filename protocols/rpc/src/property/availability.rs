@@ -15,7 +15,8 @@ use crate::{CallOutcome, IdempotencyKey, Rpc, Service};
 /// The part of each stall that does not count as unavailable time.
 const GRACE_PERIOD: SimDuration = SimDuration::from_secs(1);
 
-/// A collector that measures stalls: periods in which a call is pending or has failed, and no call succeeds.
+/// A collector that measures stalls: periods in which a call is pending or has failed, and no call
+/// succeeds.
 ///
 /// `success_ratio` covers only the calls that ended, so it stays at 1 during an outage in which
 /// clients keep retrying. A stall starts when a call begins and ends with the next success of any

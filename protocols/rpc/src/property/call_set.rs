@@ -8,8 +8,9 @@ use crate::port::IdempotencyKey;
 
 /// A set of calls, stored as one bitmap of sequence numbers per client.
 ///
-/// The bitmap consists of 64-bit blocks. Full blocks at the start of the bitmap are counted instead of stored. A set
-/// without gaps therefore takes a few words per client. A sparse set takes at most one block per 64 sequence numbers.
+/// The bitmap consists of 64-bit blocks. Full blocks at the start of the bitmap are counted instead
+/// of stored. A set without gaps therefore takes a few words per client. A sparse set takes at most
+/// one block per 64 sequence numbers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct CallSet {
     /// One bitmap for each combination of client, incarnation and subcall.
@@ -67,8 +68,8 @@ const fn client_of(key: IdempotencyKey) -> (NodeId, u32, u32) {
     (key.client, key.incarnation, key.subcall)
 }
 
-/// Returns the block index and the bit mask of a call. Sequence numbers start at 1, so the unused number 0 wraps around
-/// to the last bit.
+/// Returns the block index and the bit mask of a call. Sequence numbers start at 1, so the unused
+/// number 0 wraps around to the last bit.
 const fn bit_position(key: IdempotencyKey) -> (u32, u64) {
     let number = key.seq.wrapping_sub(1);
     (number / 64, 1 << (number % 64))

@@ -13,11 +13,13 @@ use super::observer::{Observer, RpcObservation};
 use crate::port::{IdempotencyKey, Rpc};
 use crate::service::Service;
 
-/// A checker for deadlines: every call that has a deadline ends at or before that deadline, with any outcome.
+/// A checker for deadlines: every call that has a deadline ends at or before that deadline, with
+/// any outcome.
 ///
-/// The client measures the deadline on its monotonic clock, but the checker uses simulated time. The checker therefore
-/// assumes that the client's clock does not drift. A client that is paused past a deadline violates the property. The
-/// deadlines of a client are canceled when it crashes, becomes Byzantine or is excluded.
+/// The client measures the deadline on its monotonic clock, but the checker uses simulated time.
+/// The checker therefore assumes that the client's clock does not drift. A client that is paused
+/// past a deadline violates the property. The deadlines of a client are canceled when it crashes,
+/// becomes Byzantine or is excluded.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct DeadlineRespected<S: Service> {
     observer: Observer,
@@ -52,7 +54,8 @@ impl<S: Service> DeadlineRespected<S> {
         }
     }
 
-    /// Returns a violation for the call with the earliest deadline if `is_past` holds for that deadline.
+    /// Returns a violation for the call with the earliest deadline if `is_past` holds for that
+    /// deadline.
     fn overdue(&self, is_past: impl Fn(SimTime) -> bool) -> Option<Violation> {
         let (due, key) = *self.due.first().filter(|(due, _)| is_past(*due))?;
         let call = self.pending.get(&key)?;

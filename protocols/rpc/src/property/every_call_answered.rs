@@ -12,11 +12,11 @@ use super::observer::{Observer, RpcObservation};
 use crate::port::{IdempotencyKey, Rpc};
 use crate::service::Service;
 
-/// A checker for call termination: every call that is requested at a correct client eventually starts, and every call
-/// that starts at a correct client eventually ends.
+/// A checker for call termination: every call that is requested at a correct client eventually
+/// starts, and every call that starts at a correct client eventually ends.
 ///
-/// Any outcome ends a call, including `Unknown`. A crash cancels the pending calls of the client. Clients that are
-/// Byzantine, are excluded or have omitted a message are not checked.
+/// Any outcome ends a call, including `Unknown`. A crash cancels the pending calls of the client.
+/// Clients that are Byzantine, are excluded or have omitted a message are not checked.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct EveryCallAnswered<S: Service> {
     observer: Observer,
@@ -28,7 +28,8 @@ pub struct EveryCallAnswered<S: Service> {
 /// An event that must eventually occur at a client.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 enum ExpectedEvent<Q> {
-    /// The start of a requested call. Requests are numbered, so that identical ones are matched in FIFO order.
+    /// The start of a requested call. Requests are numbered, so that identical ones are matched in
+    /// FIFO order.
     Begin(NodeId, Q, u64),
     /// The end of a call.
     End(IdempotencyKey),
@@ -51,8 +52,8 @@ impl<S: Service> EveryCallAnswered<S> {
         }
     }
 
-    /// Discharges the obligation of the oldest `Call` request that matches a started call. There may be no match,
-    /// because a client starts follow-up calls without a request.
+    /// Discharges the obligation of the oldest `Call` request that matches a started call. There
+    /// may be no match, because a client starts follow-up calls without a request.
     fn on_begun(&mut self, moment: Moment, client: NodeId, request: &S::Request) {
         let requested = ExpectedEvent::Begin(client, request.clone(), 0);
         let oldest = self.obligations.first_key_from(&requested).filter(|oldest| {
@@ -150,7 +151,8 @@ mod tests {
         }
     }
 
-    /// A call with a different request, or at a different client, does not discharge a pending request.
+    /// A call with a different request, or at a different client, does not discharge a pending
+    /// request.
     #[test]
     fn each_request_begins_once() {
         let mut harness = harness();

@@ -19,10 +19,12 @@ use crate::service::Service;
 /// 1. No call takes effect twice.
 /// 2. Every call that starts at a correct client eventually takes effect.
 /// 3. Every call that succeeds eventually takes effect, even if its client crashes afterward.
-/// 4. No server loses an effect. A server that reuses an effect number, for example after a crash, has lost its state.
+/// 4. No server loses an effect. A server that reuses an effect number, for example after a crash,
+///    has lost its state.
 ///
-/// Read-only requests are not checked. If a server fans a call out to several other servers, only the first subcall is
-/// required to take effect, because the checker cannot observe the number of subcalls.
+/// Read-only requests are not checked. If a server fans a call out to several other servers, only
+/// the first subcall is required to take effect, because the checker cannot observe the number of
+/// subcalls.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct ExactlyOnceEffect<S: Service> {
     observer: Observer,
@@ -67,7 +69,8 @@ impl<S: Service> ExactlyOnceEffect<S> {
             }
             RpcObservation::Executed { server, executed, trusted, occurrence } => {
                 if let Some(effect) = executed.effect {
-                    // A request that the service rejects discharges the obligation, but does not count as an effect.
+                    // A request that the service rejects discharges the obligation, but does not
+                    // count as an effect.
                     let took_effect = S::took_effect(&executed.request, &executed.reply);
                     let key = &executed.key;
                     // A client that omits messages is not correct, so its calls have no deadline.
@@ -144,8 +147,8 @@ mod tests {
         Harness::new(ExactlyOnceEffect::new())
     }
 
-    /// The effect of the first call is lost. No client can detect the loss, because the outcome of that call is
-    /// unknown.
+    /// The effect of the first call is lost. No client can detect the loss, because the outcome of
+    /// that call is unknown.
     #[test]
     fn detects_effects_lost_in_crash() {
         let mut harness = all_checkers::<Counter>();
@@ -203,8 +206,8 @@ mod tests {
         );
     }
 
-    /// The server crashes after it persists an effect but before it reports the effect. It then reports the effect
-    /// after each of two recoveries.
+    /// The server crashes after it persists an effect but before it reports the effect. It then
+    /// reports the effect after each of two recoveries.
     #[test]
     fn effect_reported_during_recovery_counts_once() {
         let mut harness = harness();

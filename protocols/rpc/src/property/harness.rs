@@ -87,8 +87,8 @@ impl<T: Property<Rpc<Counter>>> Harness<T> {
         Harness::of(checker)
     }
 
-    /// Runs 30,000 calls from three concurrent clients against one server. One third of the calls are reads.
-    /// Returns the peak of `memory_use`.
+    /// Runs 30,000 calls from three concurrent clients against one server. One third of the calls
+    /// are reads. Returns the peak of `memory_use`.
     pub(super) fn run_many_calls(&mut self, memory_use: impl Fn(&T) -> usize) -> usize {
         use CounterReply::Value;
         use CounterRequest::{Add, Read};
@@ -138,7 +138,8 @@ impl<T: Property<Rpc<S>>, S: Service> Harness<T, S> {
         result.map_err(|violation| violation.message)
     }
 
-    /// Returns the checker's result for a run that ends with an idle system. The liveness deadline is one second.
+    /// Returns the checker's result for a run that ends with an idle system. The liveness deadline
+    /// is one second.
     pub(super) fn finish(&mut self) -> CheckResult {
         let end = self.end(true);
         self.checker.finish(&end)
@@ -172,7 +173,8 @@ impl<T: Property<Rpc<S>>, S: Service> Harness<T, S> {
         self.begin_unrequested(client, request, None)
     }
 
-    /// Starts a call without a preceding request, with an optional deadline in milliseconds. Panics on a violation.
+    /// Starts a call without a preceding request, with an optional deadline in milliseconds. Panics
+    /// on a violation.
     pub(super) fn begin_unrequested(
         &mut self,
         client: u32,
@@ -193,7 +195,8 @@ impl<T: Property<Rpc<S>>, S: Service> Harness<T, S> {
         key
     }
 
-    /// Reports that a server executed a call. Returns the message of the violation, if there is one.
+    /// Reports that a server executed a call. Returns the message of the violation, if there is
+    /// one.
     pub(super) fn try_execute(
         &mut self,
         server: u32,
@@ -224,7 +227,8 @@ impl<T: Property<Rpc<S>>, S: Service> Harness<T, S> {
         assert_eq!(result, Ok(()));
     }
 
-    /// Reports that a call ended at its client. Returns the message of the violation, if there is one.
+    /// Reports that a call ended at its client. Returns the message of the violation, if there is
+    /// one.
     pub(super) fn try_end(
         &mut self,
         key: IdempotencyKey,

@@ -16,16 +16,17 @@ use super::observer::{Observer, RpcObservation};
 use crate::port::{CallOutcome, Executed, IdempotencyKey, Rpc};
 use crate::service::Service;
 
-/// A checker for honest outcomes: the outcome that a client reports for a call is consistent with the executions on the
-/// servers.
+/// A checker for honest outcomes: the outcome that a client reports for a call is consistent with
+/// the executions on the servers.
 ///
 /// * If the outcome is `Success`, some server has executed the call and returned that reply.
-/// * If the outcome is `Rejected` or `Failed`, no server executes the call, either before or after it ends.
+/// * If the outcome is `Rejected` or `Failed`, no server executes the call, either before or after
+///   it ends.
 /// * The outcomes `Unknown` and `Expired` imply nothing.
 ///
-/// If a Byzantine or excluded server executes a call, the client may report `Success`, `Rejected` or `Failed`. A
-/// `Success` must still carry the reply that the server returned, so a reply that was altered or forged in transit is a
-/// violation.
+/// If a Byzantine or excluded server executes a call, the client may report `Success`, `Rejected`
+/// or `Failed`. A `Success` must still carry the reply that the server returned, so a reply that
+/// was altered or forged in transit is a violation.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct HonestOutcome<S: Service> {
     observer: Observer,
@@ -117,8 +118,8 @@ impl<S: Service> HonestOutcome<S> {
 }
 
 impl<S: Service> CallExecutions<S> {
-    /// Checks whether the executions contradict `outcome`. If they do, returns the reason and the server that executed
-    /// the call. The server is `None` if no server executed it.
+    /// Checks whether the executions contradict `outcome`. If they do, returns the reason and the
+    /// server that executed the call. The server is `None` if no server executed it.
     fn contradiction(&self, outcome: &CallOutcome<S::Reply>) -> Option<(String, Option<NodeId>)> {
         match outcome {
             CallOutcome::Success(reply) => match &self.replies[..] {
@@ -182,8 +183,8 @@ mod tests {
         Harness::new(HonestOutcome::new())
     }
 
-    /// The read is concurrent with the addition, so both 0 and 1 are linearizable. However, the server returned 0 and
-    /// the client reports 1.
+    /// The read is concurrent with the addition, so both 0 and 1 are linearizable. However, the
+    /// server returned 0 and the client reports 1.
     #[test]
     fn detects_reply_altered_in_transit() {
         let mut harness = all_checkers::<Counter>();
@@ -237,8 +238,8 @@ mod tests {
         );
     }
 
-    /// After an execution on a Byzantine server, the client may report either a success or a rejection. A success with
-    /// a reply that the server did not return is still a violation.
+    /// After an execution on a Byzantine server, the client may report either a success or a
+    /// rejection. A success with a reply that the server did not return is still a violation.
     #[test]
     fn byzantine_execution_justifies_success_but_allows_rejection() {
         let mut harness = harness();
@@ -252,7 +253,8 @@ mod tests {
         assert!(harness.try_end(calls[2], CallOutcome::Success(Value(2))).is_err());
     }
 
-    /// Without deduplication, the server executes every attempt, and the client may receive any of the replies.
+    /// Without deduplication, the server executes every attempt, and the client may receive any of
+    /// the replies.
     #[test]
     fn accepts_reply_from_any_execution() {
         let mut harness = harness();

@@ -7,10 +7,12 @@ use super::observer::{Observer, RpcObservation};
 use crate::port::{CallOutcome, IdempotencyKey, Rpc};
 use crate::service::Service;
 
-/// A collector for `call_latency`: the time from the start of a call until it succeeds, including all retries.
+/// A collector for `call_latency`: the time from the start of a call until it succeeds, including
+/// all retries.
 ///
-/// Unsuccessful calls are not measured, because a client that gives up early would otherwise appear fast. Other metrics
-/// count those calls. A crash discards the pending calls of the client, and Byzantine or excluded clients are ignored.
+/// Unsuccessful calls are not measured, because a client that gives up early would otherwise appear
+/// fast. Other metrics count those calls. A crash discards the pending calls of the client, and
+/// Byzantine or excluded clients are ignored.
 ///
 /// The collector keeps per-call state only for pending calls.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]

@@ -14,12 +14,13 @@ use crate::service::Service;
 ///
 /// * A successful call took effect and returned its reply.
 /// * A call that was rejected or failed did not take effect.
-/// * A call is *pending* if its outcome is unknown, it has not ended, or its client crashed. It may take effect at any
-///   time after its invocation, or not at all.
+/// * A call is *pending* if its outcome is unknown, it has not ended, or its client crashed. It may
+///   take effect at any time after its invocation, or not at all.
 ///
-/// Reports from servers serve only as search hints, except for the calls of Byzantine or excluded clients. The checker
-/// ignores such a client's own reports, but its writes can still change the state. Each write that a server executes
-/// for such a client is therefore added to the history as a pending call.
+/// Reports from servers serve only as search hints, except for the calls of Byzantine or excluded
+/// clients. The checker ignores such a client's own reports, but its writes can still change the
+/// state. Each write that a server executes for such a client is therefore added to the history as
+/// a pending call.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Linearizability<S: Service> {
     observer: Observer,
@@ -120,7 +121,8 @@ mod tests {
         );
     }
 
-    /// A read of 0 after a read of 1 is illegal, regardless of when the pending addition takes effect.
+    /// A read of 0 after a read of 1 is illegal, regardless of when the pending addition takes
+    /// effect.
     #[test]
     fn reports_first_illegal_response() {
         let mut harness = harness();
@@ -173,7 +175,8 @@ mod tests {
         assert!(harness.try_end(read, CallOutcome::Success(Value(1))).is_err());
     }
 
-    /// For a Byzantine client, the history contains the request that the server executed, as a pending call.
+    /// For a Byzantine client, the history contains the request that the server executed, as a
+    /// pending call.
     #[test]
     fn uses_server_reports_for_byzantine_clients() {
         let mut harness = harness();
@@ -209,8 +212,8 @@ mod tests {
         assert!(message.starts_with("30000 calls, "), "{message}");
     }
 
-    /// Half of the additions with unknown outcomes took effect. They are identical, so the checker does not need to
-    /// determine which ones.
+    /// Half of the additions with unknown outcomes took effect. They are identical, so the checker
+    /// does not need to determine which ones.
     #[test]
     fn groups_identical_pending_calls() {
         for (rounds, is_compacted) in [(200, true), (10_000, false)] {

@@ -1,12 +1,13 @@
 //! Properties of remote calls, and their checkers.
 //!
-//! Checkers identify a call by its [`IdempotencyKey`](super::IdempotencyKey). A node is *untrusted* if it is Byzantine
-//! or excluded from the assertion. A client is *correct* for a call if it is trusted and has not crashed since the call
-//! started. Checkers ignore the indications of untrusted clients, and never report an execution on an untrusted server
-//! as a violation.
+//! Checkers identify a call by its [`IdempotencyKey`](super::IdempotencyKey). A node is *untrusted*
+//! if it is Byzantine or excluded from the assertion. A client is *correct* for a call if it is
+//! trusted and has not crashed since the call started. Checkers ignore the indications of untrusted
+//! clients, and never report an execution on an untrusted server as a violation.
 //!
-//! The checkers assume a well-formed history. A call starts once, at the client that its key identifies, before any
-//! server executes it. It ends at most once, in the same incarnation of that client.
+//! The checkers assume a well-formed history. A call starts once, at the client that its key
+//! identifies, before any server executes it. It ends at most once, in the same incarnation of that
+//! client.
 
 mod at_most_once_effect;
 mod availability;

@@ -11,14 +11,15 @@ use super::observer::{Observer, RpcObservation};
 use crate::port::{IdempotencyKey, Rpc};
 use crate::service::Service;
 
-/// A checker for at-least-once semantics: every call that starts at a correct client is eventually executed by some
-/// server.
+/// A checker for at-least-once semantics: every call that starts at a correct client is eventually
+/// executed by some server.
 ///
-/// The property includes read-only requests. A call that is rejected without being executed counts as lost. If a server
-/// fans a call out to several other servers, the checker requires only the first subcall to be executed.
+/// The property includes read-only requests. A call that is rejected without being executed counts
+/// as lost. If a server fans a call out to several other servers, the checker requires only the
+/// first subcall to be executed.
 ///
-/// A crash cancels the pending calls of the client. Clients that are Byzantine, are excluded or have omitted a message
-/// are not checked.
+/// A crash cancels the pending calls of the client. Clients that are Byzantine, are excluded or
+/// have omitted a message are not checked.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct NoLostCall<S: Service> {
     observer: Observer,

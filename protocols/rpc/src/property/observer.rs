@@ -1,14 +1,15 @@
 //! Translates the observations of a run into RPC events for the checkers.
 //!
-//! The requests and indications of untrusted (Byzantine or excluded) clients are dropped. An execution on an untrusted
-//! server is passed on with `trusted` set to `false`. Such an execution may really have happened, so checkers accept it
-//! as the justification for an outcome, but never report it as a violation.
+//! The requests and indications of untrusted (Byzantine or excluded) clients are dropped. An
+//! execution on an untrusted server is passed on with `trusted` set to `false`. Such an execution
+//! may really have happened, so checkers accept it as the justification for an outcome, but never
+//! report it as a violation.
 //!
-//! At the instant of its recovery, a server reports its last effect again. That report is a replay, unless the server
-//! crashed before it first reported the effect.
+//! At the instant of its recovery, a server reports its last effect again. That report is a replay,
+//! unless the server crashed before it first reported the effect.
 //!
-//! Effect numbers distinguish the two cases: the report is new only if its effect number is higher than the last one
-//! that the server reported.
+//! Effect numbers distinguish the two cases: the report is new only if its effect number is higher
+//! than the last one that the server reported.
 
 use alloc::collections::{BTreeMap, VecDeque};
 
@@ -33,8 +34,8 @@ pub(super) struct Observer {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct SharedEffects(VecDeque<(u64, IdempotencyKey)>);
 
-/// The maximum number of shared effects to retain. Older effects are not needed, because a new leader repeats only the
-/// recent effects that it did not know to be committed.
+/// The maximum number of shared effects to retain. Older effects are not needed, because a new
+/// leader repeats only the recent effects that it did not know to be committed.
 const SHARED_MAX: usize = 4096;
 
 /// An observation that is relevant to RPC checkers.
@@ -69,9 +70,11 @@ pub(super) enum RpcObservation<'a, S: Service> {
 pub(super) enum Occurrence {
     /// The effect is reported for the first time.
     New,
-    /// The server replays the effect from its log during recovery, or a replica has already reported it.
+    /// The server replays the effect from its log during recovery, or a replica has already
+    /// reported it.
     Replayed,
-    /// An earlier effect had the same number, so the server has lost that effect and all later ones.
+    /// An earlier effect had the same number, so the server has lost that effect and all later
+    /// ones.
     Rewound,
 }
 
@@ -84,8 +87,8 @@ impl Observer {
         }
     }
 
-    /// Records an observation and translates it. Returns `None` if it comes from an untrusted client or is irrelevant
-    /// to RPC checkers.
+    /// Records an observation and translates it. Returns `None` if it comes from an untrusted
+    /// client or is irrelevant to RPC checkers.
     pub(super) fn observe<'a, S: Service>(
         &mut self,
         moment: Moment,
@@ -136,7 +139,8 @@ impl Observer {
     ) -> Occurrence {
         let effect = match executed.effect {
             None => return Occurrence::New,
-            // Reports from a Byzantine replica must not affect the classification of reports from other replicas.
+            // Reports from a Byzantine replica must not affect the classification of reports from
+            // other replicas.
             Some(EffectNumber::Shared(_)) if self.failures.is_untrusted(server) => {
                 return Occurrence::New;
             }
@@ -194,8 +198,8 @@ mod tests {
     use crate::{Counter, CounterReply, CounterRequest};
     use base::test_support::is_violated;
 
-    /// Returns whether reports by node 0 and by the Byzantine node 1 violate `at_most_once_effect`. Each report is a
-    /// tuple of server, call sequence number and effect number.
+    /// Returns whether reports by node 0 and by the Byzantine node 1 violate `at_most_once_effect`.
+    /// Each report is a tuple of server, call sequence number and effect number.
     fn has_duplicate(reports: [(u32, u32, u64); 3]) -> bool {
         let reports = reports.map(|(server, seq, effect)| {
             let executed = Executed {

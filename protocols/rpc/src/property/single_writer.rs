@@ -13,12 +13,12 @@ use super::observer::{Observer, Occurrence, RpcObservation};
 use crate::port::{IdempotencyKey, Rpc};
 use crate::service::{FencingToken, Service};
 
-/// A checker for the single-writer property: no write under an older lease takes effect after a write under a newer
-/// lease.
+/// A checker for the single-writer property: no write under an older lease takes effect after a
+/// write under a newer lease.
 ///
-/// Each write carries the number of its lease as a fencing token. For each server and object, the tokens of the writes
-/// that take effect must never decrease. Writes that the service rejects, replayed effects, and executions on Byzantine
-/// or excluded servers are ignored.
+/// Each write carries the number of its lease as a fencing token. For each server and object, the
+/// tokens of the writes that take effect must never decrease. Writes that the service rejects,
+/// replayed effects, and executions on Byzantine or excluded servers are ignored.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct SingleWriter {
     observer: Observer,
@@ -89,8 +89,8 @@ mod tests {
         FencedRequest::Write { value: "x".into(), token: FencingToken(token), fenced: false }
     }
 
-    /// Client 0 and then client 1 acquire the lease. Client 1 writes, and then client 0 writes with its stale token and
-    /// receives `reply`.
+    /// Client 0 and then client 1 acquire the lease. Client 1 writes, and then client 0 writes with
+    /// its stale token and receives `reply`.
     fn write_with_expired_lease(
         harness: &mut Harness<AllCheckers<FencedRegister>, FencedRegister>,
         reply: FencedReply,
@@ -127,7 +127,8 @@ mod tests {
         assert_eq!(harness.violated(), [""; 0]);
     }
 
-    /// Neither an effect that a server replays from its log nor a write on a Byzantine server is a violation.
+    /// Neither an effect that a server replays from its log nor a write on a Byzantine server is a
+    /// violation.
     #[test]
     fn ignores_replays_and_byzantine_servers() {
         let mut harness = all_checkers::<FencedRegister>();

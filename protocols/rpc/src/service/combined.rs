@@ -9,7 +9,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{FencingToken, FollowUp, Service};
 
-/// A service that combines `A` and `B`. Each request goes to one of the two, and their states are independent.
+/// A service that combines `A` and `B`. Each request goes to one of the two, and their states are
+/// independent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Combined<A, B>(PhantomData<fn() -> (A, B)>);
 

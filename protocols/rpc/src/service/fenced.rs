@@ -1,10 +1,11 @@
 //! A register whose writes are protected by a lease and a fencing token.
 //!
-//! Each lease has a higher token than the previous one. A store that checks tokens can therefore reject writes from a
-//! client whose lease has passed to another client. The check can be disabled to demonstrate the resulting stale
-//! writes.
+//! Each lease has a higher token than the previous one. A store that checks tokens can therefore
+//! reject writes from a client whose lease has passed to another client. The check can be disabled
+//! to demonstrate the resulting stale writes.
 //!
-//! Sources: Gray and Cheriton 1989 (leases); Burrows 2006, §2.4 (Chubby's sequencers, which are fencing tokens).
+//! Sources: Gray and Cheriton 1989 (leases); Burrows 2006, §2.4 (Chubby's sequencers, which are
+//! fencing tokens).
 
 use base::linearizability::SequentialSpec;
 use kernel::text::Text;
@@ -27,9 +28,9 @@ pub struct FencingToken(pub u64);
 /// A request to the [`FencedRegister`] service.
 #[payload]
 pub enum FencedRequest {
-    /// Writes a value under a lease. The client acquires the lease, writes the value and releases the lease. If the
-    /// lease is already held, the client backs off and retries. A server treats this request as the first step only:
-    /// acquiring the lease.
+    /// Writes a value under a lease. The client acquires the lease, writes the value and releases
+    /// the lease. If the lease is already held, the client backs off and retries. A server treats
+    /// this request as the first step only: acquiring the lease.
     #[display("Guarded({value}, for {term})")]
     Guarded {
         /// The value to write.
@@ -84,7 +85,8 @@ pub struct FencedState {
     value: Option<Text>,
     /// The token of the latest lease.
     token: FencingToken,
-    /// The expiry time of the lease on the server's clock. `None` if the lease was released or has never been granted.
+    /// The expiry time of the lease on the server's clock. `None` if the lease was released or has
+    /// never been granted.
     expires_at: Option<LocalTime>,
 }
 

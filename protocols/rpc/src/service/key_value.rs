@@ -32,8 +32,9 @@ pub enum KeyValueRequest {
         /// The new value.
         value: Text,
     },
-    /// Updates a key with optimistic concurrency control. The client reads the key and then issues a compare-and-set.
-    /// On a conflict, it backs off and retries both steps. A server treats this request as a [`KeyValueRequest::Get`].
+    /// Updates a key with optimistic concurrency control. The client reads the key and then issues
+    /// a compare-and-set. On a conflict, it backs off and retries both steps. A server treats this
+    /// request as a [`KeyValueRequest::Get`].
     #[display("Update({_0}, {_1})")]
     Update(Text, Text),
 }

@@ -1,7 +1,8 @@
 //! RPC services: the application logic that a server executes.
 //!
-//! A service consists of a request type, a reply type, a durable state and a function that applies a request to the
-//! state. It needs no macros. The RPC client and server handle messages, retries and crashes.
+//! A service consists of a request type, a reply type, a durable state and a function that applies
+//! a request to the state. It needs no macros. The RPC client and server handle messages, retries
+//! and crashes.
 
 mod bank;
 mod combined;
@@ -29,8 +30,8 @@ pub use key_value::{KeyValue, KeyValueReply, KeyValueRequest};
 /// assert!(Counter::is_read_only(&CounterRequest::Read));
 /// ```
 pub trait Service: SequentialSpec {
-    /// Returns the client's next step after it receives `reply` to `request`. `first_request` is the request that
-    /// started the operation. The default is [`FollowUp::Done`].
+    /// Returns the client's next step after it receives `reply` to `request`. `first_request` is
+    /// the request that started the operation. The default is [`FollowUp::Done`].
     fn follow_up(
         _first_request: &Self::Request,
         _request: &Self::Request,

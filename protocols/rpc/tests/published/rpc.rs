@@ -1,4 +1,5 @@
-//! Published results for RPCs and servers, from queueing theory, Dean and Barroso, Brooker, and the Google SRE book.
+//! Published results for RPCs and servers, from queueing theory, Dean and Barroso, Brooker, and the
+//! Google SRE book.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -114,7 +115,8 @@ impl Property<Rpc<ExampleServices>> for CallRecorder {
     }
 }
 
-/// A cluster of servers and clients. The servers have the lowest node IDs, tier by tier, and the clients follow.
+/// A cluster of servers and clients. The servers have the lowest node IDs, tier by tier, and the
+/// clients follow.
 struct Cluster {
     seed: u64,
     tiers: Vec<u32>,
@@ -295,8 +297,8 @@ fn response_times(seed: u64, server: Capacity, interarrival: Sampler, calls: u64
     calls.latencies[warm_up..].iter().map(|duration| to_units(*duration)).collect()
 }
 
-/// Returns the inter-arrival distribution that keeps `servers` servers busy `load_percent` percent of the time, if each
-/// call takes one time unit.
+/// Returns the inter-arrival distribution that keeps `servers` servers busy `load_percent` percent
+/// of the time, if each call takes one time unit.
 fn interarrival_for_load(load_percent: u64, servers: u64) -> Sampler {
     exponential(SimDuration::from_nanos(UNIT.as_nanos() * 100 / (load_percent * servers)))
 }
@@ -511,7 +513,8 @@ fn published_throughput_of_server_architectures() {
     }
 }
 
-/// Returns the response times of calls that fan out to `parts` servers with the given service time distribution.
+/// Returns the response times of calls that fan out to `parts` servers with the given service time
+/// distribution.
 fn fan_out_response_times(
     seed: u64,
     parts: u32,
@@ -564,7 +567,8 @@ fn published_fan_outs_at_full_scale() {
     check_fan_out_latency(1);
 }
 
-/// A response takes 1 unit, or 100 units in 1% of cases. The client sends a hedged request after 2 units.
+/// A response takes 1 unit, or 100 units in 1% of cases. The client sends a hedged request after 2
+/// units.
 #[test]
 #[ignore = "slow: statistical"]
 fn published_hedged_requests() {
@@ -596,8 +600,8 @@ fn published_hedged_requests() {
     }
 }
 
-/// Brooker 2015: `clients` clients write one register concurrently. Returns the number of compare-and-set requests and
-/// the completion time in milliseconds.
+/// Brooker 2015: `clients` clients write one register concurrently. Returns the number of
+/// compare-and-set requests and the completion time in milliseconds.
 fn contention(seed: u64, clients: u32, backoff: Backoff) -> (f64, f64) {
     let herd = Cluster {
         clients,
@@ -681,7 +685,8 @@ fn published_contention_with_backoff_and_jitter() {
     }
 }
 
-/// Each of three layers makes four attempts, and the last server rejects every request (Beyer et al. 2016, chapter 22).
+/// Each of three layers makes four attempts, and the last server rejects every request (Beyer et
+/// al. 2016, chapter 22).
 #[test]
 fn published_amplification_of_retries_in_layers() {
     let rejecting_server = Capacity { queue_limit: 0, ..instant_server() };

@@ -30,8 +30,9 @@ struct Call<'c> {
     outcome: Option<&'c CallOutcome<Reply>>,
 }
 
-/// Returns whether every call is well formed. A call must begin exactly once, at its client, before any other event
-/// refers to the call. It may end at most once, and only in the incarnation in which it began.
+/// Returns whether every call is well formed. A call must begin exactly once, at its client, before
+/// any other event refers to the call. It may end at most once, and only in the incarnation in
+/// which it began.
 pub fn is_well_formed(h: &History) -> bool {
     let events = h.all_indications::<Ind<Port>>();
     let begins = select(&events, |event| match event {
@@ -67,8 +68,8 @@ pub fn is_well_formed(h: &History) -> bool {
     })
 }
 
-/// Filters out repeated reports of the same execution. Also returns whether a server assigned one effect number to two
-/// different effects.
+/// Filters out repeated reports of the same execution. Also returns whether a server assigned one
+/// effect number to two different effects.
 pub fn deduplicate_executions<'e, Q, R>(
     h: &History,
     executions: &[Execution<'e, Q, R>],
@@ -221,8 +222,8 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
             })
         }
         "linearizability" => {
-            // A Byzantine client's reports cannot be trusted, so assume that it made every call that a server executed
-            // under its ID.
+            // A Byzantine client's reports cannot be trusted, so assume that it made every call
+            // that a server executed under its ID.
             let is_known = |key| calls.iter().any(|c| c.key == key && c.end.is_none());
             let forged_calls = reported_executions
                 .iter()

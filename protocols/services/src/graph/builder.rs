@@ -322,7 +322,8 @@ impl<'r> Builder<'r> {
         name.map_or(new, |name| *self.prefixes.entry(name.as_str().to_owned()).or_insert(new))
     }
 
-    /// Adds an edge for each service that `caller` calls. A client can call every service except caches.
+    /// Adds an edge for each service that `caller` calls. A client can call every service except
+    /// caches.
     fn add_edges(&mut self, caller: usize, calls: &Named<Vec<Policy>>) {
         let services = &self.graph.services;
         let is_called = |callee: &usize| match services[caller].is_client() {
@@ -382,7 +383,8 @@ impl<'r> Builder<'r> {
         }
     }
 
-    /// Returns the services in an order in which each follows those that it calls, or reports a cycle.
+    /// Returns the services in an order in which each follows those that it calls, or reports a
+    /// cycle.
     fn callees_first(&self) -> Option<Vec<usize>> {
         let count = self.graph.services.len();
         let mut order = Vec::new();
@@ -421,8 +423,9 @@ impl<'r> Builder<'r> {
         Some(order)
     }
 
-    /// Numbers the calls and writes of each request in depth-first order. The n-th call to an endpoint has the same
-    /// number before and after an upgrade, so a write keeps its identity if a retry reaches the other version.
+    /// Numbers the calls and writes of each request in depth-first order. The n-th call to an
+    /// endpoint has the same number before and after an upgrade, so a write keeps its identity if a
+    /// retry reaches the other version.
     fn number_subcalls(&mut self, callees_first: &[usize]) {
         let mut totals = vec![0_u32; self.graph.endpoints.len()];
         for service in callees_first {

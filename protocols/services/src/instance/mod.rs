@@ -241,7 +241,8 @@ impl Instance {
         announced.copied().unwrap_or(self.service().settings.replicas)
     }
 
-    /// Returns whether the node with this index is one that the autoscaler, if any, has put into service.
+    /// Returns whether the node with this index is one that the autoscaler, if any, has put into
+    /// service.
     fn is_needed(&self, index: u32) -> bool {
         self.service().autoscaler.is_none() || index < self.scale()
     }

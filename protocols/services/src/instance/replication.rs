@@ -1,7 +1,8 @@
 //! Asynchronous replication from the primary of a shard to its read replicas.
 //!
-//! The primary pushes each write. It also asks every replica for its position until the replica has applied all writes,
-//! and resends what the replica has missed. The log is compacted: it has only the latest version of each row.
+//! The primary pushes each write. It also asks every replica for its position until the replica has
+//! applied all writes, and resends what the replica has missed. The log is compacted: it has only
+//! the latest version of each row.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
@@ -23,7 +24,8 @@ const BATCH_ROWS: u32 = 50;
 /// The volatile replication state of a database node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Replication {
-    /// The latest version that the primary has pushed, or that a replica has received without a gap.
+    /// The latest version that the primary has pushed, or that a replica has received without a
+    /// gap.
     position: u64,
     /// Primary: the latest version that each replica is known to have applied.
     applied: BTreeMap<NodeId, u64>,

@@ -54,7 +54,8 @@ pub(super) fn call_span(
 }
 
 impl Instance {
-    /// Adds the time since the previous event to the usage. Call this before an event changes the number of busy cores.
+    /// Adds the time since the previous event to the usage. Call this before an event changes the
+    /// number of busy cores.
     pub(super) fn measure(&mut self, now: LocalTime) {
         let UsageMeter { usage, until, .. } = &mut self.meter;
         let workers = &self.executor.workers;

@@ -180,14 +180,16 @@ pub struct Telemetry {
     /// The kind of the metric, if `operations` measures it.
     column: Option<Column>,
     operations: Operations<Key>,
-    /// The number of cores, threads or nodes in service, depending on the metric, and the time of the last change.
+    /// The number of cores, threads or nodes in service, depending on the metric, and the time of
+    /// the last change.
     capacity: (u64, SimTime),
     order: WriteOrder,
     poll_delay: PollDelay,
 }
 
 impl Telemetry {
-    /// Creates a collector that reports `metric` as `name`. Returns `None` if the metric is not one of [`METRICS`].
+    /// Creates a collector that reports `metric` as `name`. Returns `None` if the metric is not one
+    /// of [`METRICS`].
     #[must_use]
     pub fn new(name: &'static str, metric: &str, scope: Scope) -> Option<Telemetry> {
         Some(Telemetry {
@@ -241,7 +243,8 @@ impl Telemetry {
         self.end(Key::Request(server, span.key), span.total, now, sample);
     }
 
-    /// Ends an operation that has lasted for `duration`, even if no indication has announced its start.
+    /// Ends an operation that has lasted for `duration`, even if no indication has announced its
+    /// start.
     fn end(&mut self, key: Key, duration: SimDuration, now: Moment, sample: Sample) {
         let start = SimTime::from_nanos(now.at.as_nanos().saturating_sub(duration.as_nanos()));
         let start = self.operations.cancel(&key).unwrap_or(start);
@@ -289,8 +292,9 @@ impl Telemetry {
         }
     }
 
-    /// Returns the capacity that has been available since its last change, in units times microseconds. Only
-    /// whole reporting intervals count, because the usage in the current one has not been reported yet.
+    /// Returns the capacity that has been available since its last change, in units times
+    /// microseconds. Only whole reporting intervals count, because the usage in the current one has
+    /// not been reported yet.
     fn available(&self, now: SimTime) -> u64 {
         let (units, since) = self.capacity;
         let interval = Usage::INTERVAL.as_nanos();

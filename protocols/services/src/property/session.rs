@@ -1,6 +1,7 @@
 //! The session guarantees read-your-writes and monotonic reads.
 //!
-//! Source: Terry et al. 1994, "Session guarantees for weakly consistent replicated data", §3.1 and §3.2.
+//! Source: Terry et al. 1994, "Session guarantees for weakly consistent replicated data", §3.1 and
+//! §3.2.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -23,12 +24,14 @@ pub(super) enum Guarantee {
     MonotonicReads,
 }
 
-/// For each store, the most recent version that a session has written or read, and when that call finished.
+/// For each store, the most recent version that a session has written or read, and when that call
+/// finished.
 type LowerBounds = Vec<(Version, Ignored<Moment>)>;
 
 /// A checker for one session guarantee. A session ends when its client crashes.
 ///
-/// A read must include the earlier accesses of its own request, and those of the calls that finished before it started.
+/// A read must include the earlier accesses of its own request, and those of the calls that
+/// finished before it started.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Session {
     guarantee: Guarantee,

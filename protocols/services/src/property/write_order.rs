@@ -1,6 +1,7 @@
 //! The order in which the writes to each row were executed.
 //!
-//! A version number only identifies a write within its shard. It comes from the clock of a node, so it cannot order the writes of two shards.
+//! A version number only identifies a write within its shard. It comes from the clock of a node, so
+//! it cannot order the writes of two shards.
 
 use alloc::collections::BTreeMap;
 
@@ -17,7 +18,8 @@ use crate::data::{Operation, Reply, Version};
 pub(super) struct WriteOrder {
     /// The first node of each node's service, and the primary of its shard.
     stores: BTreeMap<NodeId, (NodeId, NodeId)>,
-    /// The position and the moment of each write, by key and version. The first write to a row has position 1.
+    /// The position and the moment of each write, by key and version. The first write to a row has
+    /// position 1.
     writes: BTreeMap<(u64, Version), (u64, Ignored<Moment>)>,
     /// The number of writes, by key and store.
     counts: BTreeMap<(u64, NodeId), u64>,

@@ -1,8 +1,9 @@
 //! Reference checkers for service graphs.
 //!
-//! Source: Terry et al. 1994, "Session guarantees for weakly consistent replicated data", §3.1 and §3.2. A session is
-//! one incarnation of a client. A replica applies the writes to a row in order, so it has a write if and only if its
-//! version of the row is that of the same write or of one that was executed later.
+//! Source: Terry et al. 1994, "Session guarantees for weakly consistent replicated data", §3.1 and
+//! §3.2. A session is one incarnation of a client. A replica applies the writes to a row in order,
+//! so it has a write if and only if its version of the row is that of the same write or of one that
+//! was executed later.
 
 use kernel::either::Either;
 use kernel::property::PropertyInfo;
@@ -40,8 +41,9 @@ fn finished(indication: &Indication) -> Option<(IdempotencyKey, Data)> {
     }
 }
 
-/// Returns whether every call begins once, at its client, and ends at most once, in the same incarnation. Subcall 0
-/// identifies the call of a client, so no operation on a table may have it. No response precedes a write that it contains.
+/// Returns whether every call begins once, at its client, and ends at most once, in the same
+/// incarnation. Subcall 0 identifies the call of a client, so no operation on a table may have it.
+/// No response precedes a write that it contains.
 pub fn is_well_formed(h: &History) -> bool {
     let events = h.all_indications::<Indication>();
     let begins = select(&events, started);
@@ -119,7 +121,8 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
         let end = call.end.map_or(0, |end| end.index);
         executed(call.row, read, end) >= executed(call.row, required, end)
     };
-    // Every read includes the `required` version of each earlier call of its session on the same row.
+    // Every read includes the `required` version of each earlier call of its session on the same
+    // row.
     let reads_include = |required: fn(&Data) -> &[Version], are_writes: bool| {
         all(&calls, |later| {
             always(&calls, |earlier| {

@@ -15,8 +15,9 @@ pub enum Change {
     Append(String),
 }
 
-/// Returns `text` with a change to the field at `path`, such as `["faults", "0", "until"]`. A missing field is added.
-/// If `variant` overrides the field, its override changes. Returns `None` if the text has no place for the field.
+/// Returns `text` with a change to the field at `path`, such as `["faults", "0", "until"]`. A
+/// missing field is added. If `variant` overrides the field, its override changes. Returns `None`
+/// if the text has no place for the field.
 #[must_use]
 pub fn edit(text: &str, variant: Option<&str>, path: &[&str], change: &Change) -> Option<String> {
     let mut sources = Sources::new();
@@ -96,7 +97,8 @@ fn replace(value: RawRon<'_>, path: &[&str], change: &Change) -> Option<(Range<u
     }
 }
 
-/// Inserts an item before the closing `bracket` of a value. The item gets its own line if the bracket has one.
+/// Inserts an item before the closing `bracket` of a value. The item gets its own line if the
+/// bracket has one.
 fn append(value: RawRon<'_>, bracket: u8, item: &str) -> Option<(Range<usize>, String)> {
     let tokens: Vec<_> = Tokens::new(value.text).collect();
     let [(token, last), (_, close)] =

@@ -1,6 +1,7 @@
 //! Completion and hover help for the text of a scenario, from the declarations of its fields.
 //!
-//! The text is usually incomplete while someone types, so this module follows only its brackets and field names.
+//! The text is usually incomplete while someone types, so this module follows only its brackets and
+//! field names.
 
 mod edit;
 
@@ -59,7 +60,8 @@ impl<'a> LanguageService<'a> {
         LanguageService { registry, docs: describe(registry.entries()) }
     }
 
-    /// Returns the byte range of the word at the byte offset `cursor`, and the names that can replace it.
+    /// Returns the byte range of the word at the byte offset `cursor`, and the names that can
+    /// replace it.
     #[must_use]
     pub fn complete(&self, text: &str, cursor: usize) -> (Range<usize>, Vec<Suggestion>) {
         let Some((before, after)) = text.split_at_checked(cursor) else {
@@ -83,7 +85,8 @@ impl<'a> LanguageService<'a> {
     }
 
     fn suggest(&self, text: &str, start: usize) -> Option<Vec<Suggestion>> {
-        // With a placeholder for the word, the last token shows whether the cursor is in a string or a comment.
+        // With a placeholder for the word, the last token shows whether the cursor is in a string
+        // or a comment.
         let prefix = format!("{}x", &text[..start]);
         let (token, range) =
             Tokens::new(&prefix).last().filter(|(_, range)| range.end == prefix.len())?;
@@ -184,7 +187,8 @@ impl<'a> LanguageService<'a> {
         scopes.pop()
     }
 
-    /// Returns the path of the field that declares the current value of a scope. It is empty if there is none.
+    /// Returns the path of the field that declares the current value of a scope. It is empty if
+    /// there is none.
     fn value_path(&self, scope: &Scope<'_>, protocol: Option<&RegistryEntry>) -> String {
         let shorthand = protocol.and_then(|it| it.info.shorthand).map(|it| it.field);
         let of_protocol =
@@ -215,7 +219,8 @@ impl<'a> LanguageService<'a> {
         }
     }
 
-    /// Returns the path below which the arguments of an option are declared. A recursive type declares them only once.
+    /// Returns the path below which the arguments of an option are declared. A recursive type
+    /// declares them only once.
     fn option_path(&self, field: &str, option: &str) -> String {
         let own = self.docs.iter().find(|it| it.path == field);
         let alike = self.docs.iter().filter(|it| {

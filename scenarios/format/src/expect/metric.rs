@@ -62,8 +62,8 @@ impl AssertionParser<'_> {
         })
     }
 
-    /// Parses the metric expression that starts at token `first`. Also returns the metric's metadata and the index of
-    /// the next token.
+    /// Parses the metric expression that starts at token `first`. Also returns the metric's
+    /// metadata and the index of the next token.
     fn parse_metric_expr(&self, first: usize) -> Option<(MetricExpr, MetricInfo, usize)> {
         let Some((word, word_range)) = self.name_at(first) else {
             return self.report_invalid(&self.range_at(first), "expected a metric");
@@ -138,7 +138,8 @@ impl AssertionParser<'_> {
         Some((metric_expr, info, next))
     }
 
-    /// Parses an optional `after T`, `before T` or `between T and T`. Also returns the index of the next token.
+    /// Parses an optional `after T`, `before T` or `between T and T`. Also returns the index of the
+    /// next token.
     fn parse_window(&self, info: &MetricInfo, index: usize) -> Option<(TimeWindow, usize)> {
         let Some((word @ ("after" | "before" | "between"), range)) = self.name_at(index) else {
             return Some((TimeWindow::WholeRun, index));
@@ -183,8 +184,8 @@ impl AssertionParser<'_> {
         Some(())
     }
 
-    /// Parses the comparison operator at token `index` and the threshold after it. The threshold ends at byte offset
-    /// `end`.
+    /// Parses the comparison operator at token `index` and the threshold after it. The threshold
+    /// ends at byte offset `end`.
     fn parse_comparison(
         &self,
         info: &MetricInfo,

@@ -8,8 +8,8 @@
 //!
 //! Any assertion may end with `where EXPR`, which enables it only if the condition is true.
 //!
-//! This module defines the parsed form. `parser.rs` parses assertions, `metric.rs` parses those about metrics, and
-//! `vocabulary.rs` resolves the names in them.
+//! This module defines the parsed form. `parser.rs` parses assertions, `metric.rs` parses those
+//! about metrics, and `vocabulary.rs` resolves the names in them.
 
 mod metric;
 mod outputs;
@@ -91,8 +91,8 @@ pub enum AssertionKind {
         /// The source text of the threshold, for the report.
         bound_text: String,
     },
-    /// A bound on the recovery time, which is the time from the last fault until a metric meets a condition and keeps
-    /// meeting it.
+    /// A bound on the recovery time, which is the time from the last fault until a metric meets a
+    /// condition and keeps meeting it.
     Recovery {
         /// The metric to compare.
         expr: MetricExpr,
@@ -115,7 +115,8 @@ pub enum AssertionClass {
     Eventually,
     /// A goal that some run must reach.
     Sometimes,
-    /// A result that is specific to the scenario: a bound on a metric or on its recovery time, or an output.
+    /// A result that is specific to the scenario: a bound on a metric or on its recovery time, or
+    /// an output.
     Metric,
 }
 
@@ -172,8 +173,8 @@ pub struct MetricExpr {
 }
 
 impl MetricExpr {
-    /// Parses a standalone metric expression and returns it with the metric's metadata. The default statistic is the
-    /// mean for distributions and the maximum for gauges.
+    /// Parses a standalone metric expression and returns it with the metric's metadata. The default
+    /// statistic is the mean for distributions and the maximum for gauges.
     ///
     /// # Errors
     /// Returns an error message if the expression is invalid.
@@ -271,7 +272,8 @@ pub enum TimeWindow {
 }
 
 impl TimeWindow {
-    /// Returns the start and end of the window. A bound is `None` if the window extends to the start or end of the run.
+    /// Returns the start and end of the window. A bound is `None` if the window extends to the
+    /// start or end of the run.
     #[must_use]
     pub const fn bounds(self) -> [Option<SimDuration>; 2] {
         match self {

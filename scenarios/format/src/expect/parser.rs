@@ -27,7 +27,8 @@ use crate::syntax::units::invalid_duration_diagnostic;
 /// Maximum total number of nodes in the `for nodes` prefixes of all assertions.
 const ASSERTED_NODES_MAX: u64 = 20_000_000;
 
-/// Parses the assertion `content`, which is the unquoted text of `raw`. Returns `None` after reporting an error.
+/// Parses the assertion `content`, which is the unquoted text of `raw`. Returns `None` after
+/// reporting an error.
 pub(crate) fn parse_assertion(
     cx: &Context<'_>,
     raw: RawRon<'_>,
@@ -124,8 +125,8 @@ pub(crate) fn parse_assertion(
 /// The byte range of an error and its label, or `None` if the error was already reported.
 type ScopeError = Option<(Range<usize>, String)>;
 
-/// Parses an optional `for nodes [0, 2..=5]:` or `for 90% of nodes:` prefix. Also returns the byte offset of the
-/// remaining text.
+/// Parses an optional `for nodes [0, 2..=5]:` or `for 90% of nodes:` prefix. Also returns the byte
+/// offset of the remaining text.
 fn parse_node_scope(
     cx: &Context<'_>,
     raw: RawRon<'_>,
@@ -199,7 +200,8 @@ pub(super) fn parse_node_list(
             }
         }
     }
-    // An unknown cluster size means that an error was already reported. Do not expand the unchecked ranges.
+    // An unknown cluster size means that an error was already reported. Do not expand the unchecked
+    // ranges.
     if total.is_none() {
         ranges.clear();
     }
@@ -346,7 +348,8 @@ impl<'a> AssertionParser<'a> {
         let end = start.max(range.start + text.trim_end().len());
         let mut diagnostic =
             invalid_duration_diagnostic(self.source_span(&(start..end)), text, error);
-        // The suggested fix adds quotes, as a field would need. Remove them, because the assertion is already quoted.
+        // The suggested fix adds quotes, as a field would need. Remove them, because the assertion
+        // is already quoted.
         if let Some((_, edits)) = &mut diagnostic.help {
             let edits = edits.iter_mut();
             edits.for_each(|(_, text)| *text = text.replace('"', ""));
@@ -366,8 +369,8 @@ impl<'a> AssertionParser<'a> {
         }
     }
 
-    /// Returns whether the assertion can be restricted to some nodes. Invariants inspect all nodes and metrics are
-    /// aggregates, so neither can be restricted.
+    /// Returns whether the assertion can be restricted to some nodes. Invariants inspect all nodes
+    /// and metrics are aggregates, so neither can be restricted.
     fn supports_node_scope(&self, assertion: &AssertionKind) -> bool {
         match assertion {
             AssertionKind::Always { property } | AssertionKind::Eventually { property, .. } => {
@@ -377,8 +380,8 @@ impl<'a> AssertionParser<'a> {
         }
     }
 
-    /// Returns whether the property relates several nodes. A violation of such a property cannot be attributed to one
-    /// node.
+    /// Returns whether the property relates several nodes. A violation of such a property cannot be
+    /// attributed to one node.
     fn is_cross_node(&self, assertion: &AssertionKind) -> bool {
         match assertion {
             AssertionKind::Always { property } | AssertionKind::Eventually { property, .. } => {

@@ -11,14 +11,16 @@ use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::message_text::{join_names, sanitize_input};
 use crate::syntax::source_span::SourceSpan;
 
-/// The names that assertions can use with one protocol: its properties, metrics, marks and message kinds.
+/// The names that assertions can use with one protocol: its properties, metrics, marks and message
+/// kinds.
 pub(crate) struct AssertionVocabulary<'p> {
     pub(crate) configured: &'p ConfiguredProtocol,
     protocol: &'static str,
     properties: Vec<PropertyInfo>,
     pub(super) metrics: Vec<MetricInfo>,
     pub(super) marks: Vec<&'static str>,
-    /// The properties that do not observe the port: invariants over process states, and `confidentiality`.
+    /// The properties that do not observe the port: invariants over process states, and
+    /// `confidentiality`.
     pub(super) invariants: Vec<&'static str>,
     /// The message kinds, if they are known.
     message_kinds: Option<Vec<&'static str>>,
@@ -67,7 +69,8 @@ impl<'p> AssertionVocabulary<'p> {
         self.properties.iter().map(|property| property.name)
     }
 
-    /// Builds the error for a name that is unknown or of the wrong kind, with a note that lists the valid `candidates`.
+    /// Builds the error for a name that is unknown or of the wrong kind, with a note that lists the
+    /// valid `candidates`.
     pub(super) fn unknown_name_error(
         &self,
         span: SourceSpan,
@@ -78,7 +81,8 @@ impl<'p> AssertionVocabulary<'p> {
         if let Some(Err(error)) = labeled_metric(self.configured, name) {
             return error.to_diagnostic(span);
         }
-        // The list may be truncated, so it starts with the names that contain the unknown one and those of the protocol.
+        // The list may be truncated, so it starts with the names that contain the unknown one and
+        // those of the protocol.
         let mut listed = candidates.to_vec();
         listed.sort_by_key(|candidate| (!candidate.contains(name), metrics::is_builtin(candidate)));
         let available = format!(
@@ -115,8 +119,8 @@ impl<'p> AssertionVocabulary<'p> {
         diagnostic.suggest(name, candidates.iter().copied())
     }
 
-    /// Returns an error if neither the protocol nor its links send messages of the kind `name`. An assertion that
-    /// counted such messages would always see zero.
+    /// Returns an error if neither the protocol nor its links send messages of the kind `name`. An
+    /// assertion that counted such messages would always see zero.
     pub(super) fn unknown_message_kind_error(
         &self,
         span: SourceSpan,
@@ -140,7 +144,8 @@ impl<'p> AssertionVocabulary<'p> {
         self.unknown_name_error(span, name, "not a metric", &names)
     }
 
-    /// Builds the error for an unknown metric, for use when `span` includes the quotes around the name.
+    /// Builds the error for an unknown metric, for use when `span` includes the quotes around the
+    /// name.
     pub(crate) fn unknown_quoted_metric_error(&self, span: SourceSpan, name: &str) -> Diagnostic {
         self.unknown_metric_error(span, name).quote_suggestion()
     }

@@ -1,8 +1,9 @@
 //! Random graph generators.
 //!
-//! Each random draw is keyed by the node whose links are being sampled and by a sequence number. Adding nodes does not
-//! change the draws of existing nodes, so a larger Erdős–Rényi or scale-free graph contains the smaller one with the
-//! same seed. All logarithms use the kernel's deterministic `ln`.
+//! Each random draw is keyed by the node whose links are being sampled and by a sequence number.
+//! Adding nodes does not change the draws of existing nodes, so a larger Erdős–Rényi or scale-free
+//! graph contains the smaller one with the same seed. All logarithms use the kernel's deterministic
+//! `ln`.
 
 use kernel::id::NodeId;
 use kernel::overlay::Overlay;
@@ -15,8 +16,8 @@ use super::{TopologyError, check_link_limit, empty_graph, from_petgraph};
 /// Maximum number of attempts to generate a regular graph. Most attempts succeed.
 const ATTEMPTS: u32 = 1000;
 
-/// Generates a random regular graph with the pairing algorithm of Steger and Wormald (1999). The algorithm suits sparse
-/// graphs, so a dense graph is generated as the complement of a sparse one.
+/// Generates a random regular graph with the pairing algorithm of Steger and Wormald (1999). The
+/// algorithm suits sparse graphs, so a dense graph is generated as the complement of a sparse one.
 pub(super) fn regular(nodes: u32, degree: u32, key: DrawKey) -> Result<Overlay, TopologyError> {
     if degree == 0 {
         return Err(TopologyError::ZeroDegree);
@@ -35,11 +36,13 @@ pub(super) fn regular(nodes: u32, degree: u32, key: DrawKey) -> Result<Overlay, 
             continue;
         };
         if sampled_degree < degree {
-            // A graph in which each node is adjacent to at least half of the others is always connected.
+            // A graph in which each node is adjacent to at least half of the others is always
+            // connected.
             return Ok(complement(&from_petgraph(&graph)));
         }
-        // Graphs of degree 2 or less are rarely connected, so they are accepted as they are. Graphs of a higher degree
-        // are almost always connected, and users rely on that, so a disconnected one is resampled.
+        // Graphs of degree 2 or less are rarely connected, so they are accepted as they are. Graphs
+        // of a higher degree are almost always connected, and users rely on that, so a disconnected
+        // one is resampled.
         if degree <= 2 || connected_components(&graph) == 1 {
             return Ok(from_petgraph(&graph));
         }
@@ -47,11 +50,11 @@ pub(super) fn regular(nodes: u32, degree: u32, key: DrawKey) -> Result<Overlay, 
     Err(TopologyError::AttemptsExhausted { degree, nodes, attempts: ATTEMPTS })
 }
 
-/// Repeatedly links two free stubs (half-edges), chosen uniformly among the valid pairs. Returns `None` if the
-/// remaining stubs cannot be paired.
+/// Repeatedly links two free stubs (half-edges), chosen uniformly among the valid pairs. Returns
+/// `None` if the remaining stubs cannot be paired.
 ///
-/// A common shortcut shuffles and pairs all stubs in one pass and reshuffles only the collisions. That shortcut is
-/// biased: with 50 nodes of degree 3, it produces 20% too many triangles.
+/// A common shortcut shuffles and pairs all stubs in one pass and reshuffles only the collisions.
+/// That shortcut is biased: with 50 nodes of degree 3, it produces 20% too many triangles.
 fn pair_stubs(nodes: u32, degree: u32, key: DrawKey, attempt: u32) -> Option<UnGraph<(), ()>> {
     let mut graph = empty_graph(nodes);
     let mut stubs: Vec<u32> = (0..nodes).flat_map(|node| (0..degree).map(move |_| node)).collect();
@@ -100,8 +103,8 @@ fn complement(graph: &Overlay) -> Overlay {
     Overlay::from_edges(nodes, absent)
 }
 
-/// Generates G(n,p). Each node samples its links to lower-numbered nodes with geometric skips (Batagelj and Brandes
-/// 2005). This takes one draw per link and one per node.
+/// Generates G(n,p). Each node samples its links to lower-numbered nodes with geometric skips
+/// (Batagelj and Brandes 2005). This takes one draw per link and one per node.
 pub(super) fn erdos_renyi(
     nodes: u32,
     p: Probability,
@@ -134,7 +137,8 @@ pub(super) fn erdos_renyi(
     Ok(Overlay::from_edges(nodes, edges))
 }
 
-/// Returns `ln(1 - p)`. For `p` below 2⁻²⁰, three terms of the Taylor series are more accurate than computing `1 - p`.
+/// Returns `ln(1 - p)`. For `p` below 2⁻²⁰, three terms of the Taylor series are more accurate than
+/// computing `1 - p`.
 fn ln_of_complement(p: Probability) -> f64 {
     const STEP: f64 = 1.0 / 18_446_744_073_709_551_616.0;
     if p.threshold() < 1 << 44 {
@@ -145,8 +149,8 @@ fn ln_of_complement(p: Probability) -> f64 {
     }
 }
 
-/// Samples how many candidate neighbors to skip before the next link. The result is rounded down and capped at
-/// `u32::MAX`, which is greater than every node ID.
+/// Samples how many candidate neighbors to skip before the next link. The result is rounded down
+/// and capped at `u32::MAX`, which is greater than every node ID.
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
@@ -157,8 +161,8 @@ fn sample_geometric(draws: Draws, ln_absent: f64) -> u64 {
     (skipped as u64).min(u64::from(u32::MAX))
 }
 
-/// Generates a Watts–Strogatz graph in `k/2` laps around the ring. In lap `j`, each node may rewire the link to its
-/// `j`-th successor.
+/// Generates a Watts–Strogatz graph in `k/2` laps around the ring. In lap `j`, each node may rewire
+/// the link to its `j`-th successor.
 pub(super) fn small_world(
     nodes: u32,
     k: u32,
@@ -209,8 +213,8 @@ pub(super) fn small_world(
     Ok(from_petgraph(&graph))
 }
 
-/// Generates a Barabási–Albert graph. Sampling uniformly from the endpoints of all existing links selects each node
-/// with probability proportional to its degree.
+/// Generates a Barabási–Albert graph. Sampling uniformly from the endpoints of all existing links
+/// selects each node with probability proportional to its degree.
 pub(super) fn scale_free(nodes: u32, m: u32, key: DrawKey) -> Result<Overlay, TopologyError> {
     if m == 0 {
         return Err(TopologyError::ZeroLinksPerNode);

@@ -11,12 +11,14 @@ use petgraph::algo::{dijkstra, kosaraju_scc};
 use petgraph::graph::{DiGraph, NodeIndex};
 use petgraph::visit::EdgeRef;
 
-/// The fastest paths in a strongly connected graph. Ties go to the path with fewer edges, and then to lower node IDs.
+/// The fastest paths in a strongly connected graph. Ties go to the path with fewer edges, and then
+/// to lower node IDs.
 ///
 /// The paths from a node are computed when it first sends a message, and take 4 bytes per node.
 #[derive(Debug)]
 pub struct ShortestPaths {
-    /// The weight of an arc has its latency in the high bits and a hop count of 1 in the low 32 bits.
+    /// The weight of an arc has its latency in the high bits and a hop count of 1 in the low 32
+    /// bits.
     graph: DiGraph<NodeId, u128>,
     /// The predecessor of each node on the paths from each source.
     trees: Vec<OnceLock<Vec<NodeId>>>,

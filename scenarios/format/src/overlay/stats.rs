@@ -8,8 +8,8 @@ use petgraph::algo::connected_components;
 
 use super::to_petgraph;
 
-/// Distances are computed only if nodes × (nodes + degree sum) is within this limit. The limit corresponds to about
-/// half a second, or 8,000 nodes of degree 4.
+/// Distances are computed only if nodes × (nodes + degree sum) is within this limit. The limit
+/// corresponds to about half a second, or 8,000 nodes of degree 4.
 const STEPS_MAX: u64 = 1 << 29;
 
 /// Graph statistics of an overlay.
@@ -40,8 +40,8 @@ pub struct Distances {
     pub pairs: u64,
 }
 
-/// Computes the statistics of an overlay. Distances are exact: they come from a breadth-first search from every node,
-/// or from a formula if the graph is complete.
+/// Computes the statistics of an overlay. Distances are exact: they come from a breadth-first
+/// search from every node, or from a formula if the graph is complete.
 #[must_use]
 pub fn measure(overlay: &Overlay) -> GraphStats {
     let nodes = overlay.nodes();
@@ -137,7 +137,8 @@ impl fmt::Display for Distances {
         if self.pairs == 0 {
             return Ok(());
         }
-        // Round half up to hundredths in integer arithmetic, because a float could round a tie either way.
+        // Round half up to hundredths in integer arithmetic, because a float could round a tie
+        // either way.
         let hundredths =
             (u128::from(self.sum) * 200 + u128::from(self.pairs)) / (2 * u128::from(self.pairs));
         let whole = hundredths / 100;

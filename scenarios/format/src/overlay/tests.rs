@@ -79,7 +79,8 @@ fn links_and_distances_match_formulas() {
     }
 }
 
-/// A tree edge that splits off s nodes lies on s(N-s) paths, so the sum of distances is Σ s(N-s) over all edges.
+/// A tree edge that splits off s nodes lies on s(N-s) paths, so the sum of distances is Σ s(N-s)
+/// over all edges.
 #[test]
 fn tree_distances_match_formula() {
     for arity in [1, 2, 3] {
@@ -252,7 +253,8 @@ fn degrees(overlay: &Overlay) -> impl Iterator<Item = u32> + '_ {
     (0..overlay.nodes()).map(|node| overlay.degree(NodeId(node)))
 }
 
-/// Covers every feasible degree, including dense graphs. Graphs of degree 3 or more must be connected.
+/// Covers every feasible degree, including dense graphs. Graphs of degree 3 or more must be
+/// connected.
 #[test]
 fn regular_graphs_are_regular() {
     for nodes in 2..=13_u32 {
@@ -274,9 +276,9 @@ fn regular_graphs_are_regular() {
     assert!(degrees(&large).all(|degree| degree == 4));
 }
 
-/// Uses triangle counts to detect sampling bias. The mean count tends to (d-1)³/6. For 50 nodes of degree 3, the mean
-/// is 1.387 and the standard deviation is 1.15, measured on 3,000 pairings with rejection sampling. For 6 nodes, one
-/// graph in seven has no triangle (K₃,₃, 10 of the 70).
+/// Uses triangle counts to detect sampling bias. The mean count tends to (d-1)³/6. For 50 nodes of
+/// degree 3, the mean is 1.387 and the standard deviation is 1.15, measured on 3,000 pairings with
+/// rejection sampling. For 6 nodes, one graph in seven has no triangle (K₃,₃, 10 of the 70).
 #[test]
 fn regular_graphs_are_equally_likely() {
     let triangles = |nodes, seed| {
@@ -323,8 +325,8 @@ fn erdos_renyi_links_each_pair_with_its_probability() {
     assert_eq!((link_count(Probability::NEVER), link_count(Probability::ALWAYS)), (0, 21));
 }
 
-/// Erdős–Rényi and scale-free graphs are built node by node, so a smaller graph is a subgraph of a larger one with the
-/// same seed.
+/// Erdős–Rényi and scale-free graphs are built node by node, so a smaller graph is a subgraph of a
+/// larger one with the same seed.
 #[test]
 fn a_larger_graph_contains_the_smaller_one() {
     for shape in
@@ -337,7 +339,8 @@ fn a_larger_graph_contains_the_smaller_one() {
     }
 }
 
-/// A Watts–Strogatz graph has kN/2 links, and every node keeps at least k/2. With p = 0, it is the ring lattice.
+/// A Watts–Strogatz graph has kN/2 links, and every node keeps at least k/2. With p = 0, it is the
+/// ring lattice.
 #[test]
 fn small_world_preserves_link_count() {
     for (k, p) in [(2, "1"), (4, "0.1"), (6, "0.5"), (8, "1"), (98, "1")] {
@@ -355,7 +358,8 @@ fn small_world_preserves_link_count() {
         (0..10).flat_map(|i| [1, 2].map(|j| (NodeId(i), NodeId((i + j) % 10)))),
     );
     assert_eq!(overlay, expected);
-    // Rewiring 10% of the links sharply reduces the mean distance (Watts and Strogatz 1998, Figure 2).
+    // Rewiring 10% of the links sharply reduces the mean distance (Watts and Strogatz 1998, Figure
+    // 2).
     let mean_distance = |p| {
         let shape = TopologySpec::SmallWorld { k: 10, p: probability(p) };
         let distances = measure(&build_ok(&shape, 1000, 1)).distances.unwrap();
@@ -366,8 +370,8 @@ fn small_world_preserves_link_count() {
     assert!(after / before < 0.1, "rewiring changed the mean distance from {before} to {after}");
 }
 
-/// The procedure in Figure 1 of Watts and Strogatz (1998) rewires p kN/2 links on average. The test counts the links
-/// that are not part of the original ring lattice.
+/// The procedure in Figure 1 of Watts and Strogatz (1998) rewires p kN/2 links on average. The test
+/// counts the links that are not part of the original ring lattice.
 #[test]
 fn small_world_rewires_expected_fraction() {
     let shape = TopologySpec::SmallWorld { k: 6, p: probability("0.25") };
@@ -378,13 +382,13 @@ fn small_world_rewires_expected_fraction() {
             rewired += u32::from(ring_distance > 3);
         }
     }
-    // The expected count is 15,000, minus the rewired links that happen to land on a lattice position (under 1%). The
-    // standard deviation is 106.
+    // The expected count is 15,000, minus the rewired links that happen to land on a lattice
+    // position (under 1%). The standard deviation is 106.
     assert!((14_400..=15_430).contains(&rewired), "{rewired}");
 }
 
-/// A Barabási–Albert graph is connected and has m(N-m) links. Every added node has degree at least m, and some nodes
-/// become hubs.
+/// A Barabási–Albert graph is connected and has m(N-m) links. Every added node has degree at least
+/// m, and some nodes become hubs.
 #[test]
 #[ignore = "slow: statistical"]
 fn a_scale_free_graph_has_its_links_and_hubs() {
@@ -396,8 +400,8 @@ fn a_scale_free_graph_has_its_links_and_hubs() {
         // Without preferential attachment, the maximum degree would be far lower.
         assert!(stats.degree_max > 40, "{stats}");
     }
-    // The fraction of nodes with degree k tends to 2m(m+1)/(k(k+1)(k+2)) (Bollobás et al. 2001). For m = 2, half of
-    // the nodes have degree 2.
+    // The fraction of nodes with degree k tends to 2m(m+1)/(k(k+1)(k+2)) (Bollobás et al. 2001).
+    // For m = 2, half of the nodes have degree 2.
     let overlay = build_ok(&TopologySpec::ScaleFree { m: 2 }, 20_000, 1);
     let min_degree_nodes = degrees(&overlay).filter(|degree| *degree == 2).count();
     assert!((9_700..=10_300).contains(&min_degree_nodes), "{min_degree_nodes}");
@@ -465,7 +469,8 @@ fn first_row_is_header_only_if_names_do_not_recur() {
     }
 }
 
-/// Covers named and arbitrarily numbered nodes, weights with and without units, and directed graphs.
+/// Covers named and arbitrarily numbered nodes, weights with and without units, and directed
+/// graphs.
 #[test]
 fn all_file_formats_produce_same_graph() {
     let ms = SimDuration::from_millis;
@@ -609,7 +614,8 @@ fn golden_cases() -> Vec<(TopologySpec, u32, u64)> {
     cases
 }
 
-/// A changed digest means that the simulation model changed, so the model version must be incremented.
+/// A changed digest means that the simulation model changed, so the model version must be
+/// incremented.
 #[test]
 fn generated_overlays_match_golden_digests() {
     let mut table = String::new();

@@ -7,20 +7,23 @@ use crate::syntax::parse_errors;
 use crate::syntax::raw::{Origin, ShallowValue};
 use crate::syntax::source_span::{SourceId, SourceSpan, Sources};
 
-/// The command-line overrides for a scenario file. Each override has its own entry in [`Sources`], so its errors are
-/// rendered like errors in the file.
+/// The command-line overrides for a scenario file. Each override has its own entry in [`Sources`],
+/// so its errors are rendered like errors in the file.
 #[derive(Clone, Debug, Default)]
 pub struct Overrides {
     /// The name of the variant to run (`--variant`).
     pub variant: Option<SourceId>,
-    /// The `-p` arguments, such as `n=10`. The value is a number, a Boolean or an unquoted expression.
+    /// The `-p` arguments, such as `n=10`. The value is a number, a Boolean or an unquoted
+    /// expression.
     pub params: Vec<SourceId>,
-    /// The `--set` arguments, such as `network.loss=0.2`. The value is RON. `--seed` and `--trace` are stored here too.
+    /// The `--set` arguments, such as `network.loss=0.2`. The value is RON. `--seed` and `--trace`
+    /// are stored here too.
     pub sets: Vec<SourceId>,
-    /// The `--without` arguments, such as `faults[1]`. Each is the path of a list item or field to omit.
+    /// The `--without` arguments, such as `faults[1]`. Each is the path of a list item or field to
+    /// omit.
     pub without: Vec<SourceId>,
-    /// The `-s` arguments, such as `n=4,8,16..=64`. Each adds a sweep axis or replaces the file's axis of the same
-    /// name.
+    /// The `-s` arguments, such as `n=4,8,16..=64`. Each adds a sweep axis or replaces the file's
+    /// axis of the same name.
     pub axes: Vec<SourceId>,
     /// The `--expect` arguments, one assertion each.
     pub expects: Vec<SourceId>,
@@ -30,8 +33,8 @@ pub struct Overrides {
     pub no_expect_violation: bool,
 }
 
-/// Parses a sweep axis from the command line, such as `n=4,8,16..=64`. Brackets around the list and quotes around
-/// strings are optional.
+/// Parses a sweep axis from the command line, such as `n=4,8,16..=64`. Brackets around the list and
+/// quotes around strings are optional.
 pub(super) fn parse_axis(
     sources: &Sources,
     id: SourceId,
@@ -86,8 +89,8 @@ pub(super) fn parse_assignment(
             raw.parse_shallow(),
             ShallowValue::Number | ShallowValue::Bool(_) | ShallowValue::Text(_)
         );
-    // If the value is invalid RON and has no brackets or quotes, assume that it is a duration or an expression, and
-    // that the shell removed its quotes.
+    // If the value is invalid RON and has no brackets or quotes, assume that it is a duration or an
+    // expression, and that the shell removed its quotes.
     let is_unquoted = ron.is_err() && !value.contains(['(', '[', '{', ')', ']', '}', '"', '\'']);
     if (is_param && !is_literal) || is_unquoted {
         raw.origin = Origin::Unquoted;
@@ -97,7 +100,8 @@ pub(super) fn parse_assignment(
     Ok((segments, raw))
 }
 
-/// Splits a path such as `faults[0].node` or `faults.0.node` into segments. It starts at byte `start` of its source.
+/// Splits a path such as `faults[0].node` or `faults.0.node` into segments. It starts at byte
+/// `start` of its source.
 pub(super) fn path_segments(id: SourceId, path: &str, mut start: usize) -> Vec<Segment> {
     let next_segment = |part: &str| {
         let segment = new_segment(id, part, start);

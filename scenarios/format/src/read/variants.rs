@@ -16,8 +16,8 @@ use crate::syntax::source_span::SourceSpan;
 pub struct Variant {
     /// The variant's name.
     pub name: String,
-    /// The properties listed in the variant's own `expect_violation` field. Does not include those inherited from the
-    /// base scenario.
+    /// The properties listed in the variant's own `expect_violation` field. Does not include those
+    /// inherited from the base scenario.
     pub expect_violation: Vec<String>,
     /// The source location of the variant.
     pub span: SourceSpan,
@@ -119,8 +119,8 @@ pub(super) fn parse_variants<'s>(
     variants
 }
 
-/// Converts a variant to overrides. `params`, `network` and `stop` are merged key by key, and all other fields are
-/// replaced. The entries of `set` are applied last.
+/// Converts a variant to overrides. `params`, `network` and `stop` are merged key by key, and all
+/// other fields are replaced. The entries of `set` are applied last.
 fn variant_overrides<'s>(cx: &Context<'_>, fields: &[Field<'s>]) -> Vec<OwnedOverride<'s>> {
     let segment = |field: &Field<'s>| Segment { name: field.key.clone(), span: field.key_span };
     let mut sets = Vec::new();

@@ -33,8 +33,8 @@ impl Dimension {
 /// A quantity with a unit.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Amount {
-    /// The value in nanoseconds, bytes or bits per second. Exact up to 2⁵³ (104 days). Longer durations are exact if
-    /// they are whole seconds.
+    /// The value in nanoseconds, bytes or bits per second. Exact up to 2⁵³ (104 days). Longer
+    /// durations are exact if they are whole seconds.
     pub value: f64,
     /// The dimension of `value`.
     pub dimension: Dimension,
@@ -72,7 +72,8 @@ impl Amount {
     }
 }
 
-/// Formats the amount as a literal that parses back to the same value, with a minus sign if it is negative.
+/// Formats the amount as a literal that parses back to the same value, with a minus sign if it is
+/// negative.
 impl fmt::Display for Amount {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let value = self.value.abs();
@@ -92,8 +93,8 @@ impl fmt::Display for Amount {
 /// A number and its dimension, if it has a unit.
 pub(crate) type Quantity = (f64, Option<Dimension>);
 
-/// Applies an arithmetic operator (`+ - * / % ^`) to two quantities. Returns `None` if the dimensions are incompatible,
-/// as in `5ms + 3`.
+/// Applies an arithmetic operator (`+ - * / % ^`) to two quantities. Returns `None` if the
+/// dimensions are incompatible, as in `5ms + 3`.
 pub(crate) fn apply_operator(operator: &str, left: Quantity, right: Quantity) -> Option<Quantity> {
     use Dimension::{Rate, Size, Time};
     let (a, left_dimension) = left;
@@ -116,7 +117,8 @@ pub(crate) fn apply_operator(operator: &str, left: Quantity, right: Quantity) ->
     })
 }
 
-/// Raises `base` to a power. An integer exponent uses only multiplications, so that `n^2` equals `n*n`.
+/// Raises `base` to a power. An integer exponent uses only multiplications, so that `n^2` equals
+/// `n*n`.
 fn power(base: f64, exponent: f64) -> f64 {
     match (0..=1_024_u16).find(|it| f64::from(*it) == exponent.abs()) {
         Some(count) => {
@@ -132,7 +134,8 @@ fn power(base: f64, exponent: f64) -> f64 {
     }
 }
 
-/// Returns the type of a quantity with an article, such as `a number` or `a size`, for use in diagnostics.
+/// Returns the type of a quantity with an article, such as `a number` or `a size`, for use in
+/// diagnostics.
 pub(crate) fn describe_type((_, dimension): Quantity) -> &'static str {
     dimension.map_or("a number", Dimension::description)
 }

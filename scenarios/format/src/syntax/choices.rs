@@ -8,8 +8,8 @@ use super::vocabulary::Vocabulary;
 /// A parser for the arguments of an option.
 pub(crate) type OptionParser<T> = fn(&mut Fields<'_>) -> T;
 
-/// A table of named options. Each option has a description in `vocabulary` and, at the same index in `values`, either a
-/// value or an [`OptionParser`].
+/// A table of named options. Each option has a description in `vocabulary` and, at the same index
+/// in `values`, either a value or an [`OptionParser`].
 #[derive(Debug)]
 pub(crate) struct OptionTable<T: 'static> {
     pub(crate) vocabulary: Vocabulary,
@@ -28,7 +28,8 @@ impl<T> OptionTable<T> {
         &self.values[index.unwrap_or(0)]
     }
 
-    /// Returns a [`Form`](super::forms::Form) that accepts these options. `read` parses their arguments.
+    /// Returns a [`Form`](super::forms::Form) that accepts these options. `read` parses their
+    /// arguments.
     pub(crate) fn form_with<V, R>(&'static self, read: R) -> Constructor<R>
     where
         R: FnMut(&mut Fields<'_>) -> V,
@@ -38,7 +39,8 @@ impl<T> OptionTable<T> {
 }
 
 impl<V> OptionTable<OptionParser<V>> {
-    /// Returns a form that accepts these options and parses the arguments with the selected option's [`OptionParser`].
+    /// Returns a form that accepts these options and parses the arguments with the selected
+    /// option's [`OptionParser`].
     pub(crate) fn form(&'static self) -> Constructor<impl FnMut(&mut Fields<'_>) -> V> {
         self.form_with(|f| self.value_of(f.name())(f))
     }
@@ -52,8 +54,8 @@ impl<T: Copy + PartialEq> OptionTable<T> {
     }
 }
 
-/// Declares an [`OptionTable`]. Each option has a description, an example that starts with its name, and a
-/// value.
+/// Declares an [`OptionTable`]. Each option has a description, an example that starts with its
+/// name, and a value.
 macro_rules! options {
     (
         $(#[$about:meta])*

@@ -27,12 +27,14 @@ pub(crate) struct Context<'s> {
     pub(crate) diagnostics: RefCell<Vec<Diagnostic>>,
     /// The values that have been read, outermost first, each with a valid example of its kind.
     pub(crate) examples: RefCell<Vec<(SourceSpan, &'static str)>>,
-    /// Collected field documentation. Set only in describe mode, which lists fields instead of parsing input.
+    /// Collected field documentation. Set only in describe mode, which lists fields instead of
+    /// parsing input.
     pub(crate) docs: Option<RefCell<Vec<FieldDoc>>>,
     /// The option names of each enum that encloses the field being described.
     pub(crate) enclosing_enums: RefCell<Vec<Vec<&'static str>>>,
     pub(crate) params: RefCell<Params>,
-    /// Whether a parameter name failed to parse. Suppresses follow-up errors about unknown parameters.
+    /// Whether a parameter name failed to parse. Suppresses follow-up errors about unknown
+    /// parameters.
     pub(crate) has_invalid_param_name: Cell<bool>,
     /// The number of nodes, or `None` until it has been parsed.
     pub(crate) cluster_size: RefCell<Option<ClusterSize>>,
@@ -125,7 +127,8 @@ impl<'s> Context<'s> {
 
     /// Records a diagnostic unless it is a duplicate.
     ///
-    /// An error of form, or one that suggests no fix, gets a valid example of the innermost value around it.
+    /// An error of form, or one that suggests no fix, gets a valid example of the innermost value
+    /// around it.
     pub(crate) fn report(&self, mut diagnostic: Diagnostic) {
         let at = diagnostic.span;
         let encloses = |span: &SourceSpan| {
@@ -181,7 +184,8 @@ impl<'s> Context<'s> {
         range: Range<usize>,
     ) -> Option<Value> {
         let params = self.params.borrow();
-        // `n` is the number of nodes, as in textbook formulas, unless the scenario defines a parameter called `n`.
+        // `n` is the number of nodes, as in textbook formulas, unless the scenario defines a
+        // parameter called `n`.
         let nodes = self.cluster_size.borrow().as_ref().map(|cluster_size| cluster_size.nodes);
         let lookup = |name: &str| match (params.lookup(name), nodes) {
             (Lookup::Unknown, Some(nodes)) if name == "n" => {

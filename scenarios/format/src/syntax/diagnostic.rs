@@ -51,7 +51,8 @@ pub struct Diagnostic {
 }
 
 impl Diagnostic {
-    /// Returns the title, the label, the help and the notes as lines, for an editor that shows the source itself.
+    /// Returns the title, the label, the help and the notes as lines, for an editor that shows the
+    /// source itself.
     #[must_use]
     pub fn message(&self) -> String {
         let lines = [&self.title, &self.label]
@@ -114,7 +115,8 @@ impl Diagnostic {
         }
     }
 
-    /// Adds quotes around the suggested replacement. Use this if the span to be replaced includes a string's quotes.
+    /// Adds quotes around the suggested replacement. Use this if the span to be replaced includes a
+    /// string's quotes.
     pub(crate) fn quote_suggestion(mut self) -> Diagnostic {
         for (_, suggestion) in self.help.iter_mut().flat_map(|(_, edits)| edits) {
             *suggestion = format!("\"{suggestion}\"");

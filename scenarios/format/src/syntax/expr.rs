@@ -1,7 +1,8 @@
 //! Expressions over parameters: `ceil(log2(n)) + 4`, `0 < k and k < n - 1`, `2 * timeout + 5ms`.
 //!
-//! Numbers are `f64`. For determinism, evaluation uses only operations that IEEE 754 specifies exactly, plus the
-//! simulator's own `log2` and `ln`. Non-finite results are errors, as are integers that `f64` cannot represent exactly.
+//! Numbers are `f64`. For determinism, evaluation uses only operations that IEEE 754 specifies
+//! exactly, plus the simulator's own `log2` and `ln`. Non-finite results are errors, as are
+//! integers that `f64` cannot represent exactly.
 
 use super::amount::{Amount, Quantity, all_units, apply_operator, describe_type};
 pub(crate) use super::lexer::{EXACT_INTEGER_MAX, ExprError, INTEGER_LITERAL_MAX};
@@ -130,7 +131,8 @@ struct Parser<'p> {
     position: usize,
     end: usize,
     depth: u32,
-    /// Nonzero inside the short-circuited operand of `and` or `or`, which is parsed but not evaluated.
+    /// Nonzero inside the short-circuited operand of `and` or `or`, which is parsed but not
+    /// evaluated.
     skip_depth: u32,
     lookup: &'p mut dyn FnMut(&str) -> Lookup,
 }
@@ -170,7 +172,8 @@ impl<'p> Parser<'p> {
         value
     }
 
-    /// Returns the byte range of the next token. If no token remains, returns an empty range at the end of the input.
+    /// Returns the byte range of the next token. If no token remains, returns an empty range at the
+    /// end of the input.
     fn current_range(&self) -> Range<usize> {
         self.peek().map_or(self.end..self.end, |(_, range)| range)
     }

@@ -1,4 +1,5 @@
-//! The two ways in which a scenario extends RON: positional arguments can precede named ones, and a quantity needs no quotes.
+//! The two ways in which a scenario extends RON: positional arguments can precede named ones, and a
+//! quantity needs no quotes.
 
 use std::ops::Range;
 
@@ -6,7 +7,8 @@ use super::diagnostic::{Code, Diagnostic};
 use super::source_span::SourceSpan;
 use super::tokens::{Token, Tokens};
 
-/// Returns whether a word is a number with a unit, such as `5ms` or `25%`, which stands for the same text in quotes.
+/// Returns whether a word is a number with a unit, such as `5ms` or `25%`, which stands for the
+/// same text in quotes.
 pub(super) fn is_quantity(word: &str) -> bool {
     let digits = word.trim_start_matches(['+', '-']);
     digits.starts_with(|it: char| it.is_ascii_digit())
@@ -26,7 +28,8 @@ struct Bracket {
     is_in_item: bool,
 }
 
-/// Returns a copy of the same length in plain RON, whose syntax is valid if and only if that of `text` is.
+/// Returns a copy of the same length in plain RON, whose syntax is valid if and only if that of
+/// `text` is.
 ///
 /// # Errors
 /// Fails if an item has a name, or lacks one, where it must not.

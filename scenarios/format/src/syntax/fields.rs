@@ -1,5 +1,5 @@
-//! Struct parsing. A single call declares a field's name, type, default and documentation, then validates and records
-//! its value.
+//! Struct parsing. A single call declares a field's name, type, default and documentation, then
+//! validates and records its value.
 
 mod errors;
 mod items;
@@ -16,25 +16,28 @@ use super::source_span::SourceSpan;
 use super::variation::{FreeSetting, Variation};
 use super::vocabulary::{FieldDoc, Vocabulary};
 
-/// A struct whose fields are being parsed. In describe mode, there is no input, and declaring a field only collects its
-/// documentation.
+/// A struct whose fields are being parsed. In describe mode, there is no input, and declaring a
+/// field only collects its documentation.
 ///
 /// [`Fields::field`] declares a field with its name, accepted values and description.
 pub struct Fields<'r> {
     pub(crate) cx: &'r Context<'r>,
     pub(crate) path: String,
     pub(crate) name: String,
-    /// The name that diagnostics use for the struct, such as `a scenario`. If empty, they use the struct's own name.
+    /// The name that diagnostics use for the struct, such as `a scenario`. If empty, they use the
+    /// struct's own name.
     display_name: String,
     pub(crate) span: SourceSpan,
     /// The span at which missing fields are reported.
     pub(crate) opening_span: SourceSpan,
-    /// The arguments. A positional one has an empty key, until the declaration of a field claims it.
+    /// The arguments. A positional one has an empty key, until the declaration of a field claims
+    /// it.
     pub(crate) entries: Vec<Entry<'r>>,
     pub(crate) overrides: Vec<RelativeOverride<'r>>,
     /// Whether the resolved scenario omits the names of the arguments.
     omits_names: bool,
-    /// Whether the value was already reported as not being a struct. Suppresses missing-field errors.
+    /// Whether the value was already reported as not being a struct. Suppresses missing-field
+    /// errors.
     pub(crate) suppress_errors: bool,
     pub(crate) declared_fields: Vec<&'static str>,
     pub(crate) resolved: Vec<(&'static str, RonValue)>,
@@ -83,8 +86,8 @@ impl FieldType {
 }
 
 impl<'r> Fields<'r> {
-    /// Returns the struct's name, such as `EagerMulticast` in `EagerMulticast(relay: true)`. Empty for an anonymous
-    /// struct.
+    /// Returns the struct's name, such as `EagerMulticast` in `EagerMulticast(relay: true)`. Empty
+    /// for an anonymous struct.
     #[must_use]
     pub fn name(&self) -> &str {
         &self.name
@@ -96,8 +99,8 @@ impl<'r> Fields<'r> {
         self.span
     }
 
-    /// Returns the span of a field, from its name to the end of its value. If the field is omitted, returns the span of
-    /// the start of the struct.
+    /// Returns the span of a field, from its name to the end of its value. If the field is omitted,
+    /// returns the span of the start of the struct.
     #[must_use]
     pub fn span_of(&self, name: &str) -> SourceSpan {
         let field_override =
@@ -109,7 +112,8 @@ impl<'r> Fields<'r> {
         }
     }
 
-    /// Returns whether the field is present in the file or set by an override. Always true in describe mode.
+    /// Returns whether the field is present in the file or set by an override. Always true in
+    /// describe mode.
     #[must_use]
     pub fn has(&self, name: &str) -> bool {
         self.cx.is_describing()
@@ -117,13 +121,15 @@ impl<'r> Fields<'r> {
             || self.overrides.iter().any(|field_override| field_override.starts_with(name))
     }
 
-    /// Returns whether the fields are only being documented, in which case every value is a placeholder.
+    /// Returns whether the fields are only being documented, in which case every value is a
+    /// placeholder.
     #[must_use]
     pub fn is_describing(&self) -> bool {
         self.cx.is_describing()
     }
 
-    /// Declares that the arguments are printed without their names, as in `Send(1, "hello")`. Input can use either form.
+    /// Declares that the arguments are printed without their names, as in `Send(1, "hello")`. Input
+    /// can use either form.
     pub fn omit_names(&mut self) {
         self.omits_names = true;
     }
@@ -182,7 +188,8 @@ impl<'r> Fields<'r> {
         }
     }
 
-    /// Returns the placeholder that `read` builds for this struct without input. Nothing is documented or reported.
+    /// Returns the placeholder that `read` builds for this struct without input. Nothing is
+    /// documented or reported.
     pub(crate) fn placeholder<T>(&self, read: impl FnOnce(&mut Fields<'_>) -> T) -> T {
         let cx = Context::new(self.cx.sources, self.span.source, false);
         read(&mut Fields {
@@ -261,8 +268,8 @@ impl<'r> Fields<'r> {
         node
     }
 
-    /// Returns the items of the list field `name`, which must already be parsed. Each item is formatted on one line
-    /// with all defaults filled in.
+    /// Returns the items of the list field `name`, which must already be parsed. Each item is
+    /// formatted on one line with all defaults filled in.
     pub(crate) fn item_lines(&self, name: &str) -> Vec<String> {
         self.resolved_value(name).map(RonValue::item_lines).unwrap_or_default()
     }
@@ -289,7 +296,8 @@ impl<'r> Fields<'r> {
         self.resolved.insert(span, (name, ron));
     }
 
-    /// Orders the field `name` after all fields declared so far. Use this for a field that must be parsed early.
+    /// Orders the field `name` after all fields declared so far. Use this for a field that must be
+    /// parsed early.
     pub(crate) fn move_to_end(&mut self, name: &str) {
         self.declared_fields.sort_by_key(|field| *field == name);
         self.resolved.sort_by_key(|(field, _)| *field == name);
@@ -376,8 +384,8 @@ impl<'r> Fields<'r> {
         if self.path.is_empty() { name.to_owned() } else { format!("{}.{name}", self.path) }
     }
 
-    /// Prepares to parse `node` as a struct whose name is one of `names`. If `node` is anything else, reports an error
-    /// and returns `None`.
+    /// Prepares to parse `node` as a struct whose name is one of `names`. If `node` is anything
+    /// else, reports an error and returns `None`.
     fn open(
         &self,
         field: &str,
@@ -456,8 +464,8 @@ pub struct FieldContext<'a, 'r> {
 }
 
 impl<'r> FieldContext<'_, 'r> {
-    /// Returns the raw text of a scalar. A scalar has no fields, so this reports an error for each override that tries
-    /// to set one.
+    /// Returns the raw text of a scalar. A scalar has no fields, so this reports an error for each
+    /// override that tries to set one.
     pub(crate) fn expect_scalar(self, node: Node<'r>) -> Option<RawRon<'r>> {
         for field_override in &node.overrides {
             let title = format!(

@@ -1,4 +1,5 @@
-//! Files referenced by a scenario. The scenario's identity depends on each file's content, but not on its location.
+//! Files referenced by a scenario. The scenario's identity depends on each file's content, but not
+//! on its location.
 
 use std::fs;
 use std::io;
@@ -9,13 +10,15 @@ use kernel::canonical::StableHasher;
 use super::source_span::{Sources, normalize_newlines};
 use super::units::format_size;
 
-/// Maximum size in bytes. The limit applies to each file, and to the total of all files that a scenario references.
+/// Maximum size in bytes. The limit applies to each file, and to the total of all files that a
+/// scenario references.
 const LENGTH_MAX: u64 = 256 << 20;
 
 /// The file that marks a directory as an unpacked bundle.
 pub const BUNDLE_MANIFEST: &str = "stormglass.json";
 
-/// The extension of the directory that holds a scenario's minimized failures. It is next to that scenario.
+/// The extension of the directory that holds a scenario's minimized failures. It is next to that
+/// scenario.
 pub const FAILURES_EXTENSION: &str = "failures";
 
 /// A scenario's reference to a file or a directory.
@@ -76,7 +79,8 @@ impl FileReference {
         }
     }
 
-    /// Returns the path of the file in a self-contained directory. It is unique, and keeps the original extension.
+    /// Returns the path of the file in a self-contained directory. It is unique, and keeps the
+    /// original extension.
     pub fn bundled_name(&self) -> String {
         let name = Path::new(&self.source_path).file_name().unwrap_or_default();
         format!("files/{}-{}", &self.content_hash()[..6], name.to_string_lossy())
@@ -135,8 +139,8 @@ pub(super) fn digest(text: &str) -> u64 {
     hasher.finish()
 }
 
-/// Reads a regular file within the size limit. Rejects pipes and other special files, because reading them may never
-/// finish.
+/// Reads a regular file within the size limit. Rejects pipes and other special files, because
+/// reading them may never finish.
 pub(super) fn read_text_file(path: &Path) -> io::Result<String> {
     // Fuzzer-generated paths must not reach the host's files.
     if cfg!(fuzzing) {
@@ -159,10 +163,11 @@ pub fn is_inside(file: &Path, directory: &Path) -> bool {
     real(directory).is_ok_and(|directory| real(file).is_ok_and(|it| it.starts_with(directory)))
 }
 
-/// Returns the path of `file` relative to `directory`. If no relative path exists, returns the absolute path of `file`.
+/// Returns the path of `file` relative to `directory`. If no relative path exists, returns the
+/// absolute path of `file`.
 fn relative_path(directory: &Path, file: &Path) -> String {
-    // Resolve symlinks in directories, because `..` follows the link's target. Keep the file name as written, even if
-    // it is a symlink.
+    // Resolve symlinks in directories, because `..` follows the link's target. Keep the file name
+    // as written, even if it is a symlink.
     let real = |directory: &Path| dunce::canonicalize(Path::new(".").join(directory));
     let parent = file.parent().unwrap_or(file);
     let (Ok(from), Ok(parent)) = (real(directory), real(parent)) else {

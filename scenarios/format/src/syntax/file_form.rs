@@ -22,7 +22,8 @@ pub(crate) struct LoadedFile {
     pub(crate) text: String,
 }
 
-/// Returns a form for the path of a text file, relative to the scenario. The path can come from a parameter.
+/// Returns a form for the path of a text file, relative to the scenario. The path can come from a
+/// parameter.
 pub(crate) fn file() -> Leaf<LoadedFile> {
     let ron = |file: &LoadedFile| RonValue::File(file.name.clone());
     Leaf::new("string", LoadedFile::default(), ron, |field, raw| {
@@ -51,12 +52,13 @@ pub(crate) fn directory(base: &Path) -> Leaf<FileReference> {
     .or(default)
 }
 
-/// Reads a built-in file or a file relative to the scenario. Reports an error and returns `None` on failure.
+/// Reads a built-in file or a file relative to the scenario. Reports an error and returns `None` on
+/// failure.
 fn read(field: FieldContext<'_, '_>, source_path: String) -> Option<LoadedFile> {
     let sources = field.parent.cx.sources;
     let path = field.parent.cx.directory().join(&source_path);
-    // A built-in scenario refers to a built-in file by a relative path, whereas other scenarios use the file's full
-    // name. Try both.
+    // A built-in scenario refers to a built-in file by a relative path, whereas other scenarios use
+    // the file's full name. Try both.
     let find_builtin = || {
         let joined = path.to_str()?.replace(MAIN_SEPARATOR, "/");
         let names = [joined.as_str(), source_path.as_str()];

@@ -1,5 +1,5 @@
-//! Parsers for field values. Each is a [`Form`], which describes and parses the values that a field accepts:
-//! `integer(1..=20).or(3)`, `time()`, `list(text())`.
+//! Parsers for field values. Each is a [`Form`], which describes and parses the values that a field
+//! accepts: `integer(1..=20).or(3)`, `time()`, `list(text())`.
 
 use super::fields::{FieldContext, FieldType, Fields, WhenOmitted};
 use super::overrides::Node;
@@ -17,8 +17,8 @@ pub trait Form: Sized {
     /// Returns the description of the accepted values.
     fn notation(&self) -> FieldType;
 
-    /// Parses the input and returns the value and its resolved RON, with all defaults filled in. Returns `None` if the
-    /// input is absent or invalid. Invalid input is reported.
+    /// Parses the input and returns the value and its resolved RON, with all defaults filled in.
+    /// Returns `None` if the input is absent or invalid. Invalid input is reported.
     fn read<'r>(
         &mut self,
         field: FieldContext<'_, 'r>,
@@ -39,9 +39,9 @@ pub trait Form: Sized {
         Spanned(self)
     }
 
-    /// Declares the values that `check --vary-settings` may choose for this field if a scenario does not set it. The
-    /// values are written in RON. With each value, the protocol must keep the guarantees that it has with the default,
-    /// except those listed in `forfeits`.
+    /// Declares the values that `check --vary-settings` may choose for this field if a scenario
+    /// does not set it. The values are written in RON. With each value, the protocol must keep the
+    /// guarantees that it has with the default, except those listed in `forfeits`.
     fn vary(self, values: &'static [&'static str]) -> Varied<Self> {
         let variation = Variation::of(values);
         Varied { form: self, variation }
@@ -57,8 +57,8 @@ impl Fields<'_> {
     /// let timeout = args.optional("timeout", time(), "Response timeout. Default: unlimited.");
     /// ```
     ///
-    /// If the field is missing or invalid, this reports an error and returns a placeholder, so that one pass finds all
-    /// errors. A scenario with errors is never run.
+    /// If the field is missing or invalid, this reports an error and returns a placeholder, so that
+    /// one pass finds all errors. A scenario with errors is never run.
     pub fn field<F: Form>(
         &mut self,
         name: &'static str,
@@ -118,7 +118,8 @@ pub struct Leaf<T> {
 type LeafParser<T> = dyn for<'r> Fn(FieldContext<'_, 'r>, Node<'r>) -> Option<T>;
 
 impl<T: Clone> Leaf<T> {
-    /// Creates a form. `fallback` is the placeholder for invalid input, and `ron` converts a value to RON.
+    /// Creates a form. `fallback` is the placeholder for invalid input, and `ron` converts a value
+    /// to RON.
     pub(crate) fn new(
         kind: impl Into<String>,
         fallback: T,
@@ -284,8 +285,8 @@ pub struct Structure<R> {
     read: R,
 }
 
-/// Returns a form for an anonymous struct that is parsed by `read`. If the struct is omitted, all its fields take their
-/// defaults.
+/// Returns a form for an anonymous struct that is parsed by `read`. If the struct is omitted, all
+/// its fields take their defaults.
 pub fn structure<T, R: FnMut(&mut Fields<'_>) -> T>(read: R) -> Structure<R> {
     let display_name = "";
     Structure { display_name, read }
@@ -328,8 +329,9 @@ pub struct Constructor<R> {
     read: R,
 }
 
-/// Returns a form for a name with arguments, like an enum variant. The name must be one of `names`. `read` parses the
-/// arguments and gets the selected name from [`Fields::name`]. In describe mode, `read` is called once for each name.
+/// Returns a form for a name with arguments, like an enum variant. The name must be one of `names`.
+/// `read` parses the arguments and gets the selected name from [`Fields::name`]. In describe mode,
+/// `read` is called once for each name.
 pub fn constructor<T, R>(names: &[&'static str], read: R) -> Constructor<R>
 where
     R: FnMut(&mut Fields<'_>) -> T,
@@ -503,7 +505,8 @@ impl<F: Form> Form for List<F> {
     }
 }
 
-/// A form for a map with string keys, which is empty by default. Yields each value with its key and the key's span.
+/// A form for a map with string keys, which is empty by default. Yields each value with its key and
+/// the key's span.
 pub(crate) struct Map<F>(pub(crate) F);
 
 impl<F: Form> Form for Map<F> {
@@ -552,8 +555,8 @@ pub(crate) struct Either<T, L, R> {
     vocabulary: &'static Vocabulary,
 }
 
-/// Returns a form that accepts either a plain value or a constructor. `convert` maps a plain value to the result type.
-/// The first entry of `vocabulary` documents the plain value.
+/// Returns a form that accepts either a plain value or a constructor. `convert` maps a plain value
+/// to the result type. The first entry of `vocabulary` documents the plain value.
 pub(crate) fn either<T, L, R>(
     vocabulary: &'static Vocabulary,
     plain: Leaf<L>,

@@ -1,4 +1,5 @@
-//! Hints for users who write another language's syntax in a scenario. Each hint shows the RON equivalent.
+//! Hints for users who write another language's syntax in a scenario. Each hint shows the RON
+//! equivalent.
 
 use std::ops::Range;
 
@@ -8,8 +9,8 @@ use super::diagnostic::{Code, Diagnostic};
 use super::source_span::SourceSpan;
 use super::tokens::{Token, Tokens};
 
-/// Returns a diagnostic if the token at which parsing stopped looks like another language's syntax. `before` is the
-/// preceding token.
+/// Returns a diagnostic if the token at which parsing stopped looks like another language's syntax.
+/// `before` is the preceding token.
 pub(crate) fn diagnose_foreign_syntax(
     text: &str,
     word: &Range<usize>,

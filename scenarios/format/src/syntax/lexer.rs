@@ -17,7 +17,8 @@ pub(crate) enum ExprError {
     Invalid(Range<usize>, String),
     /// An undefined name.
     UnknownName(Range<usize>, String),
-    /// The expression uses an invalid parameter. The error is reported at that parameter's definition.
+    /// The expression uses an invalid parameter. The error is reported at that parameter's
+    /// definition.
     AlreadyReported,
 }
 
@@ -111,7 +112,8 @@ pub(crate) fn tokenize(text: &str) -> Result<Vec<(Token<'_>, Range<usize>)>, Exp
     Ok(result)
 }
 
-/// Returns the fraction that `number` stands for if `rest` starts with a percent sign. Before an operand, that sign is the remainder.
+/// Returns the fraction that `number` stands for if `rest` starts with a percent sign. Before an
+/// operand, that sign is the remainder.
 fn percentage(number: &str, rest: &str) -> Option<f64> {
     let next = rest.strip_prefix('%')?.trim_start();
     let is_operand =
@@ -124,8 +126,9 @@ fn percentage(number: &str, rest: &str) -> Option<f64> {
     format!("{}e-2", number.replace('_', "")).parse().ok()
 }
 
-/// Replaces the label in `p99(call_latency(api->db))` and its parentheses with underscores, so that the metric is one
-/// name token. A label ends at the first closing parenthesis, and follows a name for which `is_metric` holds.
+/// Replaces the label in `p99(call_latency(api->db))` and its parentheses with underscores, so that
+/// the metric is one name token. A label ends at the first closing parenthesis, and follows a name
+/// for which `is_metric` holds.
 pub(crate) fn mask_label(text: &str, is_metric: impl Fn(&str) -> bool) -> String {
     let label = text.find(')').and_then(|close| {
         let before = text[..text[..close].rfind('(')?].trim_end();
@@ -155,8 +158,8 @@ fn unit_length(rest: &str) -> usize {
     }
 }
 
-/// Returns the length of the number at the start of `rest`, including its optional fraction and exponent. An `e`
-/// without digits, as in `1e`, is not part of the number.
+/// Returns the length of the number at the start of `rest`, including its optional fraction and
+/// exponent. An `e` without digits, as in `1e`, is not part of the number.
 fn number_length(rest: &str) -> usize {
     let bytes = rest.as_bytes();
     let digits = |mut offset: usize| {
@@ -188,7 +191,8 @@ fn checked_literal(text: &str, number: f64, range: Range<usize>) -> Result<f64, 
     Ok(number)
 }
 
-/// Returns the names that an expression uses, including functions. Empty if `text` is not an expression.
+/// Returns the names that an expression uses, including functions. Empty if `text` is not an
+/// expression.
 pub(crate) fn referenced_names(text: &str) -> Vec<&str> {
     let tokens = tokenize(text).unwrap_or_default();
     tokens
@@ -197,8 +201,8 @@ pub(crate) fn referenced_names(text: &str) -> Vec<&str> {
         .collect()
 }
 
-/// Returns whether `text` contains an operator, which distinguishes an expression from a malformed amount such as
-/// `5 sec`.
+/// Returns whether `text` contains an operator, which distinguishes an expression from a malformed
+/// amount such as `5 sec`.
 pub(crate) fn has_operator(text: &str) -> bool {
     let tokens = tokenize(text).unwrap_or_default();
     let mut signs = tokens.iter().enumerate();
@@ -209,8 +213,8 @@ pub(crate) fn has_operator(text: &str) -> bool {
     })
 }
 
-/// Returns whether `text` is a file name, such as `graph.txt` or `graphs/ring-8.csv`. A file name cannot be confused
-/// with an expression, because expressions never have a dot between names.
+/// Returns whether `text` is a file name, such as `graph.txt` or `graphs/ring-8.csv`. A file name
+/// cannot be confused with an expression, because expressions never have a dot between names.
 pub(crate) fn is_file_name(text: &str) -> bool {
     let is_path_char = |c: char| c.is_alphanumeric() || matches!(c, '_' | '-' | '.' | '/');
     let parts = text.rsplit_once('.');

@@ -2,8 +2,8 @@
 
 pub(crate) use kernel::text::{is_printable, sanitize};
 
-/// Plausible guesses for scenario keywords, with one `guess keyword` pair per line. If replacing the word is not
-/// enough, the rest of the line is a hint.
+/// Plausible guesses for scenario keywords, with one `guess keyword` pair per line. If replacing
+/// the word is not enough, the rest of the line is a hint.
 const SYNONYMS: &str = include_str!("synonyms.txt");
 
 /// Returns the candidate for which `name` is a known synonym, and a hint if there is one.
@@ -19,8 +19,8 @@ pub(crate) fn synonym(
     })
 }
 
-/// Returns the candidate to suggest for the unknown `name`. That is the candidate for which `name` is a synonym, or else
-/// the most similar one. Returns `None` if none is close enough.
+/// Returns the candidate to suggest for the unknown `name`. That is the candidate for which `name`
+/// is a synonym, or else the most similar one. Returns `None` if none is close enough.
 #[must_use]
 pub fn closest_match<'a>(
     name: &str,
@@ -37,15 +37,16 @@ pub fn closest_match<'a>(
     }
     let lower = name.to_lowercase().replace("broadcast", "multicast");
     let mut best: Option<(usize, &str)> = None;
-    // Skip very long candidates. They cannot be similar to `name`, and the edit distance needs memory proportional to
-    // the product of the two lengths.
+    // Skip very long candidates. They cannot be similar to `name`, and the edit distance needs
+    // memory proportional to the product of the two lengths.
     for candidate in candidates.into_iter().filter(|other| other.len() <= 4_096) {
         let other = candidate.to_lowercase();
         let distance = strsim::damerau_levenshtein(&lower, &other);
-        // Allow one edit in a two-letter name, but none in a one-letter name. Without this rule, `n` would be
-        // suggested for `k`.
+        // Allow one edit in a two-letter name, but none in a one-letter name. Without this rule,
+        // `n` would be suggested for `k`.
         let is_typo = distance <= if lower.len() < 8 { 1.min(lower.len() / 2) } else { 2 };
-        // A long common start indicates another form of the same word. A similarity in the middle, as between `reorder` and `recorded`, does not.
+        // A long common start indicates another form of the same word. A similarity in the middle,
+        // as between `reorder` and `recorded`, does not.
         let common = lower.chars().zip(other.chars()).take_while(|(a, b)| a == b).count();
         let is_close = is_typo
             || common >= 4 && 2 * common >= lower.len().max(other.len())
@@ -68,7 +69,8 @@ pub(crate) fn join_names<S: AsRef<str>>(names: impl IntoIterator<Item = S>) -> S
     text
 }
 
-/// Like `join_names`, but a truncated list starts with the names that share the most words with `unknown`.
+/// Like `join_names`, but a truncated list starts with the names that share the most words with
+/// `unknown`.
 pub(crate) fn join_relevant_names<'a>(
     unknown: &str,
     names: impl IntoIterator<Item = &'a str>,

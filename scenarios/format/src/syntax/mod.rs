@@ -1,6 +1,8 @@
-//! The generic parser: RON syntax, expressions over parameters, fields with source spans, and diagnostics.
+//! The generic parser: RON syntax, expressions over parameters, fields with source spans, and
+//! diagnostics.
 //!
-//! This module is independent of networks, faults and protocols, which are declared in the rest of this crate.
+//! This module is independent of networks, faults and protocols, which are declared in the rest of
+//! this crate.
 
 pub(crate) mod amount;
 pub(crate) mod choices;

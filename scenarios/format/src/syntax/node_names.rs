@@ -30,7 +30,8 @@ impl NodeNames {
         self.sets().map(|(name, _)| name).chain(regions).map(String::as_str)
     }
 
-    /// Returns the members of a set such as `api`, or the member that `api.0` selects, in a cluster of size `nodes`.
+    /// Returns the members of a set such as `api`, or the member that `api.0` selects, in a cluster
+    /// of size `nodes`.
     pub(crate) fn lookup(&self, text: &str, nodes: u32) -> Option<Members> {
         if let Some((name, index)) = text.split_once('.') {
             let members = self.lookup(name, nodes)?.into_iter();
@@ -46,7 +47,8 @@ impl NodeNames {
         Some(placement.filter(|(_, it)| **it == region).map(|(node, _)| (node, node)).collect())
     }
 
-    /// Returns the display name of a node: `db` if a set contains only this node, or else a member such as `api.0`.
+    /// Returns the display name of a node: `db` if a set contains only this node, or else a member
+    /// such as `api.0`.
     #[must_use]
     pub fn name_of(&self, node: u32) -> Option<String> {
         if let Some((name, _)) = self.sets().find(|(_, members)| *members == [(node, node)]) {

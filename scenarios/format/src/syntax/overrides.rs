@@ -1,8 +1,8 @@
 //! Overrides: one mechanism for `--set`, `-p`, `--seed` and the variants of a file.
 //!
-//! An override is a path and a value. Overrides are applied during parsing. Each field or list item receives the
-//! overrides whose path starts with its name or index, with that first segment removed. An override whose remaining
-//! path is empty replaces the value.
+//! An override is a path and a value. Overrides are applied during parsing. Each field or list item
+//! receives the overrides whose path starts with its name or index, with that first segment
+//! removed. An override whose remaining path is empty replaces the value.
 
 use super::raw::{Origin, RawRon};
 use super::source_span::SourceSpan;
@@ -42,7 +42,8 @@ impl<'r> RelativeOverride<'r> {
         self.path.is_empty()
     }
 
-    /// Returns this override without its first path segment, so that it applies to the child which that segment names.
+    /// Returns this override without its first path segment, so that it applies to the child which
+    /// that segment names.
     pub(crate) fn strip_first_segment(&self) -> RelativeOverride<'r> {
         RelativeOverride { path: self.path.get(1..).unwrap_or(&[]), raw: self.raw }
     }

@@ -114,7 +114,8 @@ fn collect_raw_params<'r>(f: &Fields<'r>, node: Node<'r>) -> Vec<(String, Source
     params
 }
 
-/// If `original` has a unit and `replacement` is a plain number, returns `replacement` with that unit appended.
+/// If `original` has a unit and `replacement` is a plain number, returns `replacement` with that
+/// unit appended.
 fn suggest_unit(original: RawRon<'_>, replacement: RawRon<'_>) -> Option<String> {
     let ShallowValue::Text(original) = original.parse_shallow() else {
         return None;
@@ -201,7 +202,8 @@ impl Context<'_> {
                     self.report(
                         Diagnostic::error(Code::S112, raw.span, title).label("cyclic definition"),
                     );
-                    // Leave the parameter without a value, so that expressions that use it report no further errors.
+                    // Leave the parameter without a value, so that expressions that use it report
+                    // no further errors.
                     states[index] = ResolutionState::Resolved;
                     return;
                 }

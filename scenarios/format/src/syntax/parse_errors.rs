@@ -143,8 +143,8 @@ fn diagnose_syntax_error(
     }
 }
 
-/// If the quotes are unbalanced, returns the first line of the first multiline string. The missing quote probably
-/// belongs on that line, because all quotes after a missing one pair up incorrectly.
+/// If the quotes are unbalanced, returns the first line of the first multiline string. The missing
+/// quote probably belongs on that line, because all quotes after a missing one pair up incorrectly.
 fn find_unterminated_string(text: &str) -> Option<Range<usize>> {
     let quoted = || Tokens::new(text).filter(|(token, _)| *token == Token::Quoted);
     let (_, last) = quoted().last()?;
@@ -158,8 +158,8 @@ fn find_unterminated_string(text: &str) -> Option<Range<usize>> {
     })
 }
 
-/// Returns the diagnostic for `{ }` used instead of `( )`. The suggested edit replaces the opening brace at byte
-/// `brace` and its closing brace, if there is one.
+/// Returns the diagnostic for `{ }` used instead of `( )`. The suggested edit replaces the opening
+/// brace at byte `brace` and its closing brace, if there is one.
 pub(crate) fn diagnose_curly_braces(
     text: &str,
     brace: usize,

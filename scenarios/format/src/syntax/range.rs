@@ -1,10 +1,12 @@
-//! Integer ranges. The only valid notation is `1..=3`, because readers disagree about whether `1..3` includes 3.
+//! Integer ranges. The only valid notation is `1..=3`, because readers disagree about whether
+//! `1..3` includes 3.
 
 use super::context::{Context, parse_u64};
 use super::diagnostic::{Code, Diagnostic};
 use super::source_span::SourceSpan;
 
-/// Checks the notation of a range, or of the ranges in a comma-separated list. Other text is accepted.
+/// Checks the notation of a range, or of the ranges in a comma-separated list. Other text is
+/// accepted.
 ///
 /// # Errors
 /// Returns the correct notation for the first range that is written as `1..3` or `1-3`.
@@ -12,7 +14,8 @@ pub fn check_range_notation(text: &str) -> Result<(), String> {
     find_other_notation(text).map_or(Ok(()), |(_, advice, _)| Err(advice))
 }
 
-/// Returns the first range in another notation, the advice, and the range with the same members if there is one.
+/// Returns the first range in another notation, the advice, and the range with the same members if
+/// there is one.
 fn find_other_notation(text: &str) -> Option<(&str, String, Option<String>)> {
     let mut items = text.split(',').map(|it| it.trim_matches([' ', '[', ']', '"']));
     items.find_map(|item| match (item.split_once(".."), parse_range(item)) {
@@ -56,8 +59,9 @@ impl Context<'_> {
     }
 }
 
-/// Returns the first and last value of a range. It also recognizes `1..3` and `1-3`, so that the caller can reject
-/// them with [`check_range_notation`]. Returns `None` for other input, including the subtraction `5-3`.
+/// Returns the first and last value of a range. It also recognizes `1..3` and `1-3`, so that the
+/// caller can reject them with [`check_range_notation`]. Returns `None` for other input, including
+/// the subtraction `5-3`.
 #[must_use]
 pub fn parse_range(text: &str) -> Option<(u64, u64)> {
     let text = text.trim();
@@ -73,8 +77,8 @@ pub fn parse_range(text: &str) -> Option<(u64, u64)> {
     (ends.0 < ends.1).then_some(ends)
 }
 
-/// Parses a list such as `[0, 2..=5, 7-9]` (brackets optional) into the first and last value of each item. Returns
-/// `None` if an item is neither a number nor a nonempty range.
+/// Parses a list such as `[0, 2..=5, 7-9]` (brackets optional) into the first and last value of
+/// each item. Returns `None` if an item is neither a number nor a nonempty range.
 #[must_use]
 pub(crate) fn parse_ranges(text: &str) -> Option<Vec<(u64, u64)>> {
     let text = text.trim();

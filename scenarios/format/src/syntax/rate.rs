@@ -3,14 +3,15 @@
 use std::fmt;
 use std::str::FromStr;
 
-/// A data rate as a positive integer number of bits per second. Written with a unit: `"10Mbit/s"`, `"125kB/s"`.
+/// A data rate as a positive integer number of bits per second. Written with a unit: `"10Mbit/s"`,
+/// `"125kB/s"`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Rate {
     bits_per_second: u64,
 }
 
-/// The rate units in descending order, with their values in bits per second. `k` is 1000, as usual in networking, and
-/// `Ki` is 1024.
+/// The rate units in descending order, with their values in bits per second. `k` is 1000, as usual
+/// in networking, and `Ki` is 1024.
 pub(crate) const RATE_UNITS: [(&str, u64); 11] = [
     ("Gbit/s", 1_000_000_000),
     ("Mbit/s", 1_000_000),
@@ -45,8 +46,8 @@ impl Rate {
     }
 }
 
-/// Formats the rate in the largest of `Gbit/s`, `Mbit/s`, `kbit/s` and `bit/s` that gives an integer, as in `1Mbit/s`.
-/// The result parses back to the same rate.
+/// Formats the rate in the largest of `Gbit/s`, `Mbit/s`, `kbit/s` and `bit/s` that gives an
+/// integer, as in `1Mbit/s`. The result parses back to the same rate.
 impl fmt::Display for Rate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let divides_rate = |(_, bits): &(&str, u64)| self.bits_per_second.is_multiple_of(*bits);

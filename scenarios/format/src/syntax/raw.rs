@@ -1,7 +1,7 @@
 //! Lazy parsing of RON values, one level at a time. Children remain source text with a span.
 //!
-//! The text is known to be valid, because the `ron` crate checked it or Stormglass generated it. Reparsing each level
-//! with `ron` would dominate the running time of a search.
+//! The text is known to be valid, because the `ron` crate checked it or Stormglass generated it.
+//! Reparsing each level with `ron` would dominate the running time of a search.
 
 use std::ops::Range;
 
@@ -41,7 +41,8 @@ pub(crate) enum ShallowValue<'s> {
     Bool(bool),
     /// A string, unquoted and unescaped.
     Text(String),
-    /// `Name(a: 1)`, or `(a: 1)` with an empty name. Positional arguments before the named ones have an empty key.
+    /// `Name(a: 1)`, or `(a: 1)` with an empty name. Positional arguments before the named ones
+    /// have an empty key.
     Struct(&'s str, Vec<Entry<'s>>),
     /// `Name(1, 2)`, `Name`, `(1, 2)`, `()`.
     Tuple(&'s str, Vec<RawRon<'s>>),
@@ -114,8 +115,8 @@ impl<'s> RawRon<'s> {
         RawRon { text, span, ..self }
     }
 
-    /// Returns the span of bytes `start..end` of this value's text. If that range is out of bounds, returns the span of
-    /// the whole value.
+    /// Returns the span of bytes `start..end` of this value's text. If that range is out of bounds,
+    /// returns the span of the whole value.
     pub(crate) fn subspan(self, start: usize, end: usize) -> SourceSpan {
         if self.origin == Origin::Default || self.text.get(start..end).is_none() {
             return self.span;
@@ -127,8 +128,8 @@ impl<'s> RawRon<'s> {
     pub(crate) fn content_subspan(self, content: &str, start: usize, end: usize) -> SourceSpan {
         let quote = match self.origin {
             _ if self.text == content => Some(0),
-            // Skip the opening quote. If the string contains escapes, the offsets do not match the source, so the code
-            // below returns the span of the whole string.
+            // Skip the opening quote. If the string contains escapes, the offsets do not match the
+            // source, so the code below returns the span of the whole string.
             _ => self.text.find('"').map(|quote| quote + 1),
         };
         match quote {
@@ -147,7 +148,8 @@ impl<'s> RawRon<'s> {
         }
     }
 
-    /// Parses one level. The syntax has already been checked, so anything unrecognized is [`ShallowValue::Other`].
+    /// Parses one level. The syntax has already been checked, so anything unrecognized is
+    /// [`ShallowValue::Other`].
     pub(crate) fn parse_shallow(self) -> ShallowValue<'s> {
         if self.origin == Origin::Unquoted {
             return ShallowValue::Text(self.text.to_owned());
@@ -173,8 +175,9 @@ impl<'s> RawRon<'s> {
                 match name {
                     "true" => ShallowValue::Bool(true),
                     "false" => ShallowValue::Bool(false),
-                    // The `ron` crate parses `Some(..)` as an `Option`, which scenarios do not support. `None` needs
-                    // no special case, because scenarios treat it as an ordinary name.
+                    // The `ron` crate parses `Some(..)` as an `Option`, which scenarios do not
+                    // support. `None` needs no special case, because scenarios treat it as an
+                    // ordinary name.
                     "Some" => ShallowValue::Other,
                     _ if is_non_finite_float(name) => ShallowValue::Other,
                     _ if word.end == self.text.len() => ShallowValue::Tuple(name, Vec::new()),

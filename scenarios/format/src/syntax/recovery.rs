@@ -1,4 +1,5 @@
-//! Finds the errors that other errors hide, by applying the suggested fixes to a copy of the text and reading it again.
+//! Finds the errors that other errors hide, by applying the suggested fixes to a copy of the text
+//! and reading it again.
 
 use std::ops::Range;
 
@@ -8,8 +9,9 @@ use super::source_span::{SourceId, SourceSpan, Sources};
 /// Maximum number of times that a text is read again. Each syntax error takes one.
 const ROUNDS_MAX: usize = 12;
 
-/// Returns the errors of `file` that have a fix, and those that remain after these fixes. `diagnostics` are those of the original text,
-/// and `read` returns those of another. All locations refer to the original.
+/// Returns the errors of `file` that have a fix, and those that remain after these fixes.
+/// `diagnostics` are those of the original text, and `read` returns those of another. All locations
+/// refer to the original.
 pub(crate) fn complete(
     sources: &Sources,
     file: SourceId,
@@ -89,7 +91,8 @@ fn to_original(mut diagnostic: Diagnostic, file: SourceId, history: &[Edits]) ->
     diagnostic
 }
 
-/// Returns the offset before the sorted `edits` that corresponds to `offset`, or the replaced range if `offset` is inside a replacement.
+/// Returns the offset before the sorted `edits` that corresponds to `offset`, or the replaced range
+/// if `offset` is inside a replacement.
 fn before(mut offset: usize, edits: &Edits) -> Result<usize, Range<usize>> {
     for (range, replacement) in edits {
         if offset <= range.start {

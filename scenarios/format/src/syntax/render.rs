@@ -122,11 +122,12 @@ fn sanitize_message(text: &str) -> String {
     sanitize(text, TEXT_MAX)
 }
 
-/// A snippet and an optional correction for its `file:line:column` header. If the renderer will print the wrong column,
-/// the correction holds the wrong header and its replacement.
+/// A snippet and an optional correction for its `file:line:column` header. If the renderer will
+/// print the wrong column, the correction holds the wrong header and its replacement.
 type SnippetWithHeader<'a> = (Snippet<'a, Annotation<'a>>, Option<(String, String)>);
 
-/// Returns the snippets for a diagnostic's primary and secondary spans. Nearby spans share a snippet.
+/// Returns the snippets for a diagnostic's primary and secondary spans. Nearby spans share a
+/// snippet.
 fn snippets<'a>(sources: &'a Sources, diagnostic: &'a Diagnostic) -> Vec<SnippetWithHeader<'a>> {
     let line = |span: SourceSpan| sources.position(span).0;
     let first = (diagnostic.span, diagnostic.label.as_str(), AnnotationKind::Primary);
@@ -156,8 +157,8 @@ fn snippets<'a>(sources: &'a Sources, diagnostic: &'a Diagnostic) -> Vec<Snippet
             })
             .collect();
         let name = sanitize_message(sources.name(source));
-        // The renderer computes the column from the excerpt, so the column is wrong if the start of the line was
-        // truncated.
+        // The renderer computes the column from the excerpt, so the column is wrong if the start of
+        // the line was truncated.
         let (line, column) = sources.position(spans[0].0);
         let rendered_column = excerpt.column(excerpt.range(&spans[0].0.range()).start);
         let header = (rendered_column != column).then(|| {
@@ -200,7 +201,8 @@ fn patched_snippet<'a>(
 struct Excerpt {
     text: String,
     line: usize,
-    /// Maps the source offset of each character to its offset in the excerpt and its length in the source.
+    /// Maps the source offset of each character to its offset in the excerpt and its length in the
+    /// source.
     segments: BTreeMap<usize, (usize, usize)>,
 }
 
@@ -231,8 +233,8 @@ impl Excerpt {
         excerpt
     }
 
-    /// Adds the line that starts at byte `start` of the source. If the line is too long, keeps only the part around the
-    /// first of `ranges` on that line.
+    /// Adds the line that starts at byte `start` of the source. If the line is too long, keeps only
+    /// the part around the first of `ranges` on that line.
     fn push_line(&mut self, line: &str, start: usize, ranges: &[Range<usize>]) {
         let line = line.strip_suffix('\r').unwrap_or(line);
         let boundary = |position: usize| {

@@ -26,8 +26,8 @@ pub enum RonValue {
 /// The opening bracket, the closing bracket, and the children with their keys.
 type Parts<'r> = (String, &'static str, Vec<(String, &'r RonValue)>);
 
-/// Maximum width of a list in a brief line. If the line exceeds [`WIDTH`], [`RonValue::to_brief_line`] replaces wider
-/// lists with `[..]`.
+/// Maximum width of a list in a brief line. If the line exceeds [`WIDTH`],
+/// [`RonValue::to_brief_line`] replaces wider lists with `[..]`.
 const LIST_WIDTH: usize = 20;
 
 /// Maximum line width before wrapping.
@@ -92,8 +92,9 @@ impl RonValue {
         }
     }
 
-    /// Formats each item of a list on one line. Returns no lines if the value is not a list. File paths are replaced by
-    /// content hashes, because random draws are keyed by these lines, and moving a file must not change the run.
+    /// Formats each item of a list on one line. Returns no lines if the value is not a list. File
+    /// paths are replaced by content hashes, because random draws are keyed by these lines, and
+    /// moving a file must not change the run.
     pub(crate) fn item_lines(&self) -> Vec<String> {
         let line = |item: &RonValue| item.map_file_names(&FileReference::content_hash).to_line();
         match self {
@@ -110,7 +111,8 @@ impl RonValue {
         out
     }
 
-    /// Formats the value on one line, omitting default fields. If the line is too long, also elides long lists.
+    /// Formats the value on one line, omitting default fields. If the line is too long, also elides
+    /// long lists.
     pub(crate) fn to_brief_line(&self) -> String {
         let mut brief = self.without_defaults();
         if let RonValue::Struct(_, fields) = &mut brief {
@@ -198,7 +200,8 @@ impl RonValue {
         match self {
             RonValue::Default(value) => value.without_defaults(),
             RonValue::Struct(name, fields) => {
-                // A default path depends on the scenario's location, so a copy elsewhere must state it.
+                // A default path depends on the scenario's location, so a copy elsewhere must state
+                // it.
                 let is_path =
                     |value: &RonValue| matches!(value.without_defaults(), RonValue::File(_));
                 let explicit =
@@ -222,7 +225,8 @@ impl RonValue {
         }
     }
 
-    /// Returns whether the value is a default. An anonymous struct is a default if all its fields are.
+    /// Returns whether the value is a default. An anonymous struct is a default if all its fields
+    /// are.
     pub fn is_default(&self) -> bool {
         match self {
             RonValue::Default(_) => true,
@@ -233,9 +237,10 @@ impl RonValue {
         }
     }
 
-    /// Marks the value of an optional field as present. If the value is a struct whose fields all have their defaults,
-    /// its first field is made explicit, so that the struct is not omitted from the output. For example, `budget: ()`
-    /// enables a budget, whereas omitting `budget` does not.
+    /// Marks the value of an optional field as present. If the value is a struct whose fields all
+    /// have their defaults, its first field is made explicit, so that the struct is not omitted
+    /// from the output. For example, `budget: ()` enables a budget, whereas omitting `budget` does
+    /// not.
     pub(crate) fn mark_present(mut self) -> RonValue {
         if self.is_default()
             && let RonValue::Struct(_, fields) = &mut self

@@ -1,4 +1,5 @@
-//! Forms for scalars: numbers, strings, durations, sizes and options. A string in a numeric field is an expression.
+//! Forms for scalars: numbers, strings, durations, sizes and options. A string in a numeric field
+//! is an expression.
 
 use std::fmt::Debug;
 use std::ops::RangeInclusive;
@@ -103,7 +104,8 @@ pub fn probability() -> Leaf<Probability> {
     Leaf::new("probability", Probability::NEVER, to_unquoted_ron, |at, raw| {
         let text = match at.read_numeric(raw)? {
             Numeric::Literal(text) => normalize_decimal(&text),
-            // Convert through the shortest decimal form, so that a computed 0.1 equals the literal 0.1.
+            // Convert through the shortest decimal form, so that a computed 0.1 equals the literal
+            // 0.1.
             Numeric::Computed(number) => format_number(number),
         };
         match Probability::parse(&text) {
@@ -195,8 +197,8 @@ pub fn size() -> Leaf<u64> {
     })
 }
 
-/// Returns a form for one of `values`, selected by its `Debug` name. If the input is a quoted string, it names a
-/// parameter whose value selects the option.
+/// Returns a form for one of `values`, selected by its `Debug` name. If the input is a quoted
+/// string, it names a parameter whose value selects the option.
 pub fn one_of<T, const N: usize>(values: [T; N]) -> Leaf<T>
 where
     T: Copy + Debug + PartialEq + 'static,
@@ -204,8 +206,8 @@ where
     choice(values.map(|value| (format!("{value:?}"), value)), None)
 }
 
-/// Returns a form for one of `values`, selected by the name that it is paired with. If the input is a quoted string, it
-/// names a parameter whose value selects the option.
+/// Returns a form for one of `values`, selected by the name that it is paired with. If the input is
+/// a quoted string, it names a parameter whose value selects the option.
 pub fn one_of_named<T, const N: usize>(values: [(&str, T); N]) -> Leaf<T>
 where
     T: Copy + PartialEq + 'static,
@@ -259,7 +261,8 @@ pub(crate) fn choice<T: Copy + PartialEq + 'static>(
 }
 
 impl<'r> Fields<'r> {
-    /// Declares a list of strings and returns them unparsed, without recording them in the resolved scenario.
+    /// Declares a list of strings and returns them unparsed, without recording them in the resolved
+    /// scenario.
     pub(crate) fn raw_strings(
         &mut self,
         name: &'static str,
@@ -410,7 +413,8 @@ impl<'r> FieldContext<'_, 'r> {
         None
     }
 
-    /// Converts an amount to integer nanoseconds, bytes or bits per second, or reports that it is out of range.
+    /// Converts an amount to integer nanoseconds, bytes or bits per second, or reports that it is
+    /// out of range.
     pub(crate) fn amount_to_integer(self, raw: RawRon<'_>, amount: Amount) -> Option<u64> {
         let rounded = amount.to_u64();
         if rounded.is_none() {

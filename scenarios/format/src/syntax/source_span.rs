@@ -119,7 +119,8 @@ impl Sources {
         SourceSpan { source, start, end }
     }
 
-    /// Returns the 1-based line on which a span starts, or `None` if it is in a command-line option such as `--set`.
+    /// Returns the 1-based line on which a span starts, or `None` if it is in a command-line option
+    /// such as `--set`.
     #[must_use]
     pub fn line(&self, span: SourceSpan) -> Option<usize> {
         let name = self.name(span.source);

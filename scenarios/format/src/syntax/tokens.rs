@@ -1,7 +1,7 @@
 //! A minimal RON lexer that recognizes brackets, commas, comments and strings.
 //!
-//! The `ron` crate validates the syntax. This lexer measures nesting depth before parsing, matches brackets and finds
-//! where each value ends. Its results are accurate up to the first syntax error.
+//! The `ron` crate validates the syntax. This lexer measures nesting depth before parsing, matches
+//! brackets and finds where each value ends. Its results are accurate up to the first syntax error.
 
 use std::ops::Range;
 
@@ -39,8 +39,8 @@ impl<'s> Tokens<'s> {
         self.text.get(self.position..).unwrap_or("")
     }
 
-    /// Returns the length of the remaining input up to and including the first occurrence of `end`. If `end` does not
-    /// occur, returns the length of all remaining input.
+    /// Returns the length of the remaining input up to and including the first occurrence of `end`.
+    /// If `end` does not occur, returns the length of all remaining input.
     fn len_through(&self, end: &str) -> usize {
         let rest = self.rest();
         rest.find(end).map_or(rest.len(), |found| found + end.len())
@@ -75,8 +75,8 @@ impl<'s> Tokens<'s> {
         }
     }
 
-    /// Returns the length of the quoted literal at the current position, if any: `"..."`, `r#"..."#`, `b"..."` or
-    /// `'.'`.
+    /// Returns the length of the quoted literal at the current position, if any: `"..."`,
+    /// `r#"..."#`, `b"..."` or `'.'`.
     fn quoted_literal_len(&self) -> Option<usize> {
         let rest = self.rest();
         let bare = rest.strip_prefix('b').unwrap_or(rest);
@@ -129,8 +129,8 @@ impl Iterator for Tokens<'_> {
     }
 }
 
-/// Returns the length of the word at the start of `rest`, which is at least one character. A word ends at whitespace, a
-/// bracket, a comma, a colon, a quote or a comment.
+/// Returns the length of the word at the start of `rest`, which is at least one character. A word
+/// ends at whitespace, a bracket, a comma, a colon, a quote or a comment.
 fn word_len(rest: &str) -> usize {
     let bytes = rest.as_bytes();
     let mut end = 1;
@@ -152,7 +152,8 @@ fn is_ron_whitespace(c: char) -> bool {
     c.is_whitespace() || matches!(c, '\u{200e}' | '\u{200f}' | '\u{feff}')
 }
 
-/// Returns the range of `text` without leading and trailing whitespace and comments. The range may be empty.
+/// Returns the range of `text` without leading and trailing whitespace and comments. The range may
+/// be empty.
 pub(crate) fn trimmed_range(text: &str) -> Range<usize> {
     let mut tokens = Tokens::new(text).map(|(_, range)| range);
     match tokens.next() {

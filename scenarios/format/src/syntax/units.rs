@@ -34,8 +34,8 @@ impl fmt::Display for Offset {
     }
 }
 
-/// Returns the diagnostic for an invalid duration. `text` is the string at `span`. If that string names a parameter,
-/// `text` is the parameter's value instead.
+/// Returns the diagnostic for an invalid duration. `text` is the string at `span`. If that string
+/// names a parameter, `text` is the parameter's value instead.
 pub(crate) fn invalid_duration_diagnostic(
     span: SourceSpan,
     text: &str,
@@ -126,7 +126,8 @@ pub fn format_size(bytes: u64) -> String {
     format!("{}{unit}", bytes >> shift)
 }
 
-/// Formats an approximate size with the largest unit in which the number still has at least two digits: `15MiB`.
+/// Formats an approximate size with the largest unit in which the number still has at least two
+/// digits: `15MiB`.
 #[must_use]
 pub fn format_size_rounded(bytes: u64) -> String {
     let has_two_digits = |(_, shift): &(&str, u32)| bytes >> shift >= 10;

@@ -2,7 +2,8 @@
 
 pub use kernel::settings::Variation;
 
-/// A setting that `--vary-settings` may change: it declares a [`Variation`], and the scenario does not set it.
+/// A setting that `--vary-settings` may change: it declares a [`Variation`], and the scenario does
+/// not set it.
 #[derive(Clone, Debug)]
 pub struct FreeSetting {
     /// Path of the enclosing struct, such as `scenario.protocol.QuorumLog.raft`.

@@ -11,10 +11,11 @@ pub struct Vocabulary {
     pub(crate) example_template: &'static str,
     /// The options.
     pub(crate) words: &'static [Word],
-    /// Another vocabulary with further options. A field that uses this vocabulary may accept those options too.
+    /// Another vocabulary with further options. A field that uses this vocabulary may accept those
+    /// options too.
     pub(crate) parent: Option<&'static Vocabulary>,
-    /// The option that a bare string abbreviates. The string becomes the option's argument. Empty if there is no such
-    /// shorthand.
+    /// The option that a bare string abbreviates. The string becomes the option's argument. Empty
+    /// if there is no such shorthand.
     pub(crate) string_shorthand: &'static str,
     /// Whether the arguments of an option depend on the field that uses it.
     pub(crate) has_field_specific_arguments: bool,
@@ -38,8 +39,9 @@ impl Word {
         Word { name, description, example: name }
     }
 
-    /// Creates an option named after the identifier at the start of `example`. If there is no such identifier, all of
-    /// `example` is the name. `description` comes from a doc comment, so it has a leading space.
+    /// Creates an option named after the identifier at the start of `example`. If there is no such
+    /// identifier, all of `example` is the name. `description` comes from a doc comment, so it has
+    /// a leading space.
     pub(crate) const fn new(description: &'static str, example: &'static str) -> Word {
         let bytes = example.as_bytes();
         let mut end = 0;
@@ -54,8 +56,8 @@ impl Word {
 }
 
 impl Vocabulary {
-    /// Creates the vocabulary of a setting. `example_template` is a scenario fragment with dots in place of the option:
-    /// `protocol: Raft(bug: ..)`.
+    /// Creates the vocabulary of a setting. `example_template` is a scenario fragment with dots in
+    /// place of the option: `protocol: Raft(bug: ..)`.
     #[must_use]
     pub const fn new(example_template: &'static str, words: &'static [Word]) -> Vocabulary {
         Vocabulary { example_template, words, ..NOTHING }
@@ -95,11 +97,13 @@ pub(crate) const NOTHING: Vocabulary = Vocabulary {
 /// The documentation of a field, as shown by `stormglass explain`.
 #[derive(Clone, Debug)]
 pub struct FieldDoc {
-    /// The field's path: `scenario.network.loss`, or `scenario.network.latency.Uniform.min` for an option's argument.
+    /// The field's path: `scenario.network.loss`, or `scenario.network.latency.Uniform.min` for an
+    /// option's argument.
     pub path: String,
     /// The type of value accepted: `probability`.
     pub kind: String,
-    /// The default value. Empty for an optional field without a default, and `None` for a required field.
+    /// The default value. Empty for an optional field without a default, and `None` for a required
+    /// field.
     pub default: Option<String>,
     /// One-line description.
     pub doc: &'static str,
@@ -116,8 +120,8 @@ impl FieldDoc {
         self.vocabulary?.find(option)
     }
 
-    /// Returns the one-line description of `option`, or `None` if the field's vocabulary has no such option. The
-    /// description is empty if only the option's fields are documented.
+    /// Returns the one-line description of `option`, or `None` if the field's vocabulary has no
+    /// such option. The description is empty if only the option's fields are documented.
     #[must_use]
     pub fn option_description(&self, option: &str) -> Option<&'static str> {
         Some(self.find_option(option)?.0.description)
@@ -144,7 +148,8 @@ impl FieldDoc {
         Some(vocabulary.example_template.replace("..", word.example))
     }
 
-    /// Returns whether `other` accepts the same options, so that only one of the two needs to be documented.
+    /// Returns whether `other` accepts the same options, so that only one of the two needs to be
+    /// documented.
     #[must_use]
     pub fn has_same_options(&self, other: &FieldDoc) -> bool {
         match (self.vocabulary, other.vocabulary) {

@@ -115,7 +115,8 @@ fn suggests_fixes_for_other_spellings() {
     }
 }
 
-/// Syntax borrowed from Python, JSON or C gets a specific error and never an incorrect suggested fix.
+/// Syntax borrowed from Python, JSON or C gets a specific error and never an incorrect suggested
+/// fix.
 #[test]
 fn suggests_fixes_for_syntax_from_other_languages() {
     for (text, message) in [

@@ -1,4 +1,5 @@
-//! Tests that the examples in the field documentation are valid and use the option that they document.
+//! Tests that the examples in the field documentation are valid and use the option that they
+//! document.
 
 use super::*;
 use crate::delay::DISTRIBUTIONS;
@@ -37,7 +38,8 @@ fn every_kind_of_fault_has_an_example() {
     }
 }
 
-/// A search writes faults back into a scenario. Their random draws are keyed by their text, which must not change.
+/// A search writes faults back into a scenario. Their random draws are keyed by their text, which
+/// must not change.
 #[test]
 fn written_faults_parse_to_the_same_faults() {
     let with_faults = |faults: &str| {

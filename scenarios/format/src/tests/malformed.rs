@@ -1,5 +1,5 @@
-//! Tests that any input yields either a scenario or diagnostics with valid locations. The parser must never panic or
-//! produce huge messages.
+//! Tests that any input yields either a scenario or diagnostics with valid locations. The parser
+//! must never panic or produce huge messages.
 
 use proptest::prelude::*;
 

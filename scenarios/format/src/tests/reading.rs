@@ -235,7 +235,8 @@ fn workload_repeats_at_fixed_or_random_intervals() {
         count: None,
     };
     assert_eq!(period.schedule, repeated);
-    // Omitted optional fields must not appear in the text, because the text keys the entry's random draws.
+    // Omitted optional fields must not appear in the text, because the text keys the entry's random
+    // draws.
     let text = r#"(every: "5ms", until: "1s", node: 0, do: Multicast("x"))"#;
     assert_eq!(period.text, text);
     let random = schedule("every: Exponential(mean: \"lag\"), at: \"1s\", count: 1_000_000");

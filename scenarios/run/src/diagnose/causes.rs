@@ -1,8 +1,10 @@
-//! Establishes the causes of a failure by experiment: reruns the scenario with subsets of its faults.
+//! Establishes the causes of a failure by experiment: reruns the scenario with subsets of its
+//! faults.
 //!
-//! The search is delta debugging (Zeller and Hildebrandt 2002, section 3), first over the scenario's faults and then over
-//! their occurrences, such as single lost messages. The result is 1-minimal: the failure occurs with only these causes,
-//! and does not occur if any one of them is also removed.
+//! The search is delta debugging (Zeller and Hildebrandt 2002, section 3), first over the
+//! scenario's faults and then over their occurrences, such as single lost messages. The result is
+//! 1-minimal: the failure occurs with only these causes, and does not occur if any one of them is
+//! also removed.
 
 use format::{FaultKind, Scenario};
 use kernel::property::ViolationKind;
@@ -42,7 +44,8 @@ impl Target {
         Variation { faults: FaultSelection::Only(causes.to_vec()), ..self.variation(run) }
     }
 
-    /// Returns the variation of `run` that checks only this target. A panic may come from any checker.
+    /// Returns the variation of `run` that checks only this target. A panic may come from any
+    /// checker.
     pub(super) fn variation(self, run: &Run) -> Variation {
         let checks = self.result(run).map(|it| CheckSelection::only([it.subject.as_str()]));
         Variation { checks: checks.unwrap_or_default(), ..Variation::default() }
@@ -94,7 +97,8 @@ pub(super) fn find(trials: &mut Trials<'_>, run: &Run, target: Target) -> Causes
     if minimize(&mut list, &mut |it| search.fails_with(it)).is_none() {
         return Causes { list, minimality: Minimality::Unknown };
     }
-    // A metric aggregates many events, so it depends on the rate of a fault and not on single occurrences.
+    // A metric aggregates many events, so it depends on the rate of a fault and not on single
+    // occurrences.
     if list.is_empty() || target.result(run).is_some_and(|it| it.violation.is_none()) {
         return Causes { list, minimality: Minimality::Minimal };
     }
@@ -105,7 +109,8 @@ pub(super) fn find(trials: &mut Trials<'_>, run: &Run, target: Target) -> Causes
     }
 }
 
-/// The search for one target. Its methods return `None` when the budget of the current stage has ended.
+/// The search for one target. Its methods return `None` when the budget of the current stage has
+/// ended.
 struct CauseSearch<'a, 's> {
     trials: &'a mut Trials<'s>,
     original: &'a Run,

@@ -16,14 +16,16 @@ pub(super) use explain::explain;
 pub use trials::Trials;
 pub(super) use trials::trial;
 
-/// Explains each violation and the panic of a run. This may show that the scenario is nondeterministic.
+/// Explains each violation and the panic of a run. This may show that the scenario is
+/// nondeterministic.
 pub fn diagnose(scenario: &Scenario, run: &mut Run) {
     if run.divergence.is_none() && run.hosting_error().is_none() {
         explain(scenario, run, Policy::of(scenario).can_repeat);
     }
 }
 
-/// Repeats a run that was recorded with the options `recording`, and returns the first divergence, if any.
+/// Repeats a run that was recorded with the options `recording`, and returns the first divergence,
+/// if any.
 pub(super) fn find_divergence(
     scenario: &Scenario,
     recording: Option<RecordingOptions>,

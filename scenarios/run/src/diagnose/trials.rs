@@ -27,7 +27,8 @@ pub(super) struct Budget {
 }
 
 impl Budget {
-    /// Calls `run` with an event limit, and charges the run. Returns `None` if the budget ends before the run does.
+    /// Calls `run` with an event limit, and charges the run. Returns `None` if the budget ends
+    /// before the run does.
     pub(super) fn spend(
         &mut self,
         scenario: &Scenario,

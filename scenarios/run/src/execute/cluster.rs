@@ -74,8 +74,8 @@ pub fn may_duplicate(scenario: &Scenario) -> bool {
         LinkLayerSpec::FairLoss | LinkLayerSpec::Batching(_) => network_duplicates,
         // A connection does not survive a restart, and its messages are never sent on another one.
         LinkLayerSpec::Tcp(_) => false,
-        // These links retransmit. A receiver that restarts delivers messages again, because it has lost its state or
-        // replays its log.
+        // These links retransmit. A receiver that restarts delivers messages again, because it has
+        // lost its state or replays its log.
         LinkLayerSpec::Stubborn { .. }
         | LinkLayerSpec::Reliable(_)
         | LinkLayerSpec::Logged(_)
@@ -143,7 +143,8 @@ pub(crate) fn checks_and_metrics(scenario: &Scenario) -> MonitorConfig {
     }
 }
 
-/// Returns the assertions that need a property checker during the run, as (index, property name, deadline).
+/// Returns the assertions that need a property checker during the run, as (index, property name,
+/// deadline).
 pub fn property_assertions(
     scenario: &Scenario,
 ) -> impl Iterator<Item = (usize, &str, SimDuration)> {

@@ -1,6 +1,8 @@
-//! Continues a run after its stop time, with its load and faults, until the operations that started before that time end.
+//! Continues a run after its stop time, with its load and faults, until the operations that started
+//! before that time end.
 //!
-//! The outcome has already been taken, so the fingerprint, trace, counters and property verdicts are not affected.
+//! The outcome has already been taken, so the fingerprint, trace, counters and property verdicts
+//! are not affected.
 
 use engine::sim::{AnyEngine, SimOutcome};
 use format::Scenario;
@@ -11,13 +13,16 @@ use crate::metrics::{Tables, final_measurements, split_tables};
 
 /// The time after which the operations are first examined. It doubles each time.
 const FIRST_WAIT: SimDuration = SimDuration::from_millis(1);
-/// A system that is stuck can retry forever, so a run grows to at most this multiple of its events, or to `EVENTS_MIN`.
+/// A system that is stuck can retry forever, so a run grows to at most this multiple of its events,
+/// or to `EVENTS_MIN`.
 const EVENTS_FACTOR: u64 = 5;
 const EVENTS_MIN: u64 = 100_000;
 
-/// Returns the operations that started during a run. Those of the metrics in use are open only if a limit was reached.
+/// Returns the operations that started during a run. Those of the metrics in use are open only if a
+/// limit was reached.
 ///
-/// Returns them as `Err` if the protocol panics after the stop time. That panic is no part of the run, and only leaves them open.
+/// Returns them as `Err` if the protocol panics after the stop time. That panic is no part of the
+/// run, and only leaves them open.
 pub(super) fn finish_operations(
     engine: &mut AnyEngine<'_>,
     scenario: &Scenario,

@@ -155,7 +155,8 @@ impl LiveRun {
         if self.engine.is_quiescent() { None } else { next }
     }
 
-    /// Runs up to the first later instant without an event, and returns its time. An action has that instant to itself.
+    /// Runs up to the first later instant without an event, and returns its time. An action has
+    /// that instant to itself.
     pub fn reserve_instant(&mut self) -> Result<SimDuration, Interruption> {
         let next = self.now.after(SimDuration::from_nanos(1));
         match self.guarded(|engine| engine.run_to_free_instant(next))? {
@@ -170,7 +171,8 @@ impl LiveRun {
         }
     }
 
-    /// Schedules the only workload entry of `entry`, and returns its encoded request. Fails with the reason if the recording would differ, or if no node gets the request.
+    /// Schedules the only workload entry of `entry`, and returns its encoded request. Fails with
+    /// the reason if the recording would differ, or if no node gets the request.
     pub fn add_request(&mut self, entry: &Scenario) -> Result<Vec<u8>, &'static str> {
         let scope = entry.protocol.entry.payload_scope;
         let written = &entry.workload[0];
@@ -206,8 +208,8 @@ impl LiveRun {
         Ok(request)
     }
 
-    /// Schedules the last fault of `scenario`, which starts at `at`. Returns its indices, of which each target has one. Fails with the
-    /// reason if the fault would have no effect.
+    /// Schedules the last fault of `scenario`, which starts at `at`. Returns its indices, of which
+    /// each target has one. Fails with the reason if the fault would have no effect.
     pub fn add_fault(
         &mut self,
         scenario: &Scenario,
@@ -221,7 +223,8 @@ impl LiveRun {
             }
             _ => false,
         };
-        // In the recording, a `Leave` before a node's first `Join` would make the node an initial member.
+        // In the recording, a `Leave` before a node's first `Join` would make the node an initial
+        // member.
         if faults.iter().any(|it| matches!(it.action, Action::Leave(_)) && is_void(it)) {
             return Err("only a node that is up can leave");
         }

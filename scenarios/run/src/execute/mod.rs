@@ -1,4 +1,5 @@
-//! The first stage of a run: builds an engine and simulates a [`Variation`] of a scenario. No other module builds an engine.
+//! The first stage of a run: builds an engine and simulates a [`Variation`] of a scenario. No other
+//! module builds an engine.
 
 pub(super) mod cluster;
 mod continuation;
@@ -52,20 +53,22 @@ pub use weakening::Weakening;
 
 /// Maximum number of recorded events unless the scenario sets `trace: Full`.
 pub(super) const RECORDED_MAX: usize = 100_000;
-/// Maximum number of events kept in memory with `trace: Full`, or when a run is repeated to explain a failure.
+/// Maximum number of events kept in memory with `trace: Full`, or when a run is repeated to explain
+/// a failure.
 pub(super) const RECORDED_FULL_MAX: usize = 2_000_000;
 /// The options that record a full trace in memory.
 pub(super) const FULL_RECORDING: RecordingOptions =
     RecordingOptions { details: true, is_typed: false, limit: RECORDED_FULL_MAX };
-/// Counting communication steps may need a second run. That run is skipped if the first one sent more than this many
-/// messages.
+/// Counting communication steps may need a second run. That run is skipped if the first one sent
+/// more than this many messages.
 const STEPS_MESSAGES_MAX: u64 = 1_000_000;
 /// The stack size of a run's own thread, in bytes. It equals that of the main thread on Linux.
 const STACK_BYTES: usize = 8 << 20;
 /// The number of events whose observations are in memory at a time.
 const BATCH_EVENTS: u64 = 10_000;
 
-/// The measurements that an execution takes in addition to those of its assertions. None of them affects its events.
+/// The measurements that an execution takes in addition to those of its assertions. None of them
+/// affects its events.
 #[derive(Default)]
 pub(super) struct Probes<'s> {
     pub(super) trace: Option<RecordingTarget<'s>>,
@@ -78,13 +81,15 @@ pub(super) struct Probes<'s> {
     pub(super) inspector: Option<&'s mut dyn Inspector>,
     /// Receives the position of the running checker.
     pub(super) checker_activity: Option<Arc<AtomicUsize>>,
-    /// Shows the prints of third-party code, and lets it start a debugger. An [`Executor`] ignores it.
+    /// Shows the prints of third-party code, and lets it start a debugger. An [`Executor`] ignores
+    /// it.
     pub(super) terminal: Option<Arc<dyn Terminal>>,
 }
 
 /// A probe that examines the engine between steps.
 pub(super) trait Inspector: Send {
-    /// Receives the observations since the last call, and returns the number of the event after which the next call is due.
+    /// Receives the observations since the last call, and returns the number of the event after
+    /// which the next call is due.
     fn inspect(
         &mut self,
         engine: &mut AnyEngine<'_>,
@@ -119,7 +124,8 @@ impl Execution {
     ) -> Execution {
         let mut metrics =
             Metrics::from_outcome(&outcome, scenario.nodes, steps, scenario.port_metrics());
-        // A simulation shows whether there is background traffic, but not how much of it a real run has.
+        // A simulation shows whether there is background traffic, but not how much of it a real run
+        // has.
         metrics.background = metrics.background.or_else(|| {
             background_traffic(scenario, &Variation::default(), &mut metrics)
                 .filter(|it| it.sends == 0)
@@ -163,7 +169,8 @@ pub(super) fn drive<T: Send>(
     })
 }
 
-/// Passes the observations of an execution to `probe`. The engine advances only as far as `probe` reads.
+/// Passes the observations of an execution to `probe`. The engine advances only as far as `probe`
+/// reads.
 pub(super) fn observe<T: Send>(
     scenario: &Scenario,
     variation: &Variation,
@@ -221,7 +228,8 @@ impl Iterator for Observations {
     }
 }
 
-/// Builds an engine that runs one part of a scenario's cluster, including its faults, under a real-time driver.
+/// Builds an engine that runs one part of a scenario's cluster, including its faults, under a
+/// real-time driver.
 ///
 /// `history` receives every observation that the property checkers receive, for use with
 /// [`DistributedRun`](super::DistributedRun).
@@ -231,7 +239,8 @@ pub fn real_time_engine(
     instance: InstanceConfig,
     history: Option<SharedHistory>,
 ) -> Box<AnyEngine<'static>> {
-    // The keys of the link layer need not be secret, because the transport authenticates the sender of every message.
+    // The keys of the link layer need not be secret, because the transport authenticates the sender
+    // of every message.
     let mut engine = build_engine(scenario, &Variation::default(), |experiment| {
         experiment.instance = Some(instance);
         experiment.history = history;
@@ -252,8 +261,8 @@ pub enum Unexplored {
     Failed(String),
 }
 
-/// Simulates a scenario up to the event `from`, and explores it from there. The results are in the order of
-/// [`cluster::property_assertions`].
+/// Simulates a scenario up to the event `from`, and explores it from there. The results are in the
+/// order of [`cluster::property_assertions`].
 pub fn explore_engine(
     scenario: &Scenario,
     from: u64,
@@ -296,7 +305,8 @@ struct ReusableEngine {
     keys: Rc<RefCell<Keys>>,
 }
 
-/// The node roles that can depend on the seed or the faults. Resetting an engine does not update them.
+/// The node roles that can depend on the seed or the faults. Resetting an engine does not update
+/// them.
 #[derive(PartialEq)]
 struct Roles {
     byzantine: BTreeMap<NodeId, Vec<ByzantineBehavior>>,
@@ -360,8 +370,9 @@ fn build_engine<'s>(
     scenario.protocol.spec.build_engine(experiment)
 }
 
-/// Calls `work`, which builds and runs one engine. If the protocol has an interposer, the call happens on a new thread,
-/// so that the run does not inherit thread-local state such as that of `thread_rng`.
+/// Calls `work`, which builds and runs one engine. If the protocol has an interposer, the call
+/// happens on a new thread, so that the run does not inherit thread-local state such as that of
+/// `thread_rng`.
 fn isolated<T: Send>(scenario: &Scenario, work: impl FnOnce() -> T + Send) -> T {
     let work = || {
         let _names = scenario.names.enter();
@@ -372,7 +383,8 @@ fn isolated<T: Send>(scenario: &Scenario, work: impl FnOnce() -> T + Send) -> T 
     };
     #[expect(clippy::disallowed_types, reason = "makes the thread's hash maps deterministic")]
     let work = || {
-        // A thread's first hash map chooses the keys of all others, and it may be created outside a handler.
+        // A thread's first hash map chooses the keys of all others, and it may be created outside a
+        // handler.
         let inputs = SystemInputs { seed: scenario.seed, ..SystemInputs::default() };
         interposer.call(inputs, &mut || _ = std::hash::RandomState::new());
         work()
@@ -457,7 +469,8 @@ impl Simulation {
 
 /// Returns the messages that are sent without its workload, if a selected check needs it.
 ///
-/// A second execution finds heartbeats in any protocol, even if they have the same kind as other messages, as in Raft.
+/// A second execution finds heartbeats in any protocol, even if they have the same kind as other
+/// messages, as in Raft.
 fn background_traffic(
     scenario: &Scenario,
     variation: &Variation,
@@ -475,10 +488,12 @@ fn background_traffic(
     (!has_other_faults).then(|| Background::of(&idle.counters))
 }
 
-/// Returns the number of communication steps: the time of the last delivery if every message takes one time unit.
+/// Returns the number of communication steps: the time of the last delivery if every message takes
+/// one time unit.
 ///
-/// If all latencies are equal, the outcome provides the number. Otherwise it takes a second execution, which happens only if a
-/// selected check needs `steps` or `rounds` and `metrics` lacks the value.
+/// If all latencies are equal, the outcome provides the number. Otherwise it takes a second
+/// execution, which happens only if a selected check needs `steps` or `rounds` and `metrics` lacks
+/// the value.
 fn communication_steps(
     scenario: &Scenario,
     variation: &Variation,

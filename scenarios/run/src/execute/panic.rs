@@ -12,8 +12,8 @@ use kernel::protocol_spec::{ForeignPanic, HostingError};
 
 use crate::step::ExplanationStep;
 
-/// The location of the last panic outside a simulation. In real time, a node can have its own thread, whose panic is
-/// propagated without a location.
+/// The location of the last panic outside a simulation. In real time, a node can have its own
+/// thread, whose panic is propagated without a location.
 static LAST_PANIC_LOCATION: Mutex<Option<String>> = Mutex::new(None);
 
 thread_local! {
@@ -21,7 +21,8 @@ thread_local! {
     static PANIC_LOCATION: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 
-/// Records where this thread panicked, for [`ProtocolPanic::location`]. Call it from the panic hook.
+/// Records where this thread panicked, for [`ProtocolPanic::location`]. Call it from the panic
+/// hook.
 pub fn record_panic_location(panic: &PanicHookInfo<'_>) {
     let location = panic.location();
     let format = |at: &Location<'_>| format!("{}:{}", without_registry(at.file()), at.line());
@@ -33,7 +34,8 @@ pub fn record_panic_location(panic: &PanicHookInfo<'_>) {
     }
 }
 
-/// Removes the directory of Cargo's registry from the path of a dependency, which then starts with its name and version.
+/// Removes the directory of Cargo's registry from the path of a dependency, which then starts with
+/// its name and version.
 fn without_registry(path: &str) -> &str {
     let parts = ["/registry/src/", r"\registry\src\"].map(|marker| path.split_once(marker));
     let rest = parts.into_iter().flatten().next().map(|(_, rest)| rest);
@@ -41,7 +43,8 @@ fn without_registry(path: &str) -> &str {
     in_registry.map_or(path, |(_, path)| path)
 }
 
-/// Returns whether a panic on this thread would become the result of a run, so that a panic hook need not print it.
+/// Returns whether a panic on this thread would become the result of a run, so that a panic hook
+/// need not print it.
 #[must_use]
 pub fn is_simulating() -> bool {
     IS_SIMULATING.get()
@@ -110,8 +113,8 @@ pub(super) fn simulating<T>(work: impl FnOnce() -> T) -> T {
 
 /// Calls `work`, and catches a panic of the protocol.
 ///
-/// The panic occurs inside a handler, while the engine's own state is consistent. The engine can therefore still be queried
-/// about earlier events.
+/// The panic occurs inside a handler, while the engine's own state is consistent. The engine can
+/// therefore still be queried about earlier events.
 pub(crate) fn catch_panic<'s, T>(
     engine: &mut AnyEngine<'s>,
     work: impl FnOnce(&mut AnyEngine<'s>) -> T,
@@ -122,8 +125,8 @@ pub(crate) fn catch_panic<'s, T>(
 
 /// Reports an undeclared mark or metric as a panic, in debug builds only.
 ///
-/// Protocols must declare their marks, and observers must declare their metrics, because the scenario parser validates
-/// names against these lists.
+/// Protocols must declare their marks, and observers must declare their metrics, because the
+/// scenario parser validates names against these lists.
 pub(super) fn check_declarations(
     scenario: &Scenario,
     outcome: &SimOutcome,

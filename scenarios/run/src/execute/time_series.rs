@@ -1,9 +1,9 @@
 //! Metric snapshots taken during a run.
 //!
-//! Some snapshots are taken at times that assertions specify, as in `success_ratio after 20s`. Others are taken at a
-//! regular interval, for charts and for measuring recovery from faults. The length of a run is not known in advance, so
-//! the interval starts short and doubles whenever there are too many snapshots. This limits a run of any length to a
-//! few hundred snapshots.
+//! Some snapshots are taken at times that assertions specify, as in `success_ratio after 20s`.
+//! Others are taken at a regular interval, for charts and for measuring recovery from faults. The
+//! length of a run is not known in advance, so the interval starts short and doubles whenever there
+//! are too many snapshots. This limits a run of any length to a few hundred snapshots.
 
 use engine::sim::{AnyEngine, MetricsSnapshot};
 use format::{AssertionKind, Scenario, TimeWindow};
@@ -35,8 +35,8 @@ struct Sample {
 }
 
 impl MetricSampler {
-    /// Creates a sampler for the snapshots that the assertions require. If `periodic` is set, periodic snapshots are
-    /// taken even if no assertion requires them.
+    /// Creates a sampler for the snapshots that the assertions require. If `periodic` is set,
+    /// periodic snapshots are taken even if no assertion requires them.
     pub(super) fn new(scenario: &Scenario, periodic: bool) -> MetricSampler {
         let enabled = scenario.expect.iter().filter(|one| one.is_enabled());
         // Memory usage is measured only when a snapshot is taken.
@@ -62,7 +62,8 @@ impl MetricSampler {
         }
     }
 
-    /// Advances the engine, and takes the snapshots that are due, until the event `event`. Returns `false` if the run stops first.
+    /// Advances the engine, and takes the snapshots that are due, until the event `event`. Returns
+    /// `false` if the run stops first.
     pub(super) fn run_to(&mut self, engine: &mut AnyEngine<'_>, event: u64) -> bool {
         while let Some((at, is_required)) = self.next_snapshot_time() {
             let is_running = engine.run_to_either(event, at);
@@ -93,8 +94,8 @@ impl MetricSampler {
         Some((at, required == Some(at)))
     }
 
-    /// If there are too many snapshots, doubles the interval and drops the periodic snapshots whose time is not a
-    /// multiple of the new interval.
+    /// If there are too many snapshots, doubles the interval and drops the periodic snapshots whose
+    /// time is not a multiple of the new interval.
     fn downsample(&mut self) {
         let periodic_samples =
             self.snapshots.iter().filter(|snapshot| !snapshot.is_required).count();
@@ -172,7 +173,8 @@ impl TimeSeries {
         self.between(from, to).with_operations(&self.tables, starts)
     }
 
-    /// Returns the metrics of a time window. Ratios and latencies cover the operations that started in it. Any part of the window after the end of the run counts as empty.
+    /// Returns the metrics of a time window. Ratios and latencies cover the operations that started
+    /// in it. Any part of the window after the end of the run counts as empty.
     ///
     /// Returns `None` if no snapshot was taken at a boundary of the window, as in a real-time run.
     #[must_use]
@@ -209,10 +211,11 @@ impl TimeSeries {
         }
     }
 
-    /// Divides the time after `since` into consecutive windows, and returns the end time and the metrics of each
-    /// window.
+    /// Divides the time after `since` into consecutive windows, and returns the end time and the
+    /// metrics of each window.
     ///
-    /// An operation counts in the window in which it ended, so that an outage is visible. Every window except the last is at least `length` long.
+    /// An operation counts in the window in which it ended, so that an outage is visible. Every
+    /// window except the last is at least `length` long.
     pub fn windows(&self, since: SimTime, length: SimDuration) -> Vec<(SimTime, Metrics)> {
         let mut begin = since;
         let mut all = Vec::new();

@@ -53,13 +53,15 @@ pub enum NetworkVariation {
     UnlimitedBandwidth,
 }
 
-/// The assertions whose results are needed. A check such as linearizability can cost far more than the run.
+/// The assertions whose results are needed. A check such as linearizability can cost far more than
+/// the run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum CheckSelection {
     /// Everything that the scenario asserts or measures.
     #[default]
     All,
-    /// The assertions on these properties, marks and metrics. The results of the others are meaningless.
+    /// The assertions on these properties, marks and metrics. The results of the others are
+    /// meaningless.
     Only(BTreeSet<String>),
 }
 
@@ -93,7 +95,8 @@ impl Variation {
         }
     }
 
-    /// Returns the filter that selects the faults of single messages, if the variation needs one or `is_logged` is set.
+    /// Returns the filter that selects the faults of single messages, if the variation needs one or
+    /// `is_logged` is set.
     pub(super) fn message_filter(&self, is_logged: bool) -> Option<Arc<CauseFilter>> {
         let FaultSelection::Only(causes) = &self.faults else { return None };
         (is_logged || causes.iter().any(|it| matches!(it.occurrence, Occurrence::Message(..))))
@@ -147,8 +150,8 @@ pub enum Occurrence {
     All,
     /// One target or repetition of a fault, by its index in [`Setup::faults`].
     Injection(usize),
-    /// The first message that has one of two identities. Removing an unrelated loss can change the content of a
-    /// message or its time, but rarely both.
+    /// The first message that has one of two identities. Removing an unrelated loss can change the
+    /// content of a message or its time, but rarely both.
     Message([(MessageKey, u64); 2]),
 }
 
@@ -181,7 +184,8 @@ pub enum Minimality {
     Unknown,
 }
 
-/// Removes all faults other than `causes` from `setup`. A scripted schedule remains, and a [`CauseFilter`] selects single messages.
+/// Removes all faults other than `causes` from `setup`. A scripted schedule remains, and a
+/// [`CauseFilter`] selects single messages.
 fn keep_only(setup: &mut Setup, causes: &[Cause]) {
     let causes: BTreeSet<Cause> = causes.iter().copied().collect();
     let numbers: BTreeSet<u32> = causes.iter().map(|it| it.fault).collect();
@@ -216,7 +220,8 @@ fn keep_only(setup: &mut Setup, causes: &[Cause]) {
     }
 }
 
-/// Returns whether a fault is the second half of a cycle of churn, which must not be separated from the first half.
+/// Returns whether a fault is the second half of a cycle of churn, which must not be separated from
+/// the first half.
 pub(crate) fn is_rejoin(faults: &[Fault], index: usize) -> bool {
     matches!(&faults[..=index], [.., leave, join]
     if leave.number == join.number && matches!(

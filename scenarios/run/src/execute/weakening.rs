@@ -16,7 +16,8 @@ pub enum FaultClass {
     /// A node deviates from the protocol.
     #[display("a Byzantine node")]
     Byzantine,
-    /// A node omits messages on links that lose none. On other links, an omission is just another loss.
+    /// A node omits messages on links that lose none. On other links, an omission is just another
+    /// loss.
     #[display("an omission")]
     Omission,
     /// A disk loses or rejects writes.

@@ -88,8 +88,8 @@ pub(super) fn evaluate(
         .collect()
 }
 
-/// Checks that a metric returns to within its bound no later than `within` after the last fault ends, and that it stays
-/// there.
+/// Checks that a metric returns to within its bound no later than `within` after the last fault
+/// ends, and that it stays there.
 ///
 /// The metric is evaluated over consecutive windows, each one tenth as long as `within`.
 fn check_recovery(
@@ -115,8 +115,8 @@ fn check_recovery(
         let is_stalled =
             match backlog.and_then(|(pending, completed)| count(pending).zip(count(completed))) {
                 Some((pending, completed)) => pending > 0.0 && completed == 0.0,
-                // This port does not count pending operations, so treat its requests as pending until the metric has its first
-                // sample.
+                // This port does not count pending operations, so treat its requests as pending
+                // until the metric has its first sample.
                 None => value.is_none() && !has_sample && count("requests") > Some(0.0),
             };
         // The last window may be too short for anything to complete.
@@ -174,7 +174,8 @@ pub(crate) fn verdict(scenario: &Scenario, results: &[AssertionResult]) -> Verdi
         AssertionStatus::Held | AssertionStatus::Violated => Verdict::Fail,
         AssertionStatus::Pending | AssertionStatus::NotExercised => Verdict::Inconclusive,
     };
-    // The run is inconclusive unless every property in `expect_violation` was checked by an assertion.
+    // The run is inconclusive unless every property in `expect_violation` was checked by an
+    // assertion.
     let checked = |name: &String| {
         results.iter().any(|result| result.expects_violation && result.subject == *name)
     };
@@ -188,7 +189,8 @@ pub(crate) fn verdict(scenario: &Scenario, results: &[AssertionResult]) -> Verdi
 /// Returns whether a node forged the sender of a message on links that reject forgeries.
 fn has_blocked_forgery(scenario: &Scenario, outcome: &SimOutcome) -> bool {
     let is_forge = |behavior: &BehaviorSpec| matches!(behavior, BehaviorSpec::Forge { .. });
-    // Links that verify a MAC do not report to the engine. A fault that only forges has then forged if it has fired.
+    // Links that verify a MAC do not report to the engine. A fault that only forges has then forged
+    // if it has fired.
     let only_forges = |fault: &FaultSpec| {
         matches!(
             &fault.kind,
@@ -276,7 +278,8 @@ fn check_property(
     result
 }
 
-/// Checks `always confidentiality` or `sometimes confidentiality`, which have no checker in the engine.
+/// Checks `always confidentiality` or `sometimes confidentiality`, which have no checker in the
+/// engine.
 fn check_confidentiality(
     scenario: &Scenario,
     assertion: &Assertion,

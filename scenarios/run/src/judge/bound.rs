@@ -1,5 +1,5 @@
-//! Checks a bound on a metric. Each [`Doubt`] widens the measured value to an interval, and the bound is decided only if the
-//! whole interval is on one side of it.
+//! Checks a bound on a metric. Each [`Doubt`] widens the measured value to an interval, and the
+//! bound is decided only if the whole interval is on one side of it.
 
 use engine::sim::{SimOutcome, StopReason};
 use format::{Assertion, Comparison, MetricExpr, Scenario, Statistic, Threshold, TimeWindow};
@@ -38,7 +38,8 @@ impl Estimate {
 }
 
 impl Run {
-    /// Returns the lowest and the highest value that a metric of the whole run can have, or `None` if there is no doubt.
+    /// Returns the lowest and the highest value that a metric of the whole run can have, or `None`
+    /// if there is no doubt.
     pub fn metric_range(&self, scenario: &Scenario, expr: &MetricExpr) -> Option<[f64; 2]> {
         let truncation = Truncation::detect(scenario, self.stop_reason).map(|_| Doubt::Truncated);
         let ranges = Estimate::new(&self.metrics, expr, truncation).doubts.into_iter().flatten();
@@ -46,7 +47,8 @@ impl Run {
     }
 }
 
-/// Returns whether a comparison holds for the values in an interval, or `None` if that depends on the value.
+/// Returns whether a comparison holds for the values in an interval, or `None` if that depends on
+/// the value.
 pub fn decide(comparison: Comparison, [low, high]: [f64; 2], limit: f64) -> Option<bool> {
     let holds = comparison.holds(&low, &limit);
     (holds == comparison.holds(&high, &limit) && !(low < limit && limit < high)).then_some(holds)
@@ -94,7 +96,8 @@ impl Bound<'_> {
         result
     }
 
-    /// Compares the metric with the limit. If a doubt leaves the comparison undecided, the result names the first one.
+    /// Compares the metric with the limit. If a doubt leaves the comparison undecided, the result
+    /// names the first one.
     fn compare(&self, metrics: &Metrics, Estimate { value, doubts }: Estimate) -> AssertionResult {
         let mut result = empty_result(self.assertion, &self.expr.metric);
         let failed = metrics.totals(&self.expr.metric).map_or(0, |it| it.failed);
@@ -198,8 +201,8 @@ fn attribute_to_mark(
     }
 }
 
-/// Rounds `value` to three significant digits. Keeps more digits if rounding would change the result of comparing
-/// `value` with any of the `limits`.
+/// Rounds `value` to three significant digits. Keeps more digits if rounding would change the
+/// result of comparing `value` with any of the `limits`.
 fn round_for_comparison(value: f64, limits: &[f64]) -> f64 {
     let preserves_comparisons = |rounded: &f64| {
         limits.iter().all(|limit| rounded.partial_cmp(limit) == value.partial_cmp(limit))
@@ -210,7 +213,8 @@ fn round_for_comparison(value: f64, limits: &[f64]) -> f64 {
         .unwrap_or(value)
 }
 
-/// Formats a bound without the rounding errors of its expression, unless they decide its comparison with `value`.
+/// Formats a bound without the rounding errors of its expression, unless they decide its comparison
+/// with `value`.
 fn format_bound(bound: f64, value: f64) -> String {
     let rounded = format!("{bound:.12e}").parse::<f64>().ok();
     let is_equivalent =
@@ -218,8 +222,8 @@ fn format_bound(bound: f64, value: f64) -> String {
     rounded.filter(is_equivalent).unwrap_or(bound).to_string()
 }
 
-/// Formats a duration in nanoseconds with enough digits to compare it with `bound`: `1.82s`, or `9.001ms` if the
-/// bound is `9ms`.
+/// Formats a duration in nanoseconds with enough digits to compare it with `bound`: `1.82s`, or
+/// `9.001ms` if the bound is `9ms`.
 pub(super) fn format_duration(ns: f64, bound: SimDuration) -> String {
     let (unit, name) = [(1e9, "s"), (1e6, "ms"), (1e3, "us")]
         .into_iter()
@@ -237,7 +241,8 @@ pub(crate) fn nanos(time: SimDuration) -> f64 {
     time.as_nanos() as f64
 }
 
-/// Compares a value with its bound. Returns whether the comparison holds, and both operands as numbers and as strings.
+/// Compares a value with its bound. Returns whether the comparison holds, and both operands as
+/// numbers and as strings.
 pub(super) fn compare(
     value: MetricValue,
     comparison: Comparison,

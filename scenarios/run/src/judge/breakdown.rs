@@ -9,7 +9,8 @@ use registry::metrics::MetricValue;
 use crate::metrics::Metrics;
 use crate::step::ExplanationStep;
 
-/// Breaks down a count by message kind. If the metric has no counts per kind, breaks it down by pair of nodes.
+/// Breaks down a count by message kind. If the metric has no counts per kind, breaks it down by
+/// pair of nodes.
 pub(super) fn break_down_count(metrics: &Metrics, metric: &str) -> Option<ExplanationStep> {
     by_message_kind(metrics, metric).or_else(|| by_node_pair(metrics, metric))
 }
@@ -46,7 +47,8 @@ fn by_message_kind(metrics: &Metrics, metric: &str) -> Option<ExplanationStep> {
     (!parts.is_empty()).then(|| ExplanationStep::note(parts.join(", ")))
 }
 
-/// Breaks down a count by acting node and target node, highest total first: `by node 2: 3 for node 0, 1 for node 1`.
+/// Breaks down a count by acting node and target node, highest total first:
+/// `by node 2: 3 for node 0, 1 for node 1`.
 fn by_node_pair(metrics: &Metrics, metric: &str) -> Option<ExplanationStep> {
     let (_, pairs) = metrics.pair_counts().find(|(name, _)| *name == metric)?;
     let mut by_actor: BTreeMap<NodeId, Vec<(NodeId, u64)>> = BTreeMap::new();

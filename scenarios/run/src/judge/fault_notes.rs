@@ -1,4 +1,5 @@
-//! Warnings about the faults of a run: faults that never fired, and faults outside the protocol's fault model.
+//! Warnings about the faults of a run: faults that never fired, and faults outside the protocol's
+//! fault model.
 
 use engine::sim::SimOutcome;
 use format::{BehaviorSpec, DiskAfterCrash, FaultKind, FaultSpec, Scenario, TriggerSpec};
@@ -8,7 +9,8 @@ use kernel::time::format_instant;
 use crate::plan::{self, FaultReport};
 use crate::policy::Policy;
 
-/// Returns the reports of a run's faults with the descriptions and notes that [`judge`](super::judge) omits.
+/// Returns the reports of a run's faults with the descriptions and notes that
+/// [`judge`](super::judge) omits.
 pub(crate) fn describe_faults(scenario: &Scenario, outcome: &SimOutcome) -> Vec<FaultReport> {
     let mut reports = plan::fault_reports(scenario, &outcome.faults);
     for report in &mut reports {
@@ -18,7 +20,8 @@ pub(crate) fn describe_faults(scenario: &Scenario, outcome: &SimOutcome) -> Vec<
     reports
 }
 
-/// Adds the notes to the reports of a run's faults. The reports of `scenario.faults` are the last ones.
+/// Adds the notes to the reports of a run's faults. The reports of `scenario.faults` are the last
+/// ones.
 fn annotate(scenario: &Scenario, outcome: &SimOutcome, reports: &mut [FaultReport]) {
     let (network, listed) =
         reports.split_at_mut(reports.len().saturating_sub(scenario.faults.len()));

@@ -25,10 +25,12 @@ pub(super) use bound::nanos;
 pub(super) use fault_notes::describe_faults;
 pub use result::{AssertionResult, AssertionStatus, Doubt, Verdict};
 
-/// A warning that more nodes were faulty than the protocol tolerates, so that its guarantees do not apply to the run.
+/// A warning that more nodes were faulty than the protocol tolerates, so that its guarantees do not
+/// apply to the run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TooManyFaulty {
-    /// The number of nodes that crashed permanently, were Byzantine, omitted messages or had not recovered yet.
+    /// The number of nodes that crashed permanently, were Byzantine, omitted messages or had not
+    /// recovered yet.
     pub faulty: u32,
     /// The number of faulty nodes that the protocol tolerates, and the reason for that bound.
     pub tolerance: FaultTolerance,
@@ -45,11 +47,14 @@ pub struct Run {
     pub stop_reason: StopReason,
     /// The network faults, followed by the scenario's faults in order.
     pub faults: Vec<FaultReport>,
-    /// Set if more nodes were faulty than the protocol tolerates, unless the scenario expects a violation.
+    /// Set if more nodes were faulty than the protocol tolerates, unless the scenario expects a
+    /// violation.
     pub too_many_faulty: Option<TooManyFaulty>,
-    /// The nodes that count toward the protocol's fault tolerance. Empty if the protocol declares none.
+    /// The nodes that count toward the protocol's fault tolerance. Empty if the protocol declares
+    /// none.
     pub faulty_nodes: BTreeSet<NodeId>,
-    /// The numbers of the crashes that exceeded the fault tolerance while another node was faulty or still recovering.
+    /// The numbers of the crashes that exceeded the fault tolerance while another node was faulty
+    /// or still recovering.
     pub excess_crashes: Vec<u32>,
     /// The metrics of the whole run.
     pub metrics: Metrics,
@@ -78,8 +83,8 @@ pub struct Run {
 /// The point at which two runs with the same scenario and seed diverge.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RunDivergence {
-    /// The first differing event of each run, as a trace line. `None` if that run had already ended or the event was
-    /// not recorded.
+    /// The first differing event of each run, as a trace line. `None` if that run had already ended
+    /// or the event was not recorded.
     pub lines: [Option<String>; 2],
     /// The fingerprints of the two runs.
     pub fingerprints: [u64; 2],
@@ -134,8 +139,9 @@ pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
     }
 }
 
-/// Returns the largest number of nodes that were faulty at the same time, including those that had not recovered yet. Also
-/// returns the crashes without which that number would have stayed within the tolerance.
+/// Returns the largest number of nodes that were faulty at the same time, including those that had
+/// not recovered yet. Also returns the crashes without which that number would have stayed within
+/// the tolerance.
 fn count_outages(
     tolerance: FaultTolerance,
     outcome: &SimOutcome,
@@ -160,7 +166,8 @@ fn count_outages(
     (most, excess)
 }
 
-/// Checks whether more nodes were faulty than the protocol tolerates. Scenarios that expect a violation are exempt.
+/// Checks whether more nodes were faulty than the protocol tolerates. Scenarios that expect a
+/// violation are exempt.
 fn too_many_faulty(
     scenario: &Scenario,
     tolerance: FaultTolerance,

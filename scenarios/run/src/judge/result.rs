@@ -49,7 +49,8 @@ pub enum AssertionStatus {
     Violated,
     /// The run ended before the assertion could be decided.
     Pending,
-    /// The run contained nothing that the assertion checks, or never reached the goal of a `sometimes` assertion.
+    /// The run contained nothing that the assertion checks, or never reached the goal of a
+    /// `sometimes` assertion.
     NotExercised,
 }
 
@@ -117,40 +118,41 @@ pub struct AssertionResult {
     pub status: AssertionStatus,
     /// Whether the scenario lists the property in `expect_violation`.
     pub expects_violation: bool,
-    /// Whether the run can pass even if this assertion is not exercised. This applies to `sometimes` assertions in a
-    /// run that expects a violation.
+    /// Whether the run can pass even if this assertion is not exercised. This applies to
+    /// `sometimes` assertions in a run that expects a violation.
     pub waived: bool,
     /// A short description of the result, for the report.
     pub detail: String,
     /// The violation, if the assertion checks a property that was violated.
     pub violation: Option<Violation>,
-    /// The event at which the checker reported the violation. `None` if the violation was only detected at the end of
-    /// the run.
+    /// The event at which the checker reported the violation. `None` if the violation was only
+    /// detected at the end of the run.
     pub detected_at: Option<Moment>,
-    /// The start and end of the slowest sample, if a duration exceeded its bound. For `virtual_time`, this is the whole
-    /// run.
+    /// The start and end of the slowest sample, if a duration exceeded its bound. For
+    /// `virtual_time`, this is the whole run.
     pub slowest: Option<(SimTime, Moment)>,
     /// Whether the slowest sample ended after the run, so that no event of the run shows it.
     pub outlasts_run: bool,
-    /// Set if a gauge exceeded its bound. Holds the time at which the gauge last rose above zero, and the moment of its
-    /// peak.
+    /// Set if a gauge exceeded its bound. Holds the time at which the gauge last rose above zero,
+    /// and the moment of its peak.
     pub peak: Option<(SimTime, Moment)>,
     /// The reason why the assertion is undecided, unless a checker gave it.
     pub doubt: Option<Doubt>,
     /// The faults that the violation needs, if they were established.
     pub causes: Option<Causes>,
-    /// The explanation of the violation: its causes, the steps that led to it, and the runs without each cause.
+    /// The explanation of the violation: its causes, the steps that led to it, and the runs without
+    /// each cause.
     pub explanation: Vec<ExplanationStep>,
     /// The location of the assertion in the scenario file.
     pub span: SourceSpan,
 }
 
 impl AssertionResult {
-    /// Returns the event that made the violation irreversible. Returns `None` if there is no violation, or if the
-    /// violation is a missed deadline.
+    /// Returns the event that made the violation irreversible. Returns `None` if there is no
+    /// violation, or if the violation is a missed deadline.
     ///
-    /// A safety checker may detect the violation after this event. The linearizability checker, for example, detects it
-    /// only at the end of the run.
+    /// A safety checker may detect the violation after this event. The linearizability checker, for
+    /// example, detects it only at the end of the run.
     #[must_use]
     pub fn violating_event(&self) -> Option<Moment> {
         let safety_violation =
@@ -203,10 +205,11 @@ pub(super) fn empty_result(assertion: &Assertion, subject: &str) -> AssertionRes
 /// The reason why a run ended while its results could still change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Truncation {
-    /// The run reached the scenario's stop time before it became idle, so counts could still grow. Anything that had
-    /// not happened by then is treated as never happening.
+    /// The run reached the scenario's stop time before it became idle, so counts could still grow.
+    /// Anything that had not happened by then is treated as never happening.
     StopTime,
-    /// The run hit an event or memory limit at an arbitrary point. Only results that can no longer change are decided.
+    /// The run hit an event or memory limit at an arbitrary point. Only results that can no longer
+    /// change are decided.
     ResourceLimit,
 }
 

@@ -1,4 +1,5 @@
-//! Translates the faults of a scenario into simulator faults, resolving node sets and sampling random parameters.
+//! Translates the faults of a scenario into simulator faults, resolving node sets and sampling
+//! random parameters.
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -22,8 +23,8 @@ use super::to_u32;
 pub(crate) struct PlannedFaults {
     /// The faults that the engine injects.
     pub(crate) list: Vec<sim::Fault>,
-    /// The behaviors of each node that becomes Byzantine. `Action::Byzantine` enables a behavior by its index in the
-    /// node's list.
+    /// The behaviors of each node that becomes Byzantine. `Action::Byzantine` enables a behavior by
+    /// its index in the node's list.
     pub(crate) behaviors: BTreeMap<NodeId, Vec<byzantine::ByzantineBehavior>>,
 }
 
@@ -36,7 +37,8 @@ pub(crate) fn plan_faults(scenario: &Scenario) -> PlannedFaults {
     all
 }
 
-/// Returns the kind of the fault at `index`, with each random node set replaced by the nodes that the seed selects.
+/// Returns the kind of the fault at `index`, with each random node set replaced by the nodes that
+/// the seed selects.
 pub fn with_sampled_nodes(scenario: &Scenario, index: usize) -> FaultKind {
     FaultPlanner::new(scenario, index).with_sampled_nodes()
 }
@@ -317,8 +319,8 @@ impl<'a> FaultPlanner<'a> {
         let horizon = self.scenario.horizon();
         let starts = std::iter::successors(Some(first), |at| Some(at.saturating_add(every)));
         for at in starts.take_while(|at| *at <= horizon && *at < last.unwrap_or(SimDuration::MAX)) {
-            // A fault that repeats until the end of the run is `Recurring`, which does not extend liveness deadlines.
-            // If every repetition extended them, no deadline would ever expire.
+            // A fault that repeats until the end of the run is `Recurring`, which does not extend
+            // liveness deadlines. If every repetition extended them, no deadline would ever expire.
             let series_end = if ends_in_time { last } else { None };
             let duration = match (end, series_end) {
                 (FaultDuration::For(length), Some(last)) => FaultDuration::For(
@@ -336,8 +338,8 @@ impl<'a> FaultPlanner<'a> {
         }
     }
 
-    /// Adds the events in which one node leaves and rejoins under churn. Each node's draws are independent of the other
-    /// nodes.
+    /// Adds the events in which one node leaves and rejoins under churn. Each node's draws are
+    /// independent of the other nodes.
     fn add_churn(&self, node: NodeId, list: &mut Vec<sim::Fault>) {
         let from = self.fault.earliest_start();
         let until = self.fault.fixed_end();
@@ -349,7 +351,8 @@ impl<'a> FaultPlanner<'a> {
         let stop = self.scenario.stop.at;
         let end = until.unwrap_or(SimDuration::MAX).min(self.scenario.horizon());
         let draws = |cycle: u64| self.draws(Purpose::Fault, u64::from(node.0) | cycle << 32);
-        // Enforce a minimum of 1 ns. Otherwise a distribution that always yields zero would loop forever.
+        // Enforce a minimum of 1 ns. Otherwise a distribution that always yields zero would loop
+        // forever.
         let nonzero = |length: SimDuration| length.max(SimDuration::from_nanos(1));
         let mut at = from.saturating_add(nonzero(session_length.sample(draws(0), 0)));
         for cycle in 0_u64.. {
@@ -361,8 +364,8 @@ impl<'a> FaultPlanner<'a> {
             let rejoin_at = at.saturating_add(length);
             let next =
                 rejoin_at.saturating_add(nonzero(session_length.sample(draws(cycle + 1), 0)));
-            // Churn that lasts until the end of the run is `Recurring`, which does not extend liveness deadlines. If
-            // every cycle extended them, no deadline would ever expire.
+            // Churn that lasts until the end of the run is `Recurring`, which does not extend
+            // liveness deadlines. If every cycle extended them, no deadline would ever expire.
             let duration = match until.is_some_and(|until| until <= stop) {
                 true => FaultDuration::For(length),
                 false => FaultDuration::Recurring(length),
@@ -422,8 +425,8 @@ impl<'a> FaultPlanner<'a> {
 
     /// Returns the action for one Byzantine behavior.
     ///
-    /// The engine implements delays and forged senders. All other behaviors run inside the node, and are appended to
-    /// `node_behaviors`.
+    /// The engine implements delays and forged senders. All other behaviors run inside the node,
+    /// and are appended to `node_behaviors`.
     fn byzantine_action(
         &self,
         node: NodeId,
@@ -617,8 +620,8 @@ pub(super) fn describe(fault: &FaultSpec) -> String {
     text
 }
 
-/// Names the nodes that a fault selected at random: ` (selected n1, n4)`. Returns an empty string if the fault has no
-/// random node set.
+/// Names the nodes that a fault selected at random: ` (selected n1, n4)`. Returns an empty string
+/// if the fault has no random node set.
 pub(super) fn describe_selection(scenario: &Scenario, index: usize) -> String {
     const NAMED_MAX: usize = 8;
     let planner = FaultPlanner::new(scenario, index);

@@ -1,8 +1,9 @@
 //! Keys for the random draws of workload entries, faults and link overrides.
 //!
-//! A key contains only the fields that identify an entry, and none that takes effect after the entry
-//! starts. Editing an entry therefore changes no earlier event, and removing it changes the draws of no other entry, unless
-//! they are *twins*: entries with the same identity, which are numbered in list order.
+//! A key contains only the fields that identify an entry, and none that takes effect after the
+//! entry starts. Editing an entry therefore changes no earlier event, and removing it changes the
+//! draws of no other entry, unless they are *twins*: entries with the same identity, which are
+//! numbered in list order.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,10 +16,12 @@ use kernel::id::NodeId;
 use kernel::time::SimDuration;
 use serde::Serialize;
 
-/// The identity of an entry. Its encoding is part of the model, so a change requires a new `MODEL_VERSION`.
+/// The identity of an entry. Its encoding is part of the model, so a change requires a new
+/// `MODEL_VERSION`.
 ///
-/// A node set is represented by its lowest member, which depends neither on its spelling nor on the size of the cluster. A set
-/// whose members are unknown before the run is `None`. The `event` that triggers a fault is a hash.
+/// A node set is represented by its lowest member, which depends neither on its spelling nor on the
+/// size of the cluster. A set whose members are unknown before the run is `None`. The `event` that
+/// triggers a fault is a hash.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 enum DrawIdentity {
     Job { operation: &'static str, start: SimDuration, node: Option<u32> },
@@ -112,7 +115,8 @@ pub(super) fn link_stream(scenario: &Scenario, index: usize) -> Stream {
     Stream::of_last(links)
 }
 
-/// Returns the senders and the receivers of a link override. If it applies in both directions, a random set comes first.
+/// Returns the senders and the receivers of a link override. If it applies in both directions, a
+/// random set comes first.
 pub(super) fn link_ends<'a>(scenario: &Scenario, link: &'a ChannelOverride) -> [&'a NodeSet; 2] {
     let mut ends = [&link.from, &link.to];
     if link.is_bidirectional {

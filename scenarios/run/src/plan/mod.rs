@@ -55,13 +55,14 @@ pub struct FaultReport {
     pub span: Option<SourceSpan>,
     /// The reason why the fault never fired, if it [is vacuous](FaultReport::is_vacuous).
     pub why_never_fired: Option<String>,
-    /// The reason why the protocol may not tolerate the fault, if the fault fired and is outside the protocol's fault
-    /// model. Not set if the scenario expects a violation.
+    /// The reason why the protocol may not tolerate the fault, if the fault fired and is outside
+    /// the protocol's fault model. Not set if the scenario expects a violation.
     pub outside_model: Option<&'static str>,
 }
 
 impl FaultReport {
-    /// Returns whether the fault was expected to fire but never did, so that the run does not test it.
+    /// Returns whether the fault was expected to fire but never did, so that the run does not test
+    /// it.
     #[must_use]
     pub const fn is_vacuous(&self) -> bool {
         self.fired == 0 && !self.fired_after_stop && !self.is_optional
@@ -134,8 +135,8 @@ fn scheduled_job(scenario: &Scenario, job: &WorkloadEntry, key: u64) -> Schedule
             (*from, Some(repeat))
         }
     };
-    // Every request of a repeated job uses the same operation. Request numbers are added later, when the requests are
-    // issued.
+    // Every request of a repeated job uses the same operation. Request numbers are added later,
+    // when the requests are issued.
     let nth_request = |operation: &usize, _| *operation;
     ScheduledJob {
         numbered: job.is_numbered,
@@ -145,7 +146,8 @@ fn scheduled_job(scenario: &Scenario, job: &WorkloadEntry, key: u64) -> Schedule
     }
 }
 
-/// Returns the interarrival times at each of a job's `nodes`. The job's key selects the random stream.
+/// Returns the interarrival times at each of a job's `nodes`. The job's key selects the random
+/// stream.
 fn interarrival_times(every: &RequestInterval, key: u64, nodes: usize) -> sim::Interarrival {
     let distribution = match every {
         RequestInterval::Period(period) => return sim::Interarrival::Period(*period),
@@ -171,7 +173,8 @@ fn interarrival_times(every: &RequestInterval, key: u64, nodes: usize) -> sim::I
     }
 }
 
-/// Returns a report for each fault, indexed by fault number. The entry is `None` for a network fault that cannot fire.
+/// Returns a report for each fault, indexed by fault number. The entry is `None` for a network
+/// fault that cannot fire.
 fn all_faults(scenario: &Scenario) -> impl Iterator<Item = Option<FaultReport>> {
     let scenario_faults = scenario.faults.iter().map(|fault| {
         Some(FaultReport {
@@ -195,7 +198,8 @@ fn all_faults(scenario: &Scenario) -> impl Iterator<Item = Option<FaultReport>> 
     all.zip(0..).map(|(fault, number)| Some(FaultReport { number, ..fault? }))
 }
 
-/// Returns the description of a fault, with the names of its nodes. Those of `scenario.faults` are costly, so reports start without them.
+/// Returns the description of a fault, with the names of its nodes. Those of `scenario.faults` are
+/// costly, so reports start without them.
 pub(super) fn describe_fault(scenario: &Scenario, report: &FaultReport) -> String {
     let index = report.number as usize;
     let _names = scenario.names.enter();
@@ -206,7 +210,8 @@ pub(super) fn describe_fault(scenario: &Scenario, report: &FaultReport) -> Strin
     listed.unwrap_or_else(|| report.description.clone())
 }
 
-/// Returns the name of each fault in a trace, indexed by fault number: `faults[0]: crash after 2 sends`.
+/// Returns the name of each fault in a trace, indexed by fault number:
+/// `faults[0]: crash after 2 sends`.
 #[must_use]
 pub fn fault_names(scenario: &Scenario) -> Vec<FaultName> {
     let name_of = |fault: Option<FaultReport>| match fault {
@@ -216,7 +221,8 @@ pub fn fault_names(scenario: &Scenario) -> Vec<FaultName> {
     all_faults(scenario).map(name_of).collect()
 }
 
-/// Returns the names of [`fault_names`] with each fault's kind in place of its index, which other faults can change.
+/// Returns the names of [`fault_names`] with each fault's kind in place of its index, which other
+/// faults can change.
 pub(crate) fn stable_fault_names(scenario: &Scenario) -> Vec<FaultName> {
     let mut names = fault_names(scenario);
     for (name, fault) in names.iter_mut().zip(&scenario.faults) {
@@ -241,7 +247,8 @@ pub(super) fn fault_reports(scenario: &Scenario, counts: &[sim::FaultCount]) -> 
     all
 }
 
-/// Returns the nodes that were faulty in a run: permanently crashed, Byzantine, or omitting messages.
+/// Returns the nodes that were faulty in a run: permanently crashed, Byzantine, or omitting
+/// messages.
 ///
 /// A fault that targets several nodes makes all of them faulty once it has fired on any of them.
 pub(super) fn faulty_nodes(scenario: &Scenario, outcome: &SimOutcome) -> BTreeSet<NodeId> {

@@ -1,4 +1,5 @@
-//! Translates the network of a scenario into the simulator's network model, and numbers the network faults.
+//! Translates the network of a scenario into the simulator's network model, and numbers the network
+//! faults.
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -157,7 +158,8 @@ fn distances(scenario: &Scenario) -> Distances {
     }
 }
 
-/// Returns the channel model of one entry of `network.between`, applied on top of the default model.
+/// Returns the channel model of one entry of `network.between`, applied on top of the default
+/// model.
 fn channel(scenario: &Scenario, index: usize) -> ChannelSpec {
     scenario.network.overrides[index].changes.apply_to(&scenario.network.default_channel)
 }
@@ -192,7 +194,8 @@ fn channel_model(
     }
 }
 
-/// Returns whether all messages have the same latency. If so, counting communication steps needs no second run.
+/// Returns whether all messages have the same latency. If so, counting communication steps needs no
+/// second run.
 pub(crate) fn has_uniform_latency(scenario: &Scenario) -> bool {
     let network = &scenario.network;
     let channels = (0..network.overrides.len()).map(|index| channel(scenario, index));
@@ -219,7 +222,8 @@ fn channel_fault_count(scenario: &Scenario) -> u32 {
     4 * to_u32(1 + scenario.network.overrides.len())
 }
 
-/// Returns a report for each network fault, ordered by fault number. The entry is `None` for a fault that cannot fire.
+/// Returns a report for each network fault, ordered by fault number. The entry is `None` for a
+/// fault that cannot fire.
 pub(super) fn fault_reports(scenario: &Scenario) -> Vec<Option<FaultReport>> {
     let network = &scenario.network;
     let mut all = channel_faults("network", &network.default_channel, |field| match field {
@@ -251,8 +255,8 @@ pub(super) fn fault_reports(scenario: &Scenario) -> Vec<Option<FaultReport>> {
         let id = format!("network.between[{index}]");
         let mut entry_faults =
             channel_faults(&id, &channel(scenario, index), |_| Some(between.span));
-        // If this `network.between` entry only inherits a fault from the default model, the fault does not have to
-        // fire on the entry's channels.
+        // If this `network.between` entry only inherits a fault from the default model, the fault
+        // does not have to fire on the entry's channels.
         let overrides = &between.changes;
         let is_overridden = [
             overrides.loss.is_some(),

@@ -11,8 +11,8 @@ use super::faults::plan_faults;
 pub struct PartitionLayout {
     /// The fault number that identifies the partition in a trace.
     pub fault: u32,
-    /// The group of each node, or `None` for a node that can reach all others. Empty if the partition has no disjoint
-    /// groups, as in a majority ring.
+    /// The group of each node, or `None` for a node that can reach all others. Empty if the
+    /// partition has no disjoint groups, as in a majority ring.
     pub groups: Vec<Option<u32>>,
     /// Whether only messages from group 0 to group 1 are blocked.
     pub one_way: bool,

@@ -1,7 +1,8 @@
-//! Makes the payloads of different workload entries unique. With equal payloads, a duplicate would hide a loss.
+//! Makes the payloads of different workload entries unique. With equal payloads, a duplicate would
+//! hide a loss.
 //!
-//! An entry that would repeat a payload gets a suffix: `x #2`. Entries are taken in the order of their starts, so that an
-//! edit changes no earlier request.
+//! An entry that would repeat a payload gets a suffix: `x #2`. Entries are taken in the order of
+//! their starts, so that an edit changes no earlier request.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -31,7 +32,8 @@ pub(crate) struct Payloads {
     last_suffixes: BTreeMap<String, u64>,
 }
 
-/// Sets the payload of each job that needs a suffix. The jobs are in the order of the scenario's workload.
+/// Sets the payload of each job that needs a suffix. The jobs are in the order of the scenario's
+/// workload.
 pub(super) fn make_unique(scenario: &Scenario, jobs: &mut [ScheduledJob]) {
     let mut entries = Vec::from_iter(scenario.workload.iter().zip(jobs));
     entries.sort_by_key(|(_, it)| it.job.at);
@@ -78,7 +80,8 @@ impl Payloads {
     }
 }
 
-/// Returns the claims of an entry with this first payload, each with the claim of another entry that contradicts it.
+/// Returns the claims of an entry with this first payload, each with the claim of another entry
+/// that contradicts it.
 fn claims_of(first: &str, is_series: bool) -> impl Iterator<Item = (Claim, Claim)> {
     let exact = Claim::Exactly(first.to_owned());
     let stem = first.rsplit_once(' ').filter(|(_, end)| end.parse::<u64>().is_ok());

@@ -9,7 +9,8 @@ pub const RESOLVED: &str = "scenario.resolved.ron";
 pub const REPORT: &str = "report.txt";
 /// File name of the JSON result.
 pub const RESULT: &str = "result.json";
-/// File name of the list of data files that were inside the directory of the user's scenario, with their hashes.
+/// File name of the list of data files that were inside the directory of the user's scenario, with
+/// their hashes.
 pub(super) const INPUTS: &str = "inputs.json";
 
 /// Adds the path to an error's message.

@@ -23,8 +23,8 @@ pub fn document(runs: Vec<Value>) -> Value {
     json!({ "schema": SCHEMA, "model_version": MODEL_VERSION, "runs": runs })
 }
 
-/// Returns the JSON object for one run. The object depends only on the scenario, the seed and the options that affect
-/// the simulation.
+/// Returns the JSON object for one run. The object depends only on the scenario, the seed and the
+/// options that affect the simulation.
 #[must_use]
 pub fn run_to_json(
     sources: &Sources,
@@ -122,8 +122,8 @@ fn metric_to_json(value: MetricValue) -> Value {
     }
 }
 
-/// Returns the name of a sampled metric, and a JSON object with its sample count and statistics. Durations are in
-/// nanoseconds.
+/// Returns the name of a sampled metric, and a JSON object with its sample count and statistics.
+/// Durations are in nanoseconds.
 fn samples_to_json((name, histogram): (String, &Histogram)) -> (String, Value) {
     let statistics = statistics(histogram).map(|(name, value)| (name.to_owned(), json!(value)));
     (name, Value::Object(Map::from_iter(statistics)))

@@ -1,8 +1,9 @@
 //! The only way to write a file. `clippy.toml` bans the others.
 //!
-//! A run directory may come from someone else, with symbolic links to any of the user's files, and with names such as
-//! `../..` in its data. An output path therefore records which part the user named. The rest follows no link and cannot
-//! leave that part. This protects against the contents of a directory, not against a process that changes it concurrently.
+//! A run directory may come from someone else, with symbolic links to any of the user's files, and
+//! with names such as `../..` in its data. An output path therefore records which part the user
+//! named. The rest follows no link and cannot leave that part. This protects against the contents
+//! of a directory, not against a process that changes it concurrently.
 
 #![expect(clippy::disallowed_methods, reason = "this module wraps them")]
 
@@ -16,8 +17,8 @@ use super::files::error_with_path;
 
 /// The path of a file or a directory that Stormglass writes.
 ///
-/// Every method that writes creates the missing directories between the named part and the target. It fails if one of
-/// them is a symbolic link, and every error message includes the path.
+/// Every method that writes creates the missing directories between the named part and the target.
+/// It fails if one of them is a symbolic link, and every error message includes the path.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OutputPath {
     /// The part that the user named, which can contain links.
@@ -28,7 +29,8 @@ pub struct OutputPath {
 }
 
 impl OutputPath {
-    /// Returns a path that the user named. It can be a link, a pipe or a device such as `/dev/stdout`.
+    /// Returns a path that the user named. It can be a link, a pipe or a device such as
+    /// `/dev/stdout`.
     pub fn named(path: impl Into<PathBuf>) -> OutputPath {
         let named = path.into();
         OutputPath { whole: named.clone(), named, derived: PathBuf::new() }
@@ -59,8 +61,8 @@ impl OutputPath {
         file.commit()
     }
 
-    /// Starts to replace the file atomically. Readers see the old contents until [`OutputFile::commit`], and a failure
-    /// leaves no partial file.
+    /// Starts to replace the file atomically. Readers see the old contents until
+    /// [`OutputFile::commit`], and a failure leaves no partial file.
     ///
     /// If the user named a link, a pipe or a device, it is written in place instead.
     pub fn create(&self) -> io::Result<OutputFile> {
@@ -212,7 +214,8 @@ impl OutputPath {
         }
     }
 
-    /// Creates an entry next to the target, under a name that no other process uses. `create` must fail if its path exists.
+    /// Creates an entry next to the target, under a name that no other process uses. `create` must
+    /// fail if its path exists.
     fn create_temporary<T>(
         &self,
         create: impl Fn(&Path) -> io::Result<T>,
@@ -247,13 +250,15 @@ impl AsRef<Path> for OutputPath {
     }
 }
 
-/// Reserves [`ErrorKind::AlreadyExists`] for the target itself, so that callers can try another name.
+/// Reserves [`ErrorKind::AlreadyExists`] for the target itself, so that callers can try another
+/// name.
 fn directory_error(directory: &Path, error: io::Error) -> io::Error {
     let is_file = error.kind() == ErrorKind::AlreadyExists;
     error_with_path(directory, &if is_file { ErrorKind::NotADirectory.into() } else { error })
 }
 
-/// The new contents of a file. Dropping this value without [`OutputFile::commit`] keeps the old contents.
+/// The new contents of a file. Dropping this value without [`OutputFile::commit`] keeps the old
+/// contents.
 pub struct OutputFile {
     // Windows cannot remove an open file, so this field is dropped first.
     writer: BufWriter<File>,

@@ -46,7 +46,8 @@ const LATEST: &str = "latest";
 /// Prefix of the pointer file that is used for `latest` where symbolic links are unavailable.
 const POINTER_PREFIX: &str = "stormglass run: ";
 
-/// Returns the path of a run relative to the root directory: `eager-sender-crash/no-relay/s42-5d1e0c`.
+/// Returns the path of a run relative to the root directory:
+/// `eager-sender-crash/no-relay/s42-5d1e0c`.
 #[must_use]
 pub fn id(scenario: &Scenario) -> PathBuf {
     let mut hasher = StableHasher::default();
@@ -91,8 +92,8 @@ pub struct SavedRun {
     pub trace_ends_at: Option<u64>,
 }
 
-/// Writes a run directory under `root`, including the trace if one was recorded. The other files are written even if
-/// writing the trace fails.
+/// Writes a run directory under `root`, including the trace if one was recorded. The other files
+/// are written even if writing the trace fails.
 ///
 /// # Errors
 /// Fails on an I/O error. The message includes the path.
@@ -158,7 +159,8 @@ pub fn write_results(
 /// Returns the build that wrote `file`, if its run directory records it.
 #[must_use]
 pub fn read_build_id(file: &Path) -> Option<String> {
-    // A `.part` file comes from an interrupted run, so the `host.json` next to it may be from an earlier run.
+    // A `.part` file comes from an interrupted run, so the `host.json` next to it may be from an
+    // earlier run.
     if file.extension().is_some_and(|extension| extension == "part") {
         return None;
     }
@@ -186,8 +188,8 @@ fn append_to_index(root: &Path, files: &RunFiles<'_>) -> io::Result<()> {
 
 /// Points `latest` at `directory`.
 ///
-/// `latest` is a symbolic link where possible. On Windows, and on file systems without links, it is a
-/// small file that holds the path. Use [`latest`] to follow either.
+/// `latest` is a symbolic link where possible. On Windows, and on file systems without links, it is
+/// a small file that holds the path. Use [`latest`] to follow either.
 ///
 /// # Errors
 /// Fails on an I/O error, or if `latest` is a file that Stormglass did not create.
@@ -214,7 +216,8 @@ pub fn latest(root: &Path) -> PathBuf {
     read_pointer(&latest).map_or(latest, |target| root.join(target))
 }
 
-/// Returns the directory of the most recent run below `root`, for writing. Its name is untrusted input.
+/// Returns the directory of the most recent run below `root`, for writing. Its name is untrusted
+/// input.
 #[must_use]
 pub fn latest_output(root: &Path) -> OutputPath {
     let latest = root.join(LATEST);
@@ -249,7 +252,8 @@ impl TraceFile {
         let mut partial_path = OutputPath::named(root).join(id).join(TRACE_PART);
         let mut file = partial_path.open_in_place()?;
         if !(file.try_lock().is_ok() && is_same_file(&file, &partial_path)) {
-            // Another process is executing the same run. Use a separate file so that the writes do not interleave.
+            // Another process is executing the same run. Use a separate file so that the writes do
+            // not interleave.
             partial_path = partial_path.with_file_name(format!("trace.{}.part", process::id()));
             file = partial_path.open_in_place()?;
         }
@@ -285,8 +289,8 @@ impl TraceFile {
     }
 }
 
-/// Reads a text file from a run directory and returns its content and path. `run` is a directory or the word `latest`,
-/// which is resolved under `root`.
+/// Reads a text file from a run directory and returns its content and path. `run` is a directory or
+/// the word `latest`, which is resolved under `root`.
 ///
 /// # Errors
 /// Fails if the run or the file does not exist.
@@ -310,8 +314,8 @@ pub fn read(root: &Path, run: &str, name: &str) -> io::Result<(String, PathBuf)>
     }
 }
 
-/// Resolves `run` to a path. `run` is a directory, a file or the word `latest`, which is resolved under `root`. If the
-/// file is a bundle, it is unpacked first.
+/// Resolves `run` to a path. `run` is a directory, a file or the word `latest`, which is resolved
+/// under `root`. If the file is a bundle, it is unpacked first.
 fn resolve_run(root: &Path, run: &str) -> io::Result<PathBuf> {
     match Path::new(run) {
         _ if run == "latest" => Ok(latest(root)),
@@ -324,7 +328,8 @@ fn no_runs_message(root: &Path) -> String {
     format!("no runs in {} (create one with `stormglass run FILE`)", root.display())
 }
 
-/// Returns whether `path` still refers to `file`. Another process may have renamed the file after finishing its trace.
+/// Returns whether `path` still refers to `file`. Another process may have renamed the file after
+/// finishing its trace.
 fn is_same_file(file: &File, path: &Path) -> bool {
     let open = file.try_clone().and_then(Handle::from_file);
     matches!((open, Handle::from_path(path)), (Ok(open), Ok(at_path)) if open == at_path)
@@ -338,11 +343,12 @@ pub struct OpenTrace {
     pub path: PathBuf,
 }
 
-/// Opens the trace of `run`, which is a run directory, a trace file or the word `latest`. The trace of a killed run may
-/// be partial.
+/// Opens the trace of `run`, which is a run directory, a trace file or the word `latest`. The trace
+/// of a killed run may be partial.
 ///
 /// # Errors
-/// Fails if there is no trace, or if the file is not a trace of this version. The message suggests a fix.
+/// Fails if there is no trace, or if the file is not a trace of this version. The message suggests
+/// a fix.
 pub fn open_trace(root: &Path, run: &str) -> io::Result<OpenTrace> {
     let mut path = resolve_run(root, run)?;
     let not_found = |text: String| io::Error::new(io::ErrorKind::NotFound, text);

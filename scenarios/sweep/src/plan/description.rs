@@ -9,8 +9,8 @@ use serde_json::value::RawValue;
 use crate::columns::{Column, expression_columns};
 use crate::theory::Theory;
 
-/// Sweep metadata, stored at the start of `sweep.json` and of each shard file. It depends only on the scenario file and
-/// the overrides.
+/// Sweep metadata, stored at the start of `sweep.json` and of each shard file. It depends only on
+/// the scenario file and the overrides.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SweepDescription {
     /// Stormglass version.
@@ -21,8 +21,8 @@ pub struct SweepDescription {
     pub model_version: u32,
     /// Scenario name.
     pub scenario: String,
-    /// Hash of the ordered run IDs, the assertions, the measured metrics and the predictions. The name of the sweep
-    /// directory contains a prefix of this hash.
+    /// Hash of the ordered run IDs, the assertions, the measured metrics and the predictions. The
+    /// name of the sweep directory contains a prefix of this hash.
     pub scenario_hash: String,
     /// Description of the scenario.
     pub description: String,
@@ -47,7 +47,8 @@ pub struct SweepDescription {
     /// The numeric columns that the rows can have.
     #[serde(default)]
     pub columns: Vec<Column>,
-    /// The column by which protocols are compared: `messages_per_request`, or `messages` if there is no workload.
+    /// The column by which protocols are compared: `messages_per_request`, or `messages` if there
+    /// is no workload.
     #[serde(default)]
     pub cost: String,
     /// The columns of the metrics that the scenario predicts, asserts or requests.
@@ -62,7 +63,8 @@ impl SweepDescription {
         self.columns.iter().find(|column| column.name == name)
     }
 
-    /// Adds what the scenario of one point contributes. The variants of the first point must come first, in order.
+    /// Adds what the scenario of one point contributes. The variants of the first point must come
+    /// first, in order.
     pub(super) fn add_scenario(
         &mut self,
         variant: usize,
@@ -84,7 +86,8 @@ impl SweepDescription {
         }
     }
 
-    /// Adds a prediction. If the points of a variant have different formulas, the prediction has none.
+    /// Adds a prediction. If the points of a variant have different formulas, the prediction has
+    /// none.
     pub(super) fn add_theory(&mut self, theory: Theory) {
         let is_same_curve = |other: &&mut Theory| {
             (&other.variant, &other.metric) == (&theory.variant, &theory.metric)
@@ -96,8 +99,9 @@ impl SweepDescription {
         }
     }
 
-    /// Selects the reported columns, once all columns are known. A requested distribution is reported as its median
-    /// and its 99th percentile, and a requested gauge as its mean and its maximum.
+    /// Selects the reported columns, once all columns are known. A requested distribution is
+    /// reported as its median and its 99th percentile, and a requested gauge as its mean and its
+    /// maximum.
     pub(super) fn select_reported(&mut self, base: &Scenario) {
         let sweep = &base.sweep;
         let with_label = |label: String| self.columns.iter().find(|it| it.label == label);
@@ -185,7 +189,8 @@ pub(super) fn describe(
     }
 }
 
-/// Converts the values to their base unit. Returns `None` unless all are quantities of the same dimension.
+/// Converts the values to their base unit. Returns `None` unless all are quantities of the same
+/// dimension.
 fn numeric_values(values: &[Value]) -> Option<NumericValues> {
     let amount = |value: &Value| match value {
         Value::Amount(amount) => Some(*amount),

@@ -1,6 +1,7 @@
 //! The property and invariant checkers of a run, and the violations that they have found.
 //!
-//! This code is compiled once per port, so it uses loops where iterator adapters would generate many more functions.
+//! This code is compiled once per port, so it uses loops where iterator adapters would generate
+//! many more functions.
 
 use std::any::Any;
 use std::hash::Hasher;
@@ -19,8 +20,8 @@ use super::cluster::SavedCheckers;
 use super::footprint::{BYTES_PER_HASHED_BYTE, accounted_size};
 use super::outcome::PropertyVerdict;
 
-/// The checkers of a run whose top-level port is `P`. Properties observe only the events at that port, not individual
-/// messages. Invariants are checked after every event.
+/// The checkers of a run whose top-level port is `P`. Properties observe only the events at that
+/// port, not individual messages. Invariants are checked after every event.
 pub(super) struct Checkers<P: Port> {
     entries: Vec<CheckerEntry<P>>,
     /// Index of the first entry that collects metrics instead of checking a property.
@@ -111,7 +112,8 @@ impl<P: Port> Checkers<P> {
         self.add(Check::Invariant { invariant, evaluations: 0 }, SimDuration::ZERO);
     }
 
-    /// Marks the most recently added property as a metric collector, which can be read during the run.
+    /// Marks the most recently added property as a metric collector, which can be read during the
+    /// run.
     pub(super) fn mark_as_metric(&mut self) {
         self.first_metric_index = self.first_metric_index.min(self.entries.len() - 1);
     }
@@ -183,7 +185,8 @@ impl<P: Port> Checkers<P> {
         })
     }
 
-    /// Saves the values that the step invariants need from the layers of a node that is about to handle an event.
+    /// Saves the values that the step invariants need from the layers of a node that is about to
+    /// handle an event.
     pub(super) fn begin_step(&mut self, layers: &[NodeLayer<'_>]) {
         for entry in &mut self.entries {
             if let (Check::Invariant { invariant, .. }, None) = (&entry.check, &entry.violation) {
@@ -192,16 +195,16 @@ impl<P: Port> Checkers<P> {
         }
     }
 
-    /// Checks the invariants after an event at `node`. `all_layers` holds the layers of all nodes. `after` holds the
-    /// layers of `node` if it has just handled an event, and is empty otherwise.
+    /// Checks the invariants after an event at `node`. `all_layers` holds the layers of all nodes.
+    /// `after` holds the layers of `node` if it has just handled an event, and is empty otherwise.
     pub(super) fn check_invariants(
         &mut self,
         moment: Moment,
         node: NodeId,
         [mut all_layers, mut after]: [Vec<NodeLayer<'_>>; 2],
     ) {
-        // Usually all invariants apply to the same layer. Filtering the layers once here avoids a search for each
-        // invariant.
+        // Usually all invariants apply to the same layer. Filtering the layers once here avoids a
+        // search for each invariant.
         let is_checked = |item: &NodeLayer<'_>| {
             self.entries.iter().any(|entry| match &entry.check {
                 Check::Invariant { invariant, .. } => invariant.applies_to(item.layer),
@@ -227,7 +230,8 @@ impl<P: Port> Checkers<P> {
         self.activity.set(0);
     }
 
-    /// Returns the index of the first invariant for which `is_violated` returns true. Does not record the violation.
+    /// Returns the index of the first invariant for which `is_violated` returns true. Does not
+    /// record the violation.
     pub(super) fn find_invariant(&self, is_violated: &dyn Fn(&Invariant) -> bool) -> Option<u32> {
         let is_match = |entry: &CheckerEntry<P>| {
             matches!(

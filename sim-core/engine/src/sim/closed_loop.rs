@@ -1,4 +1,5 @@
-//! Closed-loop workloads: each client thinks, issues a request and waits for its response (Schroeder et al. 2006, §2).
+//! Closed-loop workloads: each client thinks, issues a request and waits for its response
+//! (Schroeder et al. 2006, §2).
 //!
 //! A client stops when its node goes down, and starts again with that node.
 
@@ -12,7 +13,8 @@ use super::cluster::ErasedObservation;
 use super::engine::AnyEngine;
 use super::schedule::ScheduledEvent;
 
-/// The pause of a client whose request and think time both take no time, as with an open circuit breaker.
+/// The pause of a client whose request and think time both take no time, as with an open circuit
+/// breaker.
 const SPIN_PAUSE: SimDuration = SimDuration::from_millis(1);
 
 /// The clients of all closed-loop jobs.
@@ -26,7 +28,8 @@ pub(super) struct ClosedLoops {
     received: BTreeMap<NodeId, u64>,
     /// The job and the time of each request without a response, by node, ID and order of arrival.
     outstanding: BTreeMap<(NodeId, u64, u64), (u32, SimTime)>,
-    /// The number and the total nanoseconds of the waits for a response that have ended, by their binary logarithm.
+    /// The number and the total nanoseconds of the waits for a response that have ended, by their
+    /// binary logarithm.
     waits: BTreeMap<u32, (u64, u64)>,
     longest_wait: Option<BlockedClient>,
 }
@@ -84,7 +87,8 @@ impl ClosedLoops {
         }
     }
 
-    /// Returns the longest wait, if unusually long waits took a tenth of the time of one client or of all together.
+    /// Returns the longest wait, if unusually long waits took a tenth of the time of one client or
+    /// of all together.
     pub(super) fn blocked_client(
         &self,
         now: SimTime,
@@ -108,7 +112,8 @@ impl ClosedLoops {
             .then_some(longest)
     }
 
-    /// Ends a think time. Returns the number of earlier requests of the job, or `None` if the job is an open loop.
+    /// Ends a think time. Returns the number of earlier requests of the job, or `None` if the job
+    /// is an open loop.
     pub(super) fn on_due(&mut self, node: NodeId, job: u32) -> Option<u64> {
         self.groups.get_mut(&(node, job))?.thinking -= 1;
         let count = self.issued.entry(job).or_default();

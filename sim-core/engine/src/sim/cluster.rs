@@ -1,9 +1,10 @@
 //! The type-erased interface between the engine and the nodes.
 //!
-//! The engine is not generic over the protocol, so it is compiled only once. All protocol-specific values (programs,
-//! disks, messages, timer names, requests, indications and checkers) are stored behind the [`Cluster`] trait. The
-//! engine refers to a value by its slot in a slab and knows only its digest and size. Calls go only from the engine to
-//! the cluster. Running an event's handler takes a single call, [`Cluster::handle`].
+//! The engine is not generic over the protocol, so it is compiled only once. All protocol-specific
+//! values (programs, disks, messages, timer names, requests, indications and checkers) are stored
+//! behind the [`Cluster`] trait. The engine refers to a value by its slot in a slab and knows only
+//! its digest and size. Calls go only from the engine to the cluster. Running an event's handler
+//! takes a single call, [`Cluster::handle`].
 
 use std::fmt::Display;
 use std::hash::Hasher;
@@ -24,8 +25,8 @@ use super::real_time::BootState;
 use super::schedule::ScheduledEvent;
 use crate::trace::ValueInfo;
 
-/// A reference to a protocol-specific value: a slot in the slab that stores values of that kind. The holder of the last
-/// reference must free the slot.
+/// A reference to a protocol-specific value: a slot in the slab that stores values of that kind.
+/// The holder of the last reference must free the slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ValueRef {
     /// A network message.
@@ -67,7 +68,8 @@ pub enum ErasedEvent {
     Leave,
 }
 
-/// A type-erased [`Effect`](kernel::protocol::Effect), which the engine can queue, discard or execute.
+/// A type-erased [`Effect`](kernel::protocol::Effect), which the engine can queue, discard or
+/// execute.
 #[derive(Clone, Copy, Debug)]
 pub enum ErasedEffect {
     /// Sends a message.
@@ -84,7 +86,8 @@ pub enum ErasedEffect {
     Mark(&'static str),
     /// Sets a gauge.
     Gauge(&'static str, u64),
-    /// Counts protocol messages that a link layer did not send immediately. A crash discards this like any other effect.
+    /// Counts protocol messages that a link layer did not send immediately. A crash discards this
+    /// like any other effect.
     CountSends(u64),
 }
 
@@ -111,7 +114,8 @@ pub struct Transmission {
     pub body: u32,
     /// Sequence number of this send at its sender. The numbering continues across restarts.
     pub ordinal: u32,
-    /// The number of protocol messages that a link layer sends for the first time with this transmission.
+    /// The number of protocol messages that a link layer sends for the first time with this
+    /// transmission.
     pub link_sends: u64,
     pub digest: Digest,
 }
@@ -229,8 +233,9 @@ pub trait Cluster {
     /// Runs a node's handler for one event and buffers its effects in the context.
     fn handle(&mut self, node: NodeId, input: ErasedEvent, context: &mut HandlerContext);
 
-    /// Loads the data for the upcoming events into the CPU cache. A large cluster causes many cache misses, but the CPU
-    /// can overlap independent loads. The return value only keeps the loads from being optimized away.
+    /// Loads the data for the upcoming events into the CPU cache. A large cluster causes many cache
+    /// misses, but the CPU can overlap independent loads. The return value only keeps the loads
+    /// from being optimized away.
     fn prefetch(&self, upcoming: &[(NodeId, ScheduledEvent)]) -> u32;
 
     /// Returns a value for display or encoding.
@@ -242,7 +247,8 @@ pub trait Cluster {
     /// Drops a value and frees its slot.
     fn free(&mut self, value: ValueRef);
 
-    /// Rolls back a node's send counter by `count`, so that the next sends reuse the ordinals of the discarded sends.
+    /// Rolls back a node's send counter by `count`, so that the next sends reuse the ordinals of
+    /// the discarded sends.
     fn roll_back_sends(&mut self, node: NodeId, count: u32);
 
     /// Clones a value into a new slot.
@@ -269,12 +275,13 @@ pub trait Cluster {
     /// Builds a new program for a node that restarts.
     fn rebuild(&mut self, node: NodeId);
 
-    /// Rebuilds the programs, empties the disks and resets the checkers to their initial state. Keeps the jobs. Stops
-    /// building nodes once their size exceeds `memory` bytes; see [`Cluster::built_count`].
+    /// Rebuilds the programs, empties the disks and resets the checkers to their initial state.
+    /// Keeps the jobs. Stops building nodes once their size exceeds `memory` bytes; see
+    /// [`Cluster::built_count`].
     fn reset(&mut self, nodes: u32, memory: u64);
 
-    /// Returns the number of nodes that were built. This is less than the cluster size if the memory limit was
-    /// exceeded.
+    /// Returns the number of nodes that were built. This is less than the cluster size if the
+    /// memory limit was exceeded.
     fn built_count(&self) -> usize;
 
     /// Returns the estimated size of a node's program and disk, in bytes.
@@ -293,7 +300,8 @@ pub trait Cluster {
     /// Erases a node's disk.
     fn wipe_disk(&mut self, node: NodeId);
 
-    /// Restores a node's disk from an earlier incarnation. Returns `false` if the data cannot be decoded.
+    /// Restores a node's disk from an earlier incarnation. Returns `false` if the data cannot be
+    /// decoded.
     fn restore(&mut self, boot_state: &BootState) -> bool;
 
     /// Returns the encoded contents of a node's disk.
@@ -302,7 +310,8 @@ pub trait Cluster {
     /// Passes an observation to the checkers.
     fn observe(&mut self, moment: Moment, observation: ErasedObservation);
 
-    /// Saves the values that invariants over state transitions need from a node's state before an event.
+    /// Saves the values that invariants over state transitions need from a node's state before an
+    /// event.
     fn begin_step(&mut self, node: NodeId);
 
     /// Checks the invariants against the states of all nodes after an event at `node`.
@@ -311,7 +320,8 @@ pub trait Cluster {
     /// Omits [`PropertyVerdict::recovery_time`] from all later verdicts.
     fn skip_recovery_times(&mut self);
 
-    /// Returns the final verdicts. Each checker receives `end` with [`RunEnd::within`] set to its own time bound.
+    /// Returns the final verdicts. Each checker receives `end` with [`RunEnd::within`] set to its
+    /// own time bound.
     fn finish(&mut self, end: &RunEnd) -> Vec<PropertyVerdict>;
 
     /// Stops checking properties and invariants. The metrics are still observed.
@@ -320,10 +330,12 @@ pub trait Cluster {
     /// Returns the metrics as if the run ended now.
     fn measure(&self, end: &RunEnd) -> Vec<Measurement>;
 
-    /// Returns the verdicts that [`Cluster::finish`] would return now, without modifying the checkers.
+    /// Returns the verdicts that [`Cluster::finish`] would return now, without modifying the
+    /// checkers.
     fn verdicts(&self, end: &RunEnd) -> Vec<PropertyVerdict>;
 
-    /// Passes each part of a node's program, and then its disk unless it is empty, with a label that precedes its text.
+    /// Passes each part of a node's program, and then its disk unless it is empty, with a label
+    /// that precedes its text.
     fn visit_state(&self, node: NodeId, visit: &mut dyn FnMut(&str, &dyn StatePart));
 
     /// Returns the pretty-printed state of each layer of a node, from top to bottom.
@@ -350,11 +362,12 @@ pub trait Cluster {
     /// Returns whether a node's program and disk equal a saved copy.
     fn equals_saved_process(&self, node: NodeId, saved: u32) -> bool;
 
-    /// Returns the index of a step invariant that the saved processes before and after a step of `node` violate.
+    /// Returns the index of a step invariant that the saved processes before and after a step of
+    /// `node` violate.
     fn check_saved_step(&self, node: NodeId, before_and_after: [u32; 2]) -> Option<u32>;
 
-    /// Returns the index of another invariant that is violated after a step of `node`. `processes` holds the saved
-    /// process of each node, and whether the node is up.
+    /// Returns the index of another invariant that is violated after a step of `node`. `processes`
+    /// holds the saved process of each node, and whether the node is up.
     fn check_saved_state(&self, node: NodeId, processes: &[(u32, bool)]) -> Option<u32>;
 
     /// Returns the checkers.

@@ -1,6 +1,7 @@
 //! The engine state and event dispatch.
 //!
-//! The engine is not generic over the protocol, so it is compiled only once. Its state is divided into components:
+//! The engine is not generic over the protocol, so it is compiled only once. Its state is divided
+//! into components:
 //!
 //! * [`Scheduler`]: the virtual clock and the future event list.
 //! * [`NetworkState`]: the network model and the messages in flight.
@@ -11,8 +12,8 @@
 //! * [`EventLog`]: event numbers, counters and the trace.
 //! * [`Cluster`]: the nodes' programs and all other protocol-specific values.
 //!
-//! The event loop is in `run.rs` and the effect interpreter in `interpret.rs`. The send path is in `net/send.rs` and
-//! `net/transit.rs`, and the receive path in `net/receive.rs`.
+//! The event loop is in `run.rs` and the effect interpreter in `interpret.rs`. The send path is in
+//! `net/send.rs` and `net/transit.rs`, and the receive path in `net/receive.rs`.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -47,8 +48,8 @@ use super::timers::Timers;
 use super::workload::{JobSchedule, Workload};
 use crate::trace::{Recorder, RequestOrigin, StringId, TraceEvent, TraceEventKind};
 
-/// The state of one run. `C` is a concrete cluster type during construction, and `dyn Cluster` in the code that
-/// executes the run.
+/// The state of one run. `C` is a concrete cluster type during construction, and `dyn Cluster` in
+/// the code that executes the run.
 pub struct Engine<'s, C: ?Sized> {
     pub(super) limits: Limits,
     pub(super) scheduler: Scheduler,
@@ -67,14 +68,16 @@ pub struct Engine<'s, C: ?Sized> {
     pub(super) interleaving: Option<Box<InterleavingState>>,
     /// The inputs of the current step of the interleaving.
     pub(super) step_inputs: Option<Box<StepInputs>>,
-    /// Whether handlers take the slow path, because invariants are checked or an interleaving has started.
+    /// Whether handlers take the slow path, because invariants are checked or an interleaving has
+    /// started.
     pub(super) inspects_handlers: bool,
-    /// The inputs whose states are captured, and the states so far. See [`AnyEngine::capture_states`].
+    /// The inputs whose states are captured, and the states so far. See
+    /// [`AnyEngine::capture_states`].
     pub(super) state_capture: Option<Box<StateCapture>>,
     /// The states that [`AnyEngine::format_state_cached`] has formatted last.
     pub(super) state_caches: BTreeMap<NodeId, StateCache>,
-    /// The last measured size of the node states and the overlay, in bytes. If the memory limit was hit during startup,
-    /// the size is extrapolated to the whole cluster.
+    /// The last measured size of the node states and the overlay, in bytes. If the memory limit was
+    /// hit during startup, the size is extrapolated to the whole cluster.
     pub(super) state_bytes: u64,
     /// The number of messages that each node has sent. It is empty unless they are counted.
     pub(super) messages_by_node: Vec<u64>,
@@ -83,7 +86,8 @@ pub struct Engine<'s, C: ?Sized> {
     /// State of real-time mode, or `None` in a simulation.
     pub(super) real_time: Option<RealTimeState>,
     pub(super) run_state: RunState,
-    /// Must be the last field, so that `&mut Engine<TypedCluster<P>>` can be unsized to `&mut AnyEngine`.
+    /// Must be the last field, so that `&mut Engine<TypedCluster<P>>` can be unsized to
+    /// `&mut AnyEngine`.
     pub(super) cluster: C,
 }
 
@@ -134,8 +138,8 @@ impl<'s, C> Engine<'s, C> {
 }
 
 impl<'s> AnyEngine<'s> {
-    /// Starts recording a trace. Recording does not change the execution. If a message is already in flight, the trace
-    /// does not link its arrival to a send event.
+    /// Starts recording a trace. Recording does not change the execution. If a message is already
+    /// in flight, the trace does not link its arrival to a send event.
     pub fn record(&mut self, recorder: Recorder<'s>) {
         self.inspects_handlers |= recorder.records_link_events();
         self.event_log.start_recording(recorder);
@@ -143,14 +147,14 @@ impl<'s> AnyEngine<'s> {
 }
 
 impl AnyEngine<'_> {
-    /// Omits [`recovery_time`](super::PropertyVerdict::recovery_time) from the verdicts. Measuring it evaluates each
-    /// liveness property about twenty more times.
+    /// Omits [`recovery_time`](super::PropertyVerdict::recovery_time) from the verdicts. Measuring
+    /// it evaluates each liveness property about twenty more times.
     pub fn skip_recovery_times(&mut self) {
         self.cluster.skip_recovery_times();
     }
 
-    /// Makes the engine store the position of the running checker in `slot`, counting from 1, and 0 while none is running. Another
-    /// thread can sample it to profile the checkers.
+    /// Makes the engine store the position of the running checker in `slot`, counting from 1, and 0
+    /// while none is running. Another thread can sample it to profile the checkers.
     pub fn publish_checker_activity(
         &mut self,
         slot: std::sync::Arc<std::sync::atomic::AtomicUsize>,
@@ -158,7 +162,8 @@ impl AnyEngine<'_> {
         self.cluster.publish_activity(slot);
     }
 
-    /// Returns the time and number of the latest event. After a panic, this is the event whose handler panicked.
+    /// Returns the time and number of the latest event. After a panic, this is the event whose
+    /// handler panicked.
     #[must_use]
     pub fn position(&self) -> Moment {
         self.moment(self.event_log.last_event())
@@ -249,8 +254,8 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Schedules the first request of a job at each of its nodes. Each node gets a separate queue entry, so that the
-    /// limits are checked between requests.
+    /// Schedules the first request of a job at each of its nodes. Each node gets a separate queue
+    /// entry, so that the limits are checked between requests.
     pub(super) fn start_job(&mut self, slot: u32) {
         self.start_clients(slot);
         let start_time = self.start_time().max(self.scheduler.now());
@@ -332,8 +337,8 @@ impl AnyEngine<'_> {
         self.suspend_deadlines_on_first_effect(fault, event);
     }
 
-    /// Appends an event to the trace if a trace is being recorded. `make_kind` builds the [`TraceEventKind`]. Its
-    /// argument is a function that returns the summary of a value.
+    /// Appends an event to the trace if a trace is being recorded. `make_kind` builds the
+    /// [`TraceEventKind`]. Its argument is a function that returns the summary of a value.
     #[inline(always)]
     pub(super) fn trace_event(
         &mut self,

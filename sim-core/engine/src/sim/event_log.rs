@@ -1,5 +1,5 @@
-//! Event numbering, counters and trace recording. Every event is numbered and hashed into the fingerprint, whether or
-//! not a trace is recorded.
+//! Event numbering, counters and trace recording. Every event is numbered and hashed into the
+//! fingerprint, whether or not a trace is recorded.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -14,7 +14,8 @@ use super::gauges::Gauges;
 use super::outcome::{Counters, FaultCount, MarkCount, MessageCount};
 use crate::trace::{Recorder, Trace};
 
-/// Event kinds as hashed into the fingerprint. Never change an existing discriminant; only append new ones.
+/// Event kinds as hashed into the fingerprint. Never change an existing discriminant; only append
+/// new ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum EventKind {
     Request = 1,
@@ -53,8 +54,8 @@ pub(crate) enum EventKind {
 }
 
 impl EventKind {
-    /// Packs the kind (at most 255) and the node into one word. The word is rotated so that neither value overlaps the
-    /// low bits of the timestamp.
+    /// Packs the kind (at most 255) and the node into one word. The word is rotated so that neither
+    /// value overlaps the low bits of the timestamp.
     const fn tag(self, node: NodeId) -> u64 {
         ((self as u64) << 32 | node.0 as u64).rotate_left(24)
     }
@@ -111,7 +112,8 @@ impl<'s> EventLog<'s> {
         self.recorder.as_mut()
     }
 
-    /// Stops recording and returns the trace. Returns `None` if no recorder kept the trace in memory.
+    /// Stops recording and returns the trace. Returns `None` if no recorder kept the trace in
+    /// memory.
     pub(super) fn end_recording(&mut self) -> Option<Trace> {
         self.recorder.take().and_then(Recorder::finish)
     }
@@ -131,7 +133,8 @@ impl<'s> EventLog<'s> {
         &self.counters
     }
 
-    /// Returns the counters for updating. The code that causes an event is responsible for counting it.
+    /// Returns the counters for updating. The code that causes an event is responsible for counting
+    /// it.
     #[inline]
     pub(super) const fn counters_mut(&mut self) -> &mut Counters {
         &mut self.counters
@@ -173,9 +176,9 @@ impl<'s> EventLog<'s> {
         self.last_event
     }
 
-    /// Assigns numbers to the copies of a message (one copy per receiver), updates the counters and hashes the send
-    /// into the fingerprint. Returns the event number and the message number of the first copy. The `unreachable`
-    /// copies have no channel, and are not counted.
+    /// Assigns numbers to the copies of a message (one copy per receiver), updates the counters and
+    /// hashes the send into the fingerprint. Returns the event number and the message number of the
+    /// first copy. The `unreachable` copies have no channel, and are not counted.
     #[inline(always)] // Most of the arithmetic folds away for a unicast.
     pub(super) fn register_send(
         &mut self,
@@ -206,7 +209,8 @@ impl<'s> EventLog<'s> {
         first
     }
 
-    /// Records that `fault` had an effect at `moment`. Does nothing if there is no counter for that fault number.
+    /// Records that `fault` had an effect at `moment`. Does nothing if there is no counter for that
+    /// fault number.
     pub(super) fn count_fault(&mut self, fault: u32, moment: Moment) {
         if let Some(count) = self.faults.get_mut(fault as usize) {
             count.fired += 1;
@@ -247,7 +251,8 @@ impl<'s> EventLog<'s> {
         &self.faults
     }
 
-    /// Returns the fingerprint of all events so far, combined with the results of the protocol's random choices.
+    /// Returns the fingerprint of all events so far, combined with the results of the protocol's
+    /// random choices.
     pub(super) fn fingerprint(&self, choice_hash: StableHasher) -> u64 {
         let mut fingerprint = self.fingerprint;
         fingerprint.write_word(choice_hash.finish());

@@ -6,12 +6,13 @@ use kernel::id::NodeId;
 use kernel::summary::first_word;
 use kernel::time::{SimDuration, SimTime};
 
-/// The times at which timers are allowed to fire, by node and timer kind. A timer fires at the first listed time that
-/// is not before its deadline. If there is no such time, the timer never fires. A tick always fires at
-/// its deadline.
+/// The times at which timers are allowed to fire, by node and timer kind. A timer fires at the
+/// first listed time that is not before its deadline. If there is no such time, the timer never
+/// fires. A tick always fires at its deadline.
 ///
-/// As in [`MessageScript`](super::MessageScript), a timer's kind is the first word of its name in the trace, such as `election` for
-/// `election timeout`. A full name, such as `call 3`, selects a single timer.
+/// As in [`MessageScript`](super::MessageScript), a timer's kind is the first word of its name in
+/// the trace, such as `election` for `election timeout`. A full name, such as `call 3`, selects a
+/// single timer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ScriptedTimers(BTreeMap<(NodeId, String), BTreeSet<SimTime>>);
 
@@ -22,7 +23,8 @@ impl ScriptedTimers {
         times.insert(SimTime::ZERO.after(at));
     }
 
-    /// Returns the time at which the timer `name` fires, given its `deadline`. Returns `None` if it never fires.
+    /// Returns the time at which the timer `name` fires, given its `deadline`. Returns `None` if it
+    /// never fires.
     pub(super) fn next_expiry(
         &self,
         node: NodeId,

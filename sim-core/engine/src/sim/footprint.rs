@@ -1,19 +1,20 @@
 //! A machine-independent estimate of the memory used by node states.
 //!
-//! Allocations are not tracked. Instead, the *accounted size* of a state is the number of bytes that its `Hash`
-//! implementation feeds to a hasher. Large clusters are sampled, because all nodes run the same few programs.
+//! Allocations are not tracked. Instead, the *accounted size* of a state is the number of bytes
+//! that its `Hash` implementation feeds to a hasher. Large clusters are sampled, because all nodes
+//! run the same few programs.
 
 use std::hash::{Hash, Hasher};
 
 /// Fixed overhead in bytes that each node counts toward the memory limit, in addition to its state.
 pub const BYTES_PER_NODE: u64 = 64;
 
-/// Allocated bytes per accounted byte of a state that has grown. Such a state consists mostly of maps, whose nodes are
-/// half empty and whose entries have padding.
+/// Allocated bytes per accounted byte of a state that has grown. Such a state consists mostly of
+/// maps, whose nodes are half empty and whose entries have padding.
 pub(super) const BYTES_PER_HASHED_BYTE: u64 = 4;
 
-/// The sampling interval. The first `SAMPLE_STRIDE` nodes are all measured. After that, one node in every
-/// `SAMPLE_STRIDE` is measured.
+/// The sampling interval. The first `SAMPLE_STRIDE` nodes are all measured. After that, one node in
+/// every `SAMPLE_STRIDE` is measured.
 const SAMPLE_STRIDE: u64 = 64;
 
 /// A hasher that counts its input bytes.
@@ -36,7 +37,8 @@ impl Hasher for ByteCounter {
 /// Returns the accounted size in bytes of a node with the given state.
 pub(super) fn accounted_size(state: &impl Hash) -> u64 {
     let mut counter = ByteCounter(BYTES_PER_NODE);
-    // Exploration hashes states through the same type, so each `Hash` implementation is compiled once.
+    // Exploration hashes states through the same type, so each `Hash` implementation is compiled
+    // once.
     state.hash(&mut (&mut counter as &mut dyn Hasher));
     counter.finish()
 }
@@ -50,8 +52,8 @@ pub(super) struct SizeEstimator {
 }
 
 impl SizeEstimator {
-    /// Measures the node at `index` if it belongs to the sample. Returns whether the node was measured. Must be called
-    /// for every node, in order.
+    /// Measures the node at `index` if it belongs to the sample. Returns whether the node was
+    /// measured. Must be called for every node, in order.
     pub(super) fn sample(&mut self, index: usize, bytes: impl FnOnce() -> u64) -> bool {
         let index = index as u64;
         let weight = match index {

@@ -14,11 +14,12 @@ pub struct GaugeStats {
     pub max: u64,
     /// Integral of the value over time in nanoseconds, summed over all nodes.
     pub area: u128,
-    /// Observed time in nanoseconds, summed over all nodes. The time-weighted mean is `area / time`.
+    /// Observed time in nanoseconds, summed over all nodes. The time-weighted mean is
+    /// `area / time`.
     pub time: u128,
-    /// The origin of the maximum: the time at which the gauge last rose from 0, and the event that set the maximum.
-    /// Both refer to the node with the maximum value. This is `None` if the value was sampled by the engine rather than
-    /// set by an event.
+    /// The origin of the maximum: the time at which the gauge last rose from 0, and the event that
+    /// set the maximum. Both refer to the node with the maximum value. This is `None` if the value
+    /// was sampled by the engine rather than set by an event.
     pub peak: Option<(SimTime, Moment)>,
 }
 
@@ -48,7 +49,8 @@ impl GaugeStats {
 /// All gauges of a run, by name.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Gauges {
-    /// Whether the `memory` gauge is enabled. Nodes do not report it, so the engine has to sample it.
+    /// Whether the `memory` gauge is enabled. Nodes do not report it, so the engine has to sample
+    /// it.
     pub(super) samples_memory: bool,
     by_name: BTreeMap<&'static str, GaugeState>,
 }

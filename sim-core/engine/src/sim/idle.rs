@@ -1,8 +1,10 @@
-//! Tracks when the nodes went idle. A run can continue past that time if a fault is still scheduled.
+//! Tracks when the nodes went idle. A run can continue past that time if a fault is still
+//! scheduled.
 
 use kernel::time::SimTime;
 
-/// The latest period in which the only events were canceled timers and faults that affected no node.
+/// The latest period in which the only events were canceled timers and faults that affected no
+/// node.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct IdlePeriod {
     since: SimTime,
@@ -11,14 +13,14 @@ pub(super) struct IdlePeriod {
 }
 
 impl IdlePeriod {
-    /// Returns the time at which a node was last active. `latest_event` is the number of the latest event at time
-    /// `now`.
+    /// Returns the time at which a node was last active. `latest_event` is the number of the latest
+    /// event at time `now`.
     pub(super) const fn since(self, now: SimTime, latest_event: u64) -> SimTime {
         if self.last_event == latest_event { self.since } else { now }
     }
 
-    /// Extends the idle period over the events from `from_event` to `to_event`, which involved no node activity.
-    /// `previous_time` is the time of `from_event`.
+    /// Extends the idle period over the events from `from_event` to `to_event`, which involved no
+    /// node activity. `previous_time` is the time of `from_event`.
     pub(super) const fn extend(&mut self, previous_time: SimTime, from_event: u64, to_event: u64) {
         self.since = self.since(previous_time, from_event);
         self.last_event = to_event;

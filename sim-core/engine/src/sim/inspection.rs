@@ -1,5 +1,5 @@
-//! Read-only queries on a run. Metrics, node states and interim verdicts are available while the run is in progress,
-//! and the outcome when it ends. Queries do not affect the execution.
+//! Read-only queries on a run. Metrics, node states and interim verdicts are available while the
+//! run is in progress, and the outcome when it ends. Queries do not affect the execution.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,8 +22,8 @@ pub(super) struct StateCapture {
 }
 
 impl AnyEngine<'_> {
-    /// Captures the [layers](AnyEngine::format_layers) of a node before and after it handles one of the events `inputs`. For a
-    /// restart, the first state is the one that the crash has lost.
+    /// Captures the [layers](AnyEngine::format_layers) of a node before and after it handles one of
+    /// the events `inputs`. For a restart, the first state is the one that the crash has lost.
     pub fn capture_states(&mut self, inputs: BTreeSet<u64>) {
         self.state_capture.get_or_insert_default().inputs = inputs;
         self.inspects_handlers = true;
@@ -50,7 +50,8 @@ impl AnyEngine<'_> {
         self.event_log.enable_gauges().samples_memory = true;
     }
 
-    /// Returns the counters and metrics collected so far. All events up to time `at` must have been processed.
+    /// Returns the counters and metrics collected so far. All events up to time `at` must have been
+    /// processed.
     pub fn snapshot(&mut self, at: SimTime) -> MetricsSnapshot {
         let end = self.run_end_at(at, StopReason::Time, None);
         MetricsSnapshot {
@@ -69,7 +70,8 @@ impl AnyEngine<'_> {
         self.event_log.recorder().map_or(&[], |it| it.events())
     }
 
-    /// Returns the pretty-printed state of each layer of a node, from top to bottom. It omits the disk and the links.
+    /// Returns the pretty-printed state of each layer of a node, from top to bottom. It omits the
+    /// disk and the links.
     #[must_use]
     pub fn format_layers(&self, node: NodeId) -> Vec<String> {
         self.cluster.format_layers(node)
@@ -88,13 +90,15 @@ impl AnyEngine<'_> {
         self.net.compact_unicasts = false;
     }
 
-    /// Returns the number of messages that a node has sent to other nodes, if they are [counted](AnyEngine::count_messages_by_node).
+    /// Returns the number of messages that a node has sent to other nodes, if they are
+    /// [counted](AnyEngine::count_messages_by_node).
     #[must_use]
     pub fn messages_from(&self, node: NodeId) -> Option<u64> {
         self.messages_by_node.get(node.index()).copied()
     }
 
-    /// Returns the size of a node's state and disk in bytes, as in the `memory` gauge. Returns `None` if the state is opaque.
+    /// Returns the size of a node's state and disk in bytes, as in the `memory` gauge. Returns
+    /// `None` if the state is opaque.
     #[must_use]
     pub fn state_size(&self, node: NodeId) -> Option<u64> {
         (!self.cluster.is_opaque()).then(|| self.cluster.state_bytes(node))
@@ -106,7 +110,8 @@ impl AnyEngine<'_> {
         self.cluster.state_summary(node)
     }
 
-    /// Returns the verdicts that the checkers would give if the run were stopped now. The checkers are not modified.
+    /// Returns the verdicts that the checkers would give if the run were stopped now. The checkers
+    /// are not modified.
     #[must_use]
     pub fn verdicts(&self) -> Vec<PropertyVerdict> {
         let run_end = self.run_end_at(self.scheduler.now(), StopReason::Events, None);
@@ -155,7 +160,8 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Returns the outcome of a run in which the protocol panicked. The panic is recorded as the last event.
+    /// Returns the outcome of a run in which the protocol panicked. The panic is recorded as the
+    /// last event.
     pub fn outcome_after_panic(&mut self) -> SimOutcome {
         let node = self.step.env.me;
         // A handler runs right after its event is numbered, so the latest event caused the panic.
@@ -170,8 +176,8 @@ impl AnyEngine<'_> {
         stop_reason: StopReason,
         idle_since: Option<SimTime>,
     ) -> SimOutcome {
-        // Deadlines start at the global stabilization time (GST), so record GST as a repair even if the run ended
-        // before GST.
+        // Deadlines start at the global stabilization time (GST), so record GST as a repair even if
+        // the run ended before GST.
         self.faults.take_elapsed_gst(SimTime::from_nanos(u64::MAX));
         let end = self.run_end_at(self.scheduler.now(), stop_reason, idle_since);
         SimOutcome {

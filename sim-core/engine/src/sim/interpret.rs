@@ -1,6 +1,6 @@
-//! The effect interpreter, as specified in [`kernel::protocol`]. It sets up the environment, calls the handler
-//! and executes the effects in order. A crash can occur between any two effects, and a write to a slow disk blocks the
-//! effects after it.
+//! The effect interpreter, as specified in [`kernel::protocol`]. It sets up the environment, calls
+//! the handler and executes the effects in order. A crash can occur between any two effects, and a
+//! write to a slow disk blocks the effects after it.
 
 use std::collections::VecDeque;
 
@@ -39,7 +39,8 @@ const HANDLER_VISIBLE_FLAGS: NodeFlags = NodeFlags::CLOCK
     .with(NodeFlags::DISK);
 
 impl AnyEngine<'_> {
-    /// Processes an event at a node, then checks the invariants against the resulting program and disk state.
+    /// Processes an event at a node, then checks the invariants against the resulting program and
+    /// disk state.
     pub(super) fn handle(&mut self, node: NodeId, input: ErasedEvent, cause: EventCause) {
         if !self.inspects_handlers {
             return self.interpret(node, input, cause);
@@ -61,7 +62,8 @@ impl AnyEngine<'_> {
         self.check_invariants(node, cause.event);
     }
 
-    /// Sets up the environment and calls the handler, which buffers its effects. Clocks without faults read `now`.
+    /// Sets up the environment and calls the handler, which buffers its effects. Clocks without
+    /// faults read `now`.
     #[inline(always)]
     pub(super) fn call_handler(
         &mut self,
@@ -127,8 +129,8 @@ impl AnyEngine<'_> {
         self.step.effects = effects;
     }
 
-    /// Completes a write to a slow disk when its latency has elapsed, and executes the effects that were waiting for
-    /// the write.
+    /// Completes a write to a slow disk when its latency has elapsed, and executes the effects that
+    /// were waiting for the write.
     pub(super) fn resume_effects(
         &mut self,
         node: NodeId,
@@ -167,8 +169,8 @@ impl AnyEngine<'_> {
         self.cluster.roll_back_sends(node, sends);
     }
 
-    /// Executes one effect. For a write to a slow disk, returns `Err` with the time at which the write becomes durable.
-    /// All later effects must wait until then.
+    /// Executes one effect. For a write to a slow disk, returns `Err` with the time at which the
+    /// write becomes durable. All later effects must wait until then.
     #[inline(always)]
     pub(super) fn execute_effect(
         &mut self,
@@ -254,7 +256,8 @@ impl AnyEngine<'_> {
         let nodes = self.processes.len();
         let is_same_timer = |other| cluster.is_same_timer(slot, other);
         self.timers.arm((node, nodes), slot, armed, is_same_timer);
-        // A timer that never fires is queued as well, because the queue entry keeps its slot allocated.
+        // A timer that never fires is queued as well, because the queue entry keeps its slot
+        // allocated.
         let at = at.unwrap_or(SimTime::from_nanos(u64::MAX));
         self.scheduler.push(at, node, ScheduledEvent::Timer(slot));
     }

@@ -1,11 +1,12 @@
-//! A deterministic discrete-event simulator. It runs one protocol on every node of a cluster, in virtual time, from a
-//! seed.
+//! A deterministic discrete-event simulator. It runs one protocol on every node of a cluster, in
+//! virtual time, from a seed.
 //!
-//! [`Sim`] hosts the nodes, [`Setup`] configures the network, the faults and the limits, and [`SimOutcome`] holds the
-//! results.
+//! [`Sim`] hosts the nodes, [`Setup`] configures the network, the faults and the limits, and
+//! [`SimOutcome`] holds the results.
 //!
-//! The event loop is in `run.rs`, event dispatch in `engine.rs`, effect execution in `interpret.rs`, the network model
-//! in `net/`, and the event queue in `schedule/`. [`AnyEngine::explore`] is a second, untimed driver in `explore/`.
+//! The event loop is in `run.rs`, event dispatch in `engine.rs`, effect execution in
+//! `interpret.rs`, the network model in `net/`, and the event queue in `schedule/`.
+//! [`AnyEngine::explore`] is a second, untimed driver in `explore/`.
 //!
 //! ```
 //! use std::fmt;

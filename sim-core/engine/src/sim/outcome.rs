@@ -52,8 +52,8 @@ pub struct Counters {
     pub kinds: KindCounts,
     /// Messages sent, including those that a node sent to itself.
     pub messages_with_self: u64,
-    /// Messages to other nodes that the protocol passed to its link layer. Excludes the link layer's retransmissions,
-    /// acknowledgments and forwarded messages.
+    /// Messages to other nodes that the protocol passed to its link layer. Excludes the link
+    /// layer's retransmissions, acknowledgments and forwarded messages.
     pub sends: u64,
     /// Total size of the messages sent to other nodes, in bytes of the canonical encoding.
     pub bytes: u64,
@@ -85,7 +85,8 @@ pub struct Counters {
     pub from_crashed: u64,
     /// Duplicates created by the network.
     pub duplicated: u64,
-    /// Frames transmitted. On a shared medium, a multicast is one frame. Otherwise each message is one frame.
+    /// Frames transmitted. On a shared medium, a multicast is one frame. Otherwise each message is
+    /// one frame.
     pub frames: u64,
     /// Writes to stable storage that became durable.
     pub writes: u64,
@@ -99,8 +100,8 @@ pub struct Counters {
     pub indications: u64,
     /// Timers that fired.
     pub timers: u64,
-    /// Longest causal chain of network messages that led to an indication. If all messages have the same delay, this
-    /// equals the number of *communication steps* in the textbooks.
+    /// Longest causal chain of network messages that led to an indication. If all messages have the
+    /// same delay, this equals the number of *communication steps* in the textbooks.
     pub depth: u32,
     /// Peak number of pending events.
     pub peak_pending: u64,
@@ -114,7 +115,8 @@ impl Counters {
         self.peak_pending = self.peak_pending.max(other.peak_pending);
     }
 
-    /// Subtracts an earlier snapshot of the same counters. The maxima `depth` and `peak_pending` are unchanged.
+    /// Subtracts an earlier snapshot of the same counters. The maxima `depth` and `peak_pending`
+    /// are unchanged.
     pub fn subtract(&mut self, earlier: &Counters) {
         self.combine(earlier, |current, earlier| current - earlier);
     }
@@ -204,8 +206,8 @@ impl MessageCount {
 /// Message counts by kind. See [`Digest::kind`](kernel::canonical::Digest::kind).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KindCounts {
-    /// The counts, sorted by kind name. Lookups use a linear search, because there are few kinds and comparing the name
-    /// pointers nearly always finds a match.
+    /// The counts, sorted by kind name. Lookups use a linear search, because there are few kinds
+    /// and comparing the name pointers nearly always finds a match.
     counts: Vec<(&'static str, MessageCount)>,
 }
 
@@ -284,8 +286,9 @@ pub struct PropertyVerdict {
     pub result: CheckResult,
     /// The event at which the property was violated, if the violation was detected during the run.
     pub violated_at: Option<Moment>,
-    /// The time from the end of the last fault until the property's obligations were met, accurate to a microsecond.
-    /// Set only if the property held despite faults and an obligation was still pending when the fault ended.
+    /// The time from the end of the last fault until the property's obligations were met, accurate
+    /// to a microsecond. Set only if the property held despite faults and an obligation was still
+    /// pending when the fault ended.
     pub recovery_time: Option<SimDuration>,
 }
 
@@ -309,8 +312,9 @@ impl PropertyVerdict {
     }
 }
 
-/// Returns the time that the property needed after the last repair. This is the smallest positive `within` for which
-/// the property holds, found by binary search. Returns `None` if the slowest obligation arose only after the repair.
+/// Returns the time that the property needed after the last repair. This is the smallest positive
+/// `within` for which the property holds, found by binary search. Returns `None` if the slowest
+/// obligation arose only after the repair.
 fn recovery_time<P: Port>(property: &dyn Property<P>, end: &RunEnd) -> Option<SimDuration> {
     let holds = |within: u64, earlier: SimDuration| {
         let within = SimDuration::from_micros(within);
@@ -331,8 +335,8 @@ fn recovery_time<P: Port>(property: &dyn Property<P>, end: &RunEnd) -> Option<Si
             low = middle + 1;
         }
     }
-    // Pretend that the repair happened one microsecond earlier. If the property then fails with the same bound, the
-    // slowest obligation was waiting for the repair.
+    // Pretend that the repair happened one microsecond earlier. If the property then fails with the
+    // same bound, the slowest obligation was waiting for the repair.
     let is_due_to_repair = high > 0 && !holds(high, SimDuration::from_micros(1));
     is_due_to_repair.then_some(SimDuration::from_micros(high))
 }

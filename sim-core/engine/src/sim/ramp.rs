@@ -1,7 +1,8 @@
 //! A request rate that ramps linearly up or down, as in a load test.
 //!
-//! The ramp works by rescaling time. Requests arrive at a constant rate in *operational time*, which runs faster or
-//! slower than virtual time. A Poisson process therefore becomes a nonhomogeneous Poisson process.
+//! The ramp works by rescaling time. Requests arrive at a constant rate in *operational time*,
+//! which runs faster or slower than virtual time. A Poisson process therefore becomes a
+//! nonhomogeneous Poisson process.
 
 use kernel::time::SimDuration;
 
@@ -15,8 +16,9 @@ pub struct Ramp {
 }
 
 impl Ramp {
-    /// Returns the time of the next request, given the time `last` of the previous request. Both are in nanoseconds
-    /// since the start of the load. `gap` is the interarrival time without the ramp.
+    /// Returns the time of the next request, given the time `last` of the previous request. Both
+    /// are in nanoseconds since the start of the load. `gap` is the interarrival time without the
+    /// ramp.
     pub(super) fn next_arrival(&self, last: u64, gap: SimDuration) -> u64 {
         let next =
             self.to_virtual_time(self.to_operational_time(to_f64(last)) + to_f64(gap.as_nanos()));
@@ -24,14 +26,15 @@ impl Ramp {
         next.max(last.saturating_add(u64::from(gap > SimDuration::ZERO)))
     }
 
-    /// Returns the ratio of the final rate to the initial rate, and the duration of the ramp in nanoseconds.
+    /// Returns the ratio of the final rate to the initial rate, and the duration of the ramp in
+    /// nanoseconds.
     fn factor_and_duration(&self) -> (f64, f64) {
         let factor = f64::from(self.permille) / 1e3;
         (factor, to_f64(self.duration.as_nanos()))
     }
 
-    /// Converts virtual time to operational time by integrating the relative rate, which goes from 1 to the final
-    /// factor.
+    /// Converts virtual time to operational time by integrating the relative rate, which goes from
+    /// 1 to the final factor.
     fn to_operational_time(self, time: f64) -> f64 {
         let (factor, duration) = self.factor_and_duration();
         let time_in_ramp = time.min(duration);
@@ -40,14 +43,14 @@ impl Ramp {
             + (time - time_in_ramp) * factor
     }
 
-    /// Converts operational time to virtual time in nanoseconds. Returns `u64::MAX` if the rate drops to zero before
-    /// `operational` is reached.
+    /// Converts operational time to virtual time in nanoseconds. Returns `u64::MAX` if the rate
+    /// drops to zero before `operational` is reached.
     fn to_virtual_time(self, operational: f64) -> u64 {
         let (factor, duration) = self.factor_and_duration();
         let ramp_end = duration * (1.0 + factor) / 2.0;
         let time = if operational <= ramp_end {
-            // Invert the integral. This form of the quadratic formula stays numerically stable when the rate barely
-            // changes.
+            // Invert the integral. This form of the quadratic formula stays numerically stable when
+            // the rate barely changes.
             let discriminant = 1.0 + 2.0 * (factor - 1.0) * operational / duration;
             2.0 * operational / (1.0 + discriminant.max(0.0).sqrt())
         } else {

@@ -1,17 +1,18 @@
-//! Real-time mode, in which an engine *instance* runs some of the cluster's nodes and exchanges messages over a real
-//! network.
+//! Real-time mode, in which an engine *instance* runs some of the cluster's nodes and exchanges
+//! messages over a real network.
 //!
-//! The code that executes effects, injects faults and feeds the checkers is the same as in a simulation. There are
-//! three differences:
+//! The code that executes effects, injects faults and feeds the checkers is the same as in a
+//! simulation. There are three differences:
 //!
 //! * The driver supplies the time through [`AnyEngine::advance`].
-//! * A message that the network model does not drop is emitted as [`Output::Sent`] instead of being queued. An incoming
-//!   message ([`AnyEngine::receive`]) is delivered after the delay that the model assigned to it.
-//! * Disk writes are emitted as [`Output::Wrote`]. The driver must make each one durable before it releases any later
-//!   output.
+//! * A message that the network model does not drop is emitted as [`Output::Sent`] instead of being
+//!   queued. An incoming message ([`AnyEngine::receive`]) is delivered after the delay that the
+//!   model assigned to it.
+//! * Disk writes are emitted as [`Output::Wrote`]. The driver must make each one durable before it
+//!   releases any later output.
 //!
-//! The outputs are a deterministic function of the setup, the instance configuration and the sequence of calls. A
-//! recording of the calls therefore replays a real run exactly.
+//! The outputs are a deterministic function of the setup, the instance configuration and the
+//! sequence of calls. A recording of the calls therefore replays a real run exactly.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -28,11 +29,12 @@ use super::processes::busy::PendingInput;
 use super::run::RunState;
 use super::setup::Setup;
 
-/// Maximum number of events per call of [`AnyEngine::advance`], so that the driver can poll its sockets in between.
+/// Maximum number of events per call of [`AnyEngine::advance`], so that the driver can poll its
+/// sockets in between.
 const MAX_EVENTS_PER_ADVANCE: usize = 4_096;
 
-/// A timer that is overdue by more than this threshold counts as missed, because the whole instance was stalled. A
-/// missed timer fires only after the messages that arrived during the stall.
+/// A timer that is overdue by more than this threshold counts as missed, because the whole instance
+/// was stalled. A missed timer fires only after the messages that arrived during the stall.
 const MISSED_TIMER_THRESHOLD: SimDuration = SimDuration::from_millis(10);
 
 /// The configuration of an engine instance that runs a subset of the cluster in real time.
@@ -46,11 +48,12 @@ pub struct InstanceConfig {
     pub choice_seed: u64,
     /// Offset of event and message numbers, which keeps them unique across instances and restarts.
     pub number_offset: u64,
-    /// Numbers of the faults that were injected before this instance restarted. Event-triggered faults in this set are
-    /// not injected again. Time-triggered faults ignore this set: they are skipped if they ended before `start_time`.
+    /// Numbers of the faults that were injected before this instance restarted. Event-triggered
+    /// faults in this set are not injected again. Time-triggered faults ignore this set: they are
+    /// skipped if they ended before `start_time`.
     pub injected_faults: BTreeSet<u32>,
-    /// Whether to disable the network model, so that only the real network delays and drops messages. Partitions still
-    /// apply.
+    /// Whether to disable the network model, so that only the real network delays and drops
+    /// messages. Partitions still apply.
     pub disable_network_model: bool,
 }
 
@@ -110,8 +113,8 @@ pub struct Packet {
     pub depth: u32,
     /// Send time on the sender's clock.
     pub sent_at: SimTime,
-    /// Delay that the network model assigned to the message. The receiver waits this long before delivery, in addition
-    /// to the delay of the real network.
+    /// Delay that the network model assigned to the message. The receiver waits this long before
+    /// delivery, in addition to the delay of the real network.
     pub delay: SimDuration,
     /// Encoded payload.
     pub body: Vec<u8>,
@@ -124,7 +127,8 @@ pub enum Output {
     Wrote(NodeId, Vec<u8>),
     /// A node lost its disk.
     DiskLost(NodeId),
-    /// A node started a new incarnation. The incarnation number must be durable before any later output is released.
+    /// A node started a new incarnation. The incarnation number must be durable before any later
+    /// output is released.
     Restarted(NodeId, u32),
     /// A packet is ready to be sent.
     Sent(Packet),
@@ -176,13 +180,13 @@ pub(super) struct RealTimeState {
     outputs: Vec<Output>,
     /// Time up to which all events have been processed.
     processed_until: SimTime,
-    /// The target time while the engine works through a backlog over several `advance` calls. This is
-    /// the `now` of the first such call. Missed timers are postponed until this time.
+    /// The target time while the engine works through a backlog over several `advance` calls. This
+    /// is the `now` of the first such call. Missed timers are postponed until this time.
     catch_up_time: Option<SimTime>,
     /// Whether the workload has been stopped.
     workload_stopped: bool,
-    /// The most recently encoded message, as (message number of its first copy, slot, encoding). All uncorrupted copies
-    /// of a multicast share the encoding.
+    /// The most recently encoded message, as (message number of its first copy, slot, encoding).
+    /// All uncorrupted copies of a multicast share the encoding.
     encoding_cache: (u64, u32, Vec<u8>),
 }
 
@@ -218,7 +222,8 @@ impl RealTimeState {
         (self.instance.number_offset, self.instance.start_time)
     }
 
-    /// Returns the encoding of the message identified by `key`. Calls `encode` only once for all copies of a multicast.
+    /// Returns the encoding of the message identified by `key`. Calls `encode` only once for all
+    /// copies of a multicast.
     pub(super) fn encode_cached(
         &mut self,
         key: (u64, u32),
@@ -318,7 +323,8 @@ impl AnyEngine<'_> {
     /// Boots the local nodes from their persistent state.
     ///
     /// # Errors
-    /// Returns an error if a node is not local or its disk cannot be decoded. No node is booted in that case.
+    /// Returns an error if a node is not local or its disk cannot be decoded. No node is booted in
+    /// that case.
     ///
     /// # Panics
     /// Panics if the instance has already been started.
@@ -346,13 +352,14 @@ impl AnyEngine<'_> {
         Ok(())
     }
 
-    /// Processes a batch of the events that are due at `now`. Call this method again while [`AnyEngine::next_at`] is at
-    /// or before `now`. Returns the stop reason if the run has ended. Time is monotonic: if `now` is earlier than in a
-    /// previous call, the previous value is used.
+    /// Processes a batch of the events that are due at `now`. Call this method again while
+    /// [`AnyEngine::next_at`] is at or before `now`. Returns the stop reason if the run has ended.
+    /// Time is monotonic: if `now` is earlier than in a previous call, the previous value is used.
     ///
-    /// Events are processed in time order, with one exception. A timer that is more than 10 ms overdue was missed
-    /// because the instance was suspended or starved of CPU. Such a timer is postponed once, until after all messages
-    /// that are due by now. This avoids spurious timeouts for messages that have already arrived.
+    /// Events are processed in time order, with one exception. A timer that is more than 10 ms
+    /// overdue was missed because the instance was suspended or starved of CPU. Such a timer is
+    /// postponed once, until after all messages that are due by now. This avoids spurious timeouts
+    /// for messages that have already arrived.
     pub fn advance(&mut self, now: SimTime) -> Option<StopReason> {
         let end = SimTime::ZERO.after(self.limits.max_time);
         self.scheduler.advance(now.min(end));
@@ -439,8 +446,8 @@ impl AnyEngine<'_> {
         self.cluster.disk(node)
     }
 
-    /// Ends the run and returns its outcome. `idle_since` is the time at which the whole cluster became idle, or `None`
-    /// if the cluster is still active.
+    /// Ends the run and returns its outcome. `idle_since` is the time at which the whole cluster
+    /// became idle, or `None` if the cluster is still active.
     pub fn end(&mut self, stop_reason: StopReason, idle_since: Option<SimTime>) -> SimOutcome {
         self.outcome(stop_reason, idle_since)
     }

@@ -12,13 +12,14 @@ use super::run::{FIRST_MEMORY_CHECK, RunState};
 use super::setup::Setup;
 
 impl AnyEngine<'_> {
-    /// Resets the engine for a new run with a different setup, such as another seed or other faults. The number of
-    /// nodes must be the same. The programs are rebuilt, while the workload and the properties are kept. Allocations
-    /// are reused, which is faster than creating a new engine. The recorder is dropped.
+    /// Resets the engine for a new run with a different setup, such as another seed or other
+    /// faults. The number of nodes must be the same. The programs are rebuilt, while the workload
+    /// and the properties are kept. Allocations are reused, which is faster than creating a new
+    /// engine. The recorder is dropped.
     ///
     /// # Panics
-    /// Panics if a fault in `setup` refers to an unknown node or fault number, if the number of nodes differs, or if
-    /// the engine is in real-time mode.
+    /// Panics if a fault in `setup` refers to an unknown node or fault number, if the number of
+    /// nodes differs, or if the engine is in real-time mode.
     pub fn reset(&mut self, setup: Setup) {
         assert!(self.real_time.is_none(), "a real-time run cannot be reset");
         assert!(

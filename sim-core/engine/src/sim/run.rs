@@ -1,5 +1,5 @@
-//! The event loop. It processes events until the system is quiescent, a limit is reached or the caller's breakpoint is
-//! hit.
+//! The event loop. It processes events until the system is quiescent, a limit is reached or the
+//! caller's breakpoint is hit.
 
 use super::cluster::ErasedObservation;
 use kernel::id::NodeId;
@@ -12,23 +12,27 @@ use super::interpret::EventCause;
 use super::outcome::{SimOutcome, StopReason};
 use super::schedule::ScheduledEvent;
 
-/// Bytes that a queue entry and a timer count toward the memory limit, as measured on a 64-bit machine.
+/// Bytes that a queue entry and a timer count toward the memory limit, as measured on a 64-bit
+/// machine.
 const BYTES_PER_ENTRY: u64 = 16;
 const BYTES_PER_TIMER: u64 = 32;
-/// Bytes that each of these items counts toward the memory limit: a backlog entry, a message held by a partition, a
-/// channel state and a job counter.
+/// Bytes that each of these items counts toward the memory limit: a backlog entry, a message held
+/// by a partition, a channel state and a job counter.
 const BYTES_PER_BACKLOG_ITEM: u64 = 32;
 
-/// Number of events before the first periodic measurement of the node and checker state sizes. The measurement is
-/// repeated whenever the event count has grown by 25%, or by 6% above 256 MiB.
+/// Number of events before the first periodic measurement of the node and checker state sizes. The
+/// measurement is repeated whenever the event count has grown by 25%, or by 6% above 256 MiB.
 ///
-/// This schedule must not depend on the limit. Otherwise a run could fit a low limit and exceed a higher one.
+/// This schedule must not depend on the limit. Otherwise a run could fit a low limit and exceed a
+/// higher one.
 pub const FIRST_MEMORY_CHECK: u64 = 1 << 15;
 
-/// State size above which measurements are more frequent, so that a run cannot overshoot its limit by much.
+/// State size above which measurements are more frequent, so that a run cannot overshoot its limit
+/// by much.
 const LARGE_STATE_BYTES: u64 = 256 << 20;
 
-/// Number of nodes plus messages up to which a run is assumed to fit in the CPU cache. Larger runs use prefetching.
+/// Number of nodes plus messages up to which a run is assumed to fit in the CPU cache. Larger runs
+/// use prefetching.
 const PREFETCH_THRESHOLD: usize = 10_000;
 
 /// Maximum number of events to prefetch.
@@ -50,18 +54,20 @@ pub(super) enum RunState {
     Ready,
     /// Events are being processed.
     Running,
-    /// The run has stopped. Holds the reason and, if the system is idle, the time at which it became idle.
+    /// The run has stopped. Holds the reason and, if the system is idle, the time at which it
+    /// became idle.
     Stopped(StopReason, Option<SimTime>),
     /// The outcome has been returned.
     Finished,
 }
 
 impl AnyEngine<'_> {
-    /// Runs until the system is quiescent or a limit is reached. Resumes the run if [`AnyEngine::run_to`] paused it.
+    /// Runs until the system is quiescent or a limit is reached. Resumes the run if
+    /// [`AnyEngine::run_to`] paused it.
     ///
     /// # Panics
-    /// Panics if the run has already returned its outcome, or if the protocol panics. In the latter case,
-    /// [`AnyEngine::outcome_after_panic`] returns the partial results.
+    /// Panics if the run has already returned its outcome, or if the protocol panics. In the latter
+    /// case, [`AnyEngine::outcome_after_panic`] returns the partial results.
     pub fn run(&mut self) -> SimOutcome {
         while self.run_to(u64::MAX) {}
         let RunState::Stopped(stop_reason, idle_since) = self.run_state else {
@@ -71,8 +77,9 @@ impl AnyEngine<'_> {
         self.outcome(stop_reason, idle_since)
     }
 
-    /// Continues a run that has returned its outcome, with its workload and faults, up to [`Limits::horizon`](super::Limits) and the
-    /// event `max_events`. Only the metrics are still observed. [`AnyEngine::run_until`] advances the run.
+    /// Continues a run that has returned its outcome, with its workload and faults, up to
+    /// [`Limits::horizon`](super::Limits) and the event `max_events`. Only the metrics are still
+    /// observed. [`AnyEngine::run_until`] advances the run.
     pub fn continue_after_stop(&mut self, max_events: u64) {
         self.limits.max_time = self.limits.max_time.max(self.limits.horizon);
         self.limits.max_events = max_events;
@@ -102,13 +109,15 @@ impl AnyEngine<'_> {
         self.event_log.faults()
     }
 
-    /// Starts a time window of the metrics at `at`, which must be later than the start of every operation so far.
+    /// Starts a time window of the metrics at `at`, which must be later than the start of every
+    /// operation so far.
     pub fn start_window(&mut self, at: SimTime) {
         self.cluster.observe(self.position(), ErasedObservation::WindowStart(at));
     }
 
-    /// Runs until the event with the given number has been processed. The run can overshoot slightly, because an event
-    /// and all effects of its handler are processed atomically. Returns `false` if the run stops first.
+    /// Runs until the event with the given number has been processed. The run can overshoot
+    /// slightly, because an event and all effects of its handler are processed atomically. Returns
+    /// `false` if the run stops first.
     ///
     /// # Panics
     /// Panics in the same cases as [`AnyEngine::run`].
@@ -189,8 +198,8 @@ impl AnyEngine<'_> {
         self.state_bytes = overlay.saturating_add(estimator.estimate(nodes));
     }
 
-    /// Processes events until the run stops or pauses. Returns `None` on a pause. Otherwise returns the stop reason
-    /// and, if the system is idle, the time at which it became idle.
+    /// Processes events until the run stops or pauses. Returns `None` on a pause. Otherwise returns
+    /// the stop reason and, if the system is idle, the time at which it became idle.
     fn event_loop(&mut self, breakpoint: Breakpoint) -> Option<(StopReason, Option<SimTime>)> {
         let end = SimTime::from_nanos(self.limits.max_time.as_nanos());
         let last_time = end.min(breakpoint.at).as_nanos();
@@ -241,7 +250,8 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Estimates the memory of the nodes and checkers during a run, and schedules the next measurement.
+    /// Estimates the memory of the nodes and checkers during a run, and schedules the next
+    /// measurement.
     #[cold]
     fn measure_memory(&mut self) {
         self.measure_state_size(self.processes.len());
@@ -264,8 +274,8 @@ impl AnyEngine<'_> {
         self.state_bytes = overlay.saturating_add(estimator.estimate(self.processes.len()));
     }
 
-    /// Loads the data of the upcoming events into the CPU cache. A large cluster causes many cache misses, but the CPU
-    /// can overlap independent loads.
+    /// Loads the data of the upcoming events into the CPU cache. A large cluster causes many cache
+    /// misses, but the CPU can overlap independent loads.
     #[inline]
     fn prefetch(&mut self) {
         let mut next = [(NodeId(0), ScheduledEvent::Resume); MAX_PREFETCH];
@@ -298,8 +308,9 @@ impl AnyEngine<'_> {
         self.pending_bytes().saturating_add(self.state_bytes) > self.limits.max_memory
     }
 
-    /// Checks in debug builds that a quiescent run has leaked no slots. Every path that drops an effect or a message
-    /// must free its slot. Only faulty disks and partitions may retain values indefinitely.
+    /// Checks in debug builds that a quiescent run has leaked no slots. Every path that drops an
+    /// effect or a message must free its slot. Only faulty disks and partitions may retain values
+    /// indefinitely.
     fn check_slot_leaks(&self) {
         if cfg!(debug_assertions) && self.net.held() == 0 && self.processes.has_no_fault_state() {
             let occupied = self.cluster.occupied_slots();
@@ -311,8 +322,8 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Returns whether no messages, timers or other events are pending. A flapping partition prevents quiescence only
-    /// if messages are waiting for it to heal.
+    /// Returns whether no messages, timers or other events are pending. A flapping partition
+    /// prevents quiescence only if messages are waiting for it to heal.
     #[inline]
     #[must_use]
     pub fn is_quiescent(&self) -> bool {
@@ -323,14 +334,15 @@ impl AnyEngine<'_> {
             && (self.net.held() == 0 || self.faults.scheduled_flaps() == 0)
     }
 
-    /// Returns the bytes that messages in flight, timers and other pending events count toward the memory limit.
-    /// Deferred multicast copies count as if they were queued, because the limit is independent of actual memory use.
-    /// See [`Limits::max_memory`](super::setup::Limits::max_memory).
+    /// Returns the bytes that messages in flight, timers and other pending events count toward the
+    /// memory limit. Deferred multicast copies count as if they were queued, because the limit is
+    /// independent of actual memory use. See
+    /// [`Limits::max_memory`](super::setup::Limits::max_memory).
     #[inline]
     #[must_use]
     pub fn pending_bytes(&self) -> u64 {
-        // Each count is bounded by the available memory, so the sum cannot overflow. The sum is computed for every
-        // event, and overflow checks would double its cost.
+        // Each count is bounded by the available memory, so the sum cannot overflow. The sum is
+        // computed for every event, and overflow checks would double its cost.
         let entries = self.scheduler.pending() as u64;
         let other_items = [
             self.processes.pending_inputs(),

@@ -21,8 +21,8 @@ pub struct Setup {
     pub network: NetworkModel,
     /// Faults to inject. Simultaneous faults are injected in list order.
     pub faults: Vec<Fault>,
-    /// Number of fault counters, including the counters for network faults. Every number in `faults` must be less than
-    /// this count.
+    /// Number of fault counters, including the counters for network faults. Every number in
+    /// `faults` must be less than this count.
     pub fault_count: u32,
     /// Stop conditions.
     pub limits: Limits,
@@ -30,12 +30,14 @@ pub struct Setup {
     pub expiries: Option<ScriptedTimers>,
     /// The steps that determine a part of the run, if any.
     pub interleaving: Option<Interleaving>,
-    /// The mark that ends a node's recovery. If it is set, the outcome lists the [outages](super::Outage).
+    /// The mark that ends a node's recovery. If it is set, the outcome lists the
+    /// [outages](super::Outage).
     pub recovery_mark: Option<&'static str>,
 }
 
 impl Setup {
-    /// Creates a setup with `nodes` nodes, a lossless network with a latency of 1 ms, no faults and the default limits.
+    /// Creates a setup with `nodes` nodes, a lossless network with a latency of 1 ms, no faults and
+    /// the default limits.
     ///
     /// # Panics
     /// Panics if `nodes` is 0.
@@ -61,16 +63,19 @@ impl Setup {
 pub struct Limits {
     /// Maximum virtual time.
     pub max_time: SimDuration,
-    /// Whether to stop as soon as no messages, timers or other events are pending. If `false`, the run continues until
-    /// `max_time`.
+    /// Whether to stop as soon as no messages, timers or other events are pending. If `false`, the
+    /// run continues until `max_time`.
     pub stop_when_quiescent: bool,
     /// Maximum number of events, as numbered in the trace.
     pub max_events: u64,
-    /// Maximum estimated memory usage in bytes. The estimate covers messages in flight, timers, node and checker state,
-    /// and the overlay. It is the same on every machine and differs from the memory that is actually allocated. In
-    /// real-time mode, node and checker state is not counted.
+    /// Maximum estimated memory usage in bytes. The estimate covers messages in flight, timers,
+    /// node and checker state, and the overlay. It is the same on every machine and differs from
+    /// the memory that is actually allocated. In real-time mode, node and checker state is not
+    /// counted.
     pub max_memory: u64,
-    /// The time until which [`AnyEngine::continue_after_stop`](super::AnyEngine::continue_after_stop) can continue the run, if that is after `max_time`.
+    /// The time until which
+    /// [`AnyEngine::continue_after_stop`](super::AnyEngine::continue_after_stop) can continue the
+    /// run, if that is after `max_time`.
     pub horizon: SimDuration,
 }
 
@@ -89,7 +94,8 @@ impl Default for Limits {
 /// A one-time or recurring request that the workload issues to a set of nodes.
 #[derive(Clone, Debug)]
 pub struct Job<R> {
-    /// Time of the first request. With random interarrival times, this is the start of the first interval.
+    /// Time of the first request. With random interarrival times, this is the start of the first
+    /// interval.
     pub at: SimDuration,
     /// Repetition schedule, or `None` for a one-time request.
     pub repeat: Option<Repeat>,
@@ -97,8 +103,8 @@ pub struct Job<R> {
     pub nodes: Vec<NodeId>,
     /// The first request.
     pub request: R,
-    /// Derives the n-th repetition from the first request. The textbook algorithms assume unique messages, so
-    /// repetitions are numbered.
+    /// Derives the n-th repetition from the first request. The textbook algorithms assume unique
+    /// messages, so repetitions are numbered.
     pub nth_request: fn(&R, u64) -> R,
 }
 
@@ -118,19 +124,23 @@ pub struct Repeat {
 /// The interarrival time of a job's requests at one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Interarrival {
-    /// A fixed period, which must be greater than zero. The first request is issued at the start time of the job.
+    /// A fixed period, which must be greater than zero. The first request is issued at the start
+    /// time of the job.
     Period(SimDuration),
-    /// Random intervals, sampled independently for each node and request. An interval also precedes the first request.
-    /// With exponential intervals, the arrivals form a Poisson process, both per node and in total.
+    /// Random intervals, sampled independently for each node and request. An interval also precedes
+    /// the first request. With exponential intervals, the arrivals form a Poisson process, both per
+    /// node and in total.
     Random {
         /// Distribution of the intervals. Must not be constant zero.
         distribution: Sampler,
         /// ID of the random stream, which makes this job's draws independent of other jobs.
         stream: u64,
     },
-    /// A closed loop, which needs [`Sim::use_port_spec`](super::Sim::use_port_spec). A think time precedes each request.
+    /// A closed loop, which needs [`Sim::use_port_spec`](super::Sim::use_port_spec). A think time
+    /// precedes each request.
     ClosedLoop {
-        /// Number of clients, which are divided evenly among the nodes. Each has at most one outstanding request.
+        /// Number of clients, which are divided evenly among the nodes. Each has at most one
+        /// outstanding request.
         clients: u32,
         /// Distribution of the think times.
         think: Sampler,

@@ -18,17 +18,18 @@ use super::workload::JobSchedule;
 
 /// A simulated cluster in which every node runs the program `P`.
 ///
-/// The methods that run the simulation or drive it in real time do not depend on `P`. They are defined on
-/// [`AnyEngine`], to which `Sim` dereferences.
+/// The methods that run the simulation or drive it in real time do not depend on `P`. They are
+/// defined on [`AnyEngine`], to which `Sim` dereferences.
 ///
-/// The lifetime `'p` covers the trace sink and the closure that builds programs. The closure is retained because a node
-/// gets a new program when it restarts after a crash.
+/// The lifetime `'p` covers the trace sink and the closure that builds programs. The closure is
+/// retained because a node gets a new program when it restarts after a crash.
 pub struct Sim<'p, P: Node> {
     pub(super) engine: Engine<'p, TypedCluster<'p, P>>,
 }
 
 impl<'p, P: Node> Sim<'p, P> {
-    /// Creates a cluster in which node `id` runs `program(id)`. All nodes boot at time zero, in order of their IDs.
+    /// Creates a cluster in which node `id` runs `program(id)`. All nodes boot at time zero, in
+    /// order of their IDs.
     ///
     /// # Panics
     /// Panics if a fault in `setup` refers to an unknown node or fault number.
@@ -36,10 +37,12 @@ impl<'p, P: Node> Sim<'p, P> {
         Sim::build(setup, None, program)
     }
 
-    /// Creates an engine instance that runs some of the cluster's nodes in real time. See [`AnyEngine::start`].
+    /// Creates an engine instance that runs some of the cluster's nodes in real time. See
+    /// [`AnyEngine::start`].
     ///
     /// # Panics
-    /// Panics in the same cases as [`Sim::new`], and if the instance includes a node that is not in the cluster.
+    /// Panics in the same cases as [`Sim::new`], and if the instance includes a node that is not in
+    /// the cluster.
     pub fn real_time(
         mut setup: Setup,
         instance: InstanceConfig,
@@ -85,7 +88,8 @@ impl<'p, P: Node> Sim<'p, P> {
         });
     }
 
-    /// Adds a job to the workload. A job sends a one-time or recurring request to each of its nodes.
+    /// Adds a job to the workload. A job sends a one-time or recurring request to each of its
+    /// nodes.
     ///
     /// # Panics
     /// Panics if the job refers to an unknown node or repeats with an interval of zero.
@@ -104,24 +108,26 @@ impl<'p, P: Node> Sim<'p, P> {
         (**self).add_job(JobSchedule { at, repeat, nodes });
     }
 
-    /// Checks `property` during this run. For a liveness property, `within` is the time allowed to meet each
-    /// obligation.
+    /// Checks `property` during this run. For a liveness property, `within` is the time allowed to
+    /// meet each obligation.
     pub fn watch(&mut self, property: Box<dyn Property<P::Offers>>, within: SimDuration) {
         self.engine.cluster.watch(property, within);
     }
 
-    /// Adds a property that collects metrics. [`AnyEngine::snapshot`] can read the metrics during the run. Add all
-    /// checkers before the first call of this method.
+    /// Adds a property that collects metrics. [`AnyEngine::snapshot`] can read the metrics during
+    /// the run. Add all checkers before the first call of this method.
     pub fn measure(&mut self, property: Box<dyn Property<P::Offers>>) {
         self.engine.cluster.watch(property, SimDuration::MAX);
         self.engine.cluster.mark_as_metric();
     }
 
-    /// Checks the invariant `name` of the program or of one of its layers. Returns `false` if there is no such
-    /// invariant. Verdicts of invariants and properties appear in the order in which they were added.
+    /// Checks the invariant `name` of the program or of one of its layers. Returns `false` if there
+    /// is no such invariant. Verdicts of invariants and properties appear in the order in which
+    /// they were added.
     pub fn watch_invariant(&mut self, name: &str) -> bool {
         let exists = self.engine.cluster.watch_invariant(name);
-        // Invariants need the states of all nodes, so they are not checked if some nodes run in another instance.
+        // Invariants need the states of all nodes, so they are not checked if some nodes run in
+        // another instance.
         let is_complete = match self.instance() {
             Some(instance) => instance.local_nodes.len() == self.engine.processes.len(),
             None => true,

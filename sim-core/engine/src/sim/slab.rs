@@ -1,7 +1,7 @@
 //! A slab allocator that identifies each value by its slot number.
 
-/// Contiguous storage for values of one type. Free slots are reused in LIFO order, so the steady state allocates
-/// nothing and has good cache locality.
+/// Contiguous storage for values of one type. Free slots are reused in LIFO order, so the steady
+/// state allocates nothing and has good cache locality.
 #[derive(Clone, Debug)]
 pub(super) struct Slab<T> {
     slots: Vec<Slot<T>>,
@@ -9,8 +9,8 @@ pub(super) struct Slab<T> {
     next_free: u32,
 }
 
-/// One slot of a slab. A slot is no larger than `T` if `T` has a niche for the discriminant and room for the free-list
-/// link.
+/// One slot of a slab. A slot is no larger than `T` if `T` has a niche for the discriminant and
+/// room for the free-list link.
 #[derive(Clone, Debug)]
 enum Slot<T> {
     Occupied(T),

@@ -8,8 +8,8 @@ use kernel::protocol::StatePart;
 use super::cluster::Cluster;
 use super::engine::AnyEngine;
 
-/// Copies of the parts of one node's state, with their texts. Comparing a part is much faster than formatting it, and most steps
-/// leave some parts unchanged.
+/// Copies of the parts of one node's state, with their texts. Comparing a part is much faster than
+/// formatting it, and most steps leave some parts unchanged.
 #[derive(Default)]
 pub(super) struct StateCache(Vec<(Box<dyn StatePart>, String)>);
 
@@ -30,14 +30,15 @@ impl StateCache {
 }
 
 impl AnyEngine<'_> {
-    /// Returns the `Debug` text of a node's state, with one line for each stacked layer and one for the disk, unless it is empty.
+    /// Returns the `Debug` text of a node's state, with one line for each stacked layer and one for
+    /// the disk, unless it is empty.
     #[must_use]
     pub fn format_state(&self, node: NodeId) -> String {
         join_parts(&self.cluster, node, |_, part, text| _ = write!(text, "{part:?}"))
     }
 
-    /// Like [`AnyEngine::format_state`], but formats only the layers that have changed since the last call for this node.
-    /// The state must not be opaque.
+    /// Like [`AnyEngine::format_state`], but formats only the layers that have changed since the
+    /// last call for this node. The state must not be opaque.
     pub fn format_state_cached(&mut self, node: NodeId) -> String {
         let cache = self.state_caches.entry(node).or_default();
         join_parts(&self.cluster, node, |index, part, text| text.push_str(cache.text(index, part)))

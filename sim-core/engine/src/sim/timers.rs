@@ -1,12 +1,12 @@
 //! Armed timers. A node has at most one armed timer per name.
 //!
-//! The event queue does not support removal, so a timer that is canceled or rearmed leaves a tombstone. Its slot stays
-//! occupied until the queue entry is popped. The timers of each node form a linked list. The list heads are allocated
-//! when the first timer is armed and take four bytes per node. The cluster stores each timer's name under the same slot
-//! number.
+//! The event queue does not support removal, so a timer that is canceled or rearmed leaves a
+//! tombstone. Its slot stays occupied until the queue entry is popped. The timers of each node form
+//! a linked list. The list heads are allocated when the first timer is armed and take four bytes
+//! per node. The cluster stores each timer's name under the same slot number.
 //!
-//! Most nodes have a few timers, but a server can have one per request. A list is therefore limited to [`LIST_MAX`]
-//! timers, and the others are in a search tree.
+//! Most nodes have a few timers, but a server can have one per request. A list is therefore limited
+//! to [`LIST_MAX`] timers, and the others are in a search tree.
 
 use std::collections::BTreeSet;
 
@@ -30,7 +30,8 @@ struct TimerEntry {
     armed: bool,
 }
 
-/// The name hash and the cause of a timer. [`Timers::arm`] stores them, and [`Timers::expire`] returns them.
+/// The name hash and the cause of a timer. [`Timers::arm`] stores them, and [`Timers::expire`]
+/// returns them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ArmedTimer {
     pub(super) hash: u64,
@@ -77,8 +78,8 @@ impl Timers {
         self.tombstones = 0;
     }
 
-    /// Arms the timer in `slot` at `node`, replacing any pending timer with the same name. `nodes` is the cluster size,
-    /// and `has_same_name` returns whether another slot holds the same name.
+    /// Arms the timer in `slot` at `node`, replacing any pending timer with the same name. `nodes`
+    /// is the cluster size, and `has_same_name` returns whether another slot holds the same name.
     pub(super) fn arm(
         &mut self,
         (node, nodes): (NodeId, usize),
@@ -104,8 +105,8 @@ impl Timers {
         self.slots += 1;
     }
 
-    /// Cancels the timer whose name has the given hash and whose slot satisfies `has_same_name`. Returns whether the
-    /// timer was armed.
+    /// Cancels the timer whose name has the given hash and whose slot satisfies `has_same_name`.
+    /// Returns whether the timer was armed.
     pub(super) fn disarm(
         &mut self,
         node: NodeId,
@@ -140,7 +141,8 @@ impl Timers {
         self.listed(node).chain(others.map(|(.., slot)| *slot))
     }
 
-    /// Returns the slot and the name hash of the most recently armed timer whose slot satisfies `is_match`.
+    /// Returns the slot and the name hash of the most recently armed timer whose slot satisfies
+    /// `is_match`.
     pub(super) fn find(&self, node: NodeId, is_match: impl Fn(u32) -> bool) -> Option<(u32, u64)> {
         let matches = self.armed(node).filter(|slot| is_match(*slot));
         let slot = matches.max_by_key(|slot| self.timers[*slot as usize].cause)?;
@@ -157,8 +159,8 @@ impl Timers {
         }
     }
 
-    /// Frees `slot` after its queue entry was popped. Returns the timer, or `None` if the timer was canceled or
-    /// rearmed.
+    /// Frees `slot` after its queue entry was popped. Returns the timer, or `None` if the timer was
+    /// canceled or rearmed.
     pub(super) fn expire(&mut self, node: NodeId, slot: u32) -> Option<ArmedTimer> {
         self.slots -= 1;
         let TimerEntry { hash, cause, depth, armed, .. } = self.timers[slot as usize];
@@ -204,8 +206,8 @@ mod tests {
 
     const N1: NodeId = NodeId(1);
 
-    /// Timers with their names indexed by slot, as in a cluster. All names have the same hash, so only the name
-    /// comparison distinguishes them.
+    /// Timers with their names indexed by slot, as in a cluster. All names have the same hash, so
+    /// only the name comparison distinguishes them.
     struct NamedTimers {
         names: Vec<char>,
         timers: Timers,
@@ -231,7 +233,8 @@ mod tests {
             self.timers.disarm(N1, 0, |other| names[other as usize] == name)
         }
 
-        /// Expires the timer in `slot` and returns the event that armed it, or `None` if it was canceled.
+        /// Expires the timer in `slot` and returns the event that armed it, or `None` if it was
+        /// canceled.
         fn expire(&mut self, slot: u32) -> Option<u64> {
             self.timers.expire(N1, slot).map(|expired| expired.cause)
         }

@@ -1,4 +1,5 @@
-//! The typed implementation of [`Cluster`]. It stores the programs, the disks and all pending protocol values.
+//! The typed implementation of [`Cluster`]. It stores the programs, the disks and all pending
+//! protocol values.
 
 use std::hash::{Hash, Hasher};
 use std::rc::Rc;
@@ -49,14 +50,15 @@ pub(super) struct TypedCluster<'p, P: Node> {
     saved: Vec<Process<P>>,
 }
 
-/// The state of one node. [`TypedCluster::prefetch`] relies on the program being first and the counters last.
+/// The state of one node. [`TypedCluster::prefetch`] relies on the program being first and the
+/// counters last.
 #[repr(C)]
 struct Process<P: Protocol> {
     program: P,
     /// Disk contents that survive any crash.
     disk: P::Disk,
-    /// Number of random choices and number of sends, across all incarnations. Each count is the ordinal for the next
-    /// draw.
+    /// Number of random choices and number of sends, across all incarnations. Each count is the
+    /// ordinal for the next draw.
     choices: u32,
     sends: u32,
 }
@@ -160,7 +162,8 @@ impl<'p, P: Node> TypedCluster<'p, P> {
         self.checkers.watch(property, within);
     }
 
-    /// Marks the most recently added property as a metric collector, which can be read during the run.
+    /// Marks the most recently added property as a metric collector, which can be read during the
+    /// run.
     pub(super) fn mark_as_metric(&mut self) {
         self.checkers.mark_as_metric();
     }
@@ -195,7 +198,8 @@ impl<P: Node> Values<P> {
     }
 }
 
-/// The effect sink of a handler. It erases the type of each effect immediately and moves the payload into a slab.
+/// The effect sink of a handler. It erases the type of each effect immediately and moves the
+/// payload into a slab.
 struct EffectBuffer<'a, P: Node> {
     values: &'a mut Values<P>,
     context: &'a mut HandlerContext,
@@ -292,8 +296,9 @@ impl<P: Node> Cluster for TypedCluster<'_, P> {
             }
         }
         for (node, _) in upcoming {
-            // A node's state can span two cache lines. To load both, read the node's own counters, which are in the
-            // second line, and the previous node's counters, which are adjacent to the start of the state.
+            // A node's state can span two cache lines. To load both, read the node's own counters,
+            // which are in the second line, and the previous node's counters, which are adjacent to
+            // the start of the state.
             let previous = node.index().saturating_sub(1);
             if let Some([previous, process]) = self.processes.get(previous..previous + 2) {
                 checksum ^= process.choices ^ previous.choices;
@@ -440,7 +445,8 @@ impl<P: Node> Cluster for TypedCluster<'_, P> {
         };
         let process = &mut self.processes[boot_state.node.index()];
         process.disk = disk;
-        // Start from new ordinals, so that this incarnation does not repeat the draws of an earlier one.
+        // Start from new ordinals, so that this incarnation does not repeat the draws of an earlier
+        // one.
         process.sends = boot_state.first_draw_index();
         true
     }

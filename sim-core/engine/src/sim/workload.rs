@@ -1,8 +1,9 @@
 //! Arrival times of workload requests. The request payloads are stored in the cluster.
 //!
-//! With a fixed period, the number of earlier requests can be computed from the time. With random or ramped intervals,
-//! that number is stored per job and node. The interval before the n-th request is a keyed draw, so it does not depend
-//! on other events, on the engine instance or on the incarnation.
+//! With a fixed period, the number of earlier requests can be computed from the time. With random
+//! or ramped intervals, that number is stored per job and node. The interval before the n-th
+//! request is a keyed draw, so it does not depend on other events, on the engine instance or on the
+//! incarnation.
 
 use std::collections::BTreeMap;
 
@@ -26,7 +27,8 @@ pub(super) struct Workload {
     jobs: Vec<JobSchedule>,
     pub(super) seed: u64,
     key: LazyDrawKey,
-    /// Number of requests issued or skipped so far, by job and node. Stored only for random or ramped intervals.
+    /// Number of requests issued or skipped so far, by job and node. Stored only for random or
+    /// ramped intervals.
     request_counts: BTreeMap<(u32, NodeId), u64>,
 }
 
@@ -59,8 +61,8 @@ impl Workload {
         u32::try_from(self.jobs.len()).expect("there should be fewer than 2^29 jobs")
     }
 
-    /// Starts a job. For each node, returns the time in nanoseconds of its first request at or after `start_time`.
-    /// Nodes without such a request are omitted.
+    /// Starts a job. For each node, returns the time in nanoseconds of its first request at or
+    /// after `start_time`. Nodes without such a request are omitted.
     pub(super) fn start(&mut self, job_index: u32, start_time: u64) -> Vec<(NodeId, u64)> {
         let job = &self.jobs[job_index as usize];
         let mut first_arrivals = Vec::with_capacity(job.nodes.len());
@@ -92,7 +94,8 @@ impl Workload {
             .collect()
     }
 
-    /// Returns the time of request `n` to a node, whose client is ready at `now`. Returns `None` if the job ends before.
+    /// Returns the time of request `n` to a node, whose client is ready at `now`. Returns `None` if
+    /// the job ends before.
     pub(super) fn after_think_time(
         &self,
         job_index: u32,
@@ -111,7 +114,8 @@ impl Workload {
         self.request_counts.len()
     }
 
-    /// Returns the index and the time of the first request at or after `start_time` that `job` sends to `node`.
+    /// Returns the index and the time of the first request at or after `start_time` that `job`
+    /// sends to `node`.
     fn first_arrival(
         &self,
         job: &JobSchedule,
@@ -162,8 +166,8 @@ impl Workload {
         }
     }
 
-    /// Advances a job that is due at a node. Returns the index of the current request, and the time of the next one in
-    /// nanoseconds.
+    /// Advances a job that is due at a node. Returns the index of the current request, and the time
+    /// of the next one in nanoseconds.
     pub(super) fn advance(&mut self, job_index: u32, node: NodeId, at: u64) -> (u64, Option<u64>) {
         let job = &self.jobs[job_index as usize];
         let Some(repeat) = &job.repeat else {
@@ -178,14 +182,15 @@ impl Workload {
         (n, next)
     }
 
-    /// Returns a number that identifies request `n` to `node`. The number is unique among all requests of the job.
+    /// Returns a number that identifies request `n` to `node`. The number is unique among all
+    /// requests of the job.
     pub(super) fn request_number(&self, job_index: u32, node: NodeId, n: u64) -> u64 {
         let JobSchedule { nodes, .. } = &self.jobs[job_index as usize];
         if nodes.len() == 1 {
             return n;
         }
-        // `nodes` is nearly always sorted, so try a binary search first. That search can fail on an unsorted list, so
-        // fall back to a linear search.
+        // `nodes` is nearly always sorted, so try a binary search first. That search can fail on an
+        // unsorted list, so fall back to a linear search.
         let position = nodes.binary_search(&node).ok();
         let position = position.or_else(|| nodes.iter().position(|other| *other == node));
         let position = position.expect("the node should belong to the job");
@@ -215,7 +220,8 @@ impl Workload {
         node: NodeId,
         n: u64,
     ) -> SimDuration {
-        // Each request uses one lane. There are only 2^32 lanes, so the high bits of `n` are added to the ordinal.
+        // Each request uses one lane. There are only 2^32 lanes, so the high bits of `n` are added
+        // to the ordinal.
         let draws = self.key.get().at(u64::from(node.0), stream.wrapping_add(n >> u32::BITS));
         #[expect(clippy::cast_possible_truncation, reason = "only the low 32 bits are needed")]
         let lane = n as u32;
@@ -224,7 +230,8 @@ impl Workload {
 }
 
 impl JobSchedule {
-    /// Returns whether the request index must be stored because it cannot be computed from the time.
+    /// Returns whether the request index must be stored because it cannot be computed from the
+    /// time.
     fn needs_counter(&self) -> bool {
         let is_random =
             |repeat: &Repeat| matches!(repeat.interarrival, Interarrival::Random { .. });
@@ -234,8 +241,8 @@ impl JobSchedule {
 }
 
 impl Repeat {
-    /// Returns whether the schedule includes request `n` at time `at`: `n` must be less than `count`, and `at` must be
-    /// before `until`.
+    /// Returns whether the schedule includes request `n` at time `at`: `n` must be less than
+    /// `count`, and `at` must be before `until`.
     fn includes(&self, n: u64, at: u64) -> bool {
         n < self.count && at < self.until.as_nanos()
     }
@@ -271,8 +278,8 @@ mod tests {
         }
     }
 
-    /// Returns the time in nanoseconds and the index of every request to each node, for a job that is started at
-    /// `start_time`.
+    /// Returns the time in nanoseconds and the index of every request to each node, for a job that
+    /// is started at `start_time`.
     fn arrivals(seed: u64, job: JobSchedule, start_time: u64) -> [Vec<(u64, u64)>; 2] {
         let mut workload = Workload::new(seed);
         let job_index = workload.add(job);
@@ -296,8 +303,8 @@ mod tests {
         requests.iter().map(gap).collect()
     }
 
-    /// Over 10^5 exponential intervals, the sample mean and the sample standard deviation are both within four standard
-    /// errors of the configured mean. Consecutive intervals are uncorrelated.
+    /// Over 10^5 exponential intervals, the sample mean and the sample standard deviation are both
+    /// within four standard errors of the configured mean. Consecutive intervals are uncorrelated.
     #[test]
     fn exponential_intervals_form_a_poisson_process() {
         let mean = SimDuration::from_millis(10);
@@ -310,8 +317,9 @@ mod tests {
                 let count = gaps.len() as f64;
                 let expected = mean.as_nanos() as f64;
                 let average = gaps.iter().sum::<f64>() / count;
-                // For n samples, the relative standard error is 1 / sqrt(n) for the mean and sqrt(8 / n) for the
-                // variance. The standard error of the lag-1 autocorrelation is 1 / sqrt(n).
+                // For n samples, the relative standard error is 1 / sqrt(n) for the mean and sqrt(8
+                // / n) for the variance. The standard error of the lag-1 autocorrelation is 1 /
+                // sqrt(n).
                 let error = 4.0 / count.sqrt();
                 assert!((average / expected - 1.0).abs() < error, "{seed}: {average}");
                 let deviation = |gap: &f64| gap - average;
@@ -346,8 +354,8 @@ mod tests {
         assert_ne!(run(3, 10, 50)[0], first);
     }
 
-    /// An engine instance that starts late uses the same request times and indices as an instance that ran from the
-    /// start.
+    /// An engine instance that starts late uses the same request times and indices as an instance
+    /// that ran from the start.
     #[test]
     fn late_start_skips_earlier_requests() {
         let ms = SimDuration::from_millis(1);

@@ -1,10 +1,12 @@
 //! Computes Lamport and vector timestamps for the events of a trace, independently of the protocol.
 //!
-//! Happens-before (Lamport 1978) orders the events of each node, and orders each send before its receive. Vector
-//! timestamps (Fidge 1988, Mattern 1989) also distinguish ordered events from concurrent ones.
+//! Happens-before (Lamport 1978) orders the events of each node, and orders each send before its
+//! receive. Vector timestamps (Fidge 1988, Mattern 1989) also distinguish ordered events from
+//! concurrent ones.
 //!
-//! A node's clock continues across restarts. Network events, such as drops, and cluster-wide faults belong to no node
-//! and have no timestamp. Timer and disk events have a timestamp if they were recorded.
+//! A node's clock continues across restarts. Network events, such as drops, and cluster-wide faults
+//! belong to no node and have no timestamp. Timer and disk events have a timestamp if they were
+//! recorded.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -42,7 +44,8 @@ impl Display for LamportTimestamp {
     }
 }
 
-/// A sparse vector timestamp: the number of events of each node in the causal past. Zero entries are omitted.
+/// A sparse vector timestamp: the number of events of each node in the causal past. Zero entries
+/// are omitted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct VectorTimestamp(BTreeMap<NodeId, u64>);
 
@@ -128,11 +131,12 @@ pub const fn is_node_event(kind: &TraceEventKind) -> bool {
     }
 }
 
-/// Returns the events of a trace in order, each with its timestamp. The timestamp is `None` for an event that does not
-/// occur on a node.
+/// Returns the events of a trace in order, each with its timestamp. The timestamp is `None` for an
+/// event that does not occur on a node.
 ///
-/// If `advances_clock` returns `false` for an event, the event propagates timestamps but does not advance the clock.
-/// The clocks then count only the selected events and still order them correctly.
+/// If `advances_clock` returns `false` for an event, the event propagates timestamps but does not
+/// advance the clock. The clocks then count only the selected events and still order them
+/// correctly.
 pub fn timestamps<'a, T: LogicalTimestamp>(
     trace: &'a Trace,
     advances_clock: impl Fn(&TraceEvent) -> bool + 'a,
@@ -227,7 +231,8 @@ mod tests {
             .collect()
     }
 
-    /// Returns a trace in which the message to node 1 is duplicated and the message to node 2 never arrives.
+    /// Returns a trace in which the message to node 1 is duplicated and the message to node 2 never
+    /// arrives.
     fn example_trace() -> Trace {
         trace(&[
             (0, send(1, 1)),

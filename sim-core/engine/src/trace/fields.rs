@@ -14,7 +14,8 @@ pub struct EventFields {
     pub msg: Option<u64>,
     /// The other endpoint of the message.
     pub peer: Option<NodeId>,
-    /// The index of the responsible fault, or [`u32::MAX`] for network behavior without a named fault.
+    /// The index of the responsible fault, or [`u32::MAX`] for network behavior without a named
+    /// fault.
     pub fault: Option<u32>,
     /// The reason that the message was dropped.
     pub reason: Option<DropReason>,

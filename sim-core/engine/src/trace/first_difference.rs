@@ -1,7 +1,7 @@
 //! Finds the first point at which two runs diverge.
 //!
-//! Different seeds give different delays from the first message on, so the comparison ignores times and message
-//! numbers. For each node, it compares the two event sequences.
+//! Different seeds give different delays from the first message on, so the comparison ignores times
+//! and message numbers. For each node, it compares the two event sequences.
 
 use std::collections::BTreeMap;
 
@@ -10,8 +10,9 @@ use kernel::time::SimTime;
 
 use super::{Trace, TraceEvent, TraceEventKind, text};
 
-/// Returns the earliest pair of differing events, one from each run, or `None` if every node has the same events in
-/// both runs. An element of the pair is `None` if the node has no further events in that run.
+/// Returns the earliest pair of differing events, one from each run, or `None` if every node has
+/// the same events in both runs. An element of the pair is `None` if the node has no further events
+/// in that run.
 #[must_use]
 pub fn first_difference<'t>(
     left: &'t Trace,
@@ -21,7 +22,8 @@ pub fn first_difference<'t>(
     let mut right_by_node = events_by_node(right);
     let mut first: Option<[Option<&TraceEvent>; 2]> = None;
     let mut consider = |pair: [Option<&'t TraceEvent>; 2]| {
-        // Keep the difference that occurs earliest in virtual time, because later differences may be its consequences.
+        // Keep the difference that occurs earliest in virtual time, because later differences may
+        // be its consequences.
         let at = |pair: &[Option<&TraceEvent>; 2]| pair.iter().flatten().map(|it| it.at).min();
         if first.as_ref().is_none_or(|earliest| at(&pair) < at(earliest)) {
             first = Some(pair);
@@ -70,7 +72,8 @@ mod tests {
     use super::*;
     use crate::trace::StringId;
 
-    /// Returns a trace in which node 0 sends to nodes 1 and 2 and receives their responses in the given order.
+    /// Returns a trace in which node 0 sends to nodes 1 and 2 and receives their responses in the
+    /// given order.
     fn run(delays: [u64; 2], responders: &[u32]) -> Trace {
         let text = StringId(0);
         let mut events = vec![];

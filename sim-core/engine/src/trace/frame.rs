@@ -15,7 +15,8 @@ const PREFIX_LEN: usize = 12;
 /// The parameters of the frames in one type of file.
 #[derive(Clone, Copy, Debug)]
 pub struct FrameFormat {
-    /// The checksum function. The caller supplies it, so that this crate does not depend on an implementation.
+    /// The checksum function. The caller supplies it, so that this crate does not depend on an
+    /// implementation.
     pub checksum: fn(&[u8]) -> u32,
     /// Maximum body length in bytes.
     pub body_max: u32,
@@ -59,8 +60,8 @@ impl FrameFormat {
         Ok(())
     }
 
-    /// Reads the body of the next frame into `buffer`. Memory use is bounded by the bytes actually read, not by the
-    /// declared length.
+    /// Reads the body of the next frame into `buffer`. Memory use is bounded by the bytes actually
+    /// read, not by the declared length.
     ///
     /// # Errors
     /// Returns any error from `reader`.

@@ -10,11 +10,13 @@ use super::StringId;
 /// The marker for an empty slot.
 const EMPTY: u32 = u32::MAX;
 
-/// A table of distinct strings in insertion order. It does not use `HashMap`, whose order varies between runs.
+/// A table of distinct strings in insertion order. It does not use `HashMap`, whose order varies
+/// between runs.
 #[derive(Default)]
 pub(super) struct Interner {
     strings: Vec<String>,
-    /// An open-addressing hash table of string indices, with linear probing and a load factor of at most 0.5.
+    /// An open-addressing hash table of string indices, with linear probing and a load factor of at
+    /// most 0.5.
     slots: Vec<u32>,
     /// A scratch buffer for the summary being looked up.
     scratch: String,

@@ -2,13 +2,15 @@
 //!
 //! Each [`TraceEvent`] has an ID and the ID of its cause.
 //!
-//! * [`text`] prints the fixed-column format used in snapshots. The other formats are in `viz::export`.
+//! * [`text`] prints the fixed-column format used in snapshots. The other formats are in
+//!   `viz::export`.
 //! * [`causes`] extracts the causal chain of an event.
 //! * [`clocks`] computes logical timestamps.
 //! * [`first_difference()`] finds the point at which two runs diverge.
 //!
-//! The output is deterministic. IDs are per-run counters, times have a fixed number of decimals, and payloads appear as
-//! short summaries. Nothing depends on memory addresses, hash order or floating-point arithmetic.
+//! The output is deterministic. IDs are per-run counters, times have a fixed number of decimals,
+//! and payloads appear as short summaries. Nothing depends on memory addresses, hash order or
+//! floating-point arithmetic.
 
 pub mod causes;
 pub mod clocks;
@@ -29,8 +31,8 @@ pub use record::{
 pub use recorder::{EVENTS_PER_CHUNK, Recorder, TraceSink};
 pub use state_diff::StateDiff;
 
-/// The version of the simulation model. Within one version, a scenario and a seed produce the same trace on every
-/// platform.
+/// The version of the simulation model. Within one version, a scenario and a seed produce the same
+/// trace on every platform.
 pub const MODEL_VERSION: u32 = 8;
 
 /// Formats a fingerprint as four groups of four hexadecimal digits.

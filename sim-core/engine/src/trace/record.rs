@@ -15,7 +15,8 @@ pub struct StringId(pub u32);
 /// One event of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct TraceEvent {
-    /// The event ID. IDs start at 1 and count all events of the run, including those that are not recorded.
+    /// The event ID. IDs start at 1 and count all events of the run, including those that are not
+    /// recorded.
     pub id: u64,
     /// The ID of the event that caused this one, or 0 if the scenario caused it.
     pub cause: u64,
@@ -29,8 +30,8 @@ pub struct TraceEvent {
 
 /// The kind of a trace event and its details.
 ///
-/// Messages are numbered separately from events, with one number per receiver of a group send. Faults are identified by
-/// their index in [`Trace::faults`].
+/// Messages are numbered separately from events, with one number per receiver of a group send.
+/// Faults are identified by their index in [`Trace::faults`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum TraceEventKind {
     /// The workload sent a request to the node.
@@ -61,7 +62,8 @@ pub enum TraceEventKind {
     Drop {
         /// The message number.
         msg: u64,
-        /// The other endpoint: the sender if the message was dropped at the receiver, and otherwise the receiver.
+        /// The other endpoint: the sender if the message was dropped at the receiver, and otherwise
+        /// the receiver.
         peer: NodeId,
         /// The message summary.
         text: StringId,
@@ -107,8 +109,8 @@ pub enum TraceEventKind {
     Crash(u32),
     /// The node recovered from the given crash fault.
     Recover(u32),
-    /// A fault other than a crash fired. For a partition, the node is [`NodeId::ALL`], or the node that a mark
-    /// selected.
+    /// A fault other than a crash fired. For a partition, the node is [`NodeId::ALL`], or the node
+    /// that a mark selected.
     Fault(u32),
     /// The given fault ended.
     FaultEnd(u32),
@@ -124,8 +126,8 @@ pub enum TraceEventKind {
     Persist(StringId),
     /// The node recorded a mark.
     Mark(StringId),
-    /// The node is not in the group, because it has left or has not joined yet. Holds the index of the responsible
-    /// membership fault.
+    /// The node is not in the group, because it has left or has not joined yet. Holds the index of
+    /// the responsible membership fault.
     Absent(u32),
     /// The node joined the group because of the given fault.
     Join(u32),
@@ -150,18 +152,21 @@ pub enum DropReason {
     NotReceived(u32),
     /// The receiver was down.
     Down(u32),
-    /// The link is encrypted or assumed to be authenticated, so it rejected a message with a forged sender.
+    /// The link is encrypted or assumed to be authenticated, so it rejected a message with a forged
+    /// sender.
     ForgeryRejected(u32),
     /// The receiver is not a neighbor of the sender.
     NoChannel,
-    /// The sender crashed while the message was in its transmit queue, or the crash lost the messages in flight.
+    /// The sender crashed while the message was in its transmit queue, or the crash lost the
+    /// messages in flight.
     SenderCrashed(u32),
     /// The message exceeded [`MESSAGE_BYTES_MAX`](crate::sim::MESSAGE_BYTES_MAX).
     TooLarge,
 }
 
 impl DropReason {
-    /// Returns whether the message was dropped at the receiver, rather than at the sender or in flight.
+    /// Returns whether the message was dropped at the receiver, rather than at the sender or in
+    /// flight.
     #[must_use]
     pub const fn is_at_receiver(self) -> bool {
         matches!(self, DropReason::NotReceived(_) | DropReason::Down(_))
@@ -300,7 +305,8 @@ impl TraceEventKind {
         }
     }
 
-    /// Returns whether this is a timer or stable storage event, which the `messages` trace level omits.
+    /// Returns whether this is a timer or stable storage event, which the `messages` trace level
+    /// omits.
     pub(super) const fn is_detail(&self) -> bool {
         matches!(
             self,
@@ -319,13 +325,16 @@ pub struct Trace {
     pub events: Vec<TraceEvent>,
     /// The string table of summaries, indexed by [`StringId`].
     pub strings: Vec<String>,
-    /// The facts about the summarized values, indexed by [`StringId`]. Only a [typed](super::Recorder::typed) recording has them.
+    /// The facts about the summarized values, indexed by [`StringId`]. Only a
+    /// [typed](super::Recorder::typed) recording has them.
     #[serde(skip)]
     pub values: Vec<ValueInfo>,
-    /// The events at the link layers, each with the ID of its step's input (0 at boot) and its node. Only a typed recording has them.
+    /// The events at the link layers, each with the ID of its step's input (0 at boot) and its
+    /// node. Only a typed recording has them.
     #[serde(skip)]
     pub link_events: Vec<(u64, NodeId, LinkEvent)>,
-    /// The inputs of the steps whose last write had not completed when their node crashed. Only a typed recording has them.
+    /// The inputs of the steps whose last write had not completed when their node crashed. Only a
+    /// typed recording has them.
     #[serde(skip)]
     pub incomplete_writes: Vec<u64>,
     /// The origin of each workload request, by event ID. Trace files do not store them.
@@ -333,7 +342,8 @@ pub struct Trace {
     pub requests: BTreeMap<u64, RequestOrigin>,
     /// The name of each fault, by fault index.
     pub faults: Vec<FaultName>,
-    /// The role of each node, such as `broker`. Empty if all nodes have the same role or the roles are unknown.
+    /// The role of each node, such as `broker`. Empty if all nodes have the same role or the roles
+    /// are unknown.
     pub roles: Vec<String>,
     /// The number of events omitted at the end because the recording limit was reached.
     pub unrecorded_events: u64,
@@ -373,7 +383,8 @@ impl fmt::Display for FaultName {
     }
 }
 
-/// The facts about a value that analyses need, so that they do not depend on the wording of its summary.
+/// The facts about a value that analyses need, so that they do not depend on the wording of its
+/// summary.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ValueInfo {
     /// A message.

@@ -16,19 +16,21 @@ pub const EVENTS_PER_CHUNK: usize = 4_096;
 /// The size at which a streaming recorder clears its string table.
 const STRINGS_MAX: usize = 1 << 16;
 
-/// A consumer that receives events during a run, so that a trace of any length needs only bounded memory.
+/// A consumer that receives events during a run, so that a trace of any length needs only bounded
+/// memory.
 pub trait TraceSink: Send {
     /// Receives the next chunk of events.
     ///
-    /// `strings` contains the strings that the events refer to, and possibly others. A [`StringId`] is valid only within
-    /// this call. Return `Break` to reject the chunk and stop the recording.
+    /// `strings` contains the strings that the events refer to, and possibly others. A [`StringId`]
+    /// is valid only within this call. Return `Break` to reject the chunk and stop the recording.
     fn write_chunk(&mut self, events: &[TraceEvent], strings: &[String]) -> ControlFlow<()>;
 
-    /// Ends the trace. `unrecorded_events` is the number of events that were not recorded, including those that the
-    /// sink rejected.
+    /// Ends the trace. `unrecorded_events` is the number of events that were not recorded,
+    /// including those that the sink rejected.
     fn finish(&mut self, unrecorded_events: u64);
 
-    /// Receives the facts about the values of the next chunk, indexed by [`StringId`]. Only a typed recording has any.
+    /// Receives the facts about the values of the next chunk, indexed by [`StringId`]. Only a typed
+    /// recording has any.
     fn describe(&mut self, _values: &[ValueInfo]) {}
 }
 
@@ -78,14 +80,15 @@ impl<'s> Recorder<'s> {
         &self.events
     }
 
-    /// Creates a recorder that keeps the first `limit` events. Timer and stable storage events are included only if
-    /// `include_details` is true.
+    /// Creates a recorder that keeps the first `limit` events. Timer and stable storage events are
+    /// included only if `include_details` is true.
     #[must_use]
     pub fn new(include_details: bool, limit: usize) -> Recorder<'s> {
         Recorder { include_details, remaining: limit, ..Recorder::default() }
     }
 
-    /// Also records the [facts](ValueInfo) about each value and the events at the link layers, and keeps longer summaries.
+    /// Also records the [facts](ValueInfo) about each value and the events at the link layers, and
+    /// keeps longer summaries.
     #[must_use]
     pub const fn typed(mut self, is_typed: bool) -> Recorder<'s> {
         self.is_typed = is_typed;
@@ -114,7 +117,8 @@ impl<'s> Recorder<'s> {
         self
     }
 
-    /// Streams events to `sink` instead of keeping them. Memory use is then bounded regardless of the limit.
+    /// Streams events to `sink` instead of keeping them. Memory use is then bounded regardless of
+    /// the limit.
     #[must_use]
     pub fn with_sink(mut self, sink: &'s mut dyn TraceSink) -> Recorder<'s> {
         self.destination = Destination::TraceSink(sink);
@@ -145,7 +149,8 @@ impl<'s> Recorder<'s> {
         }
     }
 
-    /// Interns the summary of `value`, truncated to 60 characters. The returned ID is valid until the next call.
+    /// Interns the summary of `value`, truncated to 60 characters. The returned ID is valid until
+    /// the next call.
     ///
     /// # Panics
     /// Panics if the table already holds 2³² distinct summaries.
@@ -170,7 +175,8 @@ impl<'s> Recorder<'s> {
         if is_new {
             self.values[text.0 as usize] = info;
         } else if self.values[text.0 as usize] != info {
-            // Different values can have the same summary, such as a message and a timer with one name.
+            // Different values can have the same summary, such as a message and a timer with one
+            // name.
             return *self.homonyms.entry((text, info)).or_insert_with(|| {
                 self.values.push(info);
                 self.strings.duplicate(text)

@@ -13,19 +13,22 @@ const NEAR_DISTANCE: usize = 8;
 /// Number of consecutive parts that must be equal to count as a match.
 const MIN_MATCHING_PARTS: usize = 3;
 
-/// A change in the state of a node. The text of a state consists of parts that are separated by `, `.
+/// A change in the state of a node. The text of a state consists of parts that are separated by
+/// `, `.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct StateDiff {
     /// The number of the event that changed the state, or 0 for the initial state.
     pub event: u64,
     /// The node whose state changed.
     pub node: NodeId,
-    /// The number of parts to keep, the number to delete and the parts to insert. The remaining parts are kept.
+    /// The number of parts to keep, the number to delete and the parts to insert. The remaining
+    /// parts are kept.
     pub steps: Vec<(usize, usize, Vec<String>)>,
 }
 
 impl StateDiff {
-    /// Computes the change from the text `old`, which is empty for the initial state, to the text `new`.
+    /// Computes the change from the text `old`, which is empty for the initial state, to the text
+    /// `new`.
     #[must_use]
     pub fn new(event: u64, node: NodeId, old: &str, new: &str) -> StateDiff {
         // With a final separator, every part ends in the same way.
@@ -69,8 +72,8 @@ fn common_parts(old: &[u8], new: &[u8]) -> (usize, usize) {
     (last.map_or(0, |index| index + SEPARATOR.len()), parts)
 }
 
-/// Returns the old and the new parts until the texts match again. If there is no match within [`MAX_RESYNC_DISTANCE`]
-/// parts, returns all parts before the common suffix.
+/// Returns the old and the new parts until the texts match again. If there is no match within
+/// [`MAX_RESYNC_DISTANCE`] parts, returns all parts before the common suffix.
 fn changed_parts<'a>(old: &'a str, new: &'a str) -> (Vec<&'a str>, Vec<&'a str>) {
     let split =
         |limit| [old, new].map(|it| Vec::from_iter(it.split_terminator(SEPARATOR).take(limit)));
@@ -90,7 +93,8 @@ fn changed_parts<'a>(old: &'a str, new: &'a str) -> (Vec<&'a str>, Vec<&'a str>)
     (old, new)
 }
 
-/// Returns how many old parts and how many new parts to skip until the texts match again. Their sum is in `distances`.
+/// Returns how many old parts and how many new parts to skip until the texts match again. Their sum
+/// is in `distances`.
 fn find_resync_point(
     old: &[&str],
     new: &[&str],

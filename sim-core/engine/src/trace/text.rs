@@ -17,8 +17,9 @@ pub fn line<'a>(trace: &'a Trace, event: &'a TraceEvent) -> impl Display + 'a {
     line_with_sender(trace, event, send.map(|send| send.node))
 }
 
-/// Like [`line()`], for an event whose causes are not in `trace`. `sender` is the node that sent the event's message.
-/// The line of a received message names that node if the message claims another sender.
+/// Like [`line()`], for an event whose causes are not in `trace`. `sender` is the node that sent
+/// the event's message. The line of a received message names that node if the message claims
+/// another sender.
 #[must_use]
 pub fn line_with_sender<'a>(
     trace: &'a Trace,

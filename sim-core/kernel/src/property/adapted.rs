@@ -4,8 +4,8 @@ use super::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 use crate::port::{Ind, Port, Req};
 
 impl<'a, P: Port> Observation<'a, P> {
-    /// Converts this observation to the port `Q`. Returns `None` if the request or indication has no counterpart there.
-    /// Fault observations are passed through unchanged.
+    /// Converts this observation to the port `Q`. Returns `None` if the request or indication has
+    /// no counterpart there. Fault observations are passed through unchanged.
     pub fn project<Q: Port>(
         &self,
         request: impl FnOnce(&'a Req<P>) -> Option<&'a Req<Q>>,
@@ -32,8 +32,8 @@ impl<'a, P: Port> Observation<'a, P> {
 
 /// An adapter that runs a checker for the port `Q` on the port `P`.
 ///
-/// Many ports differ only in their guarantees. With this adapter, a checker that is shared by such ports is compiled
-/// only once.
+/// Many ports differ only in their guarantees. With this adapter, a checker that is shared by such
+/// ports is compiled only once.
 #[derive(Clone, Hash)]
 pub struct Adapted<P: Port, Q: Port> {
     property: Box<dyn Property<Q>>,
@@ -42,8 +42,8 @@ pub struct Adapted<P: Port, Q: Port> {
 }
 
 impl<P: Port, Q: Port> Adapted<P, Q> {
-    /// Wraps `property` with projections from the requests and indications of `P` to those of `Q`. The checker does not
-    /// observe values that project to `None`.
+    /// Wraps `property` with projections from the requests and indications of `P` to those of `Q`.
+    /// The checker does not observe values that project to `None`.
     #[must_use]
     pub fn new(
         property: Box<dyn Property<Q>>,

@@ -7,8 +7,9 @@ use crate::port::Port;
 
 /// An online checker for one property of the port `P`.
 ///
-/// A checker must implement `Clone`, so that it can be reset and explored, and `Hash`, which measures its memory use. An
-/// exhaustive exploration treats checkers that hash the same bytes as equal, so derive `Hash` or cover the whole state.
+/// A checker must implement `Clone`, so that it can be reset and explored, and `Hash`, which
+/// measures its memory use. An exhaustive exploration treats checkers that hash the same bytes as
+/// equal, so derive `Hash` or cover the whole state.
 pub trait Property<P: Port>: Fork<P> {
     /// Processes one observation.
     ///
@@ -20,7 +21,8 @@ pub trait Property<P: Port>: Fork<P> {
         observation: &Observation<'_, P>,
     ) -> Result<(), Violation>;
 
-    /// Returns the result at the end of the run. Not called if [`Property::observe`] has returned a violation.
+    /// Returns the result at the end of the run. Not called if [`Property::observe`] has returned a
+    /// violation.
     fn finish(&mut self, end: &RunEnd) -> CheckResult;
 }
 
@@ -30,8 +32,8 @@ pub trait Checker<P: Port>: Property<P> + Clone + Eq + Hash + 'static {}
 
 impl<P: Port, T: Property<P> + Clone + Eq + Hash + 'static> Checker<P> for T {}
 
-/// Object-safe versions of `Clone` and `Hash` for a boxed property. This trait is implemented for every property that
-/// derives both.
+/// Object-safe versions of `Clone` and `Hash` for a boxed property. This trait is implemented for
+/// every property that derives both.
 #[diagnostic::on_unimplemented(note = "add `#[derive(Clone, Hash)]` to `{Self}`")]
 pub trait Fork<P: Port> {
     /// Returns a copy with the same state.

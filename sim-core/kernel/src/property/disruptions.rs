@@ -2,12 +2,12 @@
 
 use crate::time::{SimDuration, SimTime};
 
-/// The periods in which a temporary fault was in effect. A period starts when the fault first fires and ends when the
-/// fault ends.
+/// The periods in which a temporary fault was in effect. A period starts when the fault first fires
+/// and ends when the fault ends.
 ///
-/// `eventually ... within T` is violated when an obligation stays pending for longer than `T` without
-/// interruption by such a period. A fault therefore extends a deadline only if it fires before that
-/// deadline expires, and a fault that never fires extends nothing.
+/// `eventually ... within T` is violated when an obligation stays pending for longer than `T`
+/// without interruption by such a period. A fault therefore extends a deadline only if it fires
+/// before that deadline expires, and a fault that never fires extends nothing.
 ///
 /// ```
 /// use kernel::property::Disruptions;
@@ -64,8 +64,9 @@ impl Disruptions {
         deadline
     }
 
-    /// Returns the length of the longest interval between `since` and `until` that no period interrupts. This is the
-    /// smallest `within` for which `until` meets the [deadline](Self::deadline).
+    /// Returns the length of the longest interval between `since` and `until` that no period
+    /// interrupts. This is the smallest `within` for which `until` meets the
+    /// [deadline](Self::deadline).
     #[must_use]
     pub fn longest_wait(&self, since: SimTime, until: SimTime) -> SimDuration {
         let mut longest = SimDuration::ZERO;
@@ -80,8 +81,8 @@ impl Disruptions {
         longest.max(until.max(from).since(from))
     }
 
-    /// Returns the end of the latest period that started at or before `at`. Returns time zero if there is no such
-    /// period.
+    /// Returns the end of the latest period that started at or before `at`. Returns time zero if
+    /// there is no such period.
     #[must_use]
     pub fn stable_since(&self, at: SimTime) -> SimTime {
         let started = self.periods.partition_point(|period| period.0 <= at);
@@ -107,8 +108,8 @@ impl Disruptions {
 mod tests {
     use super::*;
 
-    /// Compares `deadline` and `longest_wait` with a countdown that ticks once per nanosecond. Covers every pair of
-    /// periods within the first ten nanoseconds.
+    /// Compares `deadline` and `longest_wait` with a countdown that ticks once per nanosecond.
+    /// Covers every pair of periods within the first ten nanoseconds.
     #[test]
     fn deadlines_match_a_naive_countdown() {
         let at = SimTime::from_nanos;

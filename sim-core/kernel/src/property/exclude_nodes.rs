@@ -6,13 +6,13 @@ use super::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 use crate::id::NodeId;
 use crate::port::Port;
 
-/// A wrapper that excludes some nodes from a property. The property requires nothing of those nodes and ignores their
-/// indications.
+/// A wrapper that excludes some nodes from a property. The property requires nothing of those nodes
+/// and ignores their indications.
 #[derive(Clone, Hash)]
 pub struct ExcludeNodes<P: Port> {
     property: Box<dyn Property<P>>,
-    /// The nodes to exclude. Before the first observation, each one is removed from this list and reported to
-    /// `property` as [`Observation::Excluded`].
+    /// The nodes to exclude. Before the first observation, each one is removed from this list and
+    /// reported to `property` as [`Observation::Excluded`].
     excluded: Vec<NodeId>,
 }
 

@@ -6,15 +6,15 @@ use crate::port::Port;
 
 /// A wrapper that adds a note to a check result if the property held only because of an exemption.
 ///
-/// A property about *correct* processes requires nothing of a node that has omitted a message. At the first omission,
-/// this wrapper starts a second copy of the checker, which treats such nodes as correct. At the end of the run, the
-/// wrapper compares the two results.
+/// A property about *correct* processes requires nothing of a node that has omitted a message. At
+/// the first omission, this wrapper starts a second copy of the checker, which treats such nodes as
+/// correct. At the end of the run, the wrapper compares the two results.
 #[derive(Clone, Hash)]
 pub struct ReportExemptions<P: Port> {
     property: Box<dyn Property<P>>,
     omitting_nodes: Vec<NodeId>,
-    /// The copy of the checker that grants no exemptions. It is `None` before the first omission, and again once the
-    /// copy has reported a violation.
+    /// The copy of the checker that grants no exemptions. It is `None` before the first omission,
+    /// and again once the copy has reported a violation.
     strict_checker: Option<Box<dyn Property<P>>>,
 }
 

@@ -1,4 +1,5 @@
-//! The failure pattern of a run (Chandra and Toueg 1996): crashes, recoveries, Byzantine faults and membership changes.
+//! The failure pattern of a run (Chandra and Toueg 1996): crashes, recoveries, Byzantine faults and
+//! membership changes.
 
 use std::collections::BTreeMap;
 
@@ -6,16 +7,17 @@ use super::{Ignored, Moment, Observation};
 use crate::id::NodeId;
 use crate::port::Port;
 
-/// A record of the node faults observed so far. Checkers use it to decide which nodes are correct and which can be
-/// trusted.
+/// A record of the node faults observed so far. Checkers use it to decide which nodes are correct
+/// and which can be trusted.
 ///
-/// A node is *correct* if it is up and has never omitted a message or deviated from its algorithm. A node that crashed
-/// and recovered is correct again, so at the end of a run only permanent crashes count (Cachin, Guerraoui and
-/// Rodrigues, §2.2). For the stricter crash-stop definition, use [`is_fault_free`](FailurePattern::is_fault_free).
+/// A node is *correct* if it is up and has never omitted a message or deviated from its algorithm.
+/// A node that crashed and recovered is correct again, so at the end of a run only permanent
+/// crashes count (Cachin, Guerraoui and Rodrigues, §2.2). For the stricter crash-stop definition,
+/// use [`is_fault_free`](FailurePattern::is_fault_free).
 ///
-/// A node that has left or has not joined yet is not correct. It has not crashed either, so failure detectors need not
-/// suspect it. Obligations that arose before a node joined do not apply to it. See
-/// [`is_correct_member_since`](FailurePattern::is_correct_member_since).
+/// A node that has left or has not joined yet is not correct. It has not crashed either, so failure
+/// detectors need not suspect it. Obligations that arose before a node joined do not apply to it.
+/// See [`is_correct_member_since`](FailurePattern::is_correct_member_since).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct FailurePattern {
     /// The history of each node that has had a fault, a membership change or an exclusion.
@@ -105,7 +107,8 @@ impl FailurePattern {
         self.histories.get(&node).copied().unwrap_or_default()
     }
 
-    /// Like [`FailurePattern::is_correct`], but includes a node that is down until a [scheduled](Observation::RestartScheduled) restart.
+    /// Like [`FailurePattern::is_correct`], but includes a node that is down until a
+    /// [scheduled](Observation::RestartScheduled) restart.
     #[must_use]
     pub fn will_be_correct(&self, node: NodeId) -> bool {
         self.is_correct(node)
@@ -114,7 +117,8 @@ impl FailurePattern {
                 && !self.has_omitted(node)
     }
 
-    /// Returns whether the node is up, is not excluded, and has never omitted a message or deviated from its algorithm.
+    /// Returns whether the node is up, is not excluded, and has never omitted a message or deviated
+    /// from its algorithm.
     #[must_use]
     pub fn is_correct(&self, node: NodeId) -> bool {
         self.histories.is_empty() || self.faulty_since(node).is_none()
@@ -136,8 +140,8 @@ impl FailurePattern {
             .min()
     }
 
-    /// Returns whether the node is Byzantine or excluded. A checker should ignore the indications of such a node and
-    /// guarantee nothing to it.
+    /// Returns whether the node is Byzantine or excluded. A checker should ignore the indications
+    /// of such a node and guarantee nothing to it.
     #[must_use]
     pub fn is_untrusted(&self, node: NodeId) -> bool {
         let history = self.history(node);
@@ -175,8 +179,8 @@ impl FailurePattern {
         self.history(node).is_absent
     }
 
-    /// Returns when the node last joined. Returns `None` if it has not joined during the run, as is the case for an
-    /// initial member that never left.
+    /// Returns when the node last joined. Returns `None` if it has not joined during the run, as is
+    /// the case for an initial member that never left.
     #[must_use]
     pub fn last_join(&self, node: NodeId) -> Option<Moment> {
         self.history(node).last_join
@@ -189,14 +193,15 @@ impl FailurePattern {
         !is_absent && last_join.is_none_or(|last_join| last_join <= moment)
     }
 
-    /// Returns whether the node is correct and has been a member continuously since `moment`. Obligations that arose at
-    /// `moment` apply only to such nodes.
+    /// Returns whether the node is correct and has been a member continuously since `moment`.
+    /// Obligations that arose at `moment` apply only to such nodes.
     #[must_use]
     pub fn is_correct_member_since(&self, node: NodeId, moment: Moment) -> bool {
         self.is_correct(node) && self.is_member_since(node, moment)
     }
 
-    /// Returns the correct nodes, out of `nodes`, that have been members continuously since `moment`.
+    /// Returns the correct nodes, out of `nodes`, that have been members continuously since
+    /// `moment`.
     pub fn correct_members_since(
         &self,
         nodes: u32,
@@ -211,15 +216,16 @@ impl FailurePattern {
         self.history(node).last_recovery.is_some()
     }
 
-    /// Returns whether the node has had no fault, membership change or exclusion so far. This is the definition of
-    /// correct in the crash-stop model.
+    /// Returns whether the node has had no fault, membership change or exclusion so far. This is
+    /// the definition of correct in the crash-stop model.
     #[must_use]
     pub fn is_fault_free(&self, node: NodeId) -> bool {
         !self.histories.contains_key(&node)
     }
 
-    /// Returns the moment of the node's last recovery if that recovery occurred at the same virtual time as `now`. The
-    /// node's indications at that instant are replayed from its log and are not new.
+    /// Returns the moment of the node's last recovery if that recovery occurred at the same virtual
+    /// time as `now`. The node's indications at that instant are replayed from its log and are not
+    /// new.
     #[must_use]
     pub fn recovery_at(&self, node: NodeId, now: Moment) -> Option<Moment> {
         let recovered = self.history(node).last_recovery;

@@ -20,12 +20,15 @@ pub struct PropertyInfo {
     pub kind: PropertyKind,
     /// A one-sentence statement of the property.
     pub description: &'static str,
-    /// Whether the property relates several nodes, like agreement. A violation cannot be attributed to one node.
+    /// Whether the property relates several nodes, like agreement. A violation cannot be attributed
+    /// to one node.
     pub is_cross_node: bool,
-    /// Whether the verdict depends on the time between events, and not only on their order. `stormglass explore`
-    /// rejects such a property. The deadline of a liveness property does not count.
+    /// Whether the verdict depends on the time between events, and not only on their order.
+    /// `stormglass explore` rejects such a property. The deadline of a liveness property does not
+    /// count.
     pub is_timed: bool,
-    /// Whether the delivery of a forged message would violate the property. A blocked forgery then exercises it.
+    /// Whether the delivery of a forged message would violate the property. A blocked forgery then
+    /// exercises it.
     pub detects_forgery: bool,
 }
 
@@ -73,8 +76,8 @@ impl PropertyInfo {
         PropertyInfo { detects_forgery: true, ..self }
     }
 
-    /// Returns the properties that a scenario can assert: first those in `guaranteed`, then the remaining ones in
-    /// `all`.
+    /// Returns the properties that a scenario can assert: first those in `guaranteed`, then the
+    /// remaining ones in `all`.
     pub fn assertable(
         guaranteed: &'static [PropertyInfo],
         all: &'static [PropertyInfo],

@@ -24,8 +24,9 @@ pub struct Metric {
     pub description: &'static str,
     /// The counts that explain a low value, such as the failures by cause for a success ratio.
     pub breakdown: &'static [&'static str],
-    /// Set if the metric counts pending operations. Holds the metric that counts the completed ones. A recovery
-    /// assertion treats a period with pending operations and no completion as an outage.
+    /// Set if the metric counts pending operations. Holds the metric that counts the completed
+    /// ones. A recovery assertion treats a period with pending operations and no completion as an
+    /// outage.
     pub completions: Option<&'static str>,
 }
 
@@ -54,7 +55,8 @@ impl Metric {
         Metric::new(name, MetricKind::Durations, description).with_unit(MetricUnit::Time)
     }
 
-    /// Defines a gauge, which a protocol sets with [`Effects::gauge`](crate::protocol::Effects::gauge).
+    /// Defines a gauge, which a protocol sets with
+    /// [`Effects::gauge`](crate::protocol::Effects::gauge).
     #[must_use]
     pub const fn gauge(name: &'static str, description: &'static str) -> Metric {
         Metric::new(name, MetricKind::Gauge, description)
@@ -97,7 +99,8 @@ impl Metric {
     }
 }
 
-/// The unit of a metric. It determines how the values are displayed, and what an assertion can compare them with.
+/// The unit of a metric. It determines how the values are displayed, and what an assertion can
+/// compare them with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MetricUnit {
     /// A count, or a quotient of two counts.
@@ -120,7 +123,8 @@ pub enum MetricUnit {
 /// The way a metric is evaluated over a time window, as in `success_ratio after 20s`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Windowing {
-    /// The metric counts only the events within the window, or the [`Operations`](super::Operations) that started in it.
+    /// The metric counts only the events within the window, or the
+    /// [`Operations`](super::Operations) that started in it.
     Delta,
     /// The metric takes its value at the end of the window.
     LastValue,
@@ -133,8 +137,8 @@ pub enum Windowing {
 pub enum MetricKind {
     /// A single number: any [`MeasuredValue`] except [`MeasuredValue::Durations`].
     Number,
-    /// A histogram of durations ([`MeasuredValue::Durations`]). Assertions select a statistic, as in
-    /// `p99(delivery_latency)`.
+    /// A histogram of durations ([`MeasuredValue::Durations`]). Assertions select a statistic, as
+    /// in `p99(delivery_latency)`.
     Durations,
     /// A value that changes over time. Assertions select its `min`, `mean` or `max`.
     Gauge,
@@ -165,7 +169,8 @@ pub enum MeasuredValue {
     },
     /// A histogram of durations.
     Durations(Histogram),
-    /// The totals of [`Operations`](super::Operations), each with the start of its window. They accompany the metric's value.
+    /// The totals of [`Operations`](super::Operations), each with the start of its window. They
+    /// accompany the metric's value.
     Windows(Vec<(SimTime, Totals)>),
 }
 
@@ -191,8 +196,8 @@ impl Measurement {
         (denominator > 0).then_some(Measurement { name, value })
     }
 
-    /// Returns the average rate per second over the whole run, or `None` if the run took no time or the count is too
-    /// large.
+    /// Returns the average rate per second over the whole run, or `None` if the run took no time or
+    /// the count is too large.
     #[must_use]
     pub fn per_second(name: &'static str, count: u64, end: &RunEnd) -> Option<Measurement> {
         let numerator = count.checked_mul(SimDuration::from_secs(1).as_nanos())?;

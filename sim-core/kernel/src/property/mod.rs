@@ -1,32 +1,37 @@
 //! Online checkers for the safety and liveness properties of an abstraction.
 //!
-//! A checker observes the requests and indications at a port, and the faults that occur. It never reads protocol state,
-//! so one checker works for every implementation of the port, in simulation and on real sockets. Checkers keep their
-//! memory bounded: they store, for example, one bit per message and node rather than the full history.
+//! A checker observes the requests and indications at a port, and the faults that occur. It never
+//! reads protocol state, so one checker works for every implementation of the port, in simulation
+//! and on real sockets. Checkers keep their memory bounded: they store, for example, one bit per
+//! message and node rather than the full history.
 //!
 //! # Writing a custom checker
 //!
-//! Most properties fit one of two combinators: [`always`] for safety and [`leads_to`] for liveness. Any other checker is
-//! a type that implements [`Property`] for a port. These helpers cover the common needs:
+//! Most properties fit one of two combinators: [`always`] for safety and [`leads_to`] for liveness.
+//! Any other checker is a type that implements [`Property`] for a port. These helpers cover the
+//! common needs:
 //!
 //! * [`FailurePattern`] tracks which nodes are correct and which are Byzantine.
-//! * [`Obligations`] tracks pending liveness obligations and reports missed deadlines. If the obligations depend on
-//!   which nodes are correct at the end of the run, use [`RunEnd::obligation_status`] and [`ObligationSummary`]
-//!   instead.
-//! * [`CheckResult::held`] reports that a safety property held, and [`Violation::new`] reports a violation.
+//! * [`Obligations`] tracks pending liveness obligations and reports missed deadlines. If the
+//!   obligations depend on which nodes are correct at the end of the run, use
+//!   [`RunEnd::obligation_status`] and [`ObligationSummary`] instead.
+//! * [`CheckResult::held`] reports that a safety property held, and [`Violation::new`] reports a
+//!   violation.
 //! * [`Operations`] measures latencies and ratios.
 //! * [`Ignored`] keeps event numbers and times out of the logical state.
 //! * [`Adapted`] runs a checker on a port other than the one it was written for.
 //!
-//! The following checker verifies that every request for a number gets a response with the same number:
+//! The following checker verifies that every request for a number gets a response with the same
+//! number:
 //!
 //! ```
 //! use kernel::id::NodeId;
 //! use kernel::port::Port;
 //! use kernel::property::{
-//!     CheckResult, Disruptions, Exempt, Moment, Observation, Property, RunEnd, Violation, leads_to,
+//!     CheckResult, Disruptions, Exempt, Moment, Observation, Property, RunEnd, Violation,
+//!     leads_to,
 //! };
-//! use kernel::time::{SimTime, SimDuration};
+//! use kernel::time::{SimDuration, SimTime};
 //!
 //! #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 //! struct Echo;
@@ -42,7 +47,9 @@
 //!     (),
 //!     |pending, (), cx, observation| match *observation {
 //!         Observation::Requested(node, n) => pending.add((node, *n), cx.moment, node, ()),
-//!         Observation::Indicated(node, n) => cx.count_if(pending.discharge(&(node, *n), cx.moment)),
+//!         Observation::Indicated(node, n) => {
+//!             cx.count_if(pending.discharge(&(node, *n), cx.moment))
+//!         }
 //!         _ => (),
 //!     },
 //!     |(node, n), _, status| {
@@ -54,7 +61,8 @@
 //! // In a simulation, the engine supplies these observations.
 //! let ms = |ms| SimTime::ZERO.after(SimDuration::from_millis(ms));
 //! for (event, n) in [(1, 7), (2, 8), (3, 9)] {
-//!     checker.observe(Moment { at: ms(event), event }, &Observation::Requested(NodeId(0), &n))?;
+//!     checker
+//!         .observe(Moment { at: ms(event), event }, &Observation::Requested(NodeId(0), &n))?;
 //! }
 //! checker.observe(Moment { at: ms(5), event: 4 }, &Observation::Indicated(NodeId(0), &7))?;
 //! let mut end = RunEnd {

@@ -7,8 +7,9 @@ use crate::id::NodeId;
 use crate::port::Port;
 use crate::summary::node_list;
 
-/// A wrapper that allows a limited number of nodes to violate a property. After a violation, the nodes that it names
-/// are excluded from the property. The violation is reported if that would exclude more than `max_excluded` nodes.
+/// A wrapper that allows a limited number of nodes to violate a property. After a violation, the
+/// nodes that it names are excluded from the property. The violation is reported if that would
+/// exclude more than `max_excluded` nodes.
 #[derive(Clone, Hash)]
 pub struct MostNodes<P: Port> {
     property: Box<dyn Property<P>>,
@@ -24,8 +25,8 @@ impl<P: Port> MostNodes<P> {
         MostNodes { property, max_excluded, excluded: BTreeSet::new() }
     }
 
-    /// Excludes the nodes named in `violation`. Returns the violation as an error if the limit is exceeded, or if all
-    /// of its nodes were already excluded.
+    /// Excludes the nodes named in `violation`. Returns the violation as an error if the limit is
+    /// exceeded, or if all of its nodes were already excluded.
     fn exclude(&mut self, moment: Moment, violation: Violation) -> Result<(), Violation> {
         let previous_count = self.excluded.len();
         self.excluded.extend(&violation.nodes);

@@ -24,8 +24,9 @@ pub enum ObligationStatus {
 }
 
 impl ObligationStatus {
-    /// Describes the status, given phrases for success and failure. For example, `"decided"` and `"did not decide"`
-    /// produce `decided too late (at 17ms)`, `did not decide` or `did not decide before the run ended`.
+    /// Describes the status, given phrases for success and failure. For example, `"decided"` and
+    /// `"did not decide"` produce `decided too late (at 17ms)`, `did not decide` or
+    /// `did not decide before the run ended`.
     #[must_use]
     pub fn describe(self, done: &str, not_done: &str) -> String {
         match self {
@@ -38,8 +39,8 @@ impl ObligationStatus {
 }
 
 impl RunEnd {
-    /// Returns the status of an obligation that arose at `since`. `discharged` is the time at which it was discharged,
-    /// or `None` if it is still pending.
+    /// Returns the status of an obligation that arose at `since`. `discharged` is the time at which
+    /// it was discharged, or `None` if it is still pending.
     #[must_use]
     pub fn obligation_status(
         &self,
@@ -55,8 +56,8 @@ impl RunEnd {
     }
 }
 
-/// An accumulator that combines the statuses of many obligations into one result. Only the oldest violation and the
-/// oldest pending obligation are kept with a description.
+/// An accumulator that combines the statuses of many obligations into one result. Only the oldest
+/// violation and the oldest pending obligation are kept with a description.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ObligationSummary {
     /// The total number of obligations.
@@ -69,8 +70,8 @@ pub struct ObligationSummary {
 }
 
 impl ObligationSummary {
-    /// Adds an obligation of `nodes` that arose at `since`. `message` describes the obligation and is called only if
-    /// the description is needed.
+    /// Adds an obligation of `nodes` that arose at `since`. `message` describes the obligation and
+    /// is called only if the description is needed.
     pub fn add<D: Into<Description>>(
         &mut self,
         since: Moment,
@@ -103,8 +104,8 @@ impl ObligationSummary {
 
     /// Returns the combined result, which is the first of these that applies:
     ///
-    /// 1. The oldest violation, with a count of the others. `noun` names the counted items. If it is empty, the count
-    ///    is omitted.
+    /// 1. The oldest violation, with a count of the others. `noun` names the counted items. If it
+    ///    is empty, the count is omitted.
     /// 2. The oldest pending obligation.
     /// 3. `NotExercised`, if there were no obligations.
     /// 4. `Held`, with the summary `held`.
@@ -152,9 +153,10 @@ pub enum Exempt {
 
 /// The pending obligations of a run, indexed by key.
 ///
-/// This type implements *bounded response* properties (Manna and Pnueli 1992; Alur and Henzinger 1993): every trigger
-/// must be followed by a response within a time limit. It stores all pending obligations, but only the slowest of the
-/// discharged ones. If that one met its deadline, then so did all other discharged obligations.
+/// This type implements *bounded response* properties (Manna and Pnueli 1992; Alur and Henzinger
+/// 1993): every trigger must be followed by a response within a time limit. It stores all pending
+/// obligations, but only the slowest of the discharged ones. If that one met its deadline, then so
+/// did all other discharged obligations.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Obligations<K, N = ()> {
     pending: BTreeMap<K, Obligation<N>>,
@@ -203,8 +205,8 @@ impl<K, N> Obligations<K, N> {
 }
 
 impl<K: Ord, N> Obligations<K, N> {
-    /// Handles a fault: cancels the obligations of an `exempt` node, or suspends the deadlines during
-    /// a temporary fault. Ignores all other observations.
+    /// Handles a fault: cancels the obligations of an `exempt` node, or suspends the deadlines
+    /// during a temporary fault. Ignores all other observations.
     pub fn observe<P: Port>(
         &mut self,
         moment: Moment,
@@ -222,7 +224,8 @@ impl<K: Ord, N> Obligations<K, N> {
         }
     }
 
-    /// Adds an obligation. Does nothing if one with the same key is already pending or if `node` is exempt.
+    /// Adds an obligation. Does nothing if one with the same key is already pending or if `node` is
+    /// exempt.
     pub fn add(&mut self, key: K, since: Moment, node: NodeId, data: N) {
         if !self.exempt.contains(&node) {
             let since = Ignored(since);
@@ -231,8 +234,8 @@ impl<K: Ord, N> Obligations<K, N> {
         }
     }
 
-    /// Removes a pending obligation without discharging it, so that it can be added under another key with the same
-    /// deadline.
+    /// Removes a pending obligation without discharging it, so that it can be added under another
+    /// key with the same deadline.
     pub fn take(&mut self, key: &K) -> Option<Obligation<N>> {
         self.pending.remove(key)
     }
@@ -250,13 +253,14 @@ impl<K: Ord, N> Obligations<K, N> {
         true
     }
 
-    /// Cancels all pending obligations of `node`, for example because it crashed and lost its outstanding requests.
+    /// Cancels all pending obligations of `node`, for example because it crashed and lost its
+    /// outstanding requests.
     pub fn cancel_for_node(&mut self, node: NodeId) {
         self.retain(|_, obligation| obligation.node != node);
     }
 
-    /// Cancels the pending obligations of a node that is no longer correct, and ignores any that are added for it
-    /// later.
+    /// Cancels the pending obligations of a node that is no longer correct, and ignores any that
+    /// are added for it later.
     pub fn exempt(&mut self, node: NodeId) {
         self.exempt.insert(node);
         self.cancel_for_node(node);
@@ -284,8 +288,8 @@ impl<K: Ord, N> Obligations<K, N> {
     /// 3. The oldest pending obligation.
     /// 4. `held`.
     ///
-    /// `describe` formats an obligation and its status. `noun` is the word used to count further violations, as in
-    /// `(and 1 more request)`.
+    /// `describe` formats an obligation and its status. `noun` is the word used to count further
+    /// violations, as in `(and 1 more request)`.
     pub fn finish<D: Into<Description>>(
         &self,
         end: &RunEnd,
@@ -324,7 +328,8 @@ mod tests {
         SimTime::ZERO.after(SimDuration::from_millis(ms))
     }
 
-    /// Returns the end of a run that was stopped at 30 ms, with a time limit of 10 ms per obligation.
+    /// Returns the end of a run that was stopped at 30 ms, with a time limit of 10 ms per
+    /// obligation.
     fn run_end(disruptions: Disruptions) -> RunEnd {
         RunEnd {
             at: SimTime::ZERO.after(SimDuration::from_millis(30)),

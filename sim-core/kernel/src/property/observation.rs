@@ -11,30 +11,34 @@ pub enum Observation<'a, P: Port> {
     Requested(NodeId, &'a Req<P>),
     /// The node emitted an indication through the port.
     Indicated(NodeId, &'a Ind<P>),
-    /// The node left the group or has not joined yet. A `Crashed` observation for the node always follows, but that
-    /// observation does not count as a crash.
+    /// The node left the group or has not joined yet. A `Crashed` observation for the node always
+    /// follows, but that observation does not count as a crash.
     Absent(NodeId),
-    /// The node is down because it crashed or is [absent](Observation::Absent). It is not correct unless it recovers.
+    /// The node is down because it crashed or is [absent](Observation::Absent). It is not correct
+    /// unless it recovers.
     Crashed(NodeId),
-    /// The node recovered or joined. Its indications at this same instant are replayed from its log.
+    /// The node recovered or joined. Its indications at this same instant are replayed from its
+    /// log.
     Recovered(NodeId),
-    /// The node deviated from its algorithm for the first time. Its indications can no longer be trusted.
+    /// The node deviated from its algorithm for the first time. Its indications can no longer be
+    /// trusted.
     Byzantine(NodeId),
-    /// For the first time, the node failed to send or receive a message because of an omission fault (Cachin, Guerraoui
-    /// and Rodrigues, §2.2.3). The node is no longer correct. It still follows its algorithm, so properties about all
-    /// processes continue to apply to it.
+    /// For the first time, the node failed to send or receive a message because of an omission
+    /// fault (Cachin, Guerraoui and Rodrigues, §2.2.3). The node is no longer correct. It still
+    /// follows its algorithm, so properties about all processes continue to apply to it.
     Omitted(NodeId),
-    /// The assertion does not cover this node. The node is not faulty, but the checker requires nothing of it and
-    /// ignores its indications.
+    /// The assertion does not cover this node. The node is not faulty, but the checker requires
+    /// nothing of it and ignores its indications.
     Excluded(NodeId),
-    /// A temporary fault fired and lasts until the given time. Deadlines that have not expired restart at that time.
-    /// See [`Disruptions`](super::Disruptions).
+    /// A temporary fault fired and lasts until the given time. Deadlines that have not expired
+    /// restart at that time. See [`Disruptions`](super::Disruptions).
     Disrupted(SimTime),
     /// A temporary fault that had fired ended, or the global stabilization time was reached.
     Healed,
-    /// The operations that start at or after this time belong to a new time window. Only the observers of metrics receive it,
-    /// before that time. See [`Operations`](super::Operations).
+    /// The operations that start at or after this time belong to a new time window. Only the
+    /// observers of metrics receive it, before that time. See [`Operations`](super::Operations).
     WindowStart(SimTime),
-    /// The node that has just crashed will restart, possibly after the end of the run. Only the observers of metrics receive it.
+    /// The node that has just crashed will restart, possibly after the end of the run. Only the
+    /// observers of metrics receive it.
     RestartScheduled(NodeId),
 }

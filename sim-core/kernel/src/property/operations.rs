@@ -12,9 +12,10 @@ use crate::time::{SimDuration, SimTime};
 
 /// A table of operations with the key `K` and `N` metrics.
 ///
-/// It has one row for each open operation, and the totals of the ended ones for each time window. An operation belongs to the
-/// window in which it started. A run continues after its stop time while operations are open, and an assertion is decided only
-/// if those that stay open cannot change its result.
+/// It has one row for each open operation, and the totals of the ended ones for each time window.
+/// An operation belongs to the window in which it started. A run continues after its stop time
+/// while operations are open, and an assertion is decided only if those that stay open cannot
+/// change its result.
 ///
 /// ```
 /// use kernel::id::NodeId;
@@ -31,7 +32,8 @@ use crate::time::{SimDuration, SimTime};
 pub struct Operations<K, const N: usize = 1> {
     /// The oldest open operation with each key, and any later ones.
     open: BTreeMap<K, (Row, VecDeque<Row>)>,
-    /// The start and the totals of each window, in ascending order. The first window starts at time zero.
+    /// The start and the totals of each window, in ascending order. The first window starts at time
+    /// zero.
     windows: Vec<(SimTime, [Totals; N])>,
 }
 
@@ -46,7 +48,8 @@ struct Row {
 pub enum Sample {
     /// The metric does not apply to the operation.
     None,
-    /// The operation has no duration, because it failed. Reports state the number of such operations.
+    /// The operation has no duration, because it failed. Reports state the number of such
+    /// operations.
     Failed,
     /// The time from the start of the operation to its end.
     Elapsed,
@@ -63,18 +66,21 @@ impl Sample {
     }
 }
 
-/// The kind of a metric of [`Operations`], which determines the effect of operations that have not ended.
+/// The kind of a metric of [`Operations`], which determines the effect of operations that have not
+/// ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Column {
     /// The duration of whole operations. An open operation takes at least its current age.
     Latency,
     /// The duration of a part of each operation.
     Durations,
-    /// The fraction of the operations that succeeded. The outcome is unknown if the client has crashed.
+    /// The fraction of the operations that succeeded. The outcome is unknown if the client has
+    /// crashed.
     SuccessRatio,
     /// Any other fraction or mean over the ended operations.
     Ratio,
-    /// A fraction of all operations, in which an open one has this value until it ends. In an idle system, it never does.
+    /// A fraction of all operations, in which an open one has this value until it ends. In an idle
+    /// system, it never does.
     Provisional(bool),
 }
 
@@ -127,7 +133,8 @@ impl Totals {
             Sample::Failed => self.failed += 1,
             Sample::Elapsed => self.durations.add(start.min(end.at), end),
             Sample::Duration(duration) => {
-                // A histogram records intervals, and a node with a fast clock can measure more than the run so far.
+                // A histogram records intervals, and a node with a fast clock can measure more than
+                // the run so far.
                 let since = end.at.as_nanos().saturating_sub(duration.as_nanos());
                 let since = SimTime::from_nanos(since);
                 self.durations.add(since, Moment { at: since.after(duration), ..end });
@@ -166,7 +173,8 @@ impl<K, const N: usize> Default for Operations<K, N> {
 impl<K: Ord, const N: usize> Operations<K, N> {
     /// Processes the windows and faults of the run. Call it for every observation.
     ///
-    /// A crash abandons the operations of that client. Those of a Byzantine or excluded client are discarded.
+    /// A crash abandons the operations of that client. Those of a Byzantine or excluded client are
+    /// discarded.
     pub fn observe<P: Port>(&mut self, moment: Moment, observation: &Observation<'_, P>) {
         match *observation {
             Observation::WindowStart(at) => {
@@ -204,12 +212,14 @@ impl<K: Ord, const N: usize> Operations<K, N> {
         removed
     }
 
-    /// Starts an operation, unless one with this key is open. `client` is `None` if no crash can end the operation.
+    /// Starts an operation, unless one with this key is open. `client` is `None` if no crash can
+    /// end the operation.
     pub fn start(&mut self, key: K, client: impl Into<Option<NodeId>>, at: SimTime) {
         self.open.entry(key).or_insert((Row { client: client.into(), start: at }, VecDeque::new()));
     }
 
-    /// Starts an operation, even if others with this key are open. They end in the order in which they started.
+    /// Starts an operation, even if others with this key are open. They end in the order in which
+    /// they started.
     pub fn start_another(&mut self, key: K, client: impl Into<Option<NodeId>>, at: SimTime) {
         let row = Row { client: client.into(), start: at };
         match self.open.entry(key) {
@@ -258,8 +268,8 @@ impl<K: Ord, const N: usize> Operations<K, N> {
         std::array::from_fn(|index| Totals::sum(self.windows.iter().map(|it| &it.1[index])))
     }
 
-    /// Returns the measurements of the metrics, given their names and kinds. `also_open` has the start of each open
-    /// operation that the caller tracks itself.
+    /// Returns the measurements of the metrics, given their names and kinds. `also_open` has the
+    /// start of each open operation that the caller tracks itself.
     pub fn measure(
         &self,
         columns: [(&'static str, Column); N],

@@ -7,8 +7,8 @@ use super::{
 use crate::port::Port;
 use crate::time::SimTime;
 
-/// The checker for `quiescent`: the system becomes idle after the last request and the last fault. Available on every
-/// port.
+/// The checker for `quiescent`: the system becomes idle after the last request and the last fault.
+/// Available on every port.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Quiescence {
     /// The most recent request or fault.

@@ -9,7 +9,8 @@ use crate::summary::pluralize;
 /// The result of a checker at the end of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum CheckResult {
-    /// The property held. The string summarizes the evidence: `4 of 4 correct nodes delivered {"hello"}`.
+    /// The property held. The string summarizes the evidence:
+    /// `4 of 4 correct nodes delivered {"hello"}`.
     Held(String),
     /// The property was violated.
     Violated(Violation),
@@ -17,14 +18,14 @@ pub enum CheckResult {
     Pending(String),
     /// The run contained no event that the property applies to.
     NotExercised,
-    /// The measurements of an observer that collects metrics instead of checking a property. Empty if there was nothing
-    /// to measure.
+    /// The measurements of an observer that collects metrics instead of checking a property. Empty
+    /// if there was nothing to measure.
     Measured(Vec<Measurement>),
 }
 
 impl CheckResult {
-    /// Returns `Held` with a count such as `2 deliveries`, or `NotExercised` if `count` is 0. `noun` is the singular
-    /// form.
+    /// Returns `Held` with a count such as `2 deliveries`, or `NotExercised` if `count` is 0.
+    /// `noun` is the singular form.
     #[must_use]
     pub fn held(count: u64, noun: &str) -> CheckResult {
         match count {
@@ -37,13 +38,16 @@ impl CheckResult {
 /// A violation of a property.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Violation {
-    /// The way in which the property was violated. A search groups failures by property and kind, never by message.
+    /// The way in which the property was violated. A search groups failures by property and kind,
+    /// never by message.
     pub kind: ViolationKind,
-    /// The ID of the affected message or operation, as traces show it. A rerun has the same failure only if this is equal.
+    /// The ID of the affected message or operation, as traces show it. A rerun has the same failure
+    /// only if this is equal.
     pub subject: Option<String>,
     /// The event that violated the property, or that created the obligation that was not met.
     pub since: Moment,
-    /// An earlier event that conflicts with this one, such as the first of two executions of the same call.
+    /// An earlier event that conflicts with this one, such as the first of two executions of the
+    /// same call.
     pub conflicts_with: Option<Moment>,
     /// A short description, such as `node 1 delivered {"hello"}`.
     pub message: String,
@@ -54,7 +58,8 @@ pub struct Violation {
 }
 
 impl Violation {
-    /// Creates a violation by `nodes`. `since` is the violating event, or the event that created the unmet obligation.
+    /// Creates a violation by `nodes`. `since` is the violating event, or the event that created
+    /// the unmet obligation.
     #[must_use]
     pub fn new(since: Moment, nodes: &[NodeId], description: impl Into<Description>) -> Self {
         let Description { message, subject } = description.into();
@@ -78,12 +83,14 @@ impl Violation {
     }
 }
 
-/// One of the ways in which a safety property can be violated, such as `ViolationKind("aborted_read")`. Distinguish
-/// kinds only if they indicate different bugs. The default kind has an empty name.
+/// One of the ways in which a safety property can be violated, such as
+/// `ViolationKind("aborted_read")`. Distinguish kinds only if they indicate different bugs. The
+/// default kind has an empty name.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ViolationKind(pub &'static str);
 
-/// The message and subject of a [`Violation`]. A string converts into a description with only a message.
+/// The message and subject of a [`Violation`]. A string converts into a description with only a
+/// message.
 #[derive(Clone, Debug)]
 pub struct Description {
     pub(super) message: String,

@@ -8,11 +8,11 @@ use crate::time::{SimDuration, SimTime};
 pub struct RunEnd {
     /// The virtual time at which the run ended.
     pub at: SimTime,
-    /// Whether all events scheduled up to `at` were processed. An event or memory limit can stop a run partway through
-    /// an instant.
+    /// Whether all events scheduled up to `at` were processed. An event or memory limit can stop a
+    /// run partway through an instant.
     pub complete: bool,
-    /// The time at which the system became idle, if it did: no messages in flight, no timers armed and nothing
-    /// scheduled.
+    /// The time at which the system became idle, if it did: no messages in flight, no timers armed
+    /// and nothing scheduled.
     pub idle_since: Option<SimTime>,
     /// The maximum time for which an obligation may be pending.
     pub within: SimDuration,
@@ -33,8 +33,8 @@ impl RunEnd {
         self.at > deadline || (self.complete && self.at == deadline)
     }
 
-    /// Returns whether a pending obligation that arose at `since` counts as violated, because the system is idle or the
-    /// deadline has passed.
+    /// Returns whether a pending obligation that arose at `since` counts as violated, because the
+    /// system is idle or the deadline has passed.
     #[must_use]
     pub fn is_final(&self, since: SimTime) -> bool {
         self.idle_since.is_some() || self.has_passed(self.deadline(since))

@@ -15,6 +15,7 @@ pub struct Declarations {
     pub marks: &'static [MarkInfo],
     /// The gauges that the protocol reports.
     pub gauges: &'static [Metric],
-    /// The operations that [`read_request`](super::ProtocolSpec::read_request) parses, or `None` for those of the port.
+    /// The operations that [`read_request`](super::ProtocolSpec::read_request) parses, or `None`
+    /// for those of the port.
     pub operations: Option<&'static Choices>,
 }

@@ -2,20 +2,23 @@
 
 use crate::id::NodeId;
 
-/// The limits on the faults under which a configured protocol keeps its guarantees. A [`FaultTolerance`] converts into
-/// this type.
+/// The limits on the faults under which a configured protocol keeps its guarantees. A
+/// [`FaultTolerance`] converts into this type.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FaultAssumptions {
-    /// The maximum number of faulty nodes, or `None` if the guarantees do not depend on such a bound.
+    /// The maximum number of faulty nodes, or `None` if the guarantees do not depend on such a
+    /// bound.
     pub tolerance: Option<FaultTolerance>,
-    /// The mark that ends the recovery of a restarted node, if the node counts as faulty until then.
+    /// The mark that ends the recovery of a restarted node, if the node counts as faulty until
+    /// then.
     pub recovery_mark: Option<&'static str>,
     exclusions: Vec<(FaultFamily, &'static str)>,
 }
 
 impl FaultAssumptions {
-    /// Counts a crashed node as faulty until it has restarted and emitted `mark`. Use it if a node recovers its state from
-    /// its peers, as in Viewstamped Replication (Liskov and Cowling 2012, section 4.3). It needs a [`FaultTolerance`].
+    /// Counts a crashed node as faulty until it has restarted and emitted `mark`. Use it if a node
+    /// recovers its state from its peers, as in Viewstamped Replication (Liskov and Cowling 2012,
+    /// section 4.3). It needs a [`FaultTolerance`].
     #[must_use]
     pub fn faulty_until(self, mark: &'static str) -> FaultAssumptions {
         FaultAssumptions { recovery_mark: Some(mark), ..self }
@@ -26,8 +29,8 @@ impl FaultAssumptions {
         self.exclusions.retain(|(it, _)| *it != family);
     }
 
-    /// Excludes a family of faults. `check --chaos` then injects it only if the user names it, and a run that has
-    /// such a fault reports `reason`.
+    /// Excludes a family of faults. `check --chaos` then injects it only if the user names it, and
+    /// a run that has such a fault reports `reason`.
     #[must_use]
     pub fn exclude(self, family: FaultFamily, reason: &'static str) -> FaultAssumptions {
         self.exclude_if(true, family, reason)
@@ -131,8 +134,8 @@ impl FaultTolerance {
     }
 }
 
-/// A family of related faults. Each run enables some families and disables the rest, because this approach finds more
-/// bugs than mixing all families in every run.
+/// A family of related faults. Each run enables some families and disables the rest, because this
+/// approach finds more bugs than mixing all families in every run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FaultFamily {
     /// Processes crash, either at a given time or partway through handling an event.
@@ -145,17 +148,19 @@ pub enum FaultFamily {
     Pauses,
     /// Message latencies vary, which reorders messages.
     Delays,
-    /// A few individual messages are delayed, and processes may be given priorities, to change the delivery order. Most
-    /// bugs need only a few specific reorderings to appear (Burckhardt et al. 2010).
+    /// A few individual messages are delayed, and processes may be given priorities, to change the
+    /// delivery order. Most bugs need only a few specific reorderings to appear (Burckhardt et al.
+    /// 2010).
     TargetedDelays,
     /// Links fail intermittently, so messages are lost. Some messages are duplicated.
     Losses,
     /// Clocks are skewed, drift and jump.
     Clocks,
-    /// Disk writes take time, so a crash can interrupt one. Writes also fail on processes that are allowed to crash.
+    /// Disk writes take time, so a crash can interrupt one. Writes also fail on processes that are
+    /// allowed to crash.
     Disks,
-    /// Some processes are Byzantine. Applies only if links are authenticated and the protocol tolerates Byzantine
-    /// faults.
+    /// Some processes are Byzantine. Applies only if links are authenticated and the protocol
+    /// tolerates Byzantine faults.
     Byzantine,
 }
 

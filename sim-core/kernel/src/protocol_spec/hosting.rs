@@ -5,8 +5,9 @@ use crate::interposer::Interposer;
 /// The way in which the nodes of a protocol run third-party code.
 #[derive(Clone, Default)]
 pub struct Hosting {
-    /// The replacement for the operating system's entropy and clocks in the handlers of a hosted state machine. With an
-    /// interposer, each run starts on a new thread, because libraries keep their random state in thread-local storage.
+    /// The replacement for the operating system's entropy and clocks in the handlers of a hosted
+    /// state machine. With an interposer, each run starts on a new thread, because libraries keep
+    /// their random state in thread-local storage.
     pub interposer: Option<&'static dyn Interposer>,
     /// The program that each node runs in a separate process.
     pub program: Option<ExternalProgram>,
@@ -39,8 +40,8 @@ pub struct ExternalProgram {
     pub code_hash: Option<u64>,
 }
 
-/// The payload of a panic with which a handler reports that it cannot run its third-party code, for example because
-/// that code hangs. Such a run has no verdict and is not repeated.
+/// The payload of a panic with which a handler reports that it cannot run its third-party code, for
+/// example because that code hangs. Such a run has no verdict and is not repeated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HostingError(pub String);
 

@@ -5,7 +5,8 @@ use core::fmt;
 use super::FaultModel;
 use crate::property::Metric;
 
-/// The documentation and guarantees of a protocol. Set the fields that apply, followed by `..ProtocolInfo::DEFAULT`.
+/// The documentation and guarantees of a protocol. Set the fields that apply, followed by
+/// `..ProtocolInfo::DEFAULT`.
 #[derive(Clone, Copy, Debug)]
 pub struct ProtocolInfo {
     /// The name used in scenarios, such as `EagerMulticast`.
@@ -18,46 +19,52 @@ pub struct ProtocolInfo {
     pub source: &'static str,
     /// The layers of the protocol stack, from top to bottom.
     pub layers: &'static [&'static str],
-    /// The node failures that the protocol tolerates. `check --chaos` injects them, and a run reports a fault
-    /// outside this model. A protocol that leaves the default but has a `Disk` type claims the crash-recovery model.
+    /// The node failures that the protocol tolerates. `check --chaos` injects them, and a run
+    /// reports a fault outside this model. A protocol that leaves the default but has a `Disk` type
+    /// claims the crash-recovery model.
     pub fault_model: FaultModel,
-    /// Pairs of a fault that a scenario must not inject and the suggested alternative. The default lists `Kill`, which a
-    /// protocol has to [implement](crate::env::Kills).
+    /// Pairs of a fault that a scenario must not inject and the suggested alternative. The default
+    /// lists `Kill`, which a protocol has to [implement](crate::env::Kills).
     pub unsupported_faults: &'static [(&'static str, &'static str)],
-    /// A safety property that every scenario checks, even if it does not assert it. A search passes only if every run decides it.
+    /// A safety property that every scenario checks, even if it does not assert it. A search passes
+    /// only if every run decides it.
     pub implied_property: Option<&'static str>,
-    /// Whether only the operations and the logs of the nodes are meaningful, and not their messages, timers or writes. A
-    /// search then injects faults at random times and shrinks only those faults, and an explanation shows no messages.
+    /// Whether only the operations and the logs of the nodes are meaningful, and not their
+    /// messages, timers or writes. A search then injects faults at random times and shrinks only
+    /// those faults, and an explanation shows no messages.
     pub is_black_box: bool,
-    /// Whether the protocol models or assumes a separate transport, such as TCP. Its messages are then neither fragmented
-    /// nor limited in size.
+    /// Whether the protocol models or assumes a separate transport, such as TCP. Its messages are
+    /// then neither fragmented nor limited in size.
     pub has_own_transport: bool,
-    /// Whether the protocol works on any topology. Otherwise, a scenario gets a warning unless its graph is complete or
-    /// has routing.
+    /// Whether the protocol works on any topology. Otherwise, a scenario gets a warning unless its
+    /// graph is complete or has routing.
     pub sends_only_to_neighbors: bool,
-    /// Whether the protocol assumes bounds on the speed of nodes and messages. A run then reports a fault that makes
-    /// one of them late.
+    /// Whether the protocol assumes bounds on the speed of nodes and messages. A run then reports a
+    /// fault that makes one of them late.
     pub is_synchronous: bool,
-    /// The properties that are guaranteed only in runs without message loss, late messages or crashes. When random
-    /// faults are injected, these properties are not checked unless they are explicitly requested.
+    /// The properties that are guaranteed only in runs without message loss, late messages or
+    /// crashes. When random faults are injected, these properties are not checked unless they are
+    /// explicitly requested.
     pub fault_free_only: &'static [&'static str],
-    /// The port's properties that this protocol does not guarantee. They can still be asserted, but generated scenarios
-    /// omit them.
+    /// The port's properties that this protocol does not guarantee. They can still be asserted, but
+    /// generated scenarios omit them.
     pub not_guaranteed: &'static [&'static str],
     /// The names of the marks that can explain a violation, such as an expired timeout or a
     /// truncated log.
     pub warning_marks: &'static [&'static str],
-    /// The names of the marks at which the model differs from real systems. The report of a run describes those that occurred.
+    /// The names of the marks at which the model differs from real systems. The report of a run
+    /// describes those that occurred.
     pub limit_marks: &'static [&'static str],
     /// The mark that a black box emits when it starts a sync. A search aims faults at it.
     pub sync_mark: Option<&'static str>,
-    /// The mark that a black box emits for each damaged file that it reads. The log of that step starts with one line for
-    /// each of these files, and an explanation shows those lines.
+    /// The mark that a black box emits for each damaged file that it reads. The log of that step
+    /// starts with one line for each of these files, and an explanation shows those lines.
     pub damage_mark: Option<&'static str>,
-    /// Pairs of a warning mark and the setting that controls it. If the mark occurs in a minimized scenario, the scenario
-    /// shows the setting even if it has its default value.
+    /// Pairs of a warning mark and the setting that controls it. If the mark occurs in a minimized
+    /// scenario, the scenario shows the setting even if it has its default value.
     pub warning_settings: &'static [(&'static str, &'static str)],
-    /// The gauges that the protocol reports, such as a queue length: `Metric::gauge(name, meaning)`.
+    /// The gauges that the protocol reports, such as a queue length:
+    /// `Metric::gauge(name, meaning)`.
     pub gauges: &'static [Metric],
     /// The template for new scenarios that use this protocol.
     pub template: Template,
@@ -66,7 +73,8 @@ pub struct ProtocolInfo {
 }
 
 impl ProtocolInfo {
-    /// The values of the optional fields: a crash-stop protocol that guarantees all properties of its port.
+    /// The values of the optional fields: a crash-stop protocol that guarantees all properties of
+    /// its port.
     pub const DEFAULT: ProtocolInfo = ProtocolInfo::new("", "");
 
     /// Creates metadata without a message complexity, a literature reference or a list of layers.
@@ -105,17 +113,19 @@ impl ProtocolInfo {
 /// The message complexity of one operation, assuming no faults and no concurrent operations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MessageComplexity {
-    /// Exact costs that do not depend on message delays, one for each configuration of the protocol.
+    /// Exact costs that do not depend on message delays, one for each configuration of the
+    /// protocol.
     Exact(&'static [MessageCost]),
     /// An approximate cost in words or as a formula, such as `2 per lease`.
     Approximate(&'static str),
 }
 
-/// The exact cost of one operation. The formulas are scenario expressions over the number of nodes, `n`.
+/// The exact cost of one operation. The formulas are scenario expressions over the number of nodes,
+/// `n`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MessageCost {
-    /// The protocol arguments that this cost applies to, such as `originator: Textbook`. Empty if the cost applies to
-    /// the default arguments.
+    /// The protocol arguments that this cost applies to, such as `originator: Textbook`. Empty if
+    /// the cost applies to the default arguments.
     pub arguments: &'static str,
     /// The number of messages between distinct processes.
     pub to_others: &'static str,
@@ -123,8 +133,8 @@ pub struct MessageCost {
     pub with_self: &'static str,
     /// The time until the last delivery, assuming that every message takes one time unit.
     pub steps: &'static str,
-    /// The message kinds to count. An empty list counts all kinds. A protocol can use this list to exclude failure
-    /// detector traffic, for example.
+    /// The message kinds to count. An empty list counts all kinds. A protocol can use this list to
+    /// exclude failure detector traffic, for example.
     pub kinds: &'static [&'static str],
 }
 
@@ -152,7 +162,8 @@ impl MessageCost {
     }
 }
 
-/// Formats the number of messages between distinct processes: `n*(n-1); originator: Textbook n*n-1`.
+/// Formats the number of messages between distinct processes:
+/// `n*(n-1); originator: Textbook n*n-1`.
 impl fmt::Display for MessageComplexity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -173,11 +184,12 @@ impl fmt::Display for MessageComplexity {
     }
 }
 
-/// The settings that a newly generated scenario uses for a protocol. With these settings, the protocol's guarantees
-/// hold under all faults in its fault model.
+/// The settings that a newly generated scenario uses for a protocol. With these settings, the
+/// protocol's guarantees hold under all faults in its fault model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Template {
-    /// The protocol parameters in scenario syntax, such as `order: ByKey`. Empty if the defaults are suitable.
+    /// The protocol parameters in scenario syntax, such as `order: ByKey`. Empty if the defaults
+    /// are suitable.
     pub parameters: &'static str,
     /// The deadline for liveness assertions, in scenario syntax.
     pub deadline: &'static str,
@@ -191,8 +203,9 @@ impl Template {
     pub const LONG_DEADLINE: Template = Template { parameters: "", deadline: "10s" };
 }
 
-/// A top-level scenario field that selects a protocol and sets its only parameter, which has the same name. It
-/// replaces `protocol` and `nodes`, because the protocol's node groups determine the size of the cluster.
+/// A top-level scenario field that selects a protocol and sets its only parameter, which has the
+/// same name. It replaces `protocol` and `nodes`, because the protocol's node groups determine the
+/// size of the cluster.
 #[derive(Clone, Copy, Debug)]
 pub struct Shorthand {
     /// The name of the field.

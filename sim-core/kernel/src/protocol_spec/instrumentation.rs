@@ -8,9 +8,11 @@ use crate::time::SimDuration;
 pub struct Instrumentation {
     /// The duration of a round, if the protocol is round-based.
     pub round_duration: Option<SimDuration>,
-    /// A node whose own requests need fewer messages than `ProtocolInfo::messages` states, such as a sequencer.
+    /// A node whose own requests need fewer messages than `ProtocolInfo::messages` states, such as
+    /// a sequencer.
     pub coordinator: Option<NodeId>,
-    /// The properties that apply only to the first nodes, each with their number, unless an assertion names its own nodes.
+    /// The properties that apply only to the first nodes, each with their number, unless an
+    /// assertion names its own nodes.
     pub property_scopes: Vec<(&'static str, u32)>,
     /// The labels of the metrics, if the port has labeled metrics.
     pub labels: Option<Box<dyn MetricLabels>>,
@@ -27,7 +29,8 @@ pub trait MetricLabels: Send + Sync {
     /// Returns the labels that a metric accepts, such as `api` in `latency(api)`.
     fn labels(&self, metric: &str) -> Vec<String>;
 
-    /// Returns the pairs of metric and label that [`MetricLabels::graph`] reads. Empty if there is no graph.
+    /// Returns the pairs of metric and label that [`MetricLabels::graph`] reads. Empty if there is
+    /// no graph.
     fn graph_metrics(&self) -> Vec<(&'static str, String)> {
         Vec::new()
     }
@@ -49,7 +52,8 @@ pub trait LabeledValues {
     /// Returns the value of a count or a ratio, if it was measured.
     fn value(&self, metric: &str, label: &str) -> Option<f64>;
 
-    /// Returns a percentile of a duration, if it has samples. `permille` is 990 for the 99th percentile.
+    /// Returns a percentile of a duration, if it has samples. `permille` is 990 for the 99th
+    /// percentile.
     fn percentile(&self, metric: &str, label: &str, permille: u16) -> Option<SimDuration>;
 }
 

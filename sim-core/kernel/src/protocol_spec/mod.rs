@@ -1,4 +1,5 @@
-//! The description that makes a protocol available to scenarios: its layer stack, fault model and documentation.
+//! The description that makes a protocol available to scenarios: its layer stack, fault model and
+//! documentation.
 
 mod declarations;
 mod faults;
@@ -23,8 +24,8 @@ pub use info::{MessageComplexity, MessageCost, ProtocolInfo, Shorthand, Template
 pub use instrumentation::{Instrumentation, Label, LabeledGraph, LabeledValues, MetricLabels};
 pub use roles::Roles;
 
-/// A protocol that scenarios can use. To add one, derive [`Settings`] and implement this trait for its
-/// settings struct, then add the type to a registry.
+/// A protocol that scenarios can use. To add one, derive [`Settings`] and implement this trait for
+/// its settings struct, then add the type to a registry.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be used as a protocol in scenarios",
     label = "this type does not implement `ProtocolSpec`",
@@ -41,11 +42,12 @@ pub trait ProtocolSpec: Settings + Clone + Debug + Send + Sync + 'static {
     /// The minimum guarantee required of the links.
     type Links: Guarantee;
 
-    /// Validates a parsed workload request against these settings and reports errors, such as an unknown name.
+    /// Validates a parsed workload request against these settings and reports errors, such as an
+    /// unknown name.
     fn check(&self, _operation: &dyn Reader, _request: &Req<Self::Port>) {}
 
-    /// Returns the faults that these settings tolerate in a cluster of the given size. By default, any number of nodes
-    /// may fail in the ways that [`ProtocolInfo::fault_model`] allows.
+    /// Returns the faults that these settings tolerate in a cluster of the given size. By default,
+    /// any number of nodes may fail in the ways that [`ProtocolInfo::fault_model`] allows.
     fn fault_assumptions(&self, _nodes: u32) -> FaultAssumptions {
         FaultAssumptions::default()
     }
@@ -66,12 +68,14 @@ pub trait ProtocolSpec: Settings + Clone + Debug + Send + Sync + 'static {
     /// Connects the prints and the debugger of third-party code to the user, for one execution.
     fn attach_terminal(&mut self, _terminal: Arc<dyn Terminal>) {}
 
-    /// Returns the names that the protocol declares at run time, if its code is in another language.
+    /// Returns the names that the protocol declares at run time, if its code is in another
+    /// language.
     fn declarations(&self) -> Option<Declarations> {
         None
     }
 
-    /// Parses one of the [declared operations](Declarations::operations). Returns `None` if there are none.
+    /// Parses one of the [declared operations](Declarations::operations). Returns `None` if there
+    /// are none.
     fn read_request(&self, _operation: &mut dyn Reader) -> Option<Req<Self::Port>> {
         None
     }
@@ -86,13 +90,15 @@ pub trait ProtocolSpec: Settings + Clone + Debug + Send + Sync + 'static {
         Instrumentation::default()
     }
 
-    /// Returns the operations that `check --vary-settings` adds to this workload. `None` selects those of the port.
+    /// Returns the operations that `check --vary-settings` adds to this workload. `None` selects
+    /// those of the port.
     fn sample_operations(&self, _workload: &[Req<Self::Port>]) -> Option<&'static [Variation]> {
         None
     }
 
-    /// Returns a copy of these settings for each capacity that can be doubled, with a description such as `db: cores from 2 to 4`.
-    /// The explanation of a violated metric bound reports those that meet it. The number of nodes must not change.
+    /// Returns a copy of these settings for each capacity that can be doubled, with a description
+    /// such as `db: cores from 2 to 4`. The explanation of a violated metric bound reports those
+    /// that meet it. The number of nodes must not change.
     fn doubled_capacities(&self) -> Vec<(String, Self)> {
         Vec::new()
     }
@@ -104,7 +110,8 @@ pub trait ProtocolSpec: Settings + Clone + Debug + Send + Sync + 'static {
     fn layers(self, node: NodeId) -> impl Layers<Self>;
 }
 
-/// A protocol stack that offers the port of `S` and runs on its links. Every such [`Protocol`] implements this trait.
+/// A protocol stack that offers the port of `S` and runs on its links. Every such [`Protocol`]
+/// implements this trait.
 pub trait Layers<S: ProtocolSpec>:
     Protocol<Offers = S::Port, Needs = Link<S::Message, S::Links>>
 {

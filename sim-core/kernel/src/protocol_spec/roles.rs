@@ -4,7 +4,8 @@ use core::ops::Range;
 
 use crate::id::NodeId;
 
-/// The roles of the nodes. One role accepts requests, and a workload skips the nodes that have another.
+/// The roles of the nodes. One role accepts requests, and a workload skips the nodes that have
+/// another.
 ///
 /// ```
 /// use kernel::prelude::*;
@@ -17,11 +18,11 @@ use crate::id::NodeId;
 pub struct Roles {
     requester: &'static str,
     others: Vec<(&'static str, Range<u32>)>,
-    /// Named groups of consecutive nodes, which start at node 0 and have no gaps. A scenario can refer to a group by
-    /// its name, and to the first member of `api` as `api.0`.
+    /// Named groups of consecutive nodes, which start at node 0 and have no gaps. A scenario can
+    /// refer to a group by its name, and to the first member of `api` as `api.0`.
     pub groups: Vec<(String, Range<u32>)>,
-    /// The node that models the protocol's environment. It must be the last node. The `faults` of a scenario never
-    /// affect it or its links.
+    /// The node that models the protocol's environment. It must be the last node. The `faults` of a
+    /// scenario never affect it or its links.
     pub fault_exempt: Option<NodeId>,
 }
 

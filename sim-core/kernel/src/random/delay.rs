@@ -12,7 +12,8 @@ use crate::time::SimDuration;
 
 /// A probability distribution of delays, with nanosecond resolution.
 ///
-/// Samples outside `min` and `max` are clamped to the bound. If `max` is `None`, the upper bound is 2⁶⁴ - 1 ns.
+/// Samples outside `min` and `max` are clamped to the bound. If `max` is `None`, the upper bound is
+/// 2⁶⁴ - 1 ns.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Delay {
     /// A constant delay.
@@ -55,17 +56,19 @@ pub enum Delay {
         /// The maximum delay. Must be at least `min`.
         max: Option<SimDuration>,
     },
-    /// A Pareto distribution: for `x ≥ scale`, a delay exceeds `x` with probability `(scale / x)^shape`.
+    /// A Pareto distribution: for `x ≥ scale`, a delay exceeds `x` with probability
+    /// `(scale / x)^shape`.
     Pareto {
         /// The minimum delay. Must be positive.
         scale: SimDuration,
-        /// The shape parameter times 10⁶. Must be positive. The mean is infinite if the shape is at most 1, and the
-        /// variance is infinite if the shape is at most 2.
+        /// The shape parameter times 10⁶. Must be positive. The mean is infinite if the shape is at
+        /// most 1, and the variance is infinite if the shape is at most 2.
         shape_ppm: u32,
         /// The maximum delay. Must be at least `scale`.
         max: Option<SimDuration>,
     },
-    /// A uniform choice from a list of measured delays. A value that is listed twice is twice as likely.
+    /// A uniform choice from a list of measured delays. A value that is listed twice is twice as
+    /// likely.
     Empirical(Arc<[SimDuration]>),
 }
 
@@ -134,8 +137,8 @@ impl Delay {
     /// Validates the parameters and returns a sampler.
     ///
     /// # Errors
-    /// Returns a [`DelayError`] if a parameter that must be positive is zero, the bounds are reversed, or the list of
-    /// delays is empty.
+    /// Returns a [`DelayError`] if a parameter that must be positive is zero, the bounds are
+    /// reversed, or the list of delays is empty.
     pub fn sampler(&self) -> Result<Sampler, DelayError> {
         let (distribution, min, max) = match self.clone() {
             Self::Fixed(delay) => (SamplerKind::Fixed, delay, Some(delay)),
@@ -183,7 +186,8 @@ impl Delay {
 }
 
 impl Sampler {
-    /// Returns the configured upper bound, or the maximum duration if the distribution is unbounded.
+    /// Returns the configured upper bound, or the maximum duration if the distribution is
+    /// unbounded.
     #[must_use]
     pub fn upper_bound(&self) -> SimDuration {
         match &self.kind {
@@ -194,9 +198,11 @@ impl Sampler {
         }
     }
 
-    /// Samples the delay for `lane`. This uses one random word, except when a uniform sample is rejected and redrawn.
+    /// Samples the delay for `lane`. This uses one random word, except when a uniform sample is
+    /// rejected and redrawn.
     ///
-    /// In the formulas, `u` is [`Draws::unit`] and Φ⁻¹ is [`normal_quantile`](super::normal_quantile):
+    /// In the formulas, `u` is [`Draws::unit`] and Φ⁻¹ is
+    /// [`normal_quantile`](super::normal_quantile):
     ///
     /// ```text
     /// Fixed, Uniform   integers only: min + below(max - min + 1)
@@ -207,7 +213,8 @@ impl Sampler {
     /// Empirical        integers only: the item at index below(count)
     /// ```
     ///
-    /// The result is rounded half up to nanoseconds, saturating on overflow, and then clamped to the bounds.
+    /// The result is rounded half up to nanoseconds, saturating on overflow, and then clamped to
+    /// the bounds.
     #[inline(always)] // Lets the caller skip the draws of a fixed delay.
     pub fn sample(&self, draws: Draws, lane: u32) -> SimDuration {
         let ns = match &self.kind {
@@ -229,7 +236,8 @@ impl Sampler {
         SimDuration::from_nanos(ns)
     }
 
-    /// Returns the smallest delay that can actually be sampled, which may be greater than the configured minimum.
+    /// Returns the smallest delay that can actually be sampled, which may be greater than the
+    /// configured minimum.
     pub fn min(&self) -> SimDuration {
         SimDuration::from_nanos(match self.kind {
             SamplerKind::Fixed | SamplerKind::Uniform | SamplerKind::Empirical(_) => self.min_ns,
@@ -242,7 +250,8 @@ impl Sampler {
         })
     }
 
-    /// Returns the largest delay that can actually be sampled, which may be less than the configured maximum.
+    /// Returns the largest delay that can actually be sampled, which may be less than the
+    /// configured maximum.
     pub fn max(&self) -> SimDuration {
         SimDuration::from_nanos(match self.kind {
             SamplerKind::Fixed | SamplerKind::Uniform | SamplerKind::Empirical(_) => self.max_ns,
@@ -255,8 +264,8 @@ impl Sampler {
         })
     }
 
-    /// Evaluates the inverse CDF of a continuous distribution. For the exponential and Pareto distributions, `u` is the
-    /// upper tail probability, so the result decreases with `u`.
+    /// Evaluates the inverse CDF of a continuous distribution. For the exponential and Pareto
+    /// distributions, `u` is the upper tail probability, so the result decreases with `u`.
     fn inverse_cdf(&self, u: f64) -> u64 {
         let ns = match self.kind {
             SamplerKind::Fixed | SamplerKind::Uniform | SamplerKind::Empirical(_) => {
@@ -337,7 +346,8 @@ mod tests {
         ]
     }
 
-    /// Reference vectors in nanoseconds, for seed 42, purpose `Delay`, entity 7, ordinal 1000 and lanes 0 to 7.
+    /// Reference vectors in nanoseconds, for seed 42, purpose `Delay`, entity 7, ordinal 1000 and
+    /// lanes 0 to 7.
     #[test]
     fn matches_reference_vectors() {
         let draws = DrawKey::new(42, Purpose::Delay).at(7, 1000);
@@ -368,7 +378,8 @@ mod tests {
         reason = "std is the reference implementation for these tests"
     )]
     mod cdf {
-        /// Computes the normal CDF with the Taylor series from Marsaglia 2004, "Evaluating the Normal Distribution".
+        /// Computes the normal CDF with the Taylor series from Marsaglia 2004, "Evaluating the
+        /// Normal Distribution".
         pub fn normal(z: f64) -> f64 {
             if z.abs() > 7.0 {
                 return f64::from(z > 0.0);

@@ -1,5 +1,5 @@
-//! Finds the lanes whose sampled delay lies in a given range. For uniform distributions, this takes a few instructions
-//! per lane.
+//! Finds the lanes whose sampled delay lies in a given range. For uniform distributions, this takes
+//! a few instructions per lane.
 
 use core::ops::{Range, RangeInclusive};
 
@@ -21,8 +21,9 @@ pub struct DelayFilter<'a> {
 
 /// The range of random words that map to a range of uniform samples.
 ///
-/// [`Draws::below`] returns the high half of `word · sample_bound`, which is monotonic in `word`. However, `below`
-/// rejects and redraws some words, so the filter falls back to [`Sampler::sample`] for any word that might be rejected.
+/// [`Draws::below`] returns the high half of `word · sample_bound`, which is monotonic in `word`.
+/// However, `below` rejects and redraws some words, so the filter falls back to [`Sampler::sample`]
+/// for any word that might be rejected.
 #[derive(Clone, Copy, Debug)]
 struct WordRange {
     first: u64,
@@ -62,8 +63,8 @@ impl Sampler {
 }
 
 impl Sampler {
-    /// Calls `each` with the result of [`Sampler::sample`] for every lane, in order. This is faster than separate calls
-    /// because it dispatches on the distribution only once.
+    /// Calls `each` with the result of [`Sampler::sample`] for every lane, in order. This is faster
+    /// than separate calls because it dispatches on the distribution only once.
     #[inline]
     pub fn sample_each(
         &self,
@@ -102,8 +103,8 @@ impl DelayFilter<'_> {
         self.range.contains(&delay).then_some(delay)
     }
 
-    /// Returns a bit mask in which bit `i` is set if the delay of lane `first + i` lies in the range. Bits from `count`
-    /// onward are zero.
+    /// Returns a bit mask in which bit `i` is set if the delay of lane `first + i` lies in the
+    /// range. Bits from `count` onward are zero.
     ///
     /// # Panics
     /// Panics if `count` is not in `1..=64`.

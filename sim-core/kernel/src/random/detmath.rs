@@ -1,11 +1,12 @@
 //! Logarithm and exponential functions that are bit-identical on every platform.
 //!
-//! These functions use only `+ - * /`, which IEEE 754 specifies exactly, and integer operations. The results of the
-//! standard library's functions vary between platforms and builds.
+//! These functions use only `+ - * /`, which IEEE 754 specifies exactly, and integer operations.
+//! The results of the standard library's functions vary between platforms and builds.
 //!
-//! [`ln`], [`exp`] and [`log2`] guarantee an error of at most 2 ULP. The largest measured error is 0.9 ULP (10⁶ points
-//! each, against a 200-bit reference). The polynomials are Taylor series, whose coefficients are easy to verify. The
-//! argument reductions come from fdlibm (Sun Microsystems 1993).
+//! [`ln`], [`exp`] and [`log2`] guarantee an error of at most 2 ULP. The largest measured error is
+//! 0.9 ULP (10⁶ points each, against a 200-bit reference). The polynomials are Taylor series, whose
+//! coefficients are easy to verify. The argument reductions come from fdlibm (Sun Microsystems
+//! 1993).
 
 /// Returns the natural logarithm of `x`.
 ///
@@ -40,8 +41,8 @@ pub fn log2(x: f64) -> f64 {
     let low = ((f - high) - half_square) + s * (half_square + tail);
     let main = high * LOG2_E_HIGH;
     let rest = (low + high) * LOG2_E_LOW + low * LOG2_E_HIGH;
-    // Compensated summation. Either |k| ≥ 1 > |main| or k is zero, so `(k - sum) + main` recovers the rounding error
-    // of `sum`.
+    // Compensated summation. Either |k| ≥ 1 > |main| or k is zero, so `(k - sum) + main` recovers
+    // the rounding error of `sum`.
     let sum = k + main;
     sum + (((k - sum) + main) + rest)
 }
@@ -59,7 +60,8 @@ pub fn exp(x: f64) -> f64 {
     if x < EXP_UNDERFLOW {
         return 0.0;
     }
-    // Reduce to x = k·ln 2 + r with |r| ≤ 0.35, where r is an exact high part minus a small low part.
+    // Reduce to x = k·ln 2 + r with |r| ≤ 0.35, where r is an exact high part minus a small low
+    // part.
     let k = nearest_integer(x * LOG2_E);
     let k_float = k as f64;
     let high = x - k_float * LN2_HIGH;
@@ -87,8 +89,8 @@ pub(super) fn round_to_u64(x: f64) -> u64 {
     integer
 }
 
-/// Returns `(k, m)` such that `x = 2^k · m` with `m` in [√½, √2). Returns `None` if `x` is not a positive finite
-/// number.
+/// Returns `(k, m)` such that `x = 2^k · m` with `m` in [√½, √2). Returns `None` if `x` is not a
+/// positive finite number.
 #[inline]
 fn decompose(x: f64) -> Option<(f64, f64)> {
     if !(x > 0.0 && x < f64::INFINITY) {
@@ -121,8 +123,8 @@ fn atanh_tail(f: f64) -> (f64, f64) {
     (s, z * polynomial(z, &ATANH_SERIES))
 }
 
-/// Evaluates a polynomial with coefficients in ascending order. Separate Horner chains for the even and odd powers
-/// halve the latency.
+/// Evaluates a polynomial with coefficients in ascending order. Separate Horner chains for the even
+/// and odd powers halve the latency.
 #[inline]
 fn polynomial<const N: usize>(x: f64, coefficients: &[f64; N]) -> f64 {
     let square = x * x;
@@ -178,7 +180,8 @@ const LOG2_E: f64 = std::f64::consts::LOG2_E;
 const LOG2_E_HIGH: f64 = f64::from_bits(0x3FF7_1547_6520_0000);
 const LOG2_E_LOW: f64 = f64::from_bits(0x3DE7_05FC_2EEF_A200);
 
-/// The largest argument for which `exp` is finite, and the smallest for which it does not round to 0.
+/// The largest argument for which `exp` is finite, and the smallest for which it does not round
+/// to 0.
 const EXP_OVERFLOW: f64 = f64::from_bits(0x4086_2E42_FEFA_39EF);
 const EXP_UNDERFLOW: f64 = f64::from_bits(0xC087_4910_D52D_3051);
 
@@ -337,7 +340,8 @@ mod tests {
         }
     }
 
-    /// Reference vectors: the bits of ln x, log2 x and exp x. Each is within 0.75 ULP of the exact value.
+    /// Reference vectors: the bits of ln x, log2 x and exp x. Each is within 0.75 ULP of the exact
+    /// value.
     #[test]
     fn matches_reference_vectors() {
         for (x, ln_bits, log2_bits, exp_bits) in [

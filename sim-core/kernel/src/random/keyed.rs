@@ -7,7 +7,8 @@ use rand_chacha::rand_core::{Rng, SeedableRng};
 
 use super::Probability;
 
-/// The purpose of a random draw. The discriminants are frozen: only append new ones, and never reuse one.
+/// The purpose of a random draw. The discriminants are frozen: only append new ones, and never
+/// reuse one.
 #[repr(u32)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Purpose {
@@ -47,9 +48,9 @@ pub enum Purpose {
 
 /// A 128-bit key for the random draws of one purpose, derived from the seed.
 ///
-/// The key is derived with ChaCha8, starting at 64-bit block counter 0. The 32-byte ChaCha key is the little-endian
-/// seed padded with zeros, and the 64-bit stream ID (nonce) is the purpose's discriminant. The first 16 bytes of the
-/// keystream form the little-endian words `k0` and `k1`.
+/// The key is derived with ChaCha8, starting at 64-bit block counter 0. The 32-byte ChaCha key is
+/// the little-endian seed padded with zeros, and the 64-bit stream ID (nonce) is the purpose's
+/// discriminant. The first 16 bytes of the keystream form the little-endian words `k0` and `k1`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DrawKey {
     k0: u64,
@@ -57,7 +58,8 @@ pub struct DrawKey {
 }
 
 impl DrawKey {
-    /// Derives the key for `purpose` from `seed`. This takes tens of nanoseconds, so reuse the result.
+    /// Derives the key for `purpose` from `seed`. This takes tens of nanoseconds, so reuse the
+    /// result.
     pub fn new(seed: u64, purpose: Purpose) -> Self {
         let mut bytes = [0; 32];
         bytes[..8].copy_from_slice(&seed.to_le_bytes());
@@ -66,7 +68,8 @@ impl DrawKey {
         Self { k0: chacha.next_u64(), k1: chacha.next_u64() }
     }
 
-    /// Returns the draws for event number `ordinal` of `entity`, such as one group send by one node.
+    /// Returns the draws for event number `ordinal` of `entity`, such as one group send by one
+    /// node.
     ///
     /// In the formulas, `⊕` is XOR, `≪` is left rotation, and all arithmetic is modulo 2⁶⁴:
     ///
@@ -79,9 +82,9 @@ impl DrawKey {
     /// b      = w ⊕ (a ≪ 32)
     /// ```
     ///
-    /// `mix` is the SplitMix64 finalizer (Steele, Lea and Flood 2014; variant 13 of Stafford 2011). `w` determines
-    /// `entity`, and `w` and `a` determine `ordinal`. Under one key, distinct (entity, ordinal) pairs therefore never
-    /// have the same state `(a, b)`.
+    /// `mix` is the SplitMix64 finalizer (Steele, Lea and Flood 2014; variant 13 of Stafford 2011).
+    /// `w` determines `entity`, and `w` and `a` determine `ordinal`. Under one key, distinct
+    /// (entity, ordinal) pairs therefore never have the same state `(a, b)`.
     #[inline]
     pub fn at(&self, entity: u64, ordinal: u64) -> Draws {
         let w = mix(self.k0.wrapping_add(GOLDEN.wrapping_mul(entity)));
@@ -91,7 +94,8 @@ impl DrawKey {
     }
 }
 
-/// A [`DrawKey`] that is derived on first use. Deriving a key costs as much as a message, and most runs need few keys.
+/// A [`DrawKey`] that is derived on first use. Deriving a key costs as much as a message, and most
+/// runs need few keys.
 #[derive(Clone, Debug)]
 pub struct LazyDrawKey {
     seed: u64,
@@ -115,8 +119,8 @@ impl LazyDrawKey {
 
 /// The random draws for one (key, entity, ordinal), organized into 2³² independent lanes.
 ///
-/// Use a separate lane for each random decision about an event, such as one lane per receiver of a group send. The same
-/// lane always returns the same value.
+/// Use a separate lane for each random decision about an event, such as one lane per receiver of a
+/// group send. The same lane always returns the same value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Draws {
     a: u64,
@@ -124,7 +128,8 @@ pub struct Draws {
 }
 
 impl Draws {
-    /// Returns 64 uniformly random bits. With `a`, `b` and `G` as in [`DrawKey::at`], and `c = lane`:
+    /// Returns 64 uniformly random bits. With `a`, `b` and `G` as in [`DrawKey::at`], and
+    /// `c = lane`:
     ///
     /// ```text
     /// x    = a + G·c
@@ -140,11 +145,13 @@ impl Draws {
         self.word_at_counter(u64::from(lane))
     }
 
-    /// Returns an unbiased uniform integer in `0..n`. This usually costs one draw and one multiplication.
+    /// Returns an unbiased uniform integer in `0..n`. This usually costs one draw and one
+    /// multiplication.
     ///
-    /// The result is the high half of the 128-bit product `word · n` (Lemire 2019, "Fast Random Integer Generation in
-    /// an Interval"). A word is rejected if the low half is less than `(2⁶⁴ - n) mod n`. Attempt `t` (0, 1, …) uses the
-    /// counter `c = lane + t·2³²`, so lanes never share a word.
+    /// The result is the high half of the 128-bit product `word · n` (Lemire 2019, "Fast Random
+    /// Integer Generation in an Interval"). A word is rejected if the low half is less than
+    /// `(2⁶⁴ - n) mod n`. Attempt `t` (0, 1, …) uses the counter `c = lane + t·2³²`, so lanes never
+    /// share a word.
     ///
     /// # Panics
     /// Panics if `n` is 0.
@@ -169,9 +176,11 @@ impl Draws {
         p.occurs_for(self.word(lane))
     }
 
-    /// Returns a uniform float in the open interval (0, 1), computed exactly as `(⌊word / 2¹²⌋ + ½) / 2⁵²`.
+    /// Returns a uniform float in the open interval (0, 1), computed exactly as
+    /// `(⌊word / 2¹²⌋ + ½) / 2⁵²`.
     ///
-    /// The values range from 2⁻⁵³ to 1 - 2⁻⁵³. They are symmetric: `1 - unit` is exact and equally likely.
+    /// The values range from 2⁻⁵³ to 1 - 2⁻⁵³. They are symmetric: `1 - unit` is exact and equally
+    /// likely.
     #[inline]
     pub fn unit(self, lane: u32) -> f64 {
         ((self.word(lane) >> 12) as f64 + 0.5) * UNIT_STEP
@@ -198,7 +207,8 @@ pub(super) const UNIT_MIN: f64 = UNIT_STEP / 2.0;
 /// The largest value of [`Draws::unit`], 1 - 2⁻⁵³.
 pub(super) const UNIT_MAX: f64 = 1.0 - UNIT_MIN;
 
-/// Returns the SplitMix64 finalizer of `x`, a bijection in which every input bit affects every output bit.
+/// Returns the SplitMix64 finalizer of `x`, a bijection in which every input bit affects every
+/// output bit.
 #[inline]
 pub fn mix(x: u64) -> u64 {
     let x = (x ^ (x >> 30)).wrapping_mul(MIX_1);
@@ -263,7 +273,8 @@ mod tests {
         }
     }
 
-    /// Reference vectors for entity 7, ordinal 1000 and lanes 0 to 3. The `3 << 62` case includes rejected words.
+    /// Reference vectors for entity 7, ordinal 1000 and lanes 0 to 3. The `3 << 62` case includes
+    /// rejected words.
     #[test]
     fn below_and_unit_match_reference_vectors() {
         let draws = DrawKey::new(42, Purpose::Delay).at(7, 1000);

@@ -1,19 +1,21 @@
-//! Counter-based randomness: every draw is a pure function of (seed, purpose, entity, ordinal, lane).
+//! Counter-based randomness: every draw is a pure function of (seed, purpose, entity, ordinal,
+//! lane).
 //!
-//! There is no shared generator state, so adding or removing a draw for one purpose or entity does not change the
-//! others. The *entity* is usually a node, the *ordinal* counts that entity's events, and the *lane* separates the
-//! decisions about one event.
+//! There is no shared generator state, so adding or removing a draw for one purpose or entity does
+//! not change the others. The *entity* is usually a node, the *ordinal* counts that entity's
+//! events, and the *lane* separates the decisions about one event.
 //!
 //! ```text
 //! seed ──ChaCha8──▶ DrawKey (one per purpose) ──at(entity, ordinal)──▶ Draws ──word(lane)──▶ u64
 //!                                                                        └─ below, chance, unit, Sampler
 //! ```
 //!
-//! [`DrawKey`] and [`Draws`] define the random function. [`Probability`] is an exact threshold, and [`Delay`] is a
-//! distribution of durations. [`detmath`] provides the only logarithm and exponential functions that may influence a
-//! trace.
+//! [`DrawKey`] and [`Draws`] define the random function. [`Probability`] is an exact threshold, and
+//! [`Delay`] is a distribution of durations. [`detmath`] provides the only logarithm and
+//! exponential functions that may influence a trace.
 //!
-//! This module is part of the simulation model. Changing any bit of any draw requires a new `MODEL_VERSION`.
+//! This module is part of the simulation model. Changing any bit of any draw requires a new
+//! `MODEL_VERSION`.
 //!
 //! # Examples
 //!

@@ -4,9 +4,9 @@ use super::detmath::ln;
 
 /// Returns the `z` for which Φ(z) = `p`, with a relative error of about 10⁻¹⁵.
 ///
-/// This is algorithm AS 241, routine PPND16, from M. J. Wichura, "The Percentage Points of the Normal Distribution",
-/// Applied Statistics 37(3), 1988, pp. 477–484. It uses three rational approximations, plus a logarithm and a square
-/// root in the tails.
+/// This is algorithm AS 241, routine PPND16, from M. J. Wichura, "The Percentage Points of the
+/// Normal Distribution", Applied Statistics 37(3), 1988, pp. 477–484. It uses three rational
+/// approximations, plus a logarithm and a square root in the tails.
 ///
 /// # Panics
 /// Panics if `p` is not in the open interval (0, 1).

@@ -5,9 +5,10 @@ use core::str::FromStr;
 
 /// A probability in steps of 2⁻⁶⁴. Parsing and sampling use no floating-point arithmetic.
 ///
-/// The threshold `t` is 0 for [`NEVER`](Self::NEVER) and 2⁶⁴ - 1 for [`ALWAYS`](Self::ALWAYS). Any other probability
-/// has the threshold `p · 2⁶⁴`, rounded half up and clamped to `1 ..= 2⁶⁴ - 2`, so rounding never makes an event
-/// impossible or certain. An event occurs if a uniform word is less than `t`, or if the probability is `ALWAYS`.
+/// The threshold `t` is 0 for [`NEVER`](Self::NEVER) and 2⁶⁴ - 1 for [`ALWAYS`](Self::ALWAYS). Any
+/// other probability has the threshold `p · 2⁶⁴`, rounded half up and clamped to `1 ..= 2⁶⁴ - 2`,
+/// so rounding never makes an event impossible or certain. An event occurs if a uniform word is
+/// less than `t`, or if the probability is `ALWAYS`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Probability {
     threshold: u64,
@@ -37,13 +38,13 @@ impl Probability {
 
     /// Parses a decimal number from 0 to 1.
     ///
-    /// The syntax is one or more digits, an optional fraction, and an optional exponent (`e` or `E` and a signed
-    /// integer). Spaces, percent signs, `.5` and `5.` are not accepted. The string can have any length, and all digits
-    /// are significant.
+    /// The syntax is one or more digits, an optional fraction, and an optional exponent (`e` or `E`
+    /// and a signed integer). Spaces, percent signs, `.5` and `5.` are not accepted. The string can
+    /// have any length, and all digits are significant.
     ///
     /// # Errors
-    /// Returns [`ProbabilityError::Syntax`] if the number is malformed, or [`ProbabilityError::Range`] if it is not
-    /// between 0 and 1.
+    /// Returns [`ProbabilityError::Syntax`] if the number is malformed, or
+    /// [`ProbabilityError::Range`] if it is not between 0 and 1.
     pub fn parse(text: &str) -> Result<Self, ProbabilityError> {
         let bytes = text.as_bytes();
         let negative = bytes.first() == Some(&b'-');
@@ -57,7 +58,8 @@ impl Probability {
     /// Returns `num / den`, rounded as described for [`Probability`].
     ///
     /// # Errors
-    /// Returns [`ProbabilityError::ZeroDenominator`] if `den` is 0, or [`ProbabilityError::Range`] if `num > den`.
+    /// Returns [`ProbabilityError::ZeroDenominator`] if `den` is 0, or [`ProbabilityError::Range`]
+    /// if `num > den`.
     pub fn ratio(num: u64, den: u64) -> Result<Self, ProbabilityError> {
         if den == 0 {
             return Err(ProbabilityError::ZeroDenominator);
@@ -69,13 +71,15 @@ impl Probability {
         Ok(Self::from_rounded(quotient, num == 0))
     }
 
-    /// Converts a float, such as the result of an expression, rounding as described for [`Probability`].
+    /// Converts a float, such as the result of an expression, rounding as described for
+    /// [`Probability`].
     ///
-    /// Most decimals have no exact float: the threshold of `from_f64(0.1)` exceeds that of `parse("0.1")` by 102. Use
-    /// [`parse`](Self::parse) for literals in a scenario.
+    /// Most decimals have no exact float: the threshold of `from_f64(0.1)` exceeds that of
+    /// `parse("0.1")` by 102. Use [`parse`](Self::parse) for literals in a scenario.
     ///
     /// # Errors
-    /// Returns [`ProbabilityError::NotANumber`] for NaN, or [`ProbabilityError::Range`] for a value outside 0 to 1.
+    /// Returns [`ProbabilityError::NotANumber`] for NaN, or [`ProbabilityError::Range`] for a value
+    /// outside 0 to 1.
     pub fn from_f64(p: f64) -> Result<Self, ProbabilityError> {
         if p.is_nan() {
             return Err(ProbabilityError::NotANumber);
@@ -126,8 +130,8 @@ impl Probability {
         if is_one { Ok(Self::ALWAYS) } else { Err(ProbabilityError::Range) }
     }
 
-    /// Creates a probability from a value below 1. `steps` is the value rounded to units of 2⁻⁶⁴, and `is_zero`
-    /// indicates that the value was 0 before rounding.
+    /// Creates a probability from a value below 1. `steps` is the value rounded to units of 2⁻⁶⁴,
+    /// and `is_zero` indicates that the value was 0 before rounding.
     fn from_rounded(steps: u128, is_zero: bool) -> Self {
         if is_zero {
             return Self::NEVER;
@@ -145,8 +149,8 @@ impl FromStr for Probability {
     }
 }
 
-/// Formats the shortest decimal that parses back to the same threshold, with at most 20 decimal places. Among equally
-/// short decimals, uses the one nearest to the exact value.
+/// Formats the shortest decimal that parses back to the same threshold, with at most 20 decimal
+/// places. Among equally short decimals, uses the one nearest to the exact value.
 impl fmt::Display for Probability {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.is_never() {
@@ -155,8 +159,8 @@ impl fmt::Display for Probability {
         if self.is_always() {
             return f.write_str("1");
         }
-        // After n decimal places, `digits` holds the digits as an integer below 10²⁰. `rest` is the remainder, in
-        // units of 2⁻⁶⁴ · 10⁻ⁿ.
+        // After n decimal places, `digits` holds the digits as an integer below 10²⁰. `rest` is the
+        // remainder, in units of 2⁻⁶⁴ · 10⁻ⁿ.
         let mut digits: u128 = 0;
         let mut rest = u128::from(self.threshold);
         let mut power: u128 = 1;
@@ -165,7 +169,8 @@ impl fmt::Display for Probability {
             power *= 10;
             digits = digits * 10 + (rest >> 64);
             rest &= STEPS - 1;
-            // A decimal round-trips if it is less than half a step away, or exactly half a step below.
+            // A decimal round-trips if it is less than half a step away, or exactly half a step
+            // below.
             if rest * 2 <= STEPS && rest * 2 <= power {
                 return write!(f, "0.{digits:0n$}");
             }
@@ -197,7 +202,8 @@ const STEPS: u128 = 1 << 64;
 /// Half of the smallest probability step, 2⁻⁶⁴.
 const TWO_MINUS_65: f64 = 1.0 / 36_893_488_147_419_103_232.0;
 
-/// A decimal number `0.d₁d₂… · 10^exponent` whose first and last digits are nonzero. Zero has no digits.
+/// A decimal number `0.d₁d₂… · 10^exponent` whose first and last digits are nonzero. Zero has no
+/// digits.
 struct Decimal {
     digits: Vec<u8>,
     exponent: i64,
@@ -230,8 +236,8 @@ impl Decimal {
             let negative = bytes.get(offset) == Some(&b'-');
             offset += usize::from(matches!(bytes.get(offset), Some(b'+' | b'-')));
             offset = take_digits(bytes, offset, |digit| {
-                // Cap the exponent so that `point + exponent` cannot overflow. The cap exceeds any string length, so
-                // it does not change the result.
+                // Cap the exponent so that `point + exponent` cannot overflow. The cap exceeds any
+                // string length, so it does not change the result.
                 exponent = (exponent * 10 + i64::from(digit)).min(1 << 59);
             })?;
             if negative {
@@ -254,9 +260,9 @@ impl Decimal {
         if self.exponent > 0 {
             return Probability::one_or_range_error(self.exponent == 1 && self.digits == [1]);
         }
-        // Multiply by 2⁶⁴ digit by digit, starting at the least significant. The final carry is the integer part of
-        // the product. The zeros directly after the decimal point are processed last. Only 25 of them are needed,
-        // because further zeros do not change the result.
+        // Multiply by 2⁶⁴ digit by digit, starting at the least significant. The final carry is the
+        // integer part of the product. The zeros directly after the decimal point are processed
+        // last. Only 25 of them are needed, because further zeros do not change the result.
         let zeros = self.exponent.unsigned_abs().min(25);
         let mut first_fraction_digit = 0;
         let mut carry: u128 = 0;
@@ -271,8 +277,8 @@ impl Decimal {
     }
 }
 
-/// Passes each digit from byte `offset` onward to `on_digit`, and returns the offset after the last digit. Fails if
-/// there is no digit.
+/// Passes each digit from byte `offset` onward to `on_digit`, and returns the offset after the last
+/// digit. Fails if there is no digit.
 fn take_digits(
     bytes: &[u8],
     mut offset: usize,
@@ -324,8 +330,8 @@ mod tests {
             ("1e-30", 1),
             ("1e-99999999999999999999999", 1),
             ("0e99999999999999999999999", 0),
-            // The first value is exactly 3 · 2⁻⁶⁵ (1.5 steps) and rounds up. The second is slightly less and rounds
-            // down.
+            // The first value is exactly 3 · 2⁻⁶⁵ (1.5 steps) and rounds up. The second is slightly
+            // less and rounds down.
             ("0.00000000000000000008131516293641283255055896006524562835693359375", 2),
             ("0.00000000000000000008131516293641283255055896006524562835693359374", 1),
         ] {
@@ -429,7 +435,8 @@ mod tests {
         assert_eq!(Probability::ratio(1, 3).unwrap().to_string(), "0.3333333333333333333");
     }
 
-    /// Returns whether a decimal with one digit fewer, rounded up or down, parses to the same threshold.
+    /// Returns whether a decimal with one digit fewer, rounded up or down, parses to the same
+    /// threshold.
     fn shorter_decimal_round_trips(text: &str, threshold: u64) -> bool {
         let Some((_, digits)) = text.split_once('.') else {
             return false;

@@ -1,16 +1,16 @@
 //! Statistical tests of the keyed draws, with chi-square and Kolmogorov–Smirnov helpers.
 //!
-//! The tests are deterministic, so they cannot be flaky. The bounds are about four standard deviations and two-sided,
-//! because output that is too uniform is also a defect. The last test verifies that weak mixing functions fail these
-//! checks.
+//! The tests are deterministic, so they cannot be flaky. The bounds are about four standard
+//! deviations and two-sided, because output that is too uniform is also a defect. The last test
+//! verifies that weak mixing functions fail these checks.
 
 use super::{DrawKey, Purpose};
 
 /// A random function of (entity, ordinal, lane).
 type RandomFunction<'a> = &'a dyn Fn(u64, u64, u32) -> u64;
 
-/// Returns the deviation of the χ² statistic from its mean, in standard deviations. With many cells, χ² is
-/// approximately normal.
+/// Returns the deviation of the χ² statistic from its mean, in standard deviations. With many
+/// cells, χ² is approximately normal.
 pub(super) fn chi_square_deviation(counts: &[u32]) -> f64 {
     let total: f64 = counts.iter().map(|&count| f64::from(count)).sum();
     let expected = total / counts.len() as f64;
@@ -20,8 +20,8 @@ pub(super) fn chi_square_deviation(counts: &[u32]) -> f64 {
     (chi - degrees_of_freedom) / (2.0 * degrees_of_freedom).sqrt()
 }
 
-/// Returns the Kolmogorov–Smirnov statistic of `samples` against `cdf`, scaled by √n. It exceeds 1.95 with probability
-/// 0.001.
+/// Returns the Kolmogorov–Smirnov statistic of `samples` against `cdf`, scaled by √n. It exceeds
+/// 1.95 with probability 0.001.
 pub(super) fn kolmogorov_smirnov(mut samples: Vec<f64>, cdf: impl Fn(f64) -> f64) -> f64 {
     samples.sort_by(f64::total_cmp);
     let n = samples.len() as f64;
@@ -47,8 +47,8 @@ fn find_dependence(pairs: impl Iterator<Item = (u64, u64)>) -> Option<String> {
         product += center_word(a) * center_word(b);
         n += 1.0;
     }
-    // The number of flipped bits per pair has mean 32 and variance 16. The product of two centered uniform values has
-    // variance 1/144.
+    // The number of flipped bits per pair has mean 32 and variance 16. The product of two centered
+    // uniform values has variance 1/144.
     let checks = [
         ("high bits", chi_square_deviation(&high)),
         ("low bits", chi_square_deviation(&low)),
@@ -99,7 +99,8 @@ fn find_avalanche_defect(random_word: RandomFunction) -> Option<String> {
                 *count += u32::from(difference >> out & 1 == 1);
             }
         }
-        // Each count is 300 ± 12.2. The largest deviation among 10,240 counts is about 4 standard deviations.
+        // Each count is 300 ± 12.2. The largest deviation among 10,240 counts is about 4 standard
+        // deviations.
         for (out, &count) in flips.iter().enumerate() {
             if count.abs_diff(TRIALS / 2) > 68 {
                 return Some(format!(

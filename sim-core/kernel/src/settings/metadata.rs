@@ -69,7 +69,8 @@ pub enum Kind<'a> {
     SignedDuration,
     /// A [`Delay`] distribution.
     Delay,
-    /// A [`PathBuf`] that names a directory. It is relative to the scenario file, whose directory is the default.
+    /// A [`PathBuf`] that names a directory. It is relative to the scenario file, whose directory
+    /// is the default.
     Directory,
     /// The [`NodeId`] of an existing node.
     Node,
@@ -92,12 +93,13 @@ pub enum Kind<'a> {
 pub struct Choices {
     /// The name and description of each option.
     pub options: &'static [(&'static str, &'static str)],
-    /// A scenario fragment with `..` in place of the option. If it is set, `stormglass explain` describes each option.
+    /// A scenario fragment with `..` in place of the option. If it is set, `stormglass explain`
+    /// describes each option.
     pub example: Option<&'static str>,
 }
 
-/// A value of the type that its [`Kind`] specifies. An optional parameter yields an `Option<Value>`, a list yields a
-/// `Vec<Value>`, and a map yields a `Named<Value>`.
+/// A value of the type that its [`Kind`] specifies. An optional parameter yields an
+/// `Option<Value>`, a list yields a `Vec<Value>`, and a map yields a `Named<Value>`.
 pub struct Value(Box<dyn Any>);
 
 impl Value {
@@ -109,7 +111,8 @@ impl Value {
     /// Returns the wrapped value.
     ///
     /// # Panics
-    /// Panics if the value is not a `T`, which means that a `#[setting]` attribute does not fit its field.
+    /// Panics if the value is not a `T`, which means that a `#[setting]` attribute does not fit its
+    /// field.
     #[must_use]
     pub fn take<T: 'static>(self) -> T {
         match self.0.downcast() {

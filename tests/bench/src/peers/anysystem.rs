@@ -1,6 +1,6 @@
-//! Workloads on anysystem, the successor of dslab-mp. Its processes exchange strings over a built-in network, and it
-//! logs every event. It supports only uniform delays, so W2 uses 1 to 9 ms instead of exponential delays. The mean is 5
-//! ms in both cases.
+//! Workloads on anysystem, the successor of dslab-mp. Its processes exchange strings over a
+//! built-in network, and it logs every event. It supports only uniform delays, so W2 uses 1 to 9 ms
+//! instead of exponential delays. The mean is 5 ms in both cases.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -104,7 +104,8 @@ pub fn run(load: Load) -> Sample {
     })
 }
 
-/// Runs eager multicast in Python on five nodes, once for each seed, and checks the number of deliveries.
+/// Runs eager multicast in Python on five nodes, once for each seed, and checks the number of
+/// deliveries.
 pub fn search_python(file: &str, class: &str, runs: u64, multicasts: u32) {
     let factory = PyProcessFactory::new(file, class);
     let names = ["0", "1", "2", "3", "4"];

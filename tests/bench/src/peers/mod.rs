@@ -1,4 +1,5 @@
-//! Idiomatic implementations of the workloads on other simulators. README.md lists how their work differs.
+//! Idiomatic implementations of the workloads on other simulators. README.md lists how their work
+//! differs.
 
 pub mod anysystem;
 #[cfg(madsim)]

@@ -1,5 +1,5 @@
-//! Workloads on simcore, the successor of dslab-core. It is a discrete-event engine with time in `f64` seconds and has no
-//! network model or faults.
+//! Workloads on simcore, the successor of dslab-core. It is a discrete-event engine with time in
+//! `f64` seconds and has no network model or faults.
 
 use std::cell::RefCell;
 use std::rc::Rc;

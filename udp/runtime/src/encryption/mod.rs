@@ -1,27 +1,30 @@
 //! Authenticated encryption of datagrams, between the [wire format](crate::wire) and the sockets.
 //!
-//! Two nodes establish a session with the handshake `Noise_KK_25519_ChaChaPoly_SHA256` (Perrin, *The Noise Protocol
-//! Framework*, revision 34), in which both know the other's static key in advance. The `snow` crate implements all
-//! cryptography. This module adapts it to a network that loses, duplicates and reorders datagrams, following WireGuard
-//! (Donenfeld, NDSS 2017):
+//! Two nodes establish a session with the handshake `Noise_KK_25519_ChaChaPoly_SHA256` (Perrin,
+//! *The Noise Protocol Framework*, revision 34), in which both know the other's static key in
+//! advance. The `snow` crate implements all cryptography. This module adapts it to a network that
+//! loses, duplicates and reorders datagrams, following WireGuard (Donenfeld, NDSS 2017):
 //!
 //! * Each data datagram carries its nonce, and the receiver rejects replays with a sliding window.
-//! * The initiator retransmits its initiation until a response arrives. Data waits in a bounded queue.
-//! * The responder uses a session only after the initiator has confirmed it with a data datagram. A replayed
-//!   initiation therefore cannot replace a session.
-//! * A node sends with its newest session and receives with several, so simultaneous handshakes both succeed.
+//! * The initiator retransmits its initiation until a response arrives. Data waits in a bounded
+//!   queue.
+//! * The responder uses a session only after the initiator has confirmed it with a data datagram. A
+//!   replayed initiation therefore cannot replace a session.
+//! * A node sends with its newest session and receives with several, so simultaneous handshakes
+//!   both succeed.
 //!
-//! Sessions are never persisted, and each handshake uses ephemeral keys from the operating system. A restart therefore
-//! never reuses a nonce with the same key. A node that receives data for an unknown session starts a handshake, which
-//! is how its peers recover from its restart.
+//! Sessions are never persisted, and each handshake uses ephemeral keys from the operating system.
+//! A restart therefore never reuses a nonce with the same key. A node that receives data for an
+//! unknown session starts a handshake, which is how its peers recover from its restart.
 //!
 //! | Datagram | Contents after the magic byte, the version, the kind and the sender's id (4 bytes) |
 //! | --- | --- |
 //! | Initiation, response | One Noise handshake message with an empty payload (48 bytes) |
 //! | Data | Session id (8 bytes), nonce (8 bytes), ciphertext, tag (16 bytes) |
 //!
-//! Integers are little-endian. The session id is a prefix of the handshake hash. Every header field selects the key or
-//! the nonce, so a datagram with a modified header is rejected. The module uses no sockets or clocks.
+//! Integers are little-endian. The session id is a prefix of the handshake hash. Every header field
+//! selects the key or the nonce, so a datagram with a modified header is rejected. The module uses
+//! no sockets or clocks.
 
 mod replay_window;
 mod stats;
@@ -64,7 +67,8 @@ const RETRANSMISSION_INTERVAL: Duration = Duration::from_millis(100);
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum number of datagrams per peer that wait for a handshake.
 const QUEUE_MAX: usize = 1_024;
-/// Maximum number of established sessions per peer, and also of unconfirmed ones. The oldest is evicted.
+/// Maximum number of established sessions per peer, and also of unconfirmed ones. The oldest is
+/// evicted.
 const SESSIONS_MAX: usize = 4;
 
 type SessionId = [u8; 8];
@@ -89,7 +93,8 @@ pub struct Sessions {
 struct Pair {
     /// The sessions that both nodes are known to have, oldest first.
     established: VecDeque<Session>,
-    /// The sessions for which this node has sent a response but has not received data, oldest first.
+    /// The sessions for which this node has sent a response but has not received data, oldest
+    /// first.
     unconfirmed: VecDeque<Unconfirmed>,
     /// The time at which this node last started a handshake.
     last_initiated: Option<Instant>,
@@ -102,7 +107,8 @@ struct Session {
     window: ReplayWindow,
 }
 
-/// A responder's session and its handshake messages. A retransmitted initiation gets the same response.
+/// A responder's session and its handshake messages. A retransmitted initiation gets the same
+/// response.
 struct Unconfirmed {
     session: Session,
     initiation: HandshakeMessage,
@@ -155,7 +161,8 @@ impl Sessions {
     /// Encrypts a datagram for [`Sessions::poll`], or queues it until there is a session.
     ///
     /// # Errors
-    /// Fails if a handshake cannot start, because a key is missing or the operating system's random number generator is unavailable.
+    /// Fails if a handshake cannot start, because a key is missing or the operating system's random
+    /// number generator is unavailable.
     pub fn send(
         &mut self,
         local: NodeId,
@@ -177,7 +184,8 @@ impl Sessions {
         Ok(())
     }
 
-    /// Retransmits or abandons the handshakes that are due, and returns all datagrams that are ready to be sent.
+    /// Retransmits or abandons the handshakes that are due, and returns all datagrams that are
+    /// ready to be sent.
     pub fn poll(&mut self, now: Instant) -> Vec<Outbound> {
         self.handshakes.retain(|&(local, peer), handshake| {
             if now >= handshake.started_at + HANDSHAKE_TIMEOUT {
@@ -197,7 +205,8 @@ impl Sessions {
         std::mem::take(&mut self.outbound)
     }
 
-    /// Processes a datagram that `local` received. Returns its authenticated sender and its plaintext, if it has any.
+    /// Processes a datagram that `local` received. Returns its authenticated sender and its
+    /// plaintext, if it has any.
     ///
     /// # Errors
     /// Fails like [`Sessions::send`], and never because of the datagram's contents.
@@ -262,7 +271,8 @@ impl Sessions {
         let (Some(secret), Some(public)) = (self.keys.secret(local), self.keys.public(peer)) else {
             return Err(io::Error::other(format!("no keys for the link from {local} to {peer}")));
         };
-        // The prologue binds the session to the format version, the cluster and the roles of the two nodes.
+        // The prologue binds the session to the format version, the cluster and the roles of the
+        // two nodes.
         let roles = if is_initiator { (local, peer) } else { (peer, local) };
         let prologue = encode(&(PREFIX, &self.cluster, roles));
         let build = || {
@@ -305,7 +315,8 @@ impl Sessions {
         let Some(mut handshake) = self.handshakes.remove(&(local, peer)) else {
             return Outcome::UnknownSession;
         };
-        // A failed read does not advance the handshake, so the genuine response can still complete it.
+        // A failed read does not advance the handshake, so the genuine response can still complete
+        // it.
         if handshake.state.read_message(&response, &mut []).is_err() {
             self.handshakes.insert((local, peer), handshake);
             return Outcome::BadTag;
@@ -332,8 +343,8 @@ impl Sessions {
         let unconfirmed = pair.unconfirmed.iter_mut().map(|it| &mut it.session);
         let Some(session) = pair.established.iter_mut().chain(unconfirmed).find(|it| it.id == id)
         else {
-            // This node has restarted or evicted the session. The datagram may also be forged, so the existing
-            // sessions stay in use and the rate of handshakes is limited.
+            // This node has restarted or evicted the session. The datagram may also be forged, so
+            // the existing sessions stay in use and the rate of handshakes is limited.
             if pair.last_initiated.is_none_or(|at| now >= at + RETRANSMISSION_INTERVAL) {
                 self.initiate(local, peer, now)?;
             }
@@ -349,7 +360,8 @@ impl Sessions {
         }
         let index = pair.unconfirmed.iter().position(|it| it.session.id == id);
         if let Some(confirmed) = index.and_then(|index| pair.unconfirmed.remove(index)) {
-            // This node's own handshake continues, because the peer may already have responded to it.
+            // This node's own handshake continues, because the peer may already have responded to
+            // it.
             let handshake = self.handshakes.get_mut(&(local, peer));
             let queue = handshake.map(|it| std::mem::take(&mut it.queue));
             self.establish(local, peer, confirmed.session, &queue.unwrap_or_default());

@@ -1,6 +1,7 @@
 //! Replay detection with a sliding window, as in RFC 4303, section 3.4.3.
 
-/// The nonces that a session has received. A nonce that is 128 or more below the highest one counts as received.
+/// The nonces that a session has received. A nonce that is 128 or more below the highest one counts
+/// as received.
 #[derive(Default)]
 pub(super) struct ReplayWindow {
     highest: u64,

@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-/// Encryption counters. Every inbound datagram is decrypted, part of a handshake, or rejected for one reason.
+/// Encryption counters. Every inbound datagram is decrypted, part of a handshake, or rejected for
+/// one reason.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EncryptionStats {
     /// Datagrams received.

@@ -131,7 +131,8 @@ fn datagrams_for_an_unreachable_peer_are_dropped_and_counted() {
     assert!(!network.nodes[0].has_queued_datagrams());
 }
 
-/// Every truncation and every single-bit change is rejected, and does not prevent the original from being accepted.
+/// Every truncation and every single-bit change is rejected, and does not prevent the original from
+/// being accepted.
 #[test]
 fn tampered_datagrams_are_rejected() {
     let mut network = Network::new();
@@ -223,7 +224,8 @@ fn a_restart_never_reuses_a_key_and_nonce() {
     assert!(nonces.iter().filter(|(.., nonce)| *nonce == 0).count() > 12);
 }
 
-/// Under loss, duplication, reordering and restarts, nothing is delivered twice, and the nodes reconnect afterward.
+/// Under loss, duplication, reordering and restarts, nothing is delivered twice, and the nodes
+/// reconnect afterward.
 #[test]
 fn sessions_recover_from_random_faults() {
     for seed in 0..20 {
@@ -284,8 +286,9 @@ fn a_peer_cannot_send_frames_in_the_name_of_another() {
 
 const SECRET: &str = "attack at dawn. ";
 
-/// Sends a fragmented message over real sockets, and replays the receiver's recording. A relay captures each datagram
-/// and forwards it three times: corrupted, unchanged and duplicated. Returns the capture and the receiver's counters.
+/// Sends a fragmented message over real sockets, and replays the receiver's recording. A relay
+/// captures each datagram and forwards it three times: corrupted, unchanged and duplicated. Returns
+/// the capture and the receiver's counters.
 fn run_through_relay(is_encrypted: bool) -> (Vec<Vec<u8>>, LoopStats) {
     let directory = tempfile::tempdir().unwrap();
     let public = crate::keys::generate(&directory.path().join("keys"), &[A, B]).unwrap();

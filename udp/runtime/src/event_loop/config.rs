@@ -21,8 +21,8 @@ use crate::wire::WireLimits;
 pub struct TransportConfig {
     /// The cluster name. Datagrams from other clusters are dropped.
     pub cluster: String,
-    /// The keys of the [sessions](crate::encryption) that authenticate and encrypt all datagrams. If they are set, group
-    /// sends use unicast.
+    /// The keys of the [sessions](crate::encryption) that authenticate and encrypt all datagrams.
+    /// If they are set, group sends use unicast.
     pub keys: Option<StaticKeys>,
     /// The address of each node, indexed by node id.
     pub addresses: Vec<SocketAddr>,
@@ -73,9 +73,9 @@ impl BoundSockets {
         self.transport.sockets().waker()
     }
 
-    /// Waits until the only local node has [learned the time of the run](crate::clock_sync) from its peers, and returns
-    /// its clock. Calls `on_wait` repeatedly with the peers that have not been reached. Only peers with the same
-    /// `scenario` hash count.
+    /// Waits until the only local node has [learned the time of the run](crate::clock_sync) from
+    /// its peers, and returns its clock. Calls `on_wait` repeatedly with the peers that have not
+    /// been reached. Only peers with the same `scenario` hash count.
     ///
     /// # Errors
     /// Returns socket errors and the first error of `on_wait`.
@@ -97,7 +97,8 @@ impl BoundSockets {
         }
     }
 
-    /// Returns the clock of a run that began `elapsed` ago, and offers its time to the peers that wait for it.
+    /// Returns the clock of a run that began `elapsed` ago, and offers its time to the peers that
+    /// wait for it.
     ///
     /// # Errors
     /// Fails if the operating system provides no entropy.

@@ -47,8 +47,8 @@ impl Journal {
         }
     }
 
-    /// Persists the storage outputs of a batch (see `is_storage_output`), then records the whole batch.
-    /// [`first_batch_len`] determines where a batch ends.
+    /// Persists the storage outputs of a batch (see `is_storage_output`), then records the whole
+    /// batch. [`first_batch_len`] determines where a batch ends.
     pub(super) fn persist_batch(&mut self, batch: &mut Vec<Output>) -> Result<(), LoopError> {
         if self.store.is_some() && batch.first().is_some_and(is_storage_output) {
             // Record the inputs that caused a write before the write becomes durable.
@@ -87,8 +87,9 @@ impl Journal {
         store.commit()
     }
 
-    /// Compacts the write log of each node that has too many writes. `disk` returns a node's current disk state, which
-    /// includes every write that the engine has made. All of those writes must already be committed.
+    /// Compacts the write log of each node that has too many writes. `disk` returns a node's
+    /// current disk state, which includes every write that the engine has made. All of those writes
+    /// must already be committed.
     pub(super) fn compact(&mut self, disk: impl Fn(NodeId) -> Vec<u8>) -> Result<(), StoreError> {
         let dirty_nodes = std::mem::take(&mut self.dirty_nodes);
         let Some(store) = &mut self.store else {
@@ -103,8 +104,8 @@ impl Journal {
     }
 }
 
-/// Returns the length of the first batch of outputs that can be released together. The batch ends before the first
-/// storage output that follows a non-storage output.
+/// Returns the length of the first batch of outputs that can be released together. The batch ends
+/// before the first storage output that follows a non-storage output.
 pub(super) fn first_batch_len(outputs: &[Output]) -> usize {
     let storage_count = outputs.iter().take_while(|output| is_storage_output(output)).count();
     let other_outputs =

@@ -1,4 +1,5 @@
-//! The interface between an event loop and its caller, which submits requests, receives indications and stops the loop.
+//! The interface between an event loop and its caller, which submits requests, receives indications
+//! and stops the loop.
 
 use std::net::SocketAddr;
 
@@ -18,7 +19,8 @@ pub enum LoopCommand {
     Continue,
     /// Stop the workload, then end at quiescence or after this timeout, whichever comes first.
     Drain(SimDuration),
-    /// End immediately. Holds the time at which the system became quiescent, or `None` if it is not quiescent.
+    /// End immediately. Holds the time at which the system became quiescent, or `None` if it is not
+    /// quiescent.
     Stop(Option<SimTime>),
 }
 
@@ -38,7 +40,8 @@ pub struct LoopStatus {
 }
 
 impl LoopStatus {
-    /// Returns whether the loop is quiescent and every sent message has arrived or is considered lost.
+    /// Returns whether the loop is quiescent and every sent message has arrived or is considered
+    /// lost.
     pub(super) fn is_drained(&self) -> bool {
         let all_received = self.sent == self.received;
         self.is_quiescent && (all_received || self.now.since(self.last_activity) > GRACE_PERIOD)
@@ -57,8 +60,8 @@ pub trait Listener {
         Vec::new()
     }
 
-    /// Returns the address of every node, indexed by node id. Returns `None` if no address has changed since the last
-    /// call.
+    /// Returns the address of every node, indexed by node id. Returns `None` if no address has
+    /// changed since the last call.
     fn new_addresses(&mut self) -> Option<Vec<SocketAddr>> {
         None
     }
@@ -71,9 +74,9 @@ pub trait Listener {
     /// Receives an encoded indication from a node's port, with its time.
     fn on_indication(&mut self, _: SimTime, _: NodeId, _: &[u8]) {}
 
-    /// Reports that a node crashed, with the index of the fault that caused it. All of the node's earlier outputs have
-    /// been released. If the node will restart, the last argument holds the restart time and whether the node loses its
-    /// disk.
+    /// Reports that a node crashed, with the index of the fault that caused it. All of the node's
+    /// earlier outputs have been released. If the node will restart, the last argument holds the
+    /// restart time and whether the node loses its disk.
     fn on_crash(&mut self, _: NodeId, _: u32, _: Option<(SimTime, bool)>) {}
 
     /// Receives metrics once per second.

@@ -9,12 +9,14 @@ use crate::stats::LoopStats;
 
 /// Maximum wait before the loop checks for a shutdown request.
 pub(super) const TICK: Duration = Duration::from_millis(50);
-/// If the next event is further away than this, the loop waits a full [`TICK`] without reading the clock again. Such an
-/// event is still more than a tick away after a slow iteration.
+/// If the next event is further away than this, the loop waits a full [`TICK`] without reading the
+/// clock again. Such an event is still more than a tick away after a slow iteration.
 const FAR_FUTURE: SimDuration = SimDuration::from_secs(1);
-/// Wakeup delay above which an iteration is late. Inbound messages may have waited in the socket during that delay.
+/// Wakeup delay above which an iteration is late. Inbound messages may have waited in the socket
+/// during that delay.
 const LATE_THRESHOLD: SimDuration = SimDuration::from_millis(10);
-/// Wakeup delay above which the loop is considered suspended. If the whole cluster is local, the clock skips the delay.
+/// Wakeup delay above which the loop is considered suspended. If the whole cluster is local, the
+/// clock skips the delay.
 const SUSPEND_THRESHOLD: SimDuration = SimDuration::from_millis(100);
 /// Wakeup delay above which a pause is counted in the statistics.
 const PAUSE_THRESHOLD: SimDuration = SimDuration::from_secs(1);
@@ -24,7 +26,8 @@ pub(super) struct Pacer {
     clock: Clock,
     /// Scheduled start of the next iteration.
     next_wakeup: SimTime,
-    /// How late the current iteration started, or zero if the delay does not exceed [`LATE_THRESHOLD`].
+    /// How late the current iteration started, or zero if the delay does not exceed
+    /// [`LATE_THRESHOLD`].
     lateness: SimDuration,
     iterations: u64,
     pauses: u64,
@@ -43,7 +46,8 @@ impl Pacer {
         }
     }
 
-    /// Returns how long to wait for the start of the run (at most one tick), or `None` if the run has started.
+    /// Returns how long to wait for the start of the run (at most one tick), or `None` if the run
+    /// has started.
     pub(super) fn until_start(&self) -> Option<Duration> {
         self.clock.until_start().map(|remaining| remaining.min(TICK))
     }
@@ -64,13 +68,14 @@ impl Pacer {
         self.lateness > SimDuration::ZERO
     }
 
-    /// Returns a message's simulated `delay` minus the lateness of this iteration. While the loop was late, the message
-    /// is assumed to have been waiting in the socket.
+    /// Returns a message's simulated `delay` minus the lateness of this iteration. While the loop
+    /// was late, the message is assumed to have been waiting in the socket.
     pub(super) const fn remaining_delay(&self, delay: SimDuration) -> SimDuration {
         SimDuration::from_nanos(delay.as_nanos().saturating_sub(self.lateness.as_nanos()))
     }
 
-    /// Returns the timeout for waiting until the event at `next`. `now` is the start of the current iteration.
+    /// Returns the timeout for waiting until the event at `next`. `now` is the start of the current
+    /// iteration.
     pub(super) fn next_timeout(&mut self, now: SimTime, next: SimTime) -> Duration {
         let timeout = if next <= now {
             Duration::ZERO
@@ -84,8 +89,8 @@ impl Pacer {
         timeout
     }
 
-    /// Records the wakeup delay after a wait. If the whole cluster is local and was suspended, rewinds the clock to the
-    /// scheduled wakeup time.
+    /// Records the wakeup delay after a wait. If the whole cluster is local and was suspended,
+    /// rewinds the clock to the scheduled wakeup time.
     pub(super) fn resume(&mut self, is_whole_cluster: bool) {
         let wakeup_delay = self.now().as_nanos();
         let wakeup_delay =

@@ -29,13 +29,14 @@ pub(super) struct Termination {
     deadline: SimTime,
     /// Whether the run ends as soon as the system is quiescent.
     stop_when_quiescent: bool,
-    /// Whether the whole cluster runs in this loop, so that local quiescence implies global quiescence.
+    /// Whether the whole cluster runs in this loop, so that local quiescence implies global
+    /// quiescence.
     is_whole_cluster: bool,
-    /// The deadline of a requested graceful shutdown. The run continues until quiescence or this time, whichever comes
-    /// first.
+    /// The deadline of a requested graceful shutdown. The run continues until quiescence or this
+    /// time, whichever comes first.
     drain_until: Option<SimTime>,
-    /// The stop reason, and the time at which the system became quiescent (`None` if it never did). Only the first
-    /// reason is kept.
+    /// The stop reason, and the time at which the system became quiescent (`None` if it never did).
+    /// Only the first reason is kept.
     reason: Option<(StopReason, Option<SimTime>)>,
     /// The panic payload, if a protocol panicked. A panic overrides any other stop reason.
     panic: Option<Box<dyn Any + Send>>,
@@ -72,8 +73,8 @@ impl Termination {
         self.deadline
     }
 
-    /// Returns `true` if no input can arrive from outside this loop. `is_open` indicates that the listener may still
-    /// submit requests.
+    /// Returns `true` if no input can arrive from outside this loop. `is_open` indicates that the
+    /// listener may still submit requests.
     pub(super) const fn is_isolated(&self, is_open: bool) -> bool {
         self.is_whole_cluster && !is_open
     }
@@ -98,8 +99,8 @@ impl Termination {
         self.reason.get_or_insert((stop_reason, since));
     }
 
-    /// Decides after an iteration whether the run has ended. `is_open` indicates that the listener may still submit
-    /// requests. Returns true if the workload must stop now.
+    /// Decides after an iteration whether the run has ended. `is_open` indicates that the listener
+    /// may still submit requests. Returns true if the workload must stop now.
     pub(super) fn decide(
         &mut self,
         command: LoopCommand,

@@ -66,8 +66,8 @@ const CLUSTER: &str = "detectors";
 const OBSERVER: NodeId = NodeId(0);
 const PEER: NodeId = NodeId(2);
 
-/// A listener that suspends the loop like SIGSTOP when the observer receives the peer's first heartbeat. It stops the
-/// loop at the observer's next indication about the peer.
+/// A listener that suspends the loop like SIGSTOP when the observer receives the peer's first
+/// heartbeat. It stops the loop at the observer's next indication about the peer.
 struct SuspendingListener<F> {
     /// A callback for the start of the suspension.
     on_suspend: Option<F>,
@@ -119,8 +119,9 @@ fn send_heartbeat(to: SocketAddr, from: NodeId, number: u64, delay_ms: u64) {
     encoder.flush(&mut send);
 }
 
-/// Runs the first `local_nodes` of three detectors in one loop, and asserts that the observer receives a heartbeat from
-/// the peer after the suspension, before it suspects the peer. `on_suspend` receives the observer's address.
+/// Runs the first `local_nodes` of three detectors in one loop, and asserts that the observer
+/// receives a heartbeat from the peer after the suspension, before it suspects the peer.
+/// `on_suspend` receives the observer's address.
 fn assert_peer_is_not_suspected(local_nodes: u32, on_suspend: impl FnOnce(SocketAddr)) {
     let sockets = [(); 3].map(|()| UdpSocket::bind("127.0.0.1:0").unwrap());
     let addresses = sockets.map(|socket| socket.local_addr().unwrap());
@@ -165,7 +166,8 @@ fn suspended_loop_delivers_delayed_messages_before_timers() {
     assert_peer_is_not_suspected(1, |observer| send_heartbeat(observer, PEER, 1, 40));
 }
 
-/// The heartbeat is read in time even if it is queued behind more than one read batch of other datagrams.
+/// The heartbeat is read in time even if it is queued behind more than one read batch of other
+/// datagrams.
 #[test]
 fn suspended_loop_drains_backlog_before_timers() {
     assert_peer_is_not_suspected(1, |observer| {
@@ -182,8 +184,8 @@ fn clock_skips_suspension_of_whole_cluster() {
     assert_peer_is_not_suspected(3, |_| ());
 }
 
-/// A protocol that increments a counter on disk during its first incarnation. It writes enough to trigger compaction,
-/// emits an indication, and then writes once more.
+/// A protocol that increments a counter on disk during its first incarnation. It writes enough to
+/// trigger compaction, emits an indication, and then writes once more.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Counter;
 
@@ -217,8 +219,8 @@ impl Protocol for Counter {
     }
 }
 
-/// A snapshot includes all writes that the engine has made. If the loop compacted before committing all of them, the
-/// remaining writes would be applied twice after a restart.
+/// A snapshot includes all writes that the engine has made. If the loop compacted before committing
+/// all of them, the remaining writes would be applied twice after a restart.
 #[test]
 fn compaction_does_not_duplicate_writes() {
     use crate::store::{Identity, OpenMode};

@@ -1,5 +1,5 @@
-//! The transport of an event loop: decodes inbound datagrams into messages and encodes outbound messages into
-//! datagrams.
+//! The transport of an event loop: decodes inbound datagrams into messages and encodes outbound
+//! messages into datagrams.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -96,8 +96,8 @@ impl Transport {
         self.sockets.wait(Some(timeout), want_write)
     }
 
-    /// Reads a bounded batch of datagrams and passes each message to the callback, which returns the message's outcome.
-    /// Returns the number of datagrams read.
+    /// Reads a bounded batch of datagrams and passes each message to the callback, which returns
+    /// the message's outcome. Returns the number of datagrams read.
     pub(super) fn receive(
         &mut self,
         now: SimTime,
@@ -110,8 +110,8 @@ impl Transport {
         Ok(datagram_count)
     }
 
-    /// Reads a bounded batch of datagrams and keeps their messages for [`Transport::receive`]. Returns the number of
-    /// datagrams read.
+    /// Reads a bounded batch of datagrams and keeps their messages for [`Transport::receive`].
+    /// Returns the number of datagrams read.
     pub(super) fn read_datagrams(&mut self, now: SimTime) -> io::Result<usize> {
         for _ in self.inbound.drain(EARLY_MESSAGES_MAX.min(self.inbound.len())..) {
             self.messages.count(ReceiveOutcome::InboxFull);
@@ -216,7 +216,8 @@ impl Transport {
     /// Returns the number of messages that local nodes have sent and received.
     pub(super) const fn sent_and_received(&self) -> (u64, u64) {
         let messages = &self.messages;
-        // A multicast datagram also loops back to its sender, so exclude messages that had no local receiver.
+        // A multicast datagram also loops back to its sender, so exclude messages that had no local
+        // receiver.
         (messages.sent, messages.received - messages.not_local)
     }
 
@@ -234,8 +235,8 @@ impl Transport {
     }
 }
 
-/// Expands a message into one packet per local receiver. Returns false if it is a group message without a local
-/// receiver. The caller must still count such a message as received.
+/// Expands a message into one packet per local receiver. Returns false if it is a group message
+/// without a local receiver. The caller must still count such a message as received.
 fn demultiplex(
     message: &Message,
     local_nodes: &BTreeSet<NodeId>,

@@ -6,13 +6,13 @@ use kernel::id::NodeId;
 
 /// Bit offset of the node id in an event number.
 const NODE_SHIFT: u32 = 46;
-/// Bit offset of the incarnation in an event number. Incarnation numbers advance every quarter second, and no node
-/// executes 2^18 events in that time. A new incarnation therefore starts above all event numbers that the previous one
-/// used.
+/// Bit offset of the incarnation in an event number. Incarnation numbers advance every quarter
+/// second, and no node executes 2^18 events in that time. A new incarnation therefore starts above
+/// all event numbers that the previous one used.
 const INCARNATION_SHIFT: u32 = 18;
 
-/// Returns the first event and message number of an incarnation, so that numbers differ between nodes and incarnations.
-/// The numbers wrap around after two years.
+/// Returns the first event and message number of an incarnation, so that numbers differ between
+/// nodes and incarnations. The numbers wrap around after two years.
 ///
 /// # Errors
 /// Fails if the node id is 2^18 or greater.

@@ -1,4 +1,5 @@
-//! The application's handle to a hosted node: sends requests, receives indications and stops the node.
+//! The application's handle to a hosted node: sends requests, receives indications and stops the
+//! node.
 
 use std::any::Any;
 use std::fmt;
@@ -21,8 +22,8 @@ use crate::event_loop::{BoundSockets, LoopCommand};
 use crate::sockets::Waker;
 use crate::stats::LoopStats;
 
-/// A handle to a node that runs in a dedicated thread. Dropping the handle stops the node immediately. Use
-/// [`NodeHandle::stop`] for a graceful shutdown.
+/// A handle to a node that runs in a dedicated thread. Dropping the handle stops the node
+/// immediately. Use [`NodeHandle::stop`] for a graceful shutdown.
 #[derive(Debug)]
 pub struct NodeHandle<O: Port> {
     /// The node's thread, or `None` after it has been joined.
@@ -89,8 +90,8 @@ impl<O: Port> NodeHandle<O> {
         Ok(())
     }
 
-    /// Submits a request, which the node handles immediately. Blocks while [`REQUESTS_MAX`] requests are already
-    /// queued.
+    /// Submits a request, which the node handles immediately. Blocks while [`REQUESTS_MAX`]
+    /// requests are already queued.
     ///
     /// # Errors
     /// Fails if the node has stopped. [`NodeHandle::stop`] returns the cause.
@@ -104,8 +105,8 @@ impl<O: Port> NodeHandle<O> {
         self.request_sender.clone()
     }
 
-    /// Returns a blocking iterator over the node's indications. The iterator ends when the node stops, and
-    /// [`NodeHandle::stop`] returns the cause.
+    /// Returns a blocking iterator over the node's indications. The iterator ends when the node
+    /// stops, and [`NodeHandle::stop`] returns the cause.
     pub fn indications(&mut self) -> impl Iterator<Item = Ind<O>> + '_ {
         self.indication_rx.iter().map(|bytes| decode_indication::<O>(&bytes))
     }
@@ -113,7 +114,8 @@ impl<O: Port> NodeHandle<O> {
     /// Waits for the next indication. Returns `None` if the timeout expires first.
     ///
     /// # Errors
-    /// Fails if the node has stopped and no indications remain. [`NodeHandle::stop`] returns the cause.
+    /// Fails if the node has stopped and no indications remain. [`NodeHandle::stop`] returns the
+    /// cause.
     pub fn recv_timeout(&mut self, timeout: Duration) -> Result<Option<Ind<O>>, HostError> {
         match self.indication_rx.recv_timeout(timeout) {
             Ok(bytes) => Ok(Some(decode_indication::<O>(&bytes))),

@@ -1,4 +1,5 @@
-//! The node's end of the channels: receives the application's requests and commands, and sends indications.
+//! The node's end of the channels: receives the application's requests and commands, and sends
+//! indications.
 
 use std::sync::mpsc::{Receiver, SyncSender, TrySendError};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

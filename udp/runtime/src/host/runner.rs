@@ -13,8 +13,8 @@ use crate::recording::RecordingWriter;
 use crate::stats::LoopStats;
 use crate::store::Store;
 
-/// The resources that a node needs, except for its protocol. Unlike an engine, this value can be moved to another
-/// thread.
+/// The resources that a node needs, except for its protocol. Unlike an engine, this value can be
+/// moved to another thread.
 pub(super) struct NodeRunner {
     pub(super) context: NodeContext,
     pub(super) boot_state: BootState,

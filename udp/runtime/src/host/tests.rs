@@ -51,8 +51,8 @@ fn reliable_link(_: &NodeContext) -> ReliableLink<u32> {
     ReliableLink::new(LINK)
 }
 
-/// Over a reliable link, each message is delivered exactly once in both directions, and no indications remain at
-/// shutdown.
+/// Over a reliable link, each message is delivered exactly once in both directions, and no
+/// indications remain at shutdown.
 #[test]
 fn two_nodes_exchange_messages() {
     let peers = peers(2, &[]);
@@ -104,8 +104,8 @@ fn stop_completes_pending_requests() {
     assert!(matches!(sender.request(&unicast(1, 0)), Err(HostError::Stopped)));
 }
 
-/// A loop that waited for its next tick would submit only one of these sequential requests per tick of 50 ms. The host can
-/// delay any of them, but not all.
+/// A loop that waited for its next tick would submit only one of these sequential requests per tick
+/// of 50 ms. The host can delay any of them, but not all.
 #[test]
 fn requests_wake_the_loop() {
     let peers = peers(1, &[]);
@@ -132,7 +132,8 @@ fn idle_loop_runs_once_per_tick() {
     assert!(u128::from(iterations) < ticks + 10, "{iterations}");
 }
 
-/// A logged link restarts in a new incarnation with its delivery log, so it does not deliver old messages as new ones.
+/// A logged link restarts in a new incarnation with its delivery log, so it does not deliver old
+/// messages as new ones.
 #[test]
 fn node_restarts_with_persisted_state() {
     let dir = TempDir::new().unwrap();
@@ -146,7 +147,8 @@ fn node_restarts_with_persisted_state() {
         let node1 = Host::new(NodeId(1), &peers).state(&state, mode);
         let mut node1 = node1.start(logged_link).unwrap();
         if incarnation > 0 {
-            // Each new incarnation repeats the last indication, because the node may have crashed before emitting it.
+            // Each new incarnation repeats the last indication, because the node may have crashed
+            // before emitting it.
             assert_eq!(Some(&next_indication(&mut node1).msg), delivered.last());
         }
         node0.request(&unicast(1, incarnation)).unwrap();
@@ -162,8 +164,8 @@ fn node_restarts_with_persisted_state() {
     assert!(other.contains("n1.redb"), "{other}");
 }
 
-/// A node that restarts from a stale state file gets a new incarnation number, so its peers do not drop its messages as
-/// duplicates.
+/// A node that restarts from a stale state file gets a new incarnation number, so its peers do not
+/// drop its messages as duplicates.
 #[test]
 fn messages_are_delivered_after_restoring_stale_state() {
     let dir = TempDir::new().unwrap();
@@ -266,7 +268,8 @@ fn a_panic_reaches_the_owner() {
     assert!(error.contains("construction failed"), "{error}");
 }
 
-/// If the indication queue overflows, the node stops with an error instead of silently dropping an indication.
+/// If the indication queue overflows, the node stops with an error instead of silently dropping an
+/// indication.
 #[test]
 fn indication_queue_overflow_stops_node() {
     let peers = peers(1, &[]);

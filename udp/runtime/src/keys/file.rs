@@ -1,4 +1,5 @@
-//! Secret key files. They are created with owner-only permissions, and a file with wider permissions is rejected.
+//! Secret key files. They are created with owner-only permissions, and a file with wider
+//! permissions is rejected.
 
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
@@ -17,8 +18,8 @@ const LEN_MAX: u64 = 256;
 
 /// Returns the contents of the file after checking that only its owner can access it.
 pub(super) fn read(path: &Path) -> Result<Zeroizing<Vec<u8>>, KeyError> {
-    // Check the permissions of the open file, not of the path. The file at the path could be replaced between the
-    // check and the read.
+    // Check the permissions of the open file, not of the path. The file at the path could be
+    // replaced between the check and the read.
     let file = open(path)?;
     let metadata = file.metadata().map_err(|error| KeyError::io(path, &error))?;
     if !metadata.is_file() || metadata.len() > LEN_MAX {
@@ -35,7 +36,8 @@ pub(super) fn read(path: &Path) -> Result<Zeroizing<Vec<u8>>, KeyError> {
         }
     }
     let capacity = usize::try_from(LEN_MAX).expect("the size limit should fit in a usize");
-    // Allocate the full capacity up front, because reallocation would leave a copy that is not zeroized.
+    // Allocate the full capacity up front, because reallocation would leave a copy that is not
+    // zeroized.
     let mut text = Zeroizing::new(Vec::with_capacity(capacity));
     file.take(LEN_MAX).read_to_end(&mut text).map_err(|error| KeyError::io(path, &error))?;
     Ok(text)
@@ -70,7 +72,8 @@ pub(super) fn sync(directory: &Path) -> Result<(), KeyError> {
     platform::sync_directory(directory).map_err(|error| KeyError::io(directory, &error))
 }
 
-/// A guard that removes the newly created key files when it is dropped, unless [`CreatedFiles::keep`] was called.
+/// A guard that removes the newly created key files when it is dropped, unless
+/// [`CreatedFiles::keep`] was called.
 #[derive(Debug, Default)]
 pub(super) struct CreatedFiles(Vec<PathBuf>);
 
@@ -102,8 +105,8 @@ impl Drop for CreatedFiles {
     #[expect(clippy::disallowed_methods, reason = "removes only the files that it created")]
     fn drop(&mut self) {
         for path in &self.0 {
-            // Ignore the error. If a file is left behind, the next key generation reports it and does not overwrite
-            // it.
+            // Ignore the error. If a file is left behind, the next key generation reports it and
+            // does not overwrite it.
             let _ = fs::remove_file(path);
         }
     }

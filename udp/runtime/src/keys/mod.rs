@@ -1,9 +1,10 @@
 //! Generation, storage and derivation of process keys.
 //!
-//! Each process has one X25519 secret key in its own file and knows the public keys of all processes. Two processes
-//! derive one key per direction without exchanging messages. They compute a Diffie–Hellman shared secret (RFC 7748) and
-//! pass it to HKDF-SHA-256 (RFC 5869). The salt is the cluster name, and the info consists of a label, the sender and
-//! the receiver. A secret key allows its holder to authenticate as that process only.
+//! Each process has one X25519 secret key in its own file and knows the public keys of all
+//! processes. Two processes derive one key per direction without exchanging messages. They compute
+//! a Diffie–Hellman shared secret (RFC 7748) and pass it to HKDF-SHA-256 (RFC 5869). The salt is
+//! the cluster name, and the info consists of a label, the sender and the receiver. A secret key
+//! allows its holder to authenticate as that process only.
 //!
 //! The same X25519 keys are the static keys of [encrypted sessions](crate::encryption).
 
@@ -54,7 +55,8 @@ impl SecretKey {
     /// Reads a secret key from a file that only its owner can access.
     ///
     /// # Errors
-    /// Fails if the file is unreadable, accessible to other users, a symbolic link, or not a key file.
+    /// Fails if the file is unreadable, accessible to other users, a symbolic link, or not a key
+    /// file.
     pub fn read(path: &Path) -> Result<SecretKey, KeyError> {
         let text = file::read(path)?;
         let malformed = || KeyError::Malformed { path: path.to_owned() };
@@ -79,11 +81,12 @@ impl SecretKey {
         self.public_key().fingerprint()
     }
 
-    /// Derives the pairwise keys between `owner` and every process of the cluster, including `owner`.
+    /// Derives the pairwise keys between `owner` and every process of the cluster, including
+    /// `owner`.
     ///
     /// # Errors
-    /// Fails if the public key listed for `owner` does not match this secret key, or if any public key is a low-order
-    /// point, which makes the shared secret predictable.
+    /// Fails if the public key listed for `owner` does not match this secret key, or if any public
+    /// key is a low-order point, which makes the shared secret predictable.
     ///
     /// # Panics
     /// Panics if a process is listed twice.
@@ -131,7 +134,8 @@ impl fmt::Debug for SecretKey {
 }
 
 impl PublicKey {
-    /// Returns the first 64 bits of the key's SHA-256 hash in hexadecimal, which is short enough to compare by eye.
+    /// Returns the first 64 bits of the key's SHA-256 hash in hexadecimal, which is short enough to
+    /// compare by eye.
     #[must_use]
     pub fn fingerprint(&self) -> String {
         lower::encode_string(&Sha256::digest(self.0)[..8])
@@ -161,7 +165,8 @@ impl FromStr for PublicKey {
     fn from_str(text: &str) -> Result<PublicKey, ParsePublicKeyError> {
         let mut bytes = [0; 32];
         let len = mixed::decode(text, &mut bytes).map_or(0, <[u8]>::len);
-        // X25519 ignores the top bit. Reject keys that have this bit set, so that each key has only one encoding.
+        // X25519 ignores the top bit. Reject keys that have this bit set, so that each key has only
+        // one encoding.
         if len == 32 && bytes[31] < 0x80 { Ok(PublicKey(bytes)) } else { Err(ParsePublicKeyError) }
     }
 }
@@ -172,8 +177,8 @@ pub fn path(directory: &Path, node: NodeId) -> PathBuf {
     directory.join(format!("node-{}.key", node.0))
 }
 
-/// Generates a secret key for each process, writes it to a file that only its owner can read, and returns the public
-/// keys.
+/// Generates a secret key for each process, writes it to a file that only its owner can read, and
+/// returns the public keys.
 ///
 /// Creates the directory if necessary. On failure, removes all files that it created.
 ///

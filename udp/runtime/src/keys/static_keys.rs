@@ -8,9 +8,11 @@ use zeroize::Zeroize;
 
 use super::{KeyError, PublicKey, SecretKey};
 
-/// The Noise static keys of one process: the secret keys of its nodes and the public keys of all nodes.
+/// The Noise static keys of one process: the secret keys of its nodes and the public keys of all
+/// nodes.
 ///
-/// The serialized form contains the secret keys. It exists to pass a key to a child process through a pipe.
+/// The serialized form contains the secret keys. It exists to pass a key to a child process through
+/// a pipe.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct StaticKeys {
     secret: Vec<(NodeId, [u8; 32])>,
@@ -18,7 +20,8 @@ pub struct StaticKeys {
 }
 
 impl StaticKeys {
-    /// Returns the keys of a process that runs only `owner`. Validate them with [`SecretKey::derive_keyring`].
+    /// Returns the keys of a process that runs only `owner`. Validate them with
+    /// [`SecretKey::derive_keyring`].
     #[must_use]
     pub fn new(owner: NodeId, secret: &SecretKey, public: &[(NodeId, PublicKey)]) -> StaticKeys {
         StaticKeys {

@@ -43,7 +43,8 @@ fn public_keys_match_rfc_7748_vectors() {
     assert_eq!(secret(BOB[0]).public_key().to_string(), BOB[1]);
 }
 
-/// The expected keys were computed from the shared secret in RFC 7748 with another HMAC implementation.
+/// The expected keys were computed from the shared secret in RFC 7748 with another HMAC
+/// implementation.
 #[test]
 fn derived_keys_match_reference_hkdf() {
     let hex = |text: &str| <[u8; 32]>::try_from(lower::decode_vec(text).unwrap()).unwrap();
@@ -85,7 +86,8 @@ fn key_agreement_rejects_mismatched_and_weak_keys() {
     let mismatch = KeyError::Mismatch { node, fingerprint };
     assert_eq!(secret_key.derive_keyring("demo", N1, &alice_and_bob()), Err(mismatch.clone()));
     assert_eq!(secret_key.derive_keyring("demo", N1, &[]), Err(mismatch));
-    // These low-order points yield an all-zero shared secret with every secret key (RFC 7748, §6.1).
+    // These low-order points yield an all-zero shared secret with every secret key (RFC 7748,
+    // §6.1).
     let low_order_points = ["00", "01"].map(|first| format!("{first}{}", "00".repeat(31)));
     for weak in low_order_points {
         let [alice, _] = alice_and_bob();
@@ -116,7 +118,8 @@ fn keygen_creates_owner_only_files() {
     }
 }
 
-/// Key generation is all or nothing, because nodes whose keys come from different runs of `udp keygen` cannot communicate.
+/// Key generation is all or nothing, because nodes whose keys come from different runs of
+/// `udp keygen` cannot communicate.
 #[test]
 fn failed_keygen_leaves_directory_unchanged() {
     let directory = tempfile::tempdir().unwrap();

@@ -26,8 +26,8 @@ use serde::Deserialize;
 use crate::keys::{ParsePublicKeyError, PublicKey};
 use crate::text;
 
-/// The processes of a cluster. Their ids are `0..n`, their addresses belong to one address family, and either all or
-/// none of them have keys.
+/// The processes of a cluster. Their ids are `0..n`, their addresses belong to one address family,
+/// and either all or none of them have keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Peers {
     cluster: String,
@@ -311,7 +311,8 @@ fn check_name(name: &str) -> Result<(), PeerFieldError> {
     Err(PeerFieldError { field: "cluster".to_owned(), message: with_quoted_value(name, &message) })
 }
 
-/// Checks that the ids are contiguous, the addresses are valid, and no id, address or key is duplicated.
+/// Checks that the ids are contiguous, the addresses are valid, and no id, address or key is
+/// duplicated.
 fn check_peers(peers: &[Peer]) -> Result<(), PeerFieldError> {
     let Some(first) = peers.first() else {
         return Err(PeerFieldError {

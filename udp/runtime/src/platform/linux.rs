@@ -46,10 +46,11 @@ pub(super) fn reduce_timer_slack() {
     let _ = rustix::thread::set_current_timer_slack(NonZeroU64::new(1_000));
 }
 
-/// Disables IP fragmentation. Also limits the multicast traffic that the socket receives to the groups that this socket
-/// has joined.
+/// Disables IP fragmentation. Also limits the multicast traffic that the socket receives to the
+/// groups that this socket has joined.
 pub(super) fn tune_socket(socket: &Socket, address: SocketAddr) -> io::Result<()> {
-    // Use `PROBE` rather than `DO`, so that a forged ICMP "fragmentation needed" message cannot block a sender.
+    // Use `PROBE` rather than `DO`, so that a forged ICMP "fragmentation needed" message cannot
+    // block a sender.
     if address.is_ipv6() {
         set_ipv6_mtu_discover(socket, Ipv6PathMtuDiscovery::PROBE)?;
         socket.set_multicast_all_v6(false)
@@ -72,7 +73,8 @@ pub(super) fn kernel_drops<'a>(sockets: impl Iterator<Item = &'a UdpSocket>) -> 
 
 /// Reads tables until it has found every inode, and counts each inode once.
 ///
-/// A table is not a snapshot: rows are repeated or skipped if any process opens or closes a socket while it is read.
+/// A table is not a snapshot: rows are repeated or skipped if any process opens or closes a socket
+/// while it is read.
 fn sum_drops(mut tables: impl Iterator<Item = String>, mut inodes: BTreeSet<u64>) -> u64 {
     let mut sum = 0;
     while !inodes.is_empty()
@@ -96,7 +98,8 @@ fn parse_row(line: &str) -> Option<(u64, u64)> {
 mod tests {
     use super::*;
 
-    /// A sample table in the kernel's format. It lets the test check the column indexes without causing real drops.
+    /// A sample table in the kernel's format. It lets the test check the column indexes without
+    /// causing real drops.
     const TABLE: &str = "\
    sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode ref pointer drops
   309: 0100007F:9C41 00000000:0000 07 00000000:00001E00 00:00000000 00000000     0        0 44161 2 00000000b6f4a2d1 17

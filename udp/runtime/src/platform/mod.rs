@@ -1,7 +1,7 @@
 //! Operating system differences.
 //!
-//! The rest of this crate is portable. Linux has a few optimizations, all of which are in `linux.rs`;
-//! macOS and Windows use the fallbacks in this file. Setting the environment variable
+//! The rest of this crate is portable. Linux has a few optimizations, all of which are in
+//! `linux.rs`; macOS and Windows use the fallbacks in this file. Setting the environment variable
 //! `STORMGLASS_PORTABLE` selects the fallbacks on Linux too, which is how the tests cover them.
 
 #[cfg(target_os = "linux")]
@@ -17,7 +17,8 @@ use mio::Poll;
 use mio::net::UdpSocket;
 use socket2::{SockRef, Socket};
 
-/// On Linux, makes the enclosing function return `$result`. Does nothing if the portable fallbacks are in use.
+/// On Linux, makes the enclosing function return `$result`. Does nothing if the portable fallbacks
+/// are in use.
 macro_rules! prefer_linux {
     ($result:expr) => {
         #[cfg(target_os = "linux")]
@@ -71,8 +72,8 @@ pub(crate) fn tune_socket(_socket: &Socket, _address: SocketAddr) -> io::Result<
 pub(crate) fn bind_multicast(socket: &Socket, group: SocketAddr) -> io::Result<()> {
     socket.set_reuse_address(true)?;
     prefer_linux!(socket.bind(&group.into()));
-    // Bind the wildcard address, because Windows cannot bind a multicast address. On BSD, several sockets can share a
-    // wildcard address only with SO_REUSEPORT.
+    // Bind the wildcard address, because Windows cannot bind a multicast address. On BSD, several
+    // sockets can share a wildcard address only with SO_REUSEPORT.
     #[cfg(unix)]
     socket.set_reuse_port(true)?;
     let wildcard: IpAddr = match group {
@@ -117,8 +118,8 @@ pub(crate) fn create_private_directory(path: &Path) -> io::Result<()> {
     builder.recursive(true).create(path)
 }
 
-/// Makes a directory's entries durable. Does nothing on Windows, which has no such call. NTFS journals directory
-/// entries instead.
+/// Makes a directory's entries durable. Does nothing on Windows, which has no such call. NTFS
+/// journals directory entries instead.
 pub(crate) fn sync_directory(path: &Path) -> io::Result<()> {
     if cfg!(windows) {
         return Ok(());
@@ -138,7 +139,8 @@ pub fn raise_open_file_limit() {
         let mut limit = getrlimit(Resource::Nofile);
         if limit.current.is_some_and(|current| current < TARGET) {
             limit.current = Some(limit.maximum.map_or(TARGET, |hard| hard.min(TARGET)));
-            // Ignore the error. If the limit stays too low, opening a socket fails later with a clear message.
+            // Ignore the error. If the limit stays too low, opening a socket fails later with a
+            // clear message.
             let _ = setrlimit(Resource::Nofile, limit);
         }
     }

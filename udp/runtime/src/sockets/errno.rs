@@ -1,8 +1,8 @@
 //! Classification of socket errors.
 //!
-//! The layers above expect a lossy network, so almost every error counts as a lost message, even one that looks like a
-//! programming error. A route can cause `EINVAL`, and a firewall can cause `EPERM`. Only errors that no network can
-//! cause are treated as bugs.
+//! The layers above expect a lossy network, so almost every error counts as a lost message, even
+//! one that looks like a programming error. A route can cause `EINVAL`, and a firewall can cause
+//! `EPERM`. Only errors that no network can cause are treated as bugs.
 
 use std::io;
 
@@ -22,7 +22,8 @@ pub(super) enum ErrorClass {
     DeviceFull,
     /// No route to the destination.
     Unreachable,
-    /// An ICMP error for an earlier datagram. Unlike other systems, Windows reports these even on unconnected sockets.
+    /// An ICMP error for an earlier datagram. Unlike other systems, Windows reports these even on
+    /// unconnected sockets.
     Icmp,
     /// Rejected by a firewall or a prohibit route.
     Prohibited,

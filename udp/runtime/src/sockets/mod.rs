@@ -1,7 +1,8 @@
-//! The sockets of one event loop. This module sends, polls and receives datagrams without interpreting their contents.
+//! The sockets of one event loop. This module sends, polls and receives datagrams without
+//! interpreting their contents.
 //!
-//! To the layers above, the module behaves like a lossy network that counts its losses. Each thread has one
-//! [`Sockets`], which holds a socket for each local node.
+//! To the layers above, the module behaves like a lossy network that counts its losses. Each thread
+//! has one [`Sockets`], which holds a socket for each local node.
 
 mod errno;
 mod poller;
@@ -34,7 +35,8 @@ pub const MAX_RECEIVE_BYTES: usize = 2_048;
 /// does not fit instead of truncating it.
 const READ_BUFFER: usize = 1 << 16;
 
-/// The sockets of one event loop: one per local node, and one for the multicast group if there is one.
+/// The sockets of one event loop: one per local node, and one for the multicast group if there is
+/// one.
 ///
 /// ```
 /// use std::time::Duration;
@@ -95,9 +97,9 @@ pub struct ReceivedDatagram<'a> {
 }
 
 impl Sockets {
-    /// Binds a socket for each local node. Port 0 selects any free port. `group` is a multicast address with a port.
-    /// Each node sends to the group through the interface of its own address, and the group is joined on all of those
-    /// interfaces.
+    /// Binds a socket for each local node. Port 0 selects any free port. `group` is a multicast
+    /// address with a port. Each node sends to the group through the interface of its own address,
+    /// and the group is joined on all of those interfaces.
     ///
     /// An error names the address that could not be bound and the cause.
     pub fn bind(local: &[(NodeId, SocketAddr)], group: Option<SocketAddr>) -> io::Result<Sockets> {
@@ -143,8 +145,8 @@ impl Sockets {
         self.socket_index(node).map(|index| self.sockets[index].address)
     }
 
-    /// Sends one datagram from the socket of `from`. Network failures are counted as losses instead of returned as
-    /// errors.
+    /// Sends one datagram from the socket of `from`. Network failures are counted as losses instead
+    /// of returned as errors.
     ///
     /// An error indicates a bug: the node is not local, or the socket is invalid.
     pub fn send(&mut self, from: NodeId, to: SocketAddr, bytes: &[u8]) -> io::Result<SendOutcome> {
@@ -187,7 +189,8 @@ impl Sockets {
 
     /// Sends one datagram to all members of the multicast group, including the sender.
     ///
-    /// An error indicates a bug, as in [`send`](Self::send). Sending without a configured group is also an error.
+    /// An error indicates a bug, as in [`send`](Self::send). Sending without a configured group is
+    /// also an error.
     pub fn send_group(&mut self, from: NodeId, bytes: &[u8]) -> io::Result<SendOutcome> {
         let group = self
             .group
@@ -195,17 +198,19 @@ impl Sockets {
         self.send(from, group, bytes)
     }
 
-    /// Blocks until a socket is readable, a blocked socket becomes writable (if `want_write` is set), a signal or
-    /// wakeup arrives, or the timeout expires. A timeout of `None` waits forever. The call may return spuriously. The
-    /// timeout is never rounded up, so it is as precise as the kernel's timers.
+    /// Blocks until a socket is readable, a blocked socket becomes writable (if `want_write` is
+    /// set), a signal or wakeup arrives, or the timeout expires. A timeout of `None` waits forever.
+    /// The call may return spuriously. The timeout is never rounded up, so it is as precise as the
+    /// kernel's timers.
     ///
     /// With `want_write`, returns immediately if no socket is blocked.
     pub fn wait(&mut self, timeout: Option<Duration>, want_write: bool) -> io::Result<()> {
         self.poller.wait(&mut self.sockets, timeout, want_write)
     }
 
-    /// Reads up to [`MAX_READS_PER_SOCKET`] datagrams per socket and returns the total. If unread datagrams remain, the next wait
-    /// returns immediately, which lets the loop run its timers between batches.
+    /// Reads up to [`MAX_READS_PER_SOCKET`] datagrams per socket and returns the total. If unread
+    /// datagrams remain, the next wait returns immediately, which lets the loop run its timers
+    /// between batches.
     pub fn receive(&mut self, mut sink: impl FnMut(ReceivedDatagram<'_>)) -> io::Result<usize> {
         if self.poller.readable.is_empty() {
             self.poller.poll(&mut self.sockets, Some(Duration::ZERO))?;
@@ -234,14 +239,16 @@ impl Sockets {
         &self.stats
     }
 
-    /// Returns the number of inbound datagrams that the kernel dropped for these sockets, or 0 if the platform does not
-    /// report it. Each call reads files in `/proc`, so avoid calling this more than about once per second.
+    /// Returns the number of inbound datagrams that the kernel dropped for these sockets, or 0 if
+    /// the platform does not report it. Each call reads files in `/proc`, so avoid calling this
+    /// more than about once per second.
     #[must_use]
     pub fn kernel_drops(&self) -> u64 {
         platform::kernel_drops(self.sockets.iter().map(|socket| &socket.udp))
     }
 
-    /// Reads up to [`MAX_READS_PER_SOCKET`] datagrams from one socket. Returns whether the socket is now empty.
+    /// Reads up to [`MAX_READS_PER_SOCKET`] datagrams from one socket. Returns whether the socket
+    /// is now empty.
     fn drain(
         &mut self,
         index: usize,
@@ -295,7 +302,8 @@ impl Socket {
     }
 }
 
-/// Validates the multicast address against the local nodes' addresses, and returns it with its scope id set.
+/// Validates the multicast address against the local nodes' addresses, and returns it with its
+/// scope id set.
 fn validate_group(group: SocketAddr, local: &[(NodeId, SocketAddr)]) -> io::Result<SocketAddr> {
     if !group.ip().is_multicast() || group.port() == 0 {
         let message = format!("group {group}: not a multicast address with a port");

@@ -24,7 +24,8 @@ pub struct Waker(Arc<mio::Waker>);
 impl Waker {
     /// Ends the current wait, or the next one if the loop is not waiting. Calls may coalesce.
     pub fn wake(&self) {
-        // Ignore the error. The loop wakes up periodically anyway, so a failed wakeup only causes a delay.
+        // Ignore the error. The loop wakes up periodically anyway, so a failed wakeup only causes a
+        // delay.
         let _ = self.0.wake();
     }
 }
@@ -87,7 +88,8 @@ impl Poller {
         self.is_device_full = true;
     }
 
-    /// Waits for a socket, a signal, the waker or the timeout. See [`Sockets::wait`](super::Sockets::wait).
+    /// Waits for a socket, a signal, the waker or the timeout. See
+    /// [`Sockets::wait`](super::Sockets::wait).
     pub(super) fn wait(
         &mut self,
         sockets: &mut [Socket],

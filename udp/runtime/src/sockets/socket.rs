@@ -12,20 +12,21 @@ use crate::platform;
 /// Requested size of each socket's receive and send buffers, in bytes.
 pub const SOCKET_BUFFER_BYTES: u32 = 4 * 1024 * 1024;
 
-/// Smallest buffer size to request, in bytes. If the kernel rejects even this size, the system default applies.
+/// Smallest buffer size to request, in bytes. If the kernel rejects even this size, the system
+/// default applies.
 const MIN_BUFFER: usize = 64 * 1024;
 
 /// Multicast TTL. A value of 1 keeps datagrams on the local network.
 const GROUP_HOPS: u32 = 1;
 
-/// Creates a node's socket. If there is a multicast group, the socket sends to the group through the interface that has
-/// the address `local`.
+/// Creates a node's socket. If there is a multicast group, the socket sends to the group through
+/// the interface that has the address `local`.
 pub(super) fn node_socket(local: SocketAddr, group: Option<SocketAddr>) -> io::Result<UdpSocket> {
     let socket = new_socket(local)?;
     if let Some(group) = group {
         set_multicast_interface(&socket, local)?;
-        // `connect` checks for a route without sending anything. Without this check, sends to an unreachable group
-        // would fail silently.
+        // `connect` checks for a route without sending anything. Without this check, sends to an
+        // unreachable group would fail silently.
         let probe = new_socket(local)?;
         set_multicast_interface(&probe, local)?;
         probe.connect(&SockAddr::from(group))?;
@@ -49,8 +50,8 @@ fn set_multicast_interface(socket: &Socket, local: SocketAddr) -> io::Result<()>
     }
 }
 
-/// Creates the socket that joins the multicast group on the interfaces of the given local addresses. Any number of
-/// event loops, in one or more processes, can share a group and port.
+/// Creates the socket that joins the multicast group on the interfaces of the given local
+/// addresses. Any number of event loops, in one or more processes, can share a group and port.
 pub(super) fn group_socket(
     group: SocketAddr,
     local: impl Iterator<Item = IpAddr>,
@@ -109,8 +110,8 @@ fn new_socket(address: SocketAddr) -> io::Result<Socket> {
     Ok(socket)
 }
 
-/// Requests [`SOCKET_BUFFER_BYTES`] bytes and halves the request until it is accepted. Linux clamps a size that
-/// exceeds its limit, but macOS rejects it.
+/// Requests [`SOCKET_BUFFER_BYTES`] bytes and halves the request until it is accepted. Linux clamps
+/// a size that exceeds its limit, but macOS rejects it.
 fn set_buffer_size(mut set: impl FnMut(usize) -> io::Result<()>) {
     let mut bytes = SOCKET_BUFFER_BYTES as usize;
     while set(bytes).is_err() && bytes > MIN_BUFFER {
@@ -118,8 +119,8 @@ fn set_buffer_size(mut set: impl FnMut(usize) -> io::Result<()>) {
     }
 }
 
-/// Returns the index of the interface that has the address `local`. For `::`, returns 0, which lets the kernel choose
-/// the interface.
+/// Returns the index of the interface that has the address `local`. For `::`, returns 0, which lets
+/// the kernel choose the interface.
 fn interface_index(local: SocketAddrV6) -> io::Result<u32> {
     if local.scope_id() != 0 || local.ip().is_unspecified() {
         return Ok(local.scope_id());

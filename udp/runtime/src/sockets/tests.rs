@@ -90,8 +90,8 @@ fn a_datagram_may_be_empty() {
     assert_eq!(datagrams_received[1], (Some(B), a, b"after".to_vec(), false));
 }
 
-/// The caller discards truncated datagrams, so a datagram of exactly the maximum length must not be flagged as
-/// truncated.
+/// The caller discards truncated datagrams, so a datagram of exactly the maximum length must not be
+/// flagged as truncated.
 #[test]
 fn flags_truncated_datagrams() {
     let mut sockets = bind_pair(V4);
@@ -107,8 +107,8 @@ fn flags_truncated_datagrams() {
     assert_eq!(sockets.stats().truncated, 2);
 }
 
-/// Protocol timers can be shorter than a millisecond. No wait may return early, and waits must not be rounded up to a
-/// millisecond. The host can delay any wait, but not all of them.
+/// Protocol timers can be shorter than a millisecond. No wait may return early, and waits must not
+/// be rounded up to a millisecond. The host can delay any wait, but not all of them.
 #[test]
 fn sub_millisecond_wait_never_returns_early() {
     let mut sockets = bind_pair(V4);
@@ -125,7 +125,8 @@ fn sub_millisecond_wait_never_returns_early() {
     }
 }
 
-/// Signals arrive on another thread, and the loop must see the wakeup whether or not it is already waiting.
+/// Signals arrive on another thread, and the loop must see the wakeup whether or not it is already
+/// waiting.
 #[test]
 fn the_waker_ends_a_wait_once() {
     let mut sockets = bind_pair(V4);
@@ -212,8 +213,8 @@ fn send_errors_are_counted_as_losses() {
     assert_eq!(sockets.stats().sent, 1);
 }
 
-/// Sending to a closed port causes no error. On a connected socket, the next read would fail with ECONNREFUSED, so
-/// every restart of a peer would cause errors.
+/// Sending to a closed port causes no error. On a connected socket, the next read would fail with
+/// ECONNREFUSED, so every restart of a peer would cause errors.
 #[test]
 fn a_closed_port_is_silent() {
     for address in [V4, V6] {
@@ -326,7 +327,8 @@ fn write_wait_returns_when_writable() {
     assert!(start.elapsed() >= Duration::from_millis(5));
 }
 
-/// Checks that a multicast reaches two loops, including the sender's. The loops stand in for two processes on one host.
+/// Checks that a multicast reaches two loops, including the sender's. The loops stand in for two
+/// processes on one host.
 fn check_group_send(local: &str, group: &str) -> io::Result<()> {
     let group = {
         // Use a free port so that tests can run in parallel.
@@ -349,7 +351,8 @@ fn a_group_send_reaches_all_loops_over_ipv4() {
     check_group_send(V4, "239.255.42.1:0").unwrap();
 }
 
-/// IPv6 loopback carries no multicast unless a local route is added, so this test needs another interface.
+/// IPv6 loopback carries no multicast unless a local route is added, so this test needs another
+/// interface.
 #[test]
 fn a_group_send_reaches_all_loops_over_ipv6() {
     // Probe with the standard library, so that an error in `Sockets` fails the test.
@@ -370,8 +373,8 @@ fn a_group_send_reaches_all_loops_over_ipv6() {
     }
 }
 
-/// A link-local group exists separately on every link. If the local address is a wildcard, the link cannot be
-/// determined.
+/// A link-local group exists separately on every link. If the local address is a wildcard, the link
+/// cannot be determined.
 #[test]
 fn link_local_group_requires_interface() {
     let error =

@@ -31,8 +31,8 @@ pub(super) fn create(path: &Path) -> InternalResult<File> {
 
 /// Initializes a database in an empty file.
 pub(super) fn initialize(file: File) -> InternalResult<Database> {
-    // Wait until the lock is available, then release it so that the backend can acquire it. See `open` for why both
-    // cannot hold it.
+    // Wait until the lock is available, then release it so that the backend can acquire it. See
+    // `open` for why both cannot hold it.
     lock(&file)?;
     file.unlock()?;
     with_backend(FileBackend::new(file)?)
@@ -45,8 +45,8 @@ pub(super) fn with_backend(bytes: impl StorageBackend) -> InternalResult<Databas
 
 /// Opens a database after verifying all page checksums and running `validate` on it.
 ///
-/// Crash recovery modifies the file. The checks therefore run on an in-memory overlay first, so that a rejected file is
-/// left unchanged.
+/// Crash recovery modifies the file. The checks therefore run on an in-memory overlay first, so
+/// that a rejected file is left unchanged.
 #[expect(clippy::disallowed_methods, reason = "only a valid database of this node is modified")]
 pub(super) fn open(
     path: &Path,
@@ -59,8 +59,9 @@ pub(super) fn open(
     })?;
     lock(&file)?;
     let result = verify(&file, validate);
-    // Release the lock explicitly, because `verify` may leak a handle that shares it. The backend locks the file
-    // itself, and Windows rejects a second lock even from the handle that holds the first.
+    // Release the lock explicitly, because `verify` may leak a handle that shares it. The backend
+    // locks the file itself, and Windows rejects a second lock even from the handle that holds the
+    // first.
     file.unlock()?;
     result?;
     catch_corruption(|| with_backend(FileBackend::new(file)?))
@@ -69,8 +70,8 @@ pub(super) fn open(
 /// Checks a locked database file without modifying it.
 fn verify(file: &File, validate: impl Fn(&Database) -> InternalResult<()>) -> InternalResult<()> {
     validate_header(file)?;
-    // Clone the handle that holds the lock. Locks are mandatory on Windows, so a separately opened handle could not
-    // read the file.
+    // Clone the handle that holds the lock. Locks are mandatory on Windows, so a separately opened
+    // handle could not read the file.
     let overlay = Overlay::new(file.try_clone()?)?;
     catch_corruption(|| {
         let mut database = builder().create_with_backend(overlay)?;
@@ -84,8 +85,8 @@ fn verify(file: &File, validate: impl Fn(&Database) -> InternalResult<()>) -> In
     })
 }
 
-/// Runs `read` and converts a panic into a corruption error. redb trusts the file's contents and panics on invalid
-/// data.
+/// Runs `read` and converts a panic into a corruption error. redb trusts the file's contents and
+/// panics on invalid data.
 fn catch_corruption<T>(read: impl FnOnce() -> InternalResult<T>) -> InternalResult<T> {
     catch_unwind(AssertUnwindSafe(read))
         .unwrap_or_else(|_| Err(InternalError::corrupted("the database contents are invalid")))
@@ -108,8 +109,8 @@ fn builder() -> Builder {
 
 /// Locks the file, so that no other process modifies it during verification.
 ///
-/// Waits up to half a second for the lock. A child process inherits its parent's open files until it has started, so it
-/// can briefly hold the lock on a file that the parent has already closed.
+/// Waits up to half a second for the lock. A child process inherits its parent's open files until
+/// it has started, so it can briefly hold the lock on a file that the parent has already closed.
 #[expect(
     clippy::disallowed_methods,
     reason = "the store is opened before the event loop starts, so sleeping is safe"
@@ -125,10 +126,12 @@ fn lock(file: &File) -> InternalResult<()> {
     Err(InternalError::InUse)
 }
 
-/// Validates the file header and length. redb does not checksum them and panics if they are invalid.
+/// Validates the file header and length. redb does not checksum them and panics if they are
+/// invalid.
 ///
-/// The header fields are little-endian. Their offsets are 12 (page size), 16 (header pages per region), 20 (pages per
-/// full region), 24 (number of full regions) and 28 (pages in the trailing partial region).
+/// The header fields are little-endian. Their offsets are 12 (page size), 16 (header pages per
+/// region), 20 (pages per full region), 24 (number of full regions) and 28 (pages in the trailing
+/// partial region).
 fn validate_header(mut file: &File) -> InternalResult<()> {
     const MAGIC: &[u8] = b"redb\x1a\x0a\xa9\x0d\x0a";
     const PAGE: u64 = 4096;
@@ -164,8 +167,9 @@ fn validate_header(mut file: &File) -> InternalResult<()> {
 
 /// A storage backend that syncs after every change of the file length.
 ///
-/// When the file grows, redb writes the new length to its header and then syncs both changes together. If a crash
-/// persisted the header but not the new length, redb would consider the file truncated.
+/// When the file grows, redb writes the new length to its header and then syncs both changes
+/// together. If a crash persisted the header but not the new length, redb would consider the file
+/// truncated.
 #[derive(Debug)]
 struct SyncOnResize<B>(B);
 
@@ -238,8 +242,8 @@ impl Overlay {
     }
 }
 
-/// Splits a byte range at page boundaries. Yields the page number, the range within the page and the range within the
-/// buffer.
+/// Splits a byte range at page boundaries. Yields the page number, the range within the page and
+/// the range within the buffer.
 fn split_by_page(
     offset: u64,
     len: usize,

@@ -1,17 +1,19 @@
 //! Stable storage in an embedded database, with one file for all processes of an event loop.
 //!
-//! Each process has a snapshot and an ordered log of later writes. The file also records its cluster, program and
-//! processes, and each process's incarnation. The store rejects a file that might be missing the last commit, because a
-//! process that has lost state is more dangerous than one that does not start.
+//! Each process has a snapshot and an ordered log of later writes. The file also records its
+//! cluster, program and processes, and each process's incarnation. The store rejects a file that
+//! might be missing the last commit, because a process that has lost state is more dangerous than
+//! one that does not start.
 //!
-//! **Incarnation numbers are never reused**, even if the file is restored from an older copy. The host's clock provides
-//! a lower bound for the next incarnation number. If a number were reused, peers would mistake the new incarnation for
-//! the old one and drop its messages.
+//! **Incarnation numbers are never reused**, even if the file is restored from an older copy. The
+//! host's clock provides a lower bound for the next incarnation number. If a number were reused,
+//! peers would mistake the new incarnation for the old one and drop its messages.
 //!
-//! **Each commit consists of two transactions**, and the second is empty. The database keeps the roots of its last two
-//! transactions. If the newer root fails its checksum, the database assumes a crash during a commit and falls back to
-//! the older root. Bit rot in the newer root has the same effect, so it would silently undo the last commit. The empty
-//! transaction prevents this: once it is durable, both roots point to the same data.
+//! **Each commit consists of two transactions**, and the second is empty. The database keeps the
+//! roots of its last two transactions. If the newer root fails its checksum, the database assumes a
+//! crash during a commit and falls back to the older root. Bit rot in the newer root has the same
+//! effect, so it would silently undo the last commit. The empty transaction prevents this: once it
+//! is durable, both roots point to the same data.
 
 mod error;
 mod file;
@@ -34,8 +36,9 @@ use error::{InternalError, InternalResult};
 
 /// Stable storage for the processes of one event loop.
 ///
-/// If a mutating call fails, the file may or may not contain the change. The store then rejects all further calls,
-/// because the disk state after a failed sync is unknown. Reopen the store to continue.
+/// If a mutating call fails, the file may or may not contain the change. The store then rejects all
+/// further calls, because the disk state after a failed sync is unknown. Reopen the store to
+/// continue.
 #[derive(Debug)]
 pub struct Store {
     path: PathBuf,
@@ -44,8 +47,8 @@ pub struct Store {
     /// Uncommitted writes, in order.
     pending: Vec<(NodeId, Vec<u8>)>,
     is_poisoned: bool,
-    /// Lower bound on new incarnation numbers, derived from the wall clock. It does not apply to a process's first
-    /// incarnation, which is always 0.
+    /// Lower bound on new incarnation numbers, derived from the wall clock. It does not apply to a
+    /// process's first incarnation, which is always 0.
     min_incarnation: u32,
 }
 
@@ -65,8 +68,8 @@ pub enum OpenMode {
     Fresh,
     /// The processes may have run before. The file must exist.
     Existing,
-    /// The processes have run before but lost their storage. Creates the file, which must not exist. Peers see new
-    /// incarnations.
+    /// The processes have run before but lost their storage. Creates the file, which must not
+    /// exist. Peers see new incarnations.
     Lost,
 }
 
@@ -100,8 +103,8 @@ impl Store {
     /// Opens or creates the file and locks it exclusively.
     ///
     /// # Errors
-    /// Fails if the file is unexpectedly missing or present, is corrupted, or belongs to another cluster, program or
-    /// set of processes. The whole file is read and verified.
+    /// Fails if the file is unexpectedly missing or present, is corrupted, or belongs to another
+    /// cluster, program or set of processes. The whole file is read and verified.
     pub fn open(
         path: &Path,
         identity: &Identity,
@@ -121,7 +124,8 @@ impl Store {
         result.map_err(|error| error.with_path(path))
     }
 
-    /// Starts the next incarnation of a process. The incarnation number has never been used and is durable on return.
+    /// Starts the next incarnation of a process. The incarnation number has never been used and is
+    /// durable on return.
     ///
     /// Also commits all pending writes.
     ///
@@ -198,7 +202,8 @@ impl Store {
             + u64::try_from(pending).expect("the write count should fit in a u64")
     }
 
-    /// Replaces all writes of a process, including uncommitted ones, with a snapshot. Durable on return.
+    /// Replaces all writes of a process, including uncommitted ones, with a snapshot. Durable on
+    /// return.
     ///
     /// # Errors
     /// Fails if the commit fails.
@@ -211,7 +216,8 @@ impl Store {
         })
     }
 
-    /// Erases a process's data, as if its disk had been replaced, but keeps its incarnation number. Durable on return.
+    /// Erases a process's data, as if its disk had been replaced, but keeps its incarnation number.
+    /// Durable on return.
     ///
     /// # Errors
     /// Fails if the commit fails.
@@ -228,7 +234,8 @@ impl Store {
         self.nodes.get(&node).unwrap_or_else(|| panic!("{node} does not belong to this store"))
     }
 
-    /// Creates a new file. `next_incarnation` is the lower bound on each process's next incarnation number.
+    /// Creates a new file. `next_incarnation` is the lower bound on each process's next incarnation
+    /// number.
     #[expect(clippy::disallowed_methods, reason = "removes only the file that it created")]
     fn create(path: &Path, owner: &Owner, next_incarnation: u32) -> InternalResult<Store> {
         let file = file::create(path)?;
@@ -237,7 +244,8 @@ impl Store {
         let synced =
             initialized.and_then(|store| file::sync_parent_directory(path).map(|()| store));
         if synced.is_err() {
-            // Remove the incomplete file. If it remained, the next attempt to create the store would fail.
+            // Remove the incomplete file. If it remained, the next attempt to create the store
+            // would fail.
             let _ = fs::remove_file(path);
         }
         synced
@@ -270,7 +278,8 @@ impl Store {
     fn open_existing(path: &Path, owner: &Owner) -> InternalResult<Store> {
         let database = file::open(path, |database| load_metadata(database, owner).map(drop))?;
         let metadata_by_node = load_metadata(&database, owner)?;
-        // A crash may have occurred between the two transactions of a commit, so repeat the second, empty one.
+        // A crash may have occurred between the two transactions of a commit, so repeat the second,
+        // empty one.
         commit_empty(&database)?;
         Ok(Store::from_database(path, database, metadata_by_node))
     }
@@ -401,7 +410,8 @@ fn commit_empty(database: &Database) -> InternalResult<()> {
     Ok(begin_durable_write(database)?.commit()?)
 }
 
-/// Verifies that the file belongs to `owner` and is complete, and returns the metadata of each process.
+/// Verifies that the file belongs to `owner` and is complete, and returns the metadata of each
+/// process.
 fn load_metadata(
     database: &Database,
     owner: &Owner,
@@ -446,7 +456,8 @@ fn load_metadata(
     }
 }
 
-/// Decodes the owner record and checks the format version, since other versions may use a different layout.
+/// Decodes the owner record and checks the format version, since other versions may use a different
+/// layout.
 fn decode_owner(bytes: &[u8]) -> InternalResult<Owner> {
     match decode::<Owner>(bytes) {
         Some(owner) if owner.0 == FORMAT => Ok(owner),

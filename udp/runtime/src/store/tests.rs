@@ -85,7 +85,8 @@ fn persists_incarnations_snapshots_and_ordered_writes() {
     assert_eq!(open_existing(&path).begin_incarnation(N1), Ok(boot_state(N1, 1, None, &["x"])));
 }
 
-/// Peers drop messages from a reused incarnation number, so neither a restored copy nor a new file may reuse one.
+/// Peers drop messages from a reused incarnation number, so neither a restored copy nor a new file
+/// may reuse one.
 #[test]
 fn incarnation_numbers_are_never_reused() {
     let (_directory, path) = temp_path();
@@ -311,7 +312,8 @@ fn populated_store(path: &Path) -> (Store, BootState, BootState) {
     (store, first, second)
 }
 
-/// Returns the file's contents after a crash and after a clean shutdown, each with the expected boot states.
+/// Returns the file's contents after a crash and after a clean shutdown, each with the expected
+/// boot states.
 fn file_images() -> [(Vec<u8>, BootState, BootState); 2] {
     let (_directory, path) = temp_path();
     let (store, first, second) = populated_store(&path);
@@ -321,8 +323,8 @@ fn file_images() -> [(Vec<u8>, BootState, BootState); 2] {
     [(after_crash, first.clone(), second.clone()), (after_shutdown, first, second)]
 }
 
-/// Writes `bytes` to `path`, opens the store and returns its boot states. If the store rejects the file, checks that
-/// the file is unchanged and returns `None`.
+/// Writes `bytes` to `path`, opens the store and returns its boot states. If the store rejects the
+/// file, checks that the file is unchanged and returns `None`.
 fn try_reopen(path: &Path, bytes: &[u8]) -> Option<(BootState, BootState)> {
     fs::write(path, bytes).unwrap();
     match open(path, OpenMode::Existing) {
@@ -377,8 +379,8 @@ fn corrupted_file_is_rejected_or_intact_exhaustive() {
     check_bit_rot(1);
 }
 
-/// Corrupts the file at every `stride`th candidate position. The candidates are all header bits that have no checksum,
-/// and a sample of the remaining bytes.
+/// Corrupts the file at every `stride`th candidate position. The candidates are all header bits
+/// that have no checksum, and a sample of the remaining bytes.
 fn check_bit_rot(stride: usize) {
     let (_directory, path) = temp_path();
     for (bytes, first, second) in file_images() {
@@ -453,8 +455,9 @@ impl StorageBackend for Recorder {
     }
 }
 
-/// Returns a possible disk state after a power failure. All operations before the last sync survive. For each sector
-/// write and each resize after that sync, `survives` decides whether it is kept.
+/// Returns a possible disk state after a power failure. All operations before the last sync
+/// survive. For each sector write and each resize after that sync, `survives` decides whether it is
+/// kept.
 fn after_power_failure(
     operations: &[FileOperation],
     mut survives: impl FnMut() -> bool,
@@ -486,8 +489,8 @@ fn after_power_failure(
     disk
 }
 
-/// Power may fail at any time, and any subset of unsynced sectors may survive. The store must still open and contain
-/// all completed commits. An interrupted commit must be atomic.
+/// Power may fail at any time, and any subset of unsynced sectors may survive. The store must still
+/// open and contain all completed commits. An interrupted commit must be atomic.
 #[test]
 fn commits_survive_power_failure() {
     check_power_failures(37);

@@ -14,8 +14,8 @@ const LABEL: &[u8] = b"stormglass datagram 1";
 
 /// The key with which a process tags and verifies the datagrams of a cluster.
 ///
-/// The key is derived from the cluster name, which is public. A valid tag rules out corruption and other clusters. Only
-/// [sessions](crate::encryption) rule out forgery and replay.
+/// The key is derived from the cluster name, which is public. A valid tag rules out corruption and
+/// other clusters. Only [sessions](crate::encryption) rule out forgery and replay.
 #[derive(Clone, Debug)]
 pub struct Cluster(Hmac<Sha256>);
 

@@ -10,10 +10,12 @@ use super::{
     WireLimits,
 };
 
-/// Typical size in bytes of a frame with a short message. Used to estimate the number of frames in a datagram.
+/// Typical size in bytes of a frame with a short message. Used to estimate the number of frames in
+/// a datagram.
 const TYPICAL_FRAME_LEN: usize = 80;
 
-/// A datagram decoder for one socket. It validates datagrams, reassembles fragments and delivers complete messages.
+/// A datagram decoder for one socket. It validates datagrams, reassembles fragments and delivers
+/// complete messages.
 #[derive(Debug)]
 pub struct Decoder {
     cluster: Cluster,
@@ -79,8 +81,8 @@ impl Decoder {
         }
     }
 
-    /// Decodes a datagram received at `now` and passes its messages to `deliver` in order. A rejected datagram delivers
-    /// nothing and only updates the counters.
+    /// Decodes a datagram received at `now` and passes its messages to `deliver` in order. A
+    /// rejected datagram delivers nothing and only updates the counters.
     ///
     /// # Errors
     /// Returns the reason if the datagram is rejected.
@@ -93,8 +95,9 @@ impl Decoder {
         self.decode_between(None, datagram, now, deliver)
     }
 
-    /// Like [`Decoder::decode`], but if the authenticated sender and receiver are given, every frame must name them.
-    /// This check precedes reassembly, so that one peer cannot insert a fragment into the message of another.
+    /// Like [`Decoder::decode`], but if the authenticated sender and receiver are given, every
+    /// frame must name them. This check precedes reassembly, so that one peer cannot insert a
+    /// fragment into the message of another.
     pub(crate) fn decode_between(
         &mut self,
         endpoints: Option<(NodeId, NodeId)>,
@@ -143,8 +146,8 @@ impl Decoder {
         Ok(())
     }
 
-    /// Discards incomplete messages whose reassembly has timed out. [`Decoder::decode`] also discards them, so an
-    /// explicit call is needed only while the socket is idle.
+    /// Discards incomplete messages whose reassembly has timed out. [`Decoder::decode`] also
+    /// discards them, so an explicit call is needed only while the socket is idle.
     pub fn expire(&mut self, now: SimTime) {
         self.fragments.expire(now, &mut self.stats);
     }
@@ -155,8 +158,8 @@ impl Decoder {
         &self.stats
     }
 
-    /// Returns the memory usage of the reassembly table in bytes, including overhead. It never exceeds
-    /// [`WireLimits::table_bytes_max`].
+    /// Returns the memory usage of the reassembly table in bytes, including overhead. It never
+    /// exceeds [`WireLimits::table_bytes_max`].
     #[must_use]
     pub fn table_bytes(&self) -> u64 {
         self.fragments.bytes()

@@ -5,10 +5,11 @@ use super::{
     Cluster, DATAGRAM_MAX, FRAGMENT_MIN, FRAMES_MAX, HEADER, Message, TAG_LEN, WireLimits,
 };
 
-/// A datagram encoder for one destination. It batches small messages into one datagram and fragments large ones.
+/// A datagram encoder for one destination. It batches small messages into one datagram and
+/// fragments large ones.
 ///
-/// Call [`Encoder::flush`] before switching to another destination. The only allocation is the receiver list, which
-/// grows to fit the largest group.
+/// Call [`Encoder::flush`] before switching to another destination. The only allocation is the
+/// receiver list, which grows to fit the largest group.
 #[derive(Clone, Debug)]
 pub struct Encoder {
     cluster: Cluster,
@@ -28,8 +29,8 @@ pub enum TooLarge {
     /// The body exceeds the configured limit.
     #[error("the message is too long to be sent")]
     Body,
-    /// The encoded receiver list is too long. The limit is about 500 receivers, or up to 4,096 if their ids are
-    /// consecutive.
+    /// The encoded receiver list is too long. The limit is about 500 receivers, or up to 4,096 if
+    /// their ids are consecutive.
     #[error("the list of receivers is too long for a datagram")]
     Receivers,
 }
@@ -60,8 +61,9 @@ impl Encoder {
         self.frames_end -= bytes;
     }
 
-    /// Adds a message and passes any full datagrams to `sink`. The last datagram stays buffered until it fills up or
-    /// [`Encoder::flush`] is called. A rejected message leaves the encoder unchanged.
+    /// Adds a message and passes any full datagrams to `sink`. The last datagram stays buffered
+    /// until it fills up or [`Encoder::flush`] is called. A rejected message leaves the encoder
+    /// unchanged.
     ///
     /// # Errors
     /// Returns [`TooLarge`] if the body or the receiver list exceeds its limit.

@@ -7,11 +7,12 @@ use serde::{Deserialize, Serialize, Serializer};
 
 use super::{Message, Recipients};
 
-/// Maximum size of an encoded receiver list, in bytes. It leaves room in a datagram for the rest of the frame header
-/// and a fragment of minimum size.
+/// Maximum size of an encoded receiver list, in bytes. It leaves room in a datagram for the rest of
+/// the frame header and a fragment of minimum size.
 pub const RECEIVERS_BYTES_MAX: usize = 512;
 
-/// One of the frames between a datagram's header and its tag. The variant order is part of the wire format.
+/// One of the frames between a datagram's header and its tag. The variant order is part of the wire
+/// format.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub enum Frame<'a> {
     /// A whole message.
@@ -32,7 +33,8 @@ pub enum Frame<'a> {
     },
 }
 
-/// A frame header: all fields of a message except the body. The field order is part of the wire format.
+/// A frame header: all fields of a message except the body. The field order is part of the wire
+/// format.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub struct FrameHeader<'a> {
     from: NodeId,
@@ -46,8 +48,8 @@ pub struct FrameHeader<'a> {
     delay: SimDuration,
 }
 
-/// The encoded receivers of a message. Both list encodings hold at most 8 receivers per byte, so a short datagram
-/// cannot force a large allocation.
+/// The encoded receivers of a message. Both list encodings hold at most 8 receivers per byte, so a
+/// short datagram cannot force a large allocation.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 enum Receivers<'a> {
     One(NodeId),
@@ -67,8 +69,8 @@ impl<'a> Frame<'a> {
         postcard::take_from_bytes(bytes).ok()
     }
 
-    /// Encodes the frame at the start of `buffer` and returns its length. Returns `None` if the frame does not fit, in
-    /// which case `buffer` may still have been modified.
+    /// Encodes the frame at the start of `buffer` and returns its length. Returns `None` if the
+    /// frame does not fit, in which case `buffer` may still have been modified.
     pub fn write(&self, buffer: &mut [u8]) -> Option<usize> {
         match postcard::to_slice(self, buffer) {
             Ok(written) => Some(written.len()),
@@ -86,8 +88,8 @@ impl<'a> Frame<'a> {
 }
 
 impl<'a> FrameHeader<'a> {
-    /// Builds the header of `message`, using `list` as the buffer for the receiver list. Returns `None` if the list
-    /// exceeds [`RECEIVERS_BYTES_MAX`].
+    /// Builds the header of `message`, using `list` as the buffer for the receiver list. Returns
+    /// `None` if the list exceeds [`RECEIVERS_BYTES_MAX`].
     ///
     /// # Panics
     /// Panics if the receiver list is empty or not in ascending order.
@@ -108,7 +110,8 @@ impl<'a> FrameHeader<'a> {
         })
     }
 
-    /// Returns a message with this header and an empty body, or `None` if the receiver list is invalid.
+    /// Returns a message with this header and an empty body, or `None` if the receiver list is
+    /// invalid.
     pub fn to_message(self) -> Option<Message> {
         Some(Message {
             from: self.from,
@@ -135,7 +138,8 @@ impl<'a> Receivers<'a> {
         );
         list.clear();
         let bits = ((last - first) / 8 + 1) as usize;
-        // Delta encoding takes at least one byte per receiver. Use the bitmap if it is no larger than that.
+        // Delta encoding takes at least one byte per receiver. Use the bitmap if it is no larger
+        // than that.
         if bits <= nodes.len() {
             if bits > RECEIVERS_BYTES_MAX {
                 return None;
@@ -164,7 +168,8 @@ impl<'a> Receivers<'a> {
     fn decode(&self) -> Option<Recipients> {
         let nodes: Vec<NodeId> = match *self {
             Receivers::One(to) => return Some(Recipients::One(to)),
-            // The encoder never produces a longer list, and the reassembly table's memory bound relies on this limit.
+            // The encoder never produces a longer list, and the reassembly table's memory bound
+            // relies on this limit.
             Receivers::Deltas(bytes) | Receivers::Bitmap { bits: bytes, .. }
                 if bytes.len() > RECEIVERS_BYTES_MAX =>
             {

@@ -4,23 +4,27 @@ use kernel::time::SimDuration;
 
 use super::DATAGRAM_MAX;
 
-/// Limits for an encoder and a decoder. Byte limits count only message bodies, except for `table_bytes_max`.
+/// Limits for an encoder and a decoder. Byte limits count only message bodies, except for
+/// `table_bytes_max`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WireLimits {
-    /// Maximum size of a message body. Must be between [`DATAGRAM_MAX`] and [`WireLimits::MESSAGE_LIMIT`].
+    /// Maximum size of a message body. Must be between [`DATAGRAM_MAX`] and
+    /// [`WireLimits::MESSAGE_LIMIT`].
     pub message_bytes_max: u32,
     /// Maximum number of incomplete messages per sender-receiver pair. Must be at least 1.
     pub incomplete_max: u32,
     /// Number of completed messages remembered per sender-receiver pair, to detect late fragments.
     pub completed_max: u32,
-    /// Maximum bytes of incomplete messages per sender-receiver pair. Must be at least `message_bytes_max`.
+    /// Maximum bytes of incomplete messages per sender-receiver pair. Must be at least
+    /// `message_bytes_max`.
     pub pair_bytes_max: u64,
     /// Maximum number of sender-receiver pairs tracked at a time. Must be at least 1.
     pub pairs_max: u32,
-    /// Maximum memory usage of the reassembly table, including overhead. Must be at least twice `message_bytes_max`
-    /// plus 128 KiB.
+    /// Maximum memory usage of the reassembly table, including overhead. Must be at least twice
+    /// `message_bytes_max` plus 128 KiB.
     pub table_bytes_max: u64,
-    /// Maximum time that a message, complete or not, stays in the table after its first fragment arrives.
+    /// Maximum time that a message, complete or not, stays in the table after its first fragment
+    /// arrives.
     pub reassembly_timeout: SimDuration,
 }
 
@@ -28,7 +32,8 @@ impl WireLimits {
     /// The hard maximum of `message_bytes_max`: 1 MiB.
     pub const MESSAGE_LIMIT: u32 = 1 << 20;
 
-    /// The default limits: 64 KiB per message, 4 messages and 256 KiB per pair, 64 MiB in total, and a 5 s timeout.
+    /// The default limits: 64 KiB per message, 4 messages and 256 KiB per pair, 64 MiB in total,
+    /// and a 5 s timeout.
     pub const DEFAULT: WireLimits = WireLimits {
         message_bytes_max: engine::sim::MESSAGE_BYTES_MAX,
         incomplete_max: 4,

@@ -12,7 +12,8 @@ pub struct Message {
     pub to: Recipients,
     /// The sender's incarnation.
     pub incarnation: u32,
-    /// The sender's sequence number. Together with the sender, receiver and incarnation, it identifies the message.
+    /// The sender's sequence number. Together with the sender, receiver and incarnation, it
+    /// identifies the message.
     pub number: u64,
     /// The number of the send event at the sender.
     pub event: u64,
@@ -20,7 +21,8 @@ pub struct Message {
     pub depth: u32,
     /// Send time on the sender's clock.
     pub sent: SimTime,
-    /// Time for which the receiver holds the message before delivery, to emulate the scenario's network.
+    /// Time for which the receiver holds the message before delivery, to emulate the scenario's
+    /// network.
     pub delay: SimDuration,
     /// The encoded message.
     pub body: Vec<u8>,
@@ -31,6 +33,7 @@ pub struct Message {
 pub enum Recipients {
     /// One process.
     One(NodeId),
-    /// A nonempty list of distinct processes in ascending order. One multicast datagram reaches all of them.
+    /// A nonempty list of distinct processes in ascending order. One multicast datagram reaches all
+    /// of them.
     Many(Vec<NodeId>),
 }

@@ -1,8 +1,8 @@
 //! Reassembly of fragmented messages.
 //!
-//! Lost fragments are not retransmitted, so an old incomplete message is unlikely to complete. A full table therefore
-//! evicts its oldest message. The ids of completed messages are kept for a while, so that a duplicate fragment does not
-//! restart reassembly.
+//! Lost fragments are not retransmitted, so an old incomplete message is unlikely to complete. A
+//! full table therefore evicts its oldest message. The ids of completed messages are kept for a
+//! while, so that a duplicate fragment does not restart reassembly.
 
 use std::collections::BTreeMap;
 
@@ -11,10 +11,12 @@ use kernel::time::SimTime;
 
 use super::{DecoderStats, FRAGMENT_MIN, Message, Recipients, WireLimits};
 
-/// Upper bounds on the memory overhead per message and per fragment, in bytes, including allocator overhead.
+/// Upper bounds on the memory overhead per message and per fragment, in bytes, including allocator
+/// overhead.
 const MESSAGE_COST: u64 = 1_024;
 const FRAGMENT_COST: u64 = 96;
-/// Memory cost per receiver, in bytes. Each receiver is stored twice: in the message and in its [`Pair`].
+/// Memory cost per receiver, in bytes. Each receiver is stored twice: in the message and in its
+/// [`Pair`].
 const RECEIVER_COST: u64 = 16;
 
 /// A fragment: the `bytes` at `offset` in a body of `total` bytes.
@@ -61,8 +63,8 @@ struct Pair {
     to: Recipients,
 }
 
-/// An entry in a pair's message list. It holds the message's id and its key in the table. The list is ordered oldest
-/// first.
+/// An entry in a pair's message list. It holds the message's id and its key in the table. The list
+/// is ordered oldest first.
 #[derive(Clone, Copy, Debug)]
 struct Entry {
     key: u64,
@@ -95,8 +97,8 @@ impl ReassemblyTable {
         self.bytes
     }
 
-    /// Adds a fragment of `message`, whose body must be empty. If the fragment completes the message, fills in the body
-    /// and returns `true`.
+    /// Adds a fragment of `message`, whose body must be empty. If the fragment completes the
+    /// message, fills in the body and returns `true`.
     pub fn add(
         &mut self,
         message: &mut Message,
@@ -312,8 +314,9 @@ impl ReassemblyTable {
 }
 
 impl Fragment<'_> {
-    /// Returns the fragment's length, or `None` if the fragment is invalid. A valid fragment is nonempty and lies
-    /// within its message. Unless it is the last fragment, it has at least [`FRAGMENT_MIN`] bytes.
+    /// Returns the fragment's length, or `None` if the fragment is invalid. A valid fragment is
+    /// nonempty and lies within its message. Unless it is the last fragment, it has at least
+    /// [`FRAGMENT_MIN`] bytes.
     fn length(&self) -> Option<u32> {
         let length = u32::try_from(self.bytes.len()).ok()?;
         let end = self.offset.checked_add(length)?;
@@ -343,8 +346,8 @@ impl PartialMessage {
         self.fragments.partition_point(|stored| stored.offset < offset)
     }
 
-    /// If the fragment must be dropped, returns the counter in `stats` for that reason. Returns `None` if the fragment
-    /// can be stored.
+    /// If the fragment must be dropped, returns the counter in `stats` for that reason. Returns
+    /// `None` if the fragment can be stored.
     fn drop_counter<'c>(
         &self,
         message: &Message,

@@ -4,7 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use super::RejectReason;
 
-/// Decoder counters. Every datagram, frame and fragment has exactly one outcome; see [`DecoderStats::violated_invariant`].
+/// Decoder counters. Every datagram, frame and fragment has exactly one outcome; see
+/// [`DecoderStats::violated_invariant`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DecoderStats {
     /// Datagrams received.
@@ -43,7 +44,8 @@ pub struct DecoderStats {
     pub fragments_duplicate: u64,
     /// Fragments dropped because their message was already reassembled.
     pub fragments_late: u64,
-    /// Fragments dropped because they were empty, too short for a non-final fragment, or past the end of the message.
+    /// Fragments dropped because they were empty, too short for a non-final fragment, or past the
+    /// end of the message.
     pub fragments_invalid: u64,
     /// Fragments dropped because their message exceeds the size limit.
     pub fragments_too_large: u64,
@@ -69,8 +71,8 @@ pub struct DecoderStats {
 }
 
 impl DecoderStats {
-    /// Returns the first accounting invariant that is violated, if any. The invariants always hold between calls to the
-    /// decoder.
+    /// Returns the first accounting invariant that is violated, if any. The invariants always hold
+    /// between calls to the decoder.
     #[must_use]
     pub fn violated_invariant(&self) -> Option<&'static str> {
         let rejected = [

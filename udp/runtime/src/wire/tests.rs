@@ -1,5 +1,5 @@
-//! Tests of the wire format's guarantees: messages round-trip, invalid datagrams are rejected, memory is bounded, and
-//! the counters always account for every datagram, frame and fragment.
+//! Tests of the wire format's guarantees: messages round-trip, invalid datagrams are rejected,
+//! memory is bounded, and the counters always account for every datagram, frame and fragment.
 
 use std::collections::BTreeMap;
 
@@ -73,8 +73,8 @@ fn append_tag(mut bytes: Vec<u8>) -> Vec<u8> {
     bytes
 }
 
-/// Builds a datagram with one fragment of `message`. The fragment covers `offset..end` of the body and claims a total
-/// length of `total`.
+/// Builds a datagram with one fragment of `message`. The fragment covers `offset..end` of the body
+/// and claims a total length of `total`.
 fn fragment_datagram(message: &Message, offset: usize, end: usize, total: usize) -> Vec<u8> {
     let mut list = Vec::new();
     tagged_datagram(&[Frame::Fragment {
@@ -139,7 +139,8 @@ fn any_message() -> impl Strategy<Value = Message> {
     })
 }
 
-/// Encodes and decodes numbered messages. Each datagram is delivered `copies` times, in an order shuffled by `seed`.
+/// Encodes and decodes numbered messages. Each datagram is delivered `copies` times, in an order
+/// shuffled by `seed`.
 fn exchange(messages: &[Message], copies: usize, seed: Option<u64>) -> Result<(), TestCaseError> {
     let mut encoder = Encoder::new(&cluster(), &WireLimits::DEFAULT);
     let mut datagrams: Vec<Vec<u8>> = Vec::new();
@@ -220,7 +221,8 @@ proptest! {
         exchange(&messages, copies, seed)?;
     }
 
-    // Shuffled fragments overflow the table. Some messages are lost, but none is created or duplicated.
+    // Shuffled fragments overflow the table. Some messages are lost, but none is created or
+    // duplicated.
     #[test]
     fn eviction_never_creates_or_duplicates_messages(count in 5..12_u64, seed in any::<u64>()) {
         let messages: Vec<Message> = (0..count).map(|n| message(n, 5_000)).collect();
@@ -242,8 +244,8 @@ proptest! {
     }
 }
 
-// Version 1 is frozen. These bytes were assembled by hand from the specification, and the tag was computed with
-// another HMAC implementation.
+// Version 1 is frozen. These bytes were assembled by hand from the specification, and the tag was
+// computed with another HMAC implementation.
 #[test]
 fn encoding_matches_version_1_test_vector() {
     let message = Message {
@@ -499,8 +501,8 @@ fn corrupted_datagrams_are_rejected() {
     assert!(checked.messages.iter().all(|message| messages.contains(message)));
 }
 
-// The parser and the reassembly table tolerate garbage with a valid tag. The bounds are small, so that every limit is
-// reached.
+// The parser and the reassembly table tolerate garbage with a valid tag. The bounds are small, so
+// that every limit is reached.
 #[test]
 fn garbage_with_valid_tag_is_tolerated() {
     let (_, datagrams) = samples();
@@ -555,7 +557,8 @@ fn mutate(bytes: &mut Vec<u8>, rng: &mut ChaCha8Rng) {
     }
 }
 
-// Conflicting fragments are dropped, and the message is reassembled from the fragments that arrived first.
+// Conflicting fragments are dropped, and the message is reassembled from the fragments that arrived
+// first.
 #[test]
 fn conflicting_fragments_are_dropped() {
     let sent = message(1, 3_000);
@@ -589,8 +592,9 @@ fn conflicting_fragments_are_dropped() {
     assert_eq!(checked.messages, [sent]);
 }
 
-// The fifth incomplete message of a sender-receiver pair evicts that pair's oldest message. Messages with the same
-// sequence number do not collide if they belong to different pairs or incarnations.
+// The fifth incomplete message of a sender-receiver pair evicts that pair's oldest message.
+// Messages with the same sequence number do not collide if they belong to different pairs or
+// incarnations.
 #[test]
 fn oldest_incomplete_message_is_evicted() {
     let mut checked = CheckedDecoder::new(WireLimits::DEFAULT);
@@ -619,7 +623,8 @@ fn oldest_incomplete_message_is_evicted() {
     assert_eq!((stats.fragments_evicted, stats.fragments_buffered), (2, 0));
 }
 
-// If messages are long, a sender-receiver pair reaches `pair_bytes_max` before it reaches `incomplete_max`.
+// If messages are long, a sender-receiver pair reaches `pair_bytes_max` before it reaches
+// `incomplete_max`.
 #[test]
 fn per_pair_byte_limit_is_enforced() {
     let limits =
@@ -645,8 +650,8 @@ fn per_pair_byte_limit_is_enforced() {
     assert_eq!(checked.messages, messages[1..]);
 }
 
-// An incomplete message expires one nanosecond after the five-second timeout. The id of a completed message expires at
-// the same age.
+// An incomplete message expires one nanosecond after the five-second timeout. The id of a completed
+// message expires at the same age.
 #[test]
 fn incomplete_messages_expire() {
     let sent = message(1, 2_000);
@@ -676,8 +681,8 @@ fn incomplete_messages_expire() {
     assert_eq!(checked.messages, [sent.clone(), sent]);
 }
 
-// Under a flood of first fragments from many senders, memory stays bounded and a correct sender's message is still
-// delivered.
+// Under a flood of first fragments from many senders, memory stays bounded and a correct sender's
+// message is still delivered.
 #[test]
 fn fragment_flood_uses_bounded_memory() {
     let limits = WireLimits { table_bytes_max: 2 << 20, ..WireLimits::DEFAULT };

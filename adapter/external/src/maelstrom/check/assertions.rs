@@ -21,7 +21,8 @@ pub const NAME: &str = "program_assertions";
 /// Maximum number of unmet assertions that a result lists.
 const LISTED_MAX: usize = 5;
 
-/// Returns the property. The nodes in `self_driven` are clients that must finish, because nothing else shows that they are served.
+/// Returns the property. The nodes in `self_driven` are clients that must finish, because nothing
+/// else shows that they are served.
 pub fn property(self_driven: Range<u32>) -> PropertySpec<MaelstromPort> {
     let description = "No program reports a failed assertion, and no client exits with an error.";
     PropertySpec::new(PropertyInfo::new(NAME, PropertyKind::Safety, description), move |overlay| {

@@ -1,4 +1,5 @@
-//! The availability of the system to its clients. Safety checks cannot fail if no operation succeeds.
+//! The availability of the system to its clients. Safety checks cannot fail if no operation
+//! succeeds.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +16,8 @@ use crate::maelstrom::outcome::TXN_CONFLICT;
 /// Maximum number of clients whose counts a report lists.
 const LISTED_MAX: usize = 8;
 
-/// Returns the completed operations of each client, without the conflicts, which are neither service nor an outage.
+/// Returns the completed operations of each client, without the conflicts, which are neither
+/// service nor an outage.
 fn by_client(history: &History) -> BTreeMap<NodeId, Vec<&Call>> {
     let mut clients = BTreeMap::<_, Vec<_>>::new();
     for call in
@@ -26,7 +28,8 @@ fn by_client(history: &History) -> BTreeMap<NodeId, Vec<&Call>> {
     clients
 }
 
-/// Returns each client's operations, and then its writes and its reads alone, because a system can serve only one of the two.
+/// Returns each client's operations, and then its writes and its reads alone, because a system can
+/// serve only one of the two.
 fn by_client_and_class(history: &History) -> Vec<(NodeId, &'static str, Vec<&Call>)> {
     let clients = by_client(history);
     let mut classes = Vec::new();
@@ -39,7 +42,8 @@ fn by_client_and_class(history: &History) -> Vec<(NodeId, &'static str, Vec<&Cal
     classes
 }
 
-/// Finds a client whose last two writes, or last two reads, have failed after all faults. One can fail because of a stale connection.
+/// Finds a client whose last two writes, or last two reads, have failed after all faults. One can
+/// fail because of a stale connection.
 fn find_partial_outage(history: &History, end: &RunEnd) -> Option<(NodeId, &'static str)> {
     let stable = end.disruptions.stable_since(end.at);
     let has_failed = |call: &&Call| !is_served(call) && call.invoked.at >= stable;
@@ -55,7 +59,8 @@ fn is_undisturbed(call: &Call, end: &RunEnd) -> bool {
     end.disruptions.longest_wait(start, finish) == finish.since(start)
 }
 
-/// Lists the successes, errors and timeouts of each client, those with the most failures first. Returns nothing if no operation has failed.
+/// Lists the successes, errors and timeouts of each client, those with the most failures first.
+/// Returns nothing if no operation has failed.
 pub fn describe_clients(history: &History) -> Option<String> {
     let mut counts = BTreeMap::<NodeId, [u64; 3]>::new();
     for call in history.completed() {
@@ -82,7 +87,8 @@ pub fn describe_clients(history: &History) -> Option<String> {
     Some(Vec::from_iter(counts.iter().take(LISTED_MAX).map(line).chain(more)).join("; "))
 }
 
-/// Replaces a result that claims to have held if some client has failed without a fault, and has never been served.
+/// Replaces a result that claims to have held if some client has failed without a fault, and has
+/// never been served.
 pub fn require_service(history: &History, end: &RunEnd, result: CheckResult) -> CheckResult {
     let is_unserved = |calls: &[&Call]| {
         !calls.iter().any(|it| is_served(it)) && calls.iter().any(|it| is_undisturbed(it, end))
@@ -97,8 +103,9 @@ pub fn require_service(history: &History, end: &RunEnd, result: CheckResult) -> 
     }
 }
 
-/// Finds a client that ends the run without service, although no fault is in effect. Unlike [`find_outage`], this needs no deadline, and
-/// therefore proves no violation. Also returns the noun for the failed operations.
+/// Finds a client that ends the run without service, although no fault is in effect. Unlike
+/// [`find_outage`], this needs no deadline, and therefore proves no violation. Also returns the
+/// noun for the failed operations.
 pub fn find_unrecovered(history: &History, end: &RunEnd) -> Option<(NodeId, &'static str)> {
     let clients = by_client(history);
     let stable = end.disruptions.stable_since(end.at);
@@ -119,8 +126,9 @@ pub fn find_unrecovered(history: &History, end: &RunEnd) -> Option<(NodeId, &'st
 
 /// Finds a client whose operations keep failing for longer than the deadline.
 ///
-/// The first operation after a restart can fail because of a stale connection, so two must fail in a row after the deadline. A node that
-/// stays down is a fault without an end, and excuses any outage.
+/// The first operation after a restart can fail because of a stale connection, so two must fail in
+/// a row after the deadline. A node that stays down is a fault without an end, and excuses any
+/// outage.
 pub fn find_outage(history: &History, end: &RunEnd) -> Result<(), Violation> {
     if history.live_nodes.len() < history.nodes as usize {
         return Ok(());

@@ -32,7 +32,8 @@ fn contains(read: &Call, message: i64) -> bool {
     )
 }
 
-/// Returns whether `read` started after the deadline of `update`. A restarted node gets a new deadline.
+/// Returns whether `read` started after the deadline of `update`. A restarted node gets a new
+/// deadline.
 pub fn is_due(read: &Call, update: &Call, end: &RunEnd) -> bool {
     read.invoked.at > end.deadline(update.end().at).max(end.deadline(read.node_started))
 }
@@ -150,8 +151,9 @@ fn check_broadcasts(history: &History, end: &RunEnd) -> Result<(), Violation> {
     })
 }
 
-/// Checks that a read returned the sum of the acknowledged additions that `is_required` selects, plus any subset of the
-/// other additions. If there are many subsets, only their range is checked. Returns the expected value as the error.
+/// Checks that a read returned the sum of the acknowledged additions that `is_required` selects,
+/// plus any subset of the other additions. If there are many subsets, only their range is checked.
+/// Returns the expected value as the error.
 fn check_counter(
     history: &History,
     read: &Call,
@@ -185,8 +187,8 @@ fn check_counter(
     }
 }
 
-/// Records, for each acknowledged broadcast, the time until the start of the last read that missed it. A broadcast fails if
-/// the last read of some node missed it.
+/// Records, for each acknowledged broadcast, the time until the start of the last read that missed
+/// it. A broadcast fails if the last read of some node missed it.
 pub fn record_stable_latencies(history: &History, table: &mut Operations<()>) {
     let last_reads: BTreeMap<_, _> = reads(history)
         .filter(|it| history.live_nodes.contains(&it.node))

@@ -16,7 +16,8 @@ use crate::maelstrom::{Indication, MaelstromPort, Operation, Outcome, Reply};
 pub struct Call {
     pub node: NodeId,
     pub operation: Operation,
-    /// Whether the operation is a `FinalRead`, which is replaced with the actual read when it completes.
+    /// Whether the operation is a `FinalRead`, which is replaced with the actual read when it
+    /// completes.
     pub is_final: bool,
     pub invoked: Moment,
     /// The time at which the node's incarnation started.
@@ -151,7 +152,8 @@ impl History {
         }
     }
 
-    /// Returns the result of a check of `count` operations that found no anomaly. It states how many keys could have lost a write unnoticed.
+    /// Returns the result of a check of `count` operations that found no anomaly. It states how
+    /// many keys could have lost a write unnoticed.
     pub fn held(&self, count: u64, noun: &str) -> CheckResult {
         let mut unread = BTreeMap::new();
         for call in self.completed().filter(|it| it.reply().is_some()) {

@@ -1,4 +1,5 @@
-//! The properties of the Kafka-style log. Offsets may be sparse, and a poll need not return recent messages.
+//! The properties of the Kafka-style log. Offsets may be sparse, and a poll need not return recent
+//! messages.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -133,7 +134,8 @@ pub fn no_lost_write(history: &History, _: &RunEnd) -> Result<CheckResult, Viola
     })
 }
 
-/// Checks that some poll returns each acknowledged message. Jepsen calls a message that none returns `unseen`.
+/// Checks that some poll returns each acknowledged message. Jepsen calls a message that none
+/// returns `unseen`.
 pub fn convergence(history: &History, end: &RunEnd) -> Result<CheckResult, Violation> {
     let (sent, polled): (Vec<_>, Vec<_>) = history
         .completed()
@@ -173,7 +175,8 @@ pub fn convergence(history: &History, end: &RunEnd) -> Result<CheckResult, Viola
 }
 
 pub fn monotonic_offsets(history: &History, _: &RunEnd) -> Result<CheckResult, Violation> {
-    // For each node and key, the sends that raised the highest offset, in the order of their completions.
+    // For each node and key, the sends that raised the highest offset, in the order of their
+    // completions.
     let mut highest_sends: BTreeMap<_, Vec<Record<'_>>> = BTreeMap::new();
     let mut count = 0;
     for call in history.completed() {

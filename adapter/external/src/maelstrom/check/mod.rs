@@ -1,4 +1,5 @@
-//! The properties and metrics of Maelstrom's workloads. As in Jepsen, each is a function of the clients' history.
+//! The properties and metrics of Maelstrom's workloads. As in Jepsen, each is a function of the
+//! clients' history.
 
 pub mod assertions;
 mod availability;
@@ -27,7 +28,8 @@ use super::{MaelstromPort, Operation, Outcome, Reply};
 use history::Call;
 pub use history::History;
 
-/// A run is inconclusive if at least this many operations of one kind completed, and none succeeded.
+/// A run is inconclusive if at least this many operations of one kind completed, and none
+/// succeeded.
 const UNSERVED_MIN: u64 = 5;
 
 /// A check of a whole history.
@@ -188,7 +190,8 @@ pub const METRICS: MetricSpec<MaelstromPort> = MetricSpec {
 struct HistoryChecker {
     history: History,
     check: Check,
-    /// Whether the check ignores the end of the run. The trace viewer requests a result after every event.
+    /// Whether the check ignores the end of the run. The trace viewer requests a result after every
+    /// event.
     is_cacheable: bool,
     cached_result: Option<CheckResult>,
 }
@@ -235,7 +238,8 @@ fn is_served(call: &Call) -> bool {
 }
 
 fn valid_responses(history: &History, end: &RunEnd) -> Result<CheckResult, Violation> {
-    // For each kind of operation, the numbers of successes and of completions without a concurrent fault.
+    // For each kind of operation, the numbers of successes and of completions without a concurrent
+    // fault.
     let mut counts: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
     for call in history.completed() {
         if let Some(Outcome::Invalid(reason)) = call.outcome() {
@@ -296,7 +300,8 @@ fn unique_ids(history: &History, _: &RunEnd) -> Result<CheckResult, Violation> {
     Ok(CheckResult::held(generated.len() as u64, "ID"))
 }
 
-/// The observer of [`METRICS`]. Its tables only hold the time windows, and are filled from the history.
+/// The observer of [`METRICS`]. Its tables only hold the time windows, and are filled from the
+/// history.
 #[derive(Clone, Hash)]
 struct HistoryMetrics {
     history: History,

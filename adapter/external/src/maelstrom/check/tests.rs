@@ -187,7 +187,8 @@ fn transaction(steps: &str, outcome: Outcome) -> Entry {
     (0, (0, 1), Operation::Txn(steps.collect()), outcome)
 }
 
-/// Each anomaly is allowed below the level that Adya (1999, chapter 3) and Berenson et al. (1995, table 4) assign to it.
+/// Each anomaly is allowed below the level that Adya (1999, chapter 3) and Berenson et al. (1995,
+/// table 4) assign to it.
 #[test]
 fn each_anomaly_violates_its_level_and_the_stronger_ones() {
     let lists = |steps, reads: &[&[i64]]| {

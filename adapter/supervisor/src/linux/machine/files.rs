@@ -77,7 +77,8 @@ impl Machine {
         })
     }
 
-    /// Executes a call, and passes the inode of its file to `update`. With a null path, the file is the descriptor itself.
+    /// Executes a call, and passes the inode of its file to `update`. With a null path, the file is
+    /// the descriptor itself.
     fn change_file(
         &self,
         thread: &Thread,
@@ -154,14 +155,16 @@ impl Machine {
                 None
             };
             let time = modified.unwrap_or(START_OF_RUN);
-            // Interpreters compare the modification times of installed files with those in their caches.
+            // Interpreters compare the modification times of installed files with those in their
+            // caches.
             let time = match device != self.0.device && mode as mode_t & S_IFMT == S_IFREG {
                 true => [words[TIMES + 2], words[TIMES + 3]],
                 false => [time / SECOND, time % SECOND],
             };
             words[TIMES..].copy_from_slice([time; 3].as_flattened());
             if device == self.0.device {
-                // A program that uses `pread`, which is not intercepted, usually asks for the size first.
+                // A program that uses `pread`, which is not intercepted, usually asks for the size
+                // first.
                 if thread.call().0 == SYS_fstat
                     || thread.call().0 == SYS_newfstatat
                         && thread.call().1[3] as c_int & AT_EMPTY_PATH != 0
@@ -244,7 +247,8 @@ impl Supervisor {
             (SYS_ftruncate, _) if second > size => _ = cache.extend(file, inode, second),
             // These two can block, so the kernel executes them later.
             (SYS_splice | SYS_sendfile, _) => cache.persist(inode, u64::MAX),
-            // The change is durable at once, and so are the earlier changes of the file and its names.
+            // The change is durable at once, and so are the earlier changes of the file and its
+            // names.
             _ => {
                 thread.execute();
                 cache.persist(inode, u64::MAX);

@@ -1,9 +1,10 @@
 //! The directory operations that a power loss can undo.
 //!
-//! Operations persist in order, as in a journaling file system, so a power loss undoes a suffix of them. A sync of a file or a directory
-//! persists the operations that involve it, and all earlier ones. A sync of an unrelated file need not persist any: see `fsync(2)`, and
-//! btrfs in Pillai et al., *All File Systems Are Not Created Equal*, OSDI 2014, table 1. Persisting an operation early is always legal, so
-//! every operation that cannot be represented does that.
+//! Operations persist in order, as in a journaling file system, so a power loss undoes a suffix of
+//! them. A sync of a file or a directory persists the operations that involve it, and all earlier
+//! ones. A sync of an unrelated file need not persist any: see `fsync(2)`, and btrfs in Pillai et
+//! al., *All File Systems Are Not Created Equal*, OSDI 2014, table 1. Persisting an operation early
+//! is always legal, so every operation that cannot be represented does that.
 
 #![expect(
     clippy::disallowed_methods,
@@ -98,8 +99,9 @@ impl Journal {
         self.0.len() as u64
     }
 
-    /// Undoes all but the first `kept` operations. Returns them, latest first, each with the inode that is now at its path.
-    /// A removed file returns as a copy, which is added to `copies` under the old inode.
+    /// Undoes all but the first `kept` operations. Returns them, latest first, each with the inode
+    /// that is now at its path. A removed file returns as a copy, which is added to `copies` under
+    /// the old inode.
     pub fn undo(
         &mut self,
         root: &File,

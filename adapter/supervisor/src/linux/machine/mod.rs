@@ -1,4 +1,5 @@
-//! The environment of a network server: its namespaces, files and sockets. A machine outlives its programs.
+//! The environment of a network server: its namespaces, files and sockets. A machine outlives its
+//! programs.
 
 mod files;
 mod journal;
@@ -31,8 +32,8 @@ use crate::{ASSERTIONS, Flow, FlowEvent, Loss, MachineOptions, Options};
 use network::Network;
 use page_cache::PageCache;
 
-/// A handle to a simulated host. Its files are in memory, and the kernel frees them when the last handle is dropped or
-/// this process dies.
+/// A handle to a simulated host. Its files are in memory, and the kernel frees them when the last
+/// handle is dropped or this process dies.
 #[derive(Clone)]
 pub struct Machine(Rc<State>);
 
@@ -107,7 +108,8 @@ impl Machine {
         Supervisor::start(command, options, Some(self.clone()))
     }
 
-    /// Advances the monotonic clock of the kernel's timers, and returns their next deadline, in nanoseconds.
+    /// Advances the monotonic clock of the kernel's timers, and returns their next deadline, in
+    /// nanoseconds.
     pub fn advance(&self, now: u64) -> Option<u64> {
         [self.cache().write_back(now), self.network().advance(now)].into_iter().flatten().min()
     }
@@ -158,19 +160,22 @@ impl Machine {
         Ok(())
     }
 
-    /// Returns whether a file that is mapped for writing is too large to lose stores in a power loss.
+    /// Returns whether a file that is mapped for writing is too large to lose stores in a power
+    /// loss.
     #[must_use]
     pub fn has_untracked_mappings(&self) -> bool {
         self.cache().has_untracked_mappings()
     }
 
-    /// Returns the losses of the files that a program has read for the first time since they occurred. Each is returned once.
+    /// Returns the losses of the files that a program has read for the first time since they
+    /// occurred. Each is returned once.
     #[must_use]
     pub fn take_read_losses(&self) -> Vec<Loss> {
         std::mem::take(&mut self.cache().read_losses)
     }
 
-    /// Flips a bit in a random file at or below `path`, or truncates that file. Returns the file and the offset, unless all files are empty.
+    /// Flips a bit in a random file at or below `path`, or truncates that file. Returns the file
+    /// and the offset, unless all files are empty.
     ///
     /// The offset is that of a byte other than zero, because many files are mostly preallocated.
     ///

@@ -1,8 +1,9 @@
 //! The IPv4 sockets of a machine.
 //!
-//! Each one is a pair of Unix sockets, of which the supervisor holds the far end. The kernel therefore implements
-//! buffers, readiness, `dup`, `fork` and `close`. A connection's bytes pass through the pair. For a pending connection or
-//! datagram, the pair holds one placeholder byte, which makes the socket readable.
+//! Each one is a pair of Unix sockets, of which the supervisor holds the far end. The kernel
+//! therefore implements buffers, readiness, `dup`, `fork` and `close`. A connection's bytes pass
+//! through the pair. For a pending connection or datagram, the pair holds one placeholder byte,
+//! which makes the socket readable.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::{Ipv4Addr, SocketAddrV4};
@@ -16,7 +17,8 @@ use crate::linux::sys::{self, Descriptor};
 use crate::linux::time::{MILLISECOND, SECOND};
 use crate::{Flow, FlowEvent};
 
-/// The size of the buffer in each direction of a pair, and the limit on a connection's unacknowledged bytes.
+/// The size of the buffer in each direction of a pair, and the limit on a connection's
+/// unacknowledged bytes.
 pub const BUFFER_SIZE: usize = 200_000;
 /// Maximum number of pending datagrams per socket.
 const DATAGRAMS_MAX: usize = 256;
@@ -52,7 +54,8 @@ pub enum Phase {
 
 #[derive(Default)]
 pub struct Socket {
-    /// The inode of the program's end. It is 0, and there is no pair, until a connection is accepted.
+    /// The inode of the program's end. It is 0, and there is no pair, until a connection is
+    /// accepted.
     pub inode: u64,
     pub far_end: Option<Descriptor>,
     pub phase: Phase,
@@ -138,7 +141,8 @@ impl Socket {
         (POLLIN * i16::from(can_send)) | (POLLOUT * i16::from(must_flush))
     }
 
-    /// Returns the time of the next keepalive probe, or the time at which unacknowledged data fails the connection.
+    /// Returns the time of the next keepalive probe, or the time at which unacknowledged data fails
+    /// the connection.
     fn deadline(&self) -> Option<u64> {
         let tcp = |name| self.option(IPPROTO_TCP, name);
         let probing = || {
@@ -327,7 +331,8 @@ impl Network {
         }
     }
 
-    /// Collects the program's writes and closed sockets, and delivers local traffic. Returns whether anything changed.
+    /// Collects the program's writes and closed sockets, and delivers local traffic. Returns
+    /// whether anything changed.
     pub fn pump(&mut self) -> bool {
         let watched = self
             .sockets

@@ -1,10 +1,12 @@
 //! The writes that a power loss can undo.
 //!
-//! Files are real, and an undo log holds the bytes that each unsynced write replaced. A kernel may write a file back at
-//! any time, so forgetting a log is always a legal outcome. Every change that the log cannot represent does that.
+//! Files are real, and an undo log holds the bytes that each unsynced write replaced. A kernel may
+//! write a file back at any time, so forgetting a log is always a legal outcome. Every change that
+//! the log cannot represent does that.
 //!
-//! Stores to a mapped file are invisible, so such a file has a copy of its durable contents instead. The kernel writes mapped pages back
-//! independently and at any time, and only `msync` or `fsync` waits for that (`mmap(2)`, `msync(2)`).
+//! Stores to a mapped file are invisible, so such a file has a copy of its durable contents
+//! instead. The kernel writes mapped pages back independently and at any time, and only `msync` or
+//! `fsync` waits for that (`mmap(2)`, `msync(2)`).
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
@@ -87,7 +89,8 @@ impl MappedFile {
     }
 }
 
-/// Opens a program's file again, because its descriptor may be write-only, may append, and may hold a lock.
+/// Opens a program's file again, because its descriptor may be write-only, may append, and may hold
+/// a lock.
 #[expect(
     clippy::disallowed_methods,
     reason = "the file belongs to a machine's private file system"
@@ -194,7 +197,8 @@ impl PageCache {
         self.mapped.values_mut().for_each(|it| it.durable = it.read());
     }
 
-    /// Writes back the changes that are older than `DIRTY_EXPIRY`, and returns the time of the next writeback.
+    /// Writes back the changes that are older than `DIRTY_EXPIRY`, and returns the time of the next
+    /// writeback.
     pub fn write_back(&mut self, now: u64) -> Option<u64> {
         let has_expired = |time: u64| time + DIRTY_EXPIRY <= now;
         self.dirty.retain(|_, it| !has_expired(it.log[0].time));
@@ -217,8 +221,9 @@ impl PageCache {
         times.chain(self.journal.dirty_since()).min().map(|it| it + DIRTY_EXPIRY)
     }
 
-    /// Undoes a random suffix of each file's unsynced writes, the stores to random pages, and a random suffix of the directory operations.
-    /// The first lost write may be torn at a sector boundary.
+    /// Undoes a random suffix of each file's unsynced writes, the stores to random pages, and a
+    /// random suffix of the directory operations. The first lost write may be torn at a sector
+    /// boundary.
     pub fn lose_power(&mut self, root: &File, rng: &mut impl Rng) -> io::Result<Vec<Loss>> {
         let mut below = |bound: u64| rng.next_u64() % bound.max(1);
         let mut changed = Vec::new();

@@ -1,4 +1,5 @@
-//! The root directory of a machine: private directories, fixed system files, and the host's files as read-only mounts.
+//! The root directory of a machine: private directories, fixed system files, and the host's files
+//! as read-only mounts.
 
 #![expect(clippy::disallowed_methods, reason = "writes only below a machine's new root directory")]
 
@@ -18,7 +19,8 @@ const PRIVATE: [&str; 9] =
 /// The directories that are in memory on a real machine.
 pub const VOLATILE: [&str; 2] = ["dev/shm", "run"];
 
-/// The files in `/proc` that have fixed contents. They describe an idle machine with one CPU and 4 GiB of memory.
+/// The files in `/proc` that have fixed contents. They describe an idle machine with one CPU and 4
+/// GiB of memory.
 pub const PROC_FILES: [(&str, &str); 10] = [
     ("cpuinfo", "processor\t: 0\nphysical id\t: 0\ncore id\t\t: 0\ncpu MHz\t\t: 1000.000\n\n"),
     ("loadavg", "0.00 0.00 0.00 1/1 1\n"),
@@ -36,7 +38,8 @@ pub const PROC_FILES: [(&str, &str); 10] = [
     ("self/status", "Name:\tprogram\nVmSize:\t4 kB\nVmRSS:\t4 kB\nThreads:\t1\n"),
 ];
 
-/// Creates the files below `root`. Returns the source and the target of each mount. Relative paths start at `root`.
+/// Creates the files below `root`. Returns the source and the target of each mount. Relative paths
+/// start at `root`.
 pub fn populate(root: &Path, options: &MachineOptions) -> io::Result<Vec<[CString; 2]>> {
     let cpus = "sys/devices/system/cpu";
     for directory in PRIVATE.iter().chain(&VOLATILE).chain(&[cpus, "dev/antithesis"]) {

@@ -255,7 +255,8 @@ impl Network {
     }
 }
 
-/// Creates a pair instead of the current call. Returns the program's descriptor, and gives the far end to `socket`.
+/// Creates a pair instead of the current call. Returns the program's descriptor, and gives the far
+/// end to `socket`.
 fn create_pair(thread: &Thread, socket: &mut Socket, flags: c_int) -> Result<i64> {
     let result = thread.execute_instead(
         SYS_socketpair,

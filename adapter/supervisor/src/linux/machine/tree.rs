@@ -1,4 +1,5 @@
-//! Access to a machine's files from outside. A symbolic link would lead to the host's files here, so none is ever followed.
+//! Access to a machine's files from outside. A symbolic link would lead to the host's files here,
+//! so none is ever followed.
 
 #![expect(
     clippy::disallowed_methods,
@@ -25,7 +26,8 @@ pub struct Entry {
 }
 
 impl Entry {
-    /// Opens the parent of a path on the machine with the root directory `root`. The entry itself need not exist.
+    /// Opens the parent of a path on the machine with the root directory `root`. The entry itself
+    /// need not exist.
     pub fn find(root: &File, path: &Path) -> io::Result<Entry> {
         let (parent, name) =
             path.parent().zip(path.file_name()).ok_or(io::ErrorKind::InvalidInput)?;

@@ -1,7 +1,8 @@
 //! File descriptors that close at a deterministic point.
 //!
-//! Between `fork` and `exec`, a new process holds a copy of every descriptor of every thread. A socket that a parallel
-//! simulation closes in that interval would stay open, so closing and forking exclude each other.
+//! Between `fork` and `exec`, a new process holds a copy of every descriptor of every thread. A
+//! socket that a parallel simulation closes in that interval would stay open, so closing and
+//! forking exclude each other.
 
 use std::fs::File;
 use std::ops::Deref;

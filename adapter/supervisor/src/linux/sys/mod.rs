@@ -29,7 +29,8 @@ fn check(result: impl Into<c_long>) -> io::Result<()> {
 
 /// The ID of a traced thread. The first thread of a process has the ID of that process.
 ///
-/// A thread can be killed at any time, so failed requests are ignored. The next [`wait`] reports the exit.
+/// A thread can be killed at any time, so failed requests are ignored. The next [`wait`] reports
+/// the exit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Tid(pub pid_t);
 
@@ -161,11 +162,13 @@ impl Tid {
         }
         let local = span(bytes.as_ptr().cast_mut(), bytes.len());
         let remote = span(address as _, bytes.len());
-        // SAFETY: `local` describes `bytes` and is only read. `remote` refers to another address space.
+        // SAFETY: `local` describes `bytes` and is only read. `remote` refers to another address
+        // space.
         unsafe { libc::process_vm_writev(self.0, &local, 1, &remote, 1, 0) };
     }
 
-    /// Sends a signal to the process, and returns whether the process exists. Signal 0 has no effect.
+    /// Sends a signal to the process, and returns whether the process exists. Signal 0 has no
+    /// effect.
     pub fn signal(self, signal: c_int) -> bool {
         // SAFETY: The call has no pointer arguments.
         unsafe { libc::kill(self.0, signal) == 0 }
@@ -181,7 +184,8 @@ const fn span(start: *mut u8, length: usize) -> libc::iovec {
     libc::iovec { iov_base: start.cast(), iov_len: length }
 }
 
-/// Waits until a thread in the process group of `leader` stops or exits. Returns `None` if the group is empty.
+/// Waits until a thread in the process group of `leader` stops or exits. Returns `None` if the
+/// group is empty.
 pub fn wait(leader: Tid) -> Option<(Tid, ExitStatus)> {
     loop {
         let mut status = 0;
@@ -224,7 +228,8 @@ pub fn nonblocking(pipe: impl Into<OwnedFd>) -> File {
 
 /// Returns the CPUs on which the calling thread may run, starting with the current one.
 pub fn allowed_cpus() -> Vec<usize> {
-    // SAFETY: The set consists of integers, the call writes at most its size, and all indices are within the set.
+    // SAFETY: The set consists of integers, the call writes at most its size, and all indices are
+    // within the set.
     unsafe {
         let mut set: libc::cpu_set_t = zeroed();
         libc::sched_getaffinity(0, size_of::<libc::cpu_set_t>(), &raw mut set);
@@ -238,7 +243,8 @@ pub fn allowed_cpus() -> Vec<usize> {
 
 /// Restricts the calling thread and its future children to some of the [`allowed_cpus`].
 pub fn set_allowed_cpus(cpus: &[usize]) {
-    // SAFETY: The set consists of integers, `CPU_SET` checks its index, and the call reads at most the size of the set.
+    // SAFETY: The set consists of integers, `CPU_SET` checks its index, and the call reads at most
+    // the size of the set.
     unsafe {
         let mut set: libc::cpu_set_t = zeroed();
         cpus.iter().for_each(|cpu| libc::CPU_SET(*cpu, &mut set));
@@ -246,8 +252,9 @@ pub fn set_allowed_cpus(cpus: &[usize]) {
     }
 }
 
-/// Configures `command` to stop before its first instruction, traced by the calling thread. Disables address space
-/// randomization and the time stamp counter, and closes inherited descriptors.
+/// Configures `command` to stop before its first instruction, traced by the calling thread.
+/// Disables address space randomization and the time stamp counter, and closes inherited
+/// descriptors.
 pub fn trace_on_exec(command: &mut Command) {
     let prepare = || {
         // SAFETY: None of the calls has pointer arguments.

@@ -16,7 +16,8 @@ use rustix::net::{AddressFamily, SocketType};
 
 use super::check;
 
-/// The directory over which a machine's file system is mounted. Every host has it, and no machine needs its contents.
+/// The directory over which a machine's file system is mounted. Every host has it, and no machine
+/// needs its contents.
 pub const STAGING: &CStr = c"/sys";
 /// The user and group of the programs. Some servers refuse to run as root.
 pub const USER_ID: u32 = 1_000;
@@ -50,7 +51,8 @@ fn bind_read_only(source: &CStr, target: &CStr) -> io::Result<()> {
     })
 }
 
-/// Assigns an address to an interface. It carries no traffic, but programs look up their own addresses.
+/// Assigns an address to an interface. It carries no traffic, but programs look up their own
+/// addresses.
 fn configure_interface(name: &[u8], address: Ipv4Addr) -> io::Result<()> {
     let socket = rustix::net::socket(AddressFamily::INET, SocketType::DGRAM, None)?;
     for (request, value) in [(SIOCSIFADDR, AF_INET), (SIOCSIFFLAGS, IFF_UP)] {
@@ -64,7 +66,8 @@ fn configure_interface(name: &[u8], address: Ipv4Addr) -> io::Result<()> {
     Ok(())
 }
 
-/// Makes `command` start in new user, mount, network and UTS namespaces, with an empty file system at [`STAGING`].
+/// Makes `command` start in new user, mount, network and UTS namespaces, with an empty file system
+/// at [`STAGING`].
 pub fn create_on_exec(command: &mut Command, name: String, address: Ipv4Addr) {
     let map = |id| format!("{USER_ID} {id} 1");
     let files = [
@@ -91,8 +94,9 @@ pub fn create_on_exec(command: &mut Command, name: String, address: Ipv4Addr) {
     unsafe { command.pre_exec(prepare) };
 }
 
-/// Makes `command` join `namespaces` and start as process 1, with [`STAGING`] as its root. Each of `mounts` is a source
-/// and a target. The process that `Command::spawn` returns exits, and leaves a sibling in its process group.
+/// Makes `command` join `namespaces` and start as process 1, with [`STAGING`] as its root. Each of
+/// `mounts` is a source and a target. The process that `Command::spawn` returns exits, and leaves a
+/// sibling in its process group.
 pub fn enter_on_exec(command: &mut Command, namespaces: Vec<RawFd>, mounts: Vec<[CString; 2]>) {
     let prepare = move || {
         for namespace in &namespaces {
@@ -100,7 +104,8 @@ pub fn enter_on_exec(command: &mut Command, namespaces: Vec<RawFd>, mounts: Vec<
             check(unsafe { setns(*namespace, 0) })?;
         }
         let flags = CLONE_PARENT | CLONE_NEWPID | CLONE_NEWNS | CLONE_NEWIPC | SIGCHLD;
-        // SAFETY: Without a stack, `clone` acts like `fork`. This process has one thread and nothing to clean up.
+        // SAFETY: Without a stack, `clone` acts like `fork`. This process has one thread and
+        // nothing to clean up.
         unsafe {
             match syscall(SYS_clone, flags, null::<u8>(), 0, 0, 0) {
                 1.. => _exit(0),

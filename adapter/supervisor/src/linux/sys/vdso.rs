@@ -1,4 +1,5 @@
-//! A replacement for `vdso(7)` that reads virtual time from shared memory, so that most clock reads need no stop.
+//! A replacement for `vdso(7)` that reads virtual time from shared memory, so that most clock reads
+//! need no stop.
 
 use std::fs::File;
 use std::os::fd::AsRawFd;
@@ -11,8 +12,9 @@ use crate::linux::time::{CLOCK_READ_TIME, UPTIME};
 const PAGE: usize = 4_096;
 /// The size of the mapping: one page with the library, and one with the clocks.
 pub const SIZE: u64 = 2 * PAGE as u64;
-/// One in this many reads is a system call, so that the supervisor notices a loop that polls a clock. The number
-/// is prime, so that a loop with several reads is not always suspended at the same one.
+/// One in this many reads is a system call, so that the supervisor notices a loop that polls a
+/// clock. The number is prime, so that a loop with several reads is not always suspended at the
+/// same one.
 pub const READS_PER_CALL: u32 = 61;
 
 std::arch::global_asm!(
@@ -52,7 +54,8 @@ impl Vdso {
     }
 
     pub fn clocks(&self) -> &SharedClocks {
-        // SAFETY: The page is aligned and lives as long as `self`. Atomic integers allow any contents and shared writes.
+        // SAFETY: The page is aligned and lives as long as `self`. Atomic integers allow any
+        // contents and shared writes.
         unsafe { &*self.0.cast() }
     }
 }

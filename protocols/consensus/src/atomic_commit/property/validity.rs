@@ -9,8 +9,8 @@ use kernel::property::{Checker, Observation, always};
 use crate::atomic_commit::port::{AtomicCommit, TransactionOutcome};
 use crate::{Decide, Propose};
 
-/// Checker for abort-validity (NBAC2): a process decides to abort only if some process has previously proposed to
-/// abort, crashed, omitted a message or become Byzantine.
+/// Checker for abort-validity (NBAC2): a process decides to abort only if some process has
+/// previously proposed to abort, crashed, omitted a message or become Byzantine.
 ///
 /// Decisions of Byzantine and excluded processes are ignored.
 pub(super) fn abort_validity() -> impl Checker<AtomicCommit> {
@@ -36,10 +36,11 @@ pub(super) fn abort_validity() -> impl Checker<AtomicCommit> {
     })
 }
 
-/// Checker for commit-validity (NBAC3): a process decides to commit only if all processes have previously proposed to
-/// commit.
+/// Checker for commit-validity (NBAC3): a process decides to commit only if all processes have
+/// previously proposed to commit.
 ///
-/// Only the first proposal of each process counts. Decisions of Byzantine and excluded processes are ignored.
+/// Only the first proposal of each process counts. Decisions of Byzantine and excluded processes
+/// are ignored.
 pub(super) fn commit_validity(nodes: u32) -> impl Checker<AtomicCommit> {
     let votes = BTreeMap::<NodeId, TransactionOutcome>::new();
     always::<AtomicCommit, _>("decision", votes, move |votes, cx, observation| {

@@ -10,14 +10,15 @@ use kernel::summary::summary;
 
 use crate::replicated_log::port::{LogIndication, ReplicatedLog};
 
-/// The maximum number of commands that a checker stores. A replica that lags further behind receives a snapshot.
+/// The maximum number of commands that a checker stores. A replica that lags further behind
+/// receives a snapshot.
 pub(super) const MAX_STORED_COMMANDS: usize = 1 << 16;
 
-/// Checks that no two replicas commit different commands at the same index, in any incarnation. This is State Machine
-/// Safety (Ongaro and Ousterhout 2014, fig. 3) as clients observe it.
+/// Checks that no two replicas commit different commands at the same index, in any incarnation.
+/// This is State Machine Safety (Ongaro and Ousterhout 2014, fig. 3) as clients observe it.
 ///
-/// Replicas report only the indexes that hold commands. A replica that skips an index therefore claims that the index
-/// holds no command, and disagrees with any replica that reports one there.
+/// Replicas report only the indexes that hold commands. A replica that skips an index therefore
+/// claims that the index holds no command, and disagrees with any replica that reports one there.
 pub(super) fn log_agreement<C: Payload>() -> impl Checker<ReplicatedLog<C>> {
     let log =
         Log::<C> { committed: BTreeMap::new(), applied: BTreeMap::new(), gaps: BTreeMap::new() };
@@ -45,7 +46,8 @@ struct Log<C> {
     committed: BTreeMap<u64, (C, NodeId, Ignored<Moment>)>,
     /// The highest index that each replica has committed or restored in its current incarnation.
     applied: BTreeMap<NodeId, u64>,
-    /// The index ranges that a replica skipped. Maps the index before each range to the commit that followed the range.
+    /// The index ranges that a replica skipped. Maps the index before each range to the commit that
+    /// followed the range.
     gaps: BTreeMap<u64, (u64, NodeId, Ignored<Moment>)>,
 }
 
@@ -80,14 +82,15 @@ impl<C: Payload> Log<C> {
         Ok(())
     }
 
-    /// Records that `node` has reached `index`, and returns the highest index that it had reached before.
+    /// Records that `node` has reached `index`, and returns the highest index that it had reached
+    /// before.
     fn advance(&mut self, node: NodeId, index: u64) -> u64 {
         let applied = self.applied.entry(node).or_insert(0);
         core::mem::replace(applied, index.max(*applied))
     }
 
-    /// Checks that `node` has not skipped a command that another replica committed, and that no other replica skipped
-    /// `index`.
+    /// Checks that `node` has not skipped a command that another replica committed, and that no
+    /// other replica skipped `index`.
     fn check_gaps(
         &mut self,
         cx: &Context<'_>,

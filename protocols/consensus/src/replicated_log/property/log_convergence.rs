@@ -9,11 +9,12 @@ use kernel::property::{Checker, Exempt, Observation, leads_to};
 
 use crate::replicated_log::port::{LogIndication, LogRequest, ReplicatedLog};
 
-/// Checks that each of the `nodes` processes eventually reaches every index that any process has committed, by a commit or a
-/// snapshot. This is agreement (Cachin, Guerraoui and Rodrigues, TOB4) for a log.
+/// Checks that each of the `nodes` processes eventually reaches every index that any process has
+/// committed, by a commit or a snapshot. This is agreement (Cachin, Guerraoui and Rodrigues, TOB4)
+/// for a log.
 ///
-/// A restart starts a new deadline. A process is exempt once an `Add` or a `Remove` names it, because the port does not report
-/// whether such a request succeeded.
+/// A restart starts a new deadline. A process is exempt once an `Add` or a `Remove` names it,
+/// because the port does not report whether such a request succeeded.
 pub(super) fn log_convergence<C: Payload>(nodes: u32) -> impl Checker<ReplicatedLog<C>> {
     leads_to::<ReplicatedLog<C>, (NodeId, u64), (), _>(
         "commit",
@@ -33,7 +34,8 @@ pub(super) fn log_convergence<C: Payload>(nodes: u32) -> impl Checker<Replicated
                     {
                         cx.count_if(pending.discharge(&key, cx.moment));
                     }
-                    // A snapshot can end with entries that are not commands, which other processes never report.
+                    // A snapshot can end with entries that are not commands, which other processes
+                    // never report.
                     let is_command = matches!(
                         observation,
                         Observation::Indicated(_, LogIndication::Committed { .. })

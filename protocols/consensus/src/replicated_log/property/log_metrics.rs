@@ -18,7 +18,8 @@ pub struct LogMetrics<C> {
     elections: Operations<()>,
     last_term: u64,
     submitted: Operations<C>,
-    /// The highest committed index. An entry is identified by its index, because commands can be equal.
+    /// The highest committed index. An entry is identified by its index, because commands can be
+    /// equal.
     commit_index: u64,
 }
 

@@ -9,8 +9,8 @@ use kernel::property::{Checker, Observation, always};
 
 use crate::replicated_log::port::{LogIndication, ReplicatedLog};
 
-/// Checks that the indexes that a replica commits or restores strictly increase within each incarnation. Each entry is
-/// therefore reported at most once and in log order.
+/// Checks that the indexes that a replica commits or restores strictly increase within each
+/// incarnation. Each entry is therefore reported at most once and in log order.
 pub(super) fn log_order<C: Payload>() -> impl Checker<ReplicatedLog<C>> {
     // The last index that each replica reported in its current incarnation.
     let last = BTreeMap::<NodeId, u64>::new();

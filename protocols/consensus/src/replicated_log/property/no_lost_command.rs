@@ -12,9 +12,9 @@ use crate::replicated_log::port::{LogIndication, LogRequest, ReplicatedLog};
 
 /// Checks that every command that is submitted to a correct process is eventually committed.
 ///
-/// A command counts as committed once a single replica reports it, because the other replicas may receive it in a
-/// snapshot. A crash cancels the pending requests of the crashed process. Equal commands are separate requests, and
-/// each needs a separate index.
+/// A command counts as committed once a single replica reports it, because the other replicas may
+/// receive it in a snapshot. A crash cancels the pending requests of the crashed process. Equal
+/// commands are separate requests, and each needs a separate index.
 pub(super) fn no_lost_command<C: Payload>() -> impl Checker<ReplicatedLog<C>> {
     // The number of requests so far, which orders the requests for equal commands, and the recently
     // committed entries. Later reports of an entry are ignored, so it discharges only one request.

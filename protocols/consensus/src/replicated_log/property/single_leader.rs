@@ -12,8 +12,8 @@ use crate::replicated_log::port::{LogIndication, ReplicatedLog};
 /// The maximum number of terms that the checker stores.
 const MAX_STORED_TERMS: usize = 4096;
 
-/// Checks that all replicas that report a leader for a term report the same leader. This is Election Safety (Ongaro and
-/// Ousterhout 2014, fig. 3) as observed at the port.
+/// Checks that all replicas that report a leader for a term report the same leader. This is
+/// Election Safety (Ongaro and Ousterhout 2014, fig. 3) as observed at the port.
 pub(super) fn single_leader<C: Payload>() -> impl Checker<ReplicatedLog<C>> {
     // The leader of each term, and the moment at which it was first reported.
     let leaders = BTreeMap::<u64, (NodeId, Ignored<Moment>)>::new();

@@ -1,5 +1,5 @@
-//! The arbiter role. A process arbitrates among all processes whose quorums contain it. The arbiter has a single lock,
-//! which it grants to one request at a time.
+//! The arbiter role. A process arbitrates among all processes whose quorums contain it. The arbiter
+//! has a single lock, which it grants to one request at a time.
 
 use alloc::collections::BTreeSet;
 
@@ -39,8 +39,9 @@ impl Arbiter {
         if request > lock.request || queue_head.is_some_and(|queue_head| request > queue_head) {
             return fx.send(request.node, Message::Failed);
         }
-        // The new request displaces the head of the queue. If the displaced request is older than the locking request,
-        // its sender has not received `Failed` yet, so send `Failed` now (Sanders 1987).
+        // The new request displaces the head of the queue. If the displaced request is older than
+        // the locking request, its sender has not received `Failed` yet, so send `Failed` now
+        // (Sanders 1987).
         if let Some(displaced) = queue_head.filter(|queue_head| *queue_head < lock.request)
             && self.bug != Some(Bug::OmitsFailed)
         {
@@ -52,8 +53,8 @@ impl Arbiter {
         }
     }
 
-    /// Requeues the locking request and grants the lock to the oldest waiting request. Returns `false` if `from` does
-    /// not hold the lock.
+    /// Requeues the locking request and grants the lock to the oldest waiting request. Returns
+    /// `false` if `from` does not hold the lock.
     pub(super) fn on_relinquish(&mut self, from: NodeId, fx: &mut impl Effects<Maekawa>) -> bool {
         let lock = self.lock.take_if(|lock| lock.request.node == from);
         if let Some(lock) = lock {
@@ -63,7 +64,8 @@ impl Arbiter {
         lock.is_some()
     }
 
-    /// Releases the lock and grants it to the oldest waiting request. Returns `false` if `from` does not hold the lock.
+    /// Releases the lock and grants it to the oldest waiting request. Returns `false` if `from`
+    /// does not hold the lock.
     pub(super) fn on_release(&mut self, from: NodeId, fx: &mut impl Effects<Maekawa>) -> bool {
         let lock = self.lock.take_if(|lock| lock.request.node == from);
         if lock.is_some() {

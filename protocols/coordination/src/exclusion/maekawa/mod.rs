@@ -1,14 +1,16 @@
-//! Maekawa's mutual exclusion algorithm: a process enters once it has locked every member of its quorum. Any two
-//! quorums intersect.
+//! Maekawa's mutual exclusion algorithm: a process enters once it has locked every member of its
+//! quorum. Any two quorums intersect.
 //!
 //! Source: Maekawa 1985, with the correction by Sanders 1987.
 //!
-//! * Requires FIFO links. Provides mutual exclusion with safety (ME1) and liveness (ME2). Ordering (ME3) is not
-//!   guaranteed, because processes that wait for different arbiters can enter in any order.
-//! * Cost for quorums of size K (here 2√N − 1): 3(K−1) messages per entry without contention, and up to 5(K−1) with
-//!   contention. Entering takes 2 message delays. The synchronization delay, from an exit to the next entry, is also 2.
-//! * Fault model: crash-stop. A crash blocks the processes whose quorums contain the crashed process, but the others
-//!   can still enter.
+//! * Requires FIFO links. Provides mutual exclusion with safety (ME1) and liveness (ME2). Ordering
+//!   (ME3) is not guaranteed, because processes that wait for different arbiters can enter in any
+//!   order.
+//! * Cost for quorums of size K (here 2√N − 1): 3(K−1) messages per entry without contention, and
+//!   up to 5(K−1) with contention. Entering takes 2 message delays. The synchronization delay, from
+//!   an exit to the next entry, is also 2.
+//! * Fault model: crash-stop. A crash blocks the processes whose quorums contain the crashed
+//!   process, but the others can still enter.
 //!
 //! See [`Bug`] for two variants that can deadlock.
 
@@ -32,10 +34,11 @@ use requester::Requester;
 pub enum Bug {
     /// An arbiter never sends INQUIRE, so nodes that each hold some locks can deadlock.
     NeverInquires,
-    /// An arbiter does not send FAILED when an older request displaces a queued one (a bug in the 1985 paper).
+    /// An arbiter does not send FAILED when an older request displaces a queued one (a bug in the
+    /// 1985 paper).
     ///
-    /// It sends `Failed` only when a request arrives. The displaced process keeps locks that others need, which can
-    /// cause a deadlock (Sanders 1987).
+    /// It sends `Failed` only when a request arrives. The displaced process keeps locks that others
+    /// need, which can cause a deadlock (Sanders 1987).
     OmitsFailed,
 }
 
@@ -49,8 +52,8 @@ pub enum Message {
     Locked,
     /// The arbiter has an older request, so the requester must wait.
     Failed,
-    /// The arbiter has received an older request, and asks the lock holder whether it has locked its whole quorum. The
-    /// timestamp identifies the holder's request.
+    /// The arbiter has received an older request, and asks the lock holder whether it has locked
+    /// its whole quorum. The timestamp identifies the holder's request.
     #[display("Inquire @{_0}")]
     Inquire(LamportTime),
     /// The requester cannot enter yet, and returns the lock in response to `Inquire`.
@@ -111,7 +114,8 @@ impl Protocol for Maekawa {
 }
 
 impl Maekawa {
-    /// Dispatches a message to the requester or the arbiter. Returns `false` if the message is invalid or unexpected.
+    /// Dispatches a message to the requester or the arbiter. Returns `false` if the message is
+    /// invalid or unexpected.
     fn on_message(&mut self, from: NodeId, msg: Message, fx: &mut impl Effects<Self>) -> bool {
         match msg {
             Message::Request(timestamp) => {

@@ -1,14 +1,16 @@
-//! Grid quorums (Maekawa 1985, section 6): the quorum of a process consists of its row and its column.
+//! Grid quorums (Maekawa 1985, section 6): the quorum of a process consists of its row and its
+//! column.
 
 use alloc::vec::Vec;
 
 use kernel::id::NodeId;
 
-/// Returns the quorum of `me` in a cluster of `nodes` nodes, in ascending order. The quorum includes `me`.
+/// Returns the quorum of `me` in a cluster of `nodes` nodes, in ascending order. The quorum
+/// includes `me`.
 ///
-/// The processes fill a square grid row by row, so only the last row can have gaps. Any two quorums intersect. If one
-/// of the two processes is in a full row, that row crosses the other process's column. If neither is, both are in the
-/// last row, which belongs to both quorums.
+/// The processes fill a square grid row by row, so only the last row can have gaps. Any two quorums
+/// intersect. If one of the two processes is in a full row, that row crosses the other process's
+/// column. If neither is, both are in the last row, which belongs to both quorums.
 pub(super) fn quorum(me: NodeId, nodes: u32) -> Vec<NodeId> {
     let width = (1..nodes).find(|width| width * width >= nodes).unwrap_or(nodes.max(1));
     let cell = |node: u32| (node / width, node % width);

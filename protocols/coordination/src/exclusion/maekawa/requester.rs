@@ -1,4 +1,5 @@
-//! The requester role. To enter the critical section, a process must lock all arbiters in its quorum.
+//! The requester role. To enter the critical section, a process must lock all arbiters in its
+//! quorum.
 
 use alloc::collections::BTreeSet;
 use core::mem::take;
@@ -18,7 +19,8 @@ pub(super) struct Requester {
     in_critical_section: bool,
     /// The arbiters that have not granted their lock to this request yet.
     missing_locks: BTreeSet<NodeId>,
-    /// The arbiters that have not granted their lock to this request and are known to have an older request.
+    /// The arbiters that have not granted their lock to this request and are known to have an older
+    /// request.
     failed_arbiters: BTreeSet<NodeId>,
     /// The arbiters whose `Inquire` is deferred.
     deferred_inquiries: BTreeSet<NodeId>,
@@ -60,7 +62,8 @@ impl Requester {
         }
     }
 
-    /// Records a lock, and enters if it was the last one missing. Returns `false` if the lock was not expected.
+    /// Records a lock, and enters if it was the last one missing. Returns `false` if the lock was
+    /// not expected.
     pub(super) fn on_locked(&mut self, arbiter: NodeId, fx: &mut impl Effects<Maekawa>) -> bool {
         let is_expected = self.missing_locks.remove(&arbiter);
         self.failed_arbiters.remove(&arbiter);
@@ -73,8 +76,8 @@ impl Requester {
         is_expected
     }
 
-    /// Records a `Failed` message, and relinquishes every lock whose `Inquire` was deferred. Returns `false` if the
-    /// message was not expected.
+    /// Records a `Failed` message, and relinquishes every lock whose `Inquire` was deferred.
+    /// Returns `false` if the message was not expected.
     pub(super) fn on_failed(&mut self, arbiter: NodeId, fx: &mut impl Effects<Maekawa>) -> bool {
         if !self.missing_locks.contains(&arbiter) {
             return false;
@@ -86,8 +89,8 @@ impl Requester {
         true
     }
 
-    /// Handles an `Inquire`. If another arbiter has sent `Failed`, relinquishes the lock. If none has, defers the
-    /// response, because the request can still succeed.
+    /// Handles an `Inquire`. If another arbiter has sent `Failed`, relinquishes the lock. If none
+    /// has, defers the response, because the request can still succeed.
     pub(super) fn on_inquire(
         &mut self,
         arbiter: NodeId,
@@ -96,7 +99,8 @@ impl Requester {
     ) {
         let is_locked = self.request == Some(timestamp) && !self.missing_locks.contains(&arbiter);
         if self.in_critical_section || !is_locked {
-            // No response is needed: the arbiter will receive a `Release`, or one is already in flight.
+            // No response is needed: the arbiter will receive a `Release`, or one is already in
+            // flight.
         } else if self.failed_arbiters.is_empty() {
             self.deferred_inquiries.insert(arbiter);
         } else {

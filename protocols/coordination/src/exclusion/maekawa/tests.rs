@@ -60,8 +60,8 @@ fn enters_when_entire_quorum_is_locked() {
     );
 }
 
-/// A requester defers an `Inquire` until it receives `Failed`. After that, it relinquishes each inquired lock
-/// immediately.
+/// A requester defers an `Inquire` until it receives `Failed`. After that, it relinquishes each
+/// inquired lock immediately.
 #[test]
 fn relinquishes_inquired_locks_after_failed() {
     let mut harness = boot_process(0, None);

@@ -11,10 +11,12 @@ use kernel::property::{
 
 use super::exclusive::{AccessEvent, AccessRequest, Exclusive};
 
-/// Checker for eventual grant (ME2): every correct process that requests exclusive access is eventually granted access.
+/// Checker for eventual grant (ME2): every correct process that requests exclusive access is
+/// eventually granted access.
 ///
-/// A request is ignored if the process already has access or is already waiting. A pending request is dropped if the
-/// process cancels it, crashes or becomes faulty. The time limit restarts at the end of each temporary fault.
+/// A request is ignored if the process already has access or is already waiting. A pending request
+/// is dropped if the process cancels it, crashes or becomes faulty. The time limit restarts at the
+/// end of each temporary fault.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct EventualGrant {
     /// The pending request of each waiting process.

@@ -1,4 +1,5 @@
-//! A common interface for ports that grant exclusive access, so that critical sections and leases can share checkers.
+//! A common interface for ports that grant exclusive access, so that critical sections and leases
+//! can share checkers.
 
 use kernel::port::Port;
 
@@ -10,7 +11,8 @@ pub trait Exclusive: Port {
     /// The phrases that checkers use in reports about this port.
     const WORDING: Wording;
 
-    /// Classifies a request. Returns `None` if the request neither starts nor cancels a wait for access.
+    /// Classifies a request. Returns `None` if the request neither starts nor cancels a wait for
+    /// access.
     fn classify_request(request: &Self::Request) -> Option<AccessRequest>;
 
     /// Classifies an indication as the start or the end of exclusive access.
@@ -44,7 +46,8 @@ pub struct Wording {
     pub requested: &'static str,
     /// The phrase for gaining access: `acquired the lease`.
     pub acquired: &'static str,
-    /// The phrase for gaining access, if the sentence has already named the resource: `acquired it`.
+    /// The phrase for gaining access, if the sentence has already named the resource:
+    /// `acquired it`.
     pub acquired_short: &'static str,
     /// The phrase for having access: `held it`.
     pub held: &'static str,

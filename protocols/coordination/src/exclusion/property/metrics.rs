@@ -10,8 +10,8 @@ use kernel::property::{Column, Operations, Sample};
 
 use crate::exclusion::port::{Exclusion, ExclusionIndication, ExclusionRequest};
 
-/// An observer that counts entries into the critical section and measures the waiting time and the synchronization
-/// delay.
+/// An observer that counts entries into the critical section and measures the waiting time and the
+/// synchronization delay.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ExclusionMetrics {
     waiting: Operations<NodeId>,
@@ -22,8 +22,8 @@ pub struct ExclusionMetrics {
 }
 
 impl ExclusionMetrics {
-    /// The metrics of mutual exclusion. This observer does not see messages, so the runtime counts them for
-    /// `messages_per_entry`.
+    /// The metrics of mutual exclusion. This observer does not see messages, so the runtime counts
+    /// them for `messages_per_entry`.
     pub const METRICS: &'static [Metric] = &[
         Metric::number("entries", "number of entries into the critical section"),
         Metric::number("messages_per_entry", "messages to other nodes per entry"),

@@ -9,13 +9,14 @@ use kernel::time::SimTime;
 
 use crate::exclusion::port::{Exclusion, ExclusionIndication, ExclusionRequest};
 
-/// Checker for request order (ME3): no process enters the critical section while another process that requested it at
-/// an earlier time is still waiting.
+/// Checker for request order (ME3): no process enters the critical section while another process
+/// that requested it at an earlier time is still waiting.
 ///
-/// The literature orders requests by happens-before (Lamport 1978; Coulouris et al. 2011, §15.2). The port does not
-/// expose messages, so this checker orders requests by virtual time instead. An algorithm that satisfies ME3 passes
-/// this check if requests are more than one message delay apart. If two requests are closer together, such an algorithm
-/// may grant the later one first and fail the check.
+/// The literature orders requests by happens-before (Lamport 1978; Coulouris et al. 2011, §15.2).
+/// The port does not expose messages, so this checker orders requests by virtual time instead. An
+/// algorithm that satisfies ME3 passes this check if requests are more than one message delay
+/// apart. If two requests are closer together, such an algorithm may grant the later one first and
+/// fail the check.
 pub(super) fn request_order() -> impl Checker<Exclusion> {
     // The request time of each waiting process, and the processes in the critical section.
     let state = (BTreeMap::<NodeId, SimTime>::new(), BTreeSet::new());

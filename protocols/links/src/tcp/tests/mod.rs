@@ -82,8 +82,8 @@ fn nagle_stalls_write_write_read_until_the_delayed_ack() {
 
 #[test]
 fn loss_blocks_later_messages_until_the_retransmission() {
-    // The RTO is 200 ms plus an estimate of 30 ms. Three duplicate acks take only one round trip. With
-    // fewer, RACK also waits for a quarter of a round trip.
+    // The RTO is 200 ms plus an estimate of 30 ms. Three duplicate acks take only one round trip.
+    // With fewer, RACK also waits for a quarter of a round trip.
     for (messages, delivery_time) in [(1, 335), (3, 118), (4, 115)] {
         let mut net = connected(|_| ());
         net.losses = 1;

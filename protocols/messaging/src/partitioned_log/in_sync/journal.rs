@@ -1,4 +1,5 @@
-//! The journal of a broker: the durable sequence of all changes to the log and the committed offsets.
+//! The journal of a broker: the durable sequence of all changes to the log and the committed
+//! offsets.
 //!
 //! The journal is never compacted, so a follower can catch up from any index.
 
@@ -36,7 +37,8 @@ pub enum JournalWrite {
     LeaderAndIsr(LeaderAndIsr),
     /// Changes appended at the end.
     Appended(Vec<JournalEntry>),
-    /// Truncation of the journal to the given length, which removes changes that the leader does not have.
+    /// Truncation of the journal to the given length, which removes changes that the leader does
+    /// not have.
     Truncated(u64),
 }
 
@@ -95,9 +97,9 @@ impl Journal {
         last_index.and_then(|index| self.changes.get(index)).map_or(0, |entry| entry.epoch)
     }
 
-    /// Returns an upper bound on the length of the prefix that this journal shares with a diverged follower. `end` is
-    /// the length of the follower's journal. `last_epoch` is the epoch of the follower's last change, which is not in
-    /// this journal.
+    /// Returns an upper bound on the length of the prefix that this journal shares with a diverged
+    /// follower. `end` is the length of the follower's journal. `last_epoch` is the epoch of the
+    /// follower's last change, which is not in this journal.
     #[must_use]
     pub fn divergence_point(&self, end: u64, last_epoch: u32) -> u64 {
         let epoch_end = self.changes.partition_point(|entry| entry.epoch <= last_epoch) as u64;

@@ -11,7 +11,8 @@ use super::journal::JournalEntry;
 use super::metadata::LeaderAndIsr;
 use crate::partitioned_log::message::Message as ClientMessage;
 
-/// Any message in a replicated cluster: client traffic to or from the leader, or a replication message.
+/// Any message in a replicated cluster: client traffic to or from the leader, or a replication
+/// message.
 pub type Message = Either<ClientMessage, ReplicationMessage>;
 
 /// A message for replication or leader discovery.
@@ -33,7 +34,8 @@ pub enum ReplicationMessage {
         /// Proposed ISR, in ascending order.
         in_sync: Vec<NodeId>,
     },
-    /// Follower to leader: requests the changes starting at an index, and acknowledges all earlier changes.
+    /// Follower to leader: requests the changes starting at an index, and acknowledges all earlier
+    /// changes.
     Fetch {
         /// Current leader epoch.
         epoch: u32,

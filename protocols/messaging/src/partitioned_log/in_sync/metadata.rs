@@ -6,8 +6,8 @@ use core::fmt;
 use kernel::id::NodeId;
 use macros::payload;
 
-/// The current leader and in-sync replicas (ISR), as decided by the controller. The ISR is the set of brokers that have
-/// every committed change.
+/// The current leader and in-sync replicas (ISR), as decided by the controller. The ISR is the set
+/// of brokers that have every committed change.
 #[payload]
 #[derive(Default)]
 pub struct LeaderAndIsr {

@@ -30,31 +30,34 @@ const CONTROLLER: NodeId = NodeId(0);
     LogSettings::MARKS[4],
 )]
 pub struct InSyncReplicasSettings {
-    /// Number of brokers, starting at node 1. Node 0 is the controller. It replaces a leader that has been silent for
-    /// the `session` timeout.
+    /// Number of brokers, starting at node 1. Node 0 is the controller. It replaces a leader that
+    /// has been silent for the `session` timeout.
     #[setting(default = 1, range = 1..=MAX_COUNT)]
     brokers: u32,
     /// Number of consumers, after the brokers; the remaining nodes are producers.
     #[setting(default = 1, range = 1..=MAX_COUNT)]
     consumers: u32,
-    /// Replicas that must have a record before it is acknowledged: none, the leader, or all in-sync replicas.
+    /// Replicas that must have a record before it is acknowledged: none, the leader, or all in-sync
+    /// replicas.
     #[setting(default = All)]
     acks: Acks,
-    /// Replicas that must have a committed offset before the group continues: the leader, or all in-sync replicas. With
-    /// `Leader`, a failover can repeat records.
+    /// Replicas that must have a committed offset before the group continues: the leader, or all
+    /// in-sync replicas. With `Leader`, a failover can repeat records.
     #[setting(default = All, options = [Leader, All])]
     offset_acks: Acks,
-    /// Minimum number of in-sync replicas, including the leader, to accept a record; applies only to `acks: All`.
+    /// Minimum number of in-sync replicas, including the leader, to accept a record; applies only
+    /// to `acks: All`.
     #[setting(name = "min_in_sync", default = 1, range = 1..=MAX_COUNT)]
     min_insync_replicas: u32,
-    /// Whether an out-of-sync broker may become the leader (unclean leader election), which can lose records.
+    /// Whether an out-of-sync broker may become the leader (unclean leader election), which can
+    /// lose records.
     #[setting(name = "unclean", default = false)]
     unclean_leader_election: bool,
     /// Time after which a lagging follower is removed from the in-sync replicas.
     #[setting(name = "lag_max", default = "30s", positive, vary = ["1s", "3s"])]
     max_replica_lag: SimDuration,
-    /// Flush interval; records are acknowledged before they are on disk. Default: write each record before
-    /// acknowledging it.
+    /// Flush interval; records are acknowledged before they are on disk. Default: write each record
+    /// before acknowledging it.
     #[setting(name = "flush_every", positive)]
     flush_interval: Option<SimDuration>,
     #[setting(value = LogSettings::read_with(reader, true))]

@@ -52,7 +52,8 @@ fn settings(acks: Acks, min_insync_replicas: u32, unclean_leader_election: bool)
     }
 }
 
-/// Delivers the controller's announcement that `LEADER` leads epoch 1. Returns the messages that the server sends.
+/// Delivers the controller's announcement that `LEADER` leads epoch 1. Returns the messages that
+/// the server sends.
 fn announce_isr(
     harness: &mut TestHarness<TestServer>,
     version: u32,
@@ -67,7 +68,8 @@ fn announce_isr(
     receive_replication(harness, CONTROLLER, announcement)
 }
 
-/// Delivers `msg` to the server and returns the unicast messages that it sends, with their receivers.
+/// Delivers `msg` to the server and returns the unicast messages that it sends, with their
+/// receivers.
 fn receive(
     harness: &mut TestHarness<TestServer>,
     from: NodeId,
@@ -128,8 +130,8 @@ fn record_is_confirmed_once_the_isr_has_it() {
     assert!(harness.marks().contains(&"not_enough_replicas"));
 }
 
-/// If the leader acted on a reordered fetch, it would wait for an acknowledgment that the follower has already sent,
-/// and the follower would wait for the next record.
+/// If the leader acted on a reordered fetch, it would wait for an acknowledgment that the follower
+/// has already sent, and the follower would wait for the next record.
 #[test]
 fn stale_fetch_is_ignored_unless_repeated() {
     let mut harness = server(LEADER, settings(Acks::All, 2, false));
@@ -147,8 +149,8 @@ fn acks_leader_confirms_immediately() {
     assert_eq!(receive_publish(&mut harness), [accepted_confirm()]);
 }
 
-/// Replicates one record, then commits its offset without a further fetch from the follower. Returns the messages that
-/// the leader sends in response to the commit.
+/// Replicates one record, then commits its offset without a further fetch from the follower.
+/// Returns the messages that the leader sends in response to the commit.
 fn commit_offset(offset_acks: Acks) -> Vec<(NodeId, Message)> {
     let mut settings = settings(Acks::All, 1, false);
     settings.offset_acks = offset_acks;

@@ -14,21 +14,22 @@ use crate::MessageId;
 use crate::publish_subscribe::port::{Indication, PubSub, Request};
 use crate::publish_subscribe::{Topic, TopicFilter};
 
-/// Checks that a correct client that is subscribed to a topic when an event is published on it eventually receives the
-/// event.
+/// Checks that a correct client that is subscribed to a topic when an event is published on it
+/// eventually receives the event.
 ///
-/// A subscription starts with `Subscribed` and survives crashes of its client. It ends with the request to unsubscribe.
-/// Notifications that are still in flight at that time need not arrive. An event requires no notification if the broker
-/// rejects it, or if its publisher crashes before the event is accepted. A Byzantine publisher counts as crashed, and a
-/// Byzantine subscriber as unsubscribed.
+/// A subscription starts with `Subscribed` and survives crashes of its client. It ends with the
+/// request to unsubscribe. Notifications that are still in flight at that time need not arrive. An
+/// event requires no notification if the broker rejects it, or if its publisher crashes before the
+/// event is accepted. A Byzantine publisher counts as crashed, and a Byzantine subscriber as
+/// unsubscribed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct EverySubscriberNotified {
     /// Whether reporting a missed notification to the publisher also discharges the obligation.
     allows_reported_miss: bool,
     failures: FailurePattern,
     subscriptions: BTreeMap<NodeId, BTreeSet<TopicFilter>>,
-    /// The number of pending unsubscribe requests per client and filter. While one is pending, a `Subscribed`
-    /// indication is stale.
+    /// The number of pending unsubscribe requests per client and filter. While one is pending, a
+    /// `Subscribed` indication is stale.
     pending_unsubscribes: BTreeMap<(NodeId, TopicFilter), u32>,
     /// The pending notifications by event and subscriber, each with its topic.
     obligations: Obligations<(MessageId, NodeId), Topic>,
@@ -38,15 +39,16 @@ pub struct EverySubscriberNotified {
 }
 
 impl EverySubscriberNotified {
-    /// Creates the checker for `every_miss_reported`: either the subscriber eventually receives the event, or the publisher
-    /// is notified of the miss. The property applies only to the events of correct publishers, but it includes
-    /// subscribers that crash permanently.
+    /// Creates the checker for `every_miss_reported`: either the subscriber eventually receives the
+    /// event, or the publisher is notified of the miss. The property applies only to the events of
+    /// correct publishers, but it includes subscribers that crash permanently.
     #[must_use]
     pub fn allowing_reported_misses() -> Self {
         EverySubscriberNotified { allows_reported_miss: true, ..Self::default() }
     }
 
-    /// Returns the publication time of each notification that a correct subscriber has not received.
+    /// Returns the publication time of each notification that a correct subscriber has not
+    /// received.
     pub(super) fn pending_since(&self) -> impl Iterator<Item = SimTime> {
         self.obligations
             .iter()
@@ -98,8 +100,8 @@ impl EverySubscriberNotified {
         }
     }
 
-    /// Ends a subscription and cancels its pending notifications, unless another subscription of the client also
-    /// matches them.
+    /// Ends a subscription and cancels its pending notifications, unless another subscription of
+    /// the client also matches them.
     fn on_unsubscribe(&mut self, node: NodeId, filter: &TopicFilter) {
         *self.pending_unsubscribes.entry((node, filter.clone())).or_default() += 1;
         if let Some(own) = self.subscriptions.get_mut(&node) {
@@ -110,7 +112,8 @@ impl EverySubscriberNotified {
         }
     }
 
-    /// Discards the pending unsubscribe requests and the unconfirmed events of a client that has lost its state.
+    /// Discards the pending unsubscribe requests and the unconfirmed events of a client that has
+    /// lost its state.
     fn discard_pending(&mut self, client: NodeId) {
         self.pending_unsubscribes.retain(|(node, _), _| *node != client);
         let unconfirmed = &self.unconfirmed;

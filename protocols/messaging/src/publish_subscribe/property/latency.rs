@@ -15,8 +15,9 @@ use super::every_subscriber_notified::EverySubscriberNotified;
 use crate::publish_subscribe::port::{Indication, PubSub};
 use crate::{MessageId, ProducerId};
 
-/// An observer that measures the time from publishing an event until each subscriber receives it. Only the first
-/// notification at each client counts. Later ones are duplicates or are replayed from the client's journal.
+/// An observer that measures the time from publishing an event until each subscriber receives it.
+/// Only the first notification at each client counts. Later ones are duplicates or are replayed
+/// from the client's journal.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct NotificationLatency {
     published: BTreeMap<MessageId, SimTime>,

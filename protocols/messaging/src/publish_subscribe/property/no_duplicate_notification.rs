@@ -13,7 +13,8 @@ use crate::publish_subscribe::port::{Indication, PubSub};
 
 /// Checks that no client receives the same event twice.
 ///
-/// A client may repeat notifications from its journal at the instant of its recovery. Byzantine clients are exempt.
+/// A client may repeat notifications from its journal at the instant of its recovery. Byzantine
+/// clients are exempt.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct NoDuplicateNotification {
     failures: FailurePattern,

@@ -9,8 +9,8 @@ use kernel::property::{Checker, Description, Observation, always};
 use crate::publish_subscribe::port::{Indication, PubSub, Request};
 use crate::publish_subscribe::{TopicFilter, Watch};
 
-/// Checks that a client receives an event only if it previously requested a subscription or a watch that matches the
-/// event's topic.
+/// Checks that a client receives an event only if it previously requested a subscription or a watch
+/// that matches the event's topic.
 ///
 /// Canceled subscriptions also count, because their last events may still be in flight.
 pub(super) fn no_unwanted_notification() -> impl Checker<PubSub> {

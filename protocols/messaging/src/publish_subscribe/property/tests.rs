@@ -13,7 +13,8 @@ use crate::MessageId;
 use crate::publish_subscribe::port::{Indication, PubSub, Request};
 use crate::publish_subscribe::{Topic, TopicFilter};
 
-/// The properties that are violated if a subscriber misses an event and the publisher is not notified of the miss.
+/// The properties that are violated if a subscriber misses an event and the publisher is not
+/// notified of the miss.
 const MISSED: [&str; 2] = ["every_subscriber_notified", "every_miss_reported"];
 
 /// The publisher. Node 1 is the subscriber.

@@ -1,5 +1,5 @@
-//! Publisher confirms. The broker confirms a message only after the preceding changes are as durable as its settings
-//! require.
+//! Publisher confirms. The broker confirms a message only after the preceding changes are as
+//! durable as its settings require.
 
 use kernel::prelude::*;
 
@@ -11,8 +11,9 @@ use super::{Broker, BrokerTimer};
 use crate::{ConfirmStatus, Durability, MessageId, ProducerMessage};
 
 impl<Q: AtLeast<FairLoss>> Broker<Q> {
-    /// Applies a change to the queues. Depending on the settings, also persists the change and replicates it to the
-    /// mirror. If `flush_interval` is set, the change is not persisted until the next flush.
+    /// Applies a change to the queues. Depending on the settings, also persists the change and
+    /// replicates it to the mirror. If `flush_interval` is set, the change is not persisted until
+    /// the next flush.
     pub(super) fn write(&mut self, change: QueueChange, fx: &mut impl Effects<Self>) {
         match self.settings.flush_interval {
             Some(flush_interval) => {
@@ -39,14 +40,15 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         self.store.apply(change);
     }
 
-    /// Persists all buffered changes in one write (group commit) and sends the confirms that were waiting for it.
+    /// Persists all buffered changes in one write (group commit) and sends the confirms that were
+    /// waiting for it.
     pub(super) fn flush(&mut self, fx: &mut impl Effects<Self>) {
         fx.persist(QueueChange::Batch(core::mem::take(&mut self.write_buffer)));
         self.send_durable_confirms(fx);
     }
 
-    /// Returns `true` if the message has reached the stage that the confirm mode requires. A message that has left all
-    /// its queues always qualifies.
+    /// Returns `true` if the message has reached the stage that the confirm mode requires. A
+    /// message that has left all its queues always qualifies.
     pub(super) fn can_confirm(&self, id: MessageId) -> bool {
         let mut stored_messages = self.store.messages.iter();
         match self.settings.confirm_mode {
@@ -60,8 +62,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
     }
 
-    /// Sends a deferred confirm if it is now due. A message has one copy in each destination queue. This method is
-    /// called after a consumer receives `copy`, or after `copy` leaves its queue.
+    /// Sends a deferred confirm if it is now due. A message has one copy in each destination queue.
+    /// This method is called after a consumer receives `copy`, or after `copy` leaves its queue.
     pub(super) fn confirm_if_due(&mut self, copy: MessageId, fx: &mut impl Effects<Self>) {
         let id = copy.in_queue(0);
         if matches!(
@@ -107,8 +109,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
     }
 
-    /// Returns the number of changes that are durable: persisted if the queues are on disk, and mirrored if there is a
-    /// mirror. Returns `u64::MAX` if no change is outstanding.
+    /// Returns the number of changes that are durable: persisted if the queues are on disk, and
+    /// mirrored if there is a mirror. Returns `u64::MAX` if no change is outstanding.
     fn durable_change_count(&self) -> u64 {
         let mirrored = self.unmirrored.front().map(|(number, _)| *number);
         let persisted = match self.settings.durability {

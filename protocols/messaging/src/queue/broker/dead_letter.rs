@@ -1,4 +1,5 @@
-//! Dead-lettering of messages that expire, are dropped on overflow, or reach the maximum number of attempts.
+//! Dead-lettering of messages that expire, are dropped on overflow, or reach the maximum number of
+//! attempts.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -41,10 +42,11 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         self.dead_letter(offset, reason, failures, fx)
     }
 
-    /// Moves an unprocessed message to its queue's dead-letter target, or removes it if no target queue can take it.
-    /// Returns the target queues, which the caller must pass to `drop_excess`.
+    /// Moves an unprocessed message to its queue's dead-letter target, or removes it if no target
+    /// queue can take it. Returns the target queues, which the caller must pass to `drop_excess`.
     ///
-    /// The broker reports the outcome before the write, so a crash can duplicate the indication but cannot lose it.
+    /// The broker reports the outcome before the write, so a crash can duplicate the indication but
+    /// cannot lose it.
     pub(super) fn dead_letter(
         &mut self,
         offset: u64,
@@ -81,7 +83,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         targets
     }
 
-    /// Moves a message to the given queues in one atomic write. `deaths` is its new entry in `QueueStore::deaths`.
+    /// Moves a message to the given queues in one atomic write. `deaths` is its new entry in
+    /// `QueueStore::deaths`.
     pub(super) fn move_to_queues(
         &mut self,
         offset: u64,
@@ -101,8 +104,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
 
     /// Returns the dead-letter queues for a message, excluding those that reject it.
     ///
-    /// Like RabbitMQ, the broker breaks a cycle in which no consumer rejected the message: the message does not return to
-    /// a queue in `deaths`.
+    /// Like RabbitMQ, the broker breaks a cycle in which no consumer rejected the message: the
+    /// message does not return to a queue in `deaths`.
     fn dead_letter_queues(
         &self,
         offset: u64,

@@ -24,7 +24,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
     /// Delivers the ready messages of one queue while its consumers have credit.
     pub(super) fn deliver_from(&mut self, queue: usize, fx: &mut impl Effects<Self>) {
         let (queue, settings) = (&mut self.queues[queue], &self.settings.queues[queue]);
-        // Without heartbeats, the broker probes an unresponsive consumer by sending it one message at a time.
+        // Without heartbeats, the broker probes an unresponsive consumer by sending it one message
+        // at a time.
         let has_heartbeats =
             self.settings.heartbeat_interval.is_some() && settings.requester.is_none();
         let max_probes = u32::from(!has_heartbeats);
@@ -65,8 +66,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
     }
 
-    /// Marks a consumer as responsive and frees the prefetch slot of the message at `offset`. Returns `false` and frees
-    /// nothing if the consumer no longer holds the message.
+    /// Marks a consumer as responsive and frees the prefetch slot of the message at `offset`.
+    /// Returns `false` and frees nothing if the consumer no longer holds the message.
     pub(super) fn release(&mut self, consumer: NodeId, offset: u64) -> bool {
         let is_holder = self.unacked.get(&offset) == Some(&consumer);
         if let Some(state) = self.consumer(consumer) {
@@ -87,8 +88,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         stored.is_some_and(|stored| stored.id != id)
     }
 
-    /// Handles an acknowledgment. The message is removed even if its visibility timeout has elapsed. A message that was
-    /// redelivered in the meantime may be processed twice.
+    /// Handles an acknowledgment. The message is removed even if its visibility timeout has
+    /// elapsed. A message that was redelivered in the meantime may be processed twice.
     pub(super) fn on_ack(&mut self, from: NodeId, offset: u64, fx: &mut impl Effects<Self>) {
         let is_holder = self.release(from, offset);
         if self.store.messages.contains_key(&offset) {
@@ -103,8 +104,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
     }
 
-    /// Returns the reply queue of the request at `offset`, if any. The reply is enqueued in the same write that removes
-    /// the request, so every processed request has a reply.
+    /// Returns the reply queue of the request at `offset`, if any. The reply is enqueued in the
+    /// same write that removes the request, so every processed request has a reply.
     fn reply_queue(&self, offset: u64) -> Option<usize> {
         let stored = &self.store.messages[&offset];
         let reply_to = stored.publish.reply_to()?;
@@ -127,8 +128,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
     }
 
-    /// Marks the consumer that holds the message at `offset` as unresponsive, and counts the delivery as a failed
-    /// attempt.
+    /// Marks the consumer that holds the message at `offset` as unresponsive, and counts the
+    /// delivery as a failed attempt.
     fn revoke_delivery(&mut self, offset: u64, fx: &mut impl Effects<Self>) {
         let Some(holder) = self.unacked.get(&offset).copied() else {
             return;
@@ -144,7 +145,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
     }
 
-    /// Marks a consumer as unresponsive and requeues its unacknowledged messages. Each counts as a failed attempt.
+    /// Marks a consumer as unresponsive and requeues its unacknowledged messages. Each counts as a
+    /// failed attempt.
     fn requeue_unacked(&mut self, consumer: NodeId, fx: &mut impl Effects<Self>) {
         let unacked_offsets = self.unacked.iter();
         let unacked_offsets = unacked_offsets.filter(|(_, holder)| **holder == consumer);
@@ -157,7 +159,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         self.on_failure(&unacked_offsets, fx);
     }
 
-    /// Records a delivery receipt. With `ConfirmMode::UntilDelivered`, the receipt can trigger the publisher confirm.
+    /// Records a delivery receipt. With `ConfirmMode::UntilDelivered`, the receipt can trigger the
+    /// publisher confirm.
     pub(super) fn on_received(&mut self, offset: u64, id: MessageId, fx: &mut impl Effects<Self>) {
         if self.settings.confirm_mode == ConfirmMode::UntilDelivered
             && self.store.messages.contains_key(&offset)
@@ -167,8 +170,9 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
     }
 
-    /// Handles a heartbeat response or a reconnect. A consumer that has restarted has lost its messages. Its old connection
-    /// closed before the new one opened, so the broker first offers those messages to the other consumers.
+    /// Handles a heartbeat response or a reconnect. A consumer that has restarted has lost its
+    /// messages. Its old connection closed before the new one opened, so the broker first offers
+    /// those messages to the other consumers.
     pub(super) fn on_heartbeat_ack(
         &mut self,
         from: NodeId,
@@ -188,8 +192,9 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
     }
 
-    /// Sends heartbeats to the consumers that hold messages or are unresponsive. If a consumer has missed too many
-    /// heartbeats, the broker requeues that consumer's messages and delivers no more until the consumer responds.
+    /// Sends heartbeats to the consumers that hold messages or are unresponsive. If a consumer has
+    /// missed too many heartbeats, the broker requeues that consumer's messages and delivers no
+    /// more until the consumer responds.
     pub(super) fn send_heartbeats(&mut self, fx: &mut impl Effects<Self>) {
         self.heartbeat_armed = false;
         let mut unresponsive = Vec::new();
@@ -209,11 +214,13 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
     }
 
-    /// Handles failed delivery attempts. Requeues each message at its original position, or dead-letters it after the
-    /// maximum number of attempts. A message that another consumer has already acknowledged is not requeued.
+    /// Handles failed delivery attempts. Requeues each message at its original position, or
+    /// dead-letters it after the maximum number of attempts. A message that another consumer has
+    /// already acknowledged is not requeued.
     ///
-    /// As in RabbitMQ, a requeued message can overflow its queue before it is redelivered. A dead letter reaches its target
-    /// only after the source queue has used the consumer's free prefetch slot.
+    /// As in RabbitMQ, a requeued message can overflow its queue before it is redelivered. A dead
+    /// letter reaches its target only after the source queue has used the consumer's free prefetch
+    /// slot.
     pub(super) fn on_failure(&mut self, offsets: &[u64], fx: &mut impl Effects<Self>) {
         let mut grown_queues = Vec::new();
         for &offset in offsets {

@@ -28,7 +28,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         per_queue.unwrap_or(self.settings.limit)
     }
 
-    /// Returns `true` if `added` fits in the queue without evictions. Prepared transactions have reserved capacity.
+    /// Returns `true` if `added` fits in the queue without evictions. Prepared transactions have
+    /// reserved capacity.
     pub(super) fn has_capacity(&self, queue: usize, added: Usage) -> bool {
         let mut usage = self.queues[queue].usage();
         usage += added;
@@ -53,7 +54,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         if must_drop { state.head() } else { None }
     }
 
-    /// Enforces the limit of a queue after a publish. A message that a consumer can take immediately is not dropped.
+    /// Enforces the limit of a queue after a publish. A message that a consumer can take
+    /// immediately is not dropped.
     pub(super) fn enforce_limit(&mut self, queue: usize, fx: &mut impl Effects<Self>) {
         if self.next_eviction(queue).is_some() {
             self.deliver_from(queue, fx);
@@ -61,8 +63,9 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
     }
 
-    /// Drops messages until `queues` and the queues that receive their dead letters are within their limits. This
-    /// terminates because a dropped message never returns to a queue that dropped it.
+    /// Drops messages until `queues` and the queues that receive their dead letters are within
+    /// their limits. This terminates because a dropped message never returns to a queue that
+    /// dropped it.
     pub(super) fn drop_excess(&mut self, mut queues: Vec<usize>, fx: &mut impl Effects<Self>) {
         while let Some(queue) = queues.pop() {
             if let Some(offset) = self.next_eviction(queue) {

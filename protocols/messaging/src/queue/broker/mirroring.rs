@@ -1,12 +1,13 @@
 //! Queue mirroring: a mirror broker replicates the queues and takes over if the primary fails.
 //!
-//! Source: RabbitMQ's mirrored queues; primary-backup replication (Budhiraja, Marzullo, Schneider and Toueg 1993). The
-//! primary sends every change to the mirror, in order, and confirms a message only after the mirror has it. The mirror
-//! pings the primary while the queues hold messages, or after a producer contacts the mirror. If the primary crashes or
-//! misses too many pings, the mirror takes over the queues permanently.
+//! Source: RabbitMQ's mirrored queues; primary-backup replication (Budhiraja, Marzullo, Schneider
+//! and Toueg 1993). The primary sends every change to the mirror, in order, and confirms a message
+//! only after the mirror has it. The mirror pings the primary while the queues hold messages, or
+//! after a producer contacts the mirror. If the primary crashes or misses too many pings, the
+//! mirror takes over the queues permanently.
 //!
-//! Limitations: no messages are accepted while the mirror is down. If the primary is only temporarily partitioned, the
-//! mirror redelivers messages that the primary has already delivered.
+//! Limitations: no messages are accepted while the mirror is down. If the primary is only
+//! temporarily partitioned, the mirror redelivers messages that the primary has already delivered.
 
 use kernel::prelude::*;
 
@@ -19,8 +20,8 @@ use crate::withheld::Withheld;
 /// Number of consecutive pings that the primary can miss before the mirror takes over.
 const MAX_MISSED_PINGS: u32 = 3;
 
-/// Constant added to the mirror's incarnation, so that consumers treat the mirror's deliveries as newer than the
-/// primary's.
+/// Constant added to the mirror's incarnation, so that consumers treat the mirror's deliveries as
+/// newer than the primary's.
 pub(super) const MIRROR_INCARNATION_BASE: u32 = 1 << 31;
 
 impl<Q: AtLeast<FairLoss>> Broker<Q> {
@@ -76,8 +77,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         fx.send(to, Either::Right(ConsumerMessage::Mirror(msg)));
     }
 
-    /// Handles the mirror timer. The primary retransmits unacknowledged changes. The mirror pings the primary, or takes
-    /// over after too many missed pings.
+    /// Handles the mirror timer. The primary retransmits unacknowledged changes. The mirror pings
+    /// the primary, or takes over after too many missed pings.
     pub(super) fn on_mirror_timer(&mut self, fx: &mut impl Effects<Self>) {
         let Some(mirror_settings) = self.settings.mirror else {
             return;
@@ -109,7 +110,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
     }
 
-    /// Starts pinging the primary. Does nothing if this broker is not the mirror or is already pinging.
+    /// Starts pinging the primary. Does nothing if this broker is not the mirror or is already
+    /// pinging.
     pub(super) fn monitor_primary(&mut self, fx: &mut impl Effects<Self>) {
         if let (Role::Mirror { missed_pings: None }, Some(mirror_settings)) =
             (self.role, self.settings.mirror)

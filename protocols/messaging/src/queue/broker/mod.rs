@@ -1,14 +1,15 @@
 //! A queue broker, which stores each message until a consumer has processed it.
 //!
-//! Source: the AMQP 0-9-1 model with prefetch; the visibility timeout and message groups of Amazon SQS. Requires
-//! fair-loss links.
+//! Source: the AMQP 0-9-1 model with prefetch; the visibility timeout and message groups of Amazon
+//! SQS. Requires fair-loss links.
 //!
-//! Cost without failures: one confirm and one delivery per message, plus two disk writes if the queue is durable.
+//! Cost without failures: one confirm and one delivery per message, plus two disk writes if the
+//! queue is durable.
 //!
 //! Fault model: crash-recovery. After a restart, the broker redelivers all unacknowledged messages.
 //!
-//! Limitations: a consumer that exceeds the visibility timeout is presumed dead, so its message is also delivered to
-//! another consumer. A crash loses the contents of in-memory queues.
+//! Limitations: a consumer that exceeds the visibility timeout is presumed dead, so its message is
+//! also delivered to another consumer. A crash loses the contents of in-memory queues.
 
 mod confirms;
 mod dead_letter;
@@ -70,15 +71,16 @@ pub enum BrokerTimer {
 /// * `visibility_timeout`: a visibility timeout elapsed.
 /// * `heartbeat_missed`: a consumer stopped responding to heartbeats.
 /// * `unroutable`: no queue is bound for a message.
-/// * `dead_letter_cycle`: a dead letter was discarded instead of returning to a queue that had expired or dropped it.
+/// * `dead_letter_cycle`: a dead letter was discarded instead of returning to a queue that had
+///   expired or dropped it.
 /// * `publish_forbidden`: a producer lacks permission to publish to the destination.
 /// * `message_too_large`: a message exceeds the size limit.
 /// * `read_forbidden`: a consumer lacks permission to read its queue.
 /// * `failover`: the mirror took over the queues.
 /// * `broker_message_rejected`: the broker received an unexpected message.
 ///
-/// Gauges: `depth` is the total number of messages in all queues. `queue_bytes` is the size of their bodies, and is reported
-/// only if a queue has a byte limit.
+/// Gauges: `depth` is the total number of messages in all queues. `queue_bytes` is the size of
+/// their bodies, and is reported only if a queue has a byte limit.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Broker<Q> {
     settings: BrokerSettings,
@@ -88,10 +90,12 @@ pub struct Broker<Q> {
     queues: Vec<QueueState>,
     /// Consumer that holds each unacknowledged message, by offset.
     unacked: BTreeMap<u64, NodeId>,
-    /// Offsets of the messages that a consumer has received. Used only in `ConfirmMode::UntilDelivered`.
+    /// Offsets of the messages that a consumer has received. Used only in
+    /// `ConfirmMode::UntilDelivered`.
     received_offsets: BTreeSet<u64>,
-    /// Unconfirmed messages that have been enqueued in all their destination queues during this incarnation. After a
-    /// restart, a message may be in only some of those queues until its producer retries.
+    /// Unconfirmed messages that have been enqueued in all their destination queues during this
+    /// incarnation. After a restart, a message may be in only some of those queues until its
+    /// producer retries.
     fully_routed: BTreeSet<MessageId>,
     /// Changes buffered until the next flush.
     write_buffer: Vec<QueueChange>,
@@ -211,8 +215,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
 
     /// Rebuilds the in-memory queues from the store.
     ///
-    /// Before a crash or a failover, a move to another queue may have been reported but not persisted. The broker
-    /// therefore reports the current queues of every message again.
+    /// Before a crash or a failover, a move to another queue may have been reported but not
+    /// persisted. The broker therefore reports the current queues of every message again.
     fn rebuild_queues(&mut self, fx: &mut impl Effects<Self>) {
         if self.settings.poll_wait.is_none() {
             self.notify_denied_consumers(fx);
@@ -268,8 +272,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
                 }
             }
             Either::Right(msg) if self.settings.transient => self.on_transient_ack(&msg, fx),
-            // A broker that loses its queues in a crash reuses offsets, so a consumer's response may refer to an
-            // earlier message at the same offset. Ignore such a response.
+            // A broker that loses its queues in a crash reuses offsets, so a consumer's response
+            // may refer to an earlier message at the same offset. Ignore such a response.
             Either::Right(
                 ConsumerMessage::Ack { offset, id }
                 | ConsumerMessage::Nack { offset, id }
@@ -307,8 +311,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
     }
 
-    /// Returns the mark to emit if the message must be rejected because it is too large or not authorized. Does not
-    /// check queue capacity.
+    /// Returns the mark to emit if the message must be rejected because it is too large or not
+    /// authorized. Does not check queue capacity.
     fn rejection_mark(&self, producer: NodeId, publish: &Publish) -> Option<&'static str> {
         let max_size = self.settings.max_message_size;
         if max_size.is_some_and(|limit| wire::size(publish) as u64 > limit) {
@@ -317,8 +321,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         (!self.is_authorized(producer, publish)).then_some("publish_forbidden")
     }
 
-    /// Returns `true` if `producer` may publish to the message's destination and may read the message's reply queue, if
-    /// any.
+    /// Returns `true` if `producer` may publish to the message's destination and may read the
+    /// message's reply queue, if any.
     fn is_authorized(&self, producer: NodeId, publish: &Publish) -> bool {
         let Some(routes) = &self.settings.routes else {
             return true;
@@ -336,8 +340,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         may_read && may_write && routes.may_publish(producer, publish)
     }
 
-    /// Expires messages past their TTL, delivers the rest, and updates the timers and gauges. Runs after every event on
-    /// the primary.
+    /// Expires messages past their TTL, delivers the rest, and updates the timers and gauges. Runs
+    /// after every event on the primary.
     fn dispatch(&mut self, fx: &mut impl Effects<Self>) {
         self.expire(fx);
         self.deliver(fx);

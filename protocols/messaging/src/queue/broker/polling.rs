@@ -1,8 +1,8 @@
-//! Polling consumers, which pull messages from the broker. This module also rejects consumers that lack read
-//! permission.
+//! Polling consumers, which pull messages from the broker. This module also rejects consumers that
+//! lack read permission.
 //!
-//! Source: short and long polling with Amazon SQS's `ReceiveMessage`; `basic.get` in AMQP 0-9-1. Cost: 2 messages per
-//! poll, even if the queue is empty.
+//! Source: short and long polling with Amazon SQS's `ReceiveMessage`; `basic.get` in AMQP 0-9-1.
+//! Cost: 2 messages per poll, even if the queue is empty.
 
 use alloc::vec::Vec;
 
@@ -12,8 +12,8 @@ use super::super::message::ConsumerMessage;
 use super::{Broker, BrokerTimer};
 
 impl<Q: AtLeast<FairLoss>> Broker<Q> {
-    /// Handles a poll from an idle consumer. Delivers a message immediately if one is ready, and otherwise waits up to
-    /// `poll_wait` for one.
+    /// Handles a poll from an idle consumer. Delivers a message immediately if one is ready, and
+    /// otherwise waits up to `poll_wait` for one.
     pub(super) fn on_poll(&mut self, from: NodeId, poll: (u32, u32), fx: &mut impl Effects<Self>) {
         let Some(wait) = self.settings.poll_wait else {
             return fx.mark("broker_message_rejected");
@@ -46,8 +46,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
     }
 
-    /// Notifies the consumers that lack read permission. A push consumer never polls, so the broker has no request to
-    /// reject and must send the notification unprompted.
+    /// Notifies the consumers that lack read permission. A push consumer never polls, so the broker
+    /// has no request to reject and must send the notification unprompted.
     pub(super) fn notify_denied_consumers(&mut self, fx: &mut impl Effects<Self>) {
         let queues = self.settings.queues.iter();
         let denied: Vec<NodeId> =

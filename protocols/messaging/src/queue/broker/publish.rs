@@ -32,8 +32,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         self.enqueue_all(&routed, fx)
     }
 
-    /// Returns the IDs of a message's copies, one per destination queue. Returns `None` if the exchange does not exist,
-    /// or if the message is mandatory and unroutable.
+    /// Returns the IDs of a message's copies, one per destination queue. Returns `None` if the
+    /// exchange does not exist, or if the message is mandatory and unroutable.
     pub(super) fn route_copies(&self, id: MessageId, publish: &Publish) -> Option<Vec<MessageId>> {
         let properties = publish.properties.as_deref();
         let Some(routes) = &self.settings.routes else {
@@ -47,8 +47,9 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         (!copies.is_empty() || !is_mandatory).then_some(copies)
     }
 
-    /// Enqueues the copies of `messages`, and rejects the messages if any queue is full. As in RabbitMQ, the other queues
-    /// keep their copies of a single message. A batch of several messages is atomic.
+    /// Enqueues the copies of `messages`, and rejects the messages if any queue is full. As in
+    /// RabbitMQ, the other queues keep their copies of a single message. A batch of several
+    /// messages is atomic.
     fn enqueue_all(
         &mut self,
         messages: &[(Vec<MessageId>, Publish)],
@@ -78,7 +79,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         self.settings.idempotent && self.store.has_accepted(copy)
     }
 
-    /// Enqueues the copies of a message, except duplicates and the copies for `full_queues`. Evicts messages if necessary.
+    /// Enqueues the copies of a message, except duplicates and the copies for `full_queues`. Evicts
+    /// messages if necessary.
     pub(super) fn enqueue_copies(
         &mut self,
         copies: &[MessageId],
@@ -93,8 +95,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         let Some(first) = new_copies.iter().find(|copy| fits(copy)) else {
             return;
         };
-        // Report the routing before the write, so that a crash cannot lose the indication. Include the full queues,
-        // which must receive the message if a retry is accepted.
+        // Report the routing before the write, so that a crash cannot lose the indication. Include
+        // the full queues, which must receive the message if a retry is accepted.
         if first.producer.queue > 0 {
             let id = first.in_queue(0);
             let mut queues = match duplicates.is_empty() {
@@ -131,8 +133,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         copies.map(|copy| copy.producer.queue).collect()
     }
 
-    /// Replays dead letters by appending them to their source queues as new messages. Dead letters that do not fit are
-    /// not replayed.
+    /// Replays dead letters by appending them to their source queues as new messages. Dead letters
+    /// that do not fit are not replayed.
     pub(super) fn on_replay(&mut self, id: MessageId, from: u64, fx: &mut impl Effects<Self>) {
         let copy = |queue| match self.settings.routes {
             None => id,
@@ -175,8 +177,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
     }
 
-    /// Returns the offsets of the messages that were dead-lettered from `queue` into a terminal queue (see
-    /// `QueueConfig::is_terminal`). Skips offsets below `from`.
+    /// Returns the offsets of the messages that were dead-lettered from `queue` into a terminal
+    /// queue (see `QueueConfig::is_terminal`). Skips offsets below `from`.
     fn dead_letter_offsets(&self, queue: usize, from: u64) -> Vec<u64> {
         let from_queue = self.store.source_queues.range(from..);
         let from_queue = from_queue.filter(|(_, source)| **source == queue_number(queue));
@@ -187,7 +189,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         in_terminal_queue.collect()
     }
 
-    /// Adds a stored message to its in-memory queue. The message becomes ready after its delivery delay, if it has one.
+    /// Adds a stored message to its in-memory queue. The message becomes ready after its delivery
+    /// delay, if it has one.
     pub(super) fn add_to_queue(&mut self, offset: u64, fx: &mut impl Effects<Self>) {
         let stored = &self.store.messages[&offset];
         let queue = &mut self.queues[queue_index(stored.id)];
@@ -200,7 +203,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
     }
 
-    /// Returns the expiry time of a message that enters `queue` now, or `None` if the queue has no TTL.
+    /// Returns the expiry time of a message that enters `queue` now, or `None` if the queue has no
+    /// TTL.
     pub(super) fn expiry_time(
         &self,
         queue: usize,

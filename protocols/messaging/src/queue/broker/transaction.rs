@@ -1,7 +1,7 @@
 //! The broker as a participant in two-phase commit.
 //!
-//! A prepared event is invisible to consumers until its transaction commits. Meanwhile, the broker reserves capacity
-//! for it in its destination queues.
+//! A prepared event is invisible to consumers until its transaction commits. Meanwhile, the broker
+//! reserves capacity for it in its destination queues.
 
 use alloc::vec::Vec;
 
@@ -28,8 +28,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
                 TransactionMessage::Vote(self.prepare(id, event, fx))
             }
             TransactionMessage::Decision(decision) => {
-                // The broker may have crashed after it enqueued the event but before it persisted the end of the
-                // transaction.
+                // The broker may have crashed after it enqueued the event but before it persisted
+                // the end of the transaction.
                 if self.store.prepared.contains_key(&id) || !self.store.has_accepted(id) {
                     self.end_transaction(id, decision, fx);
                 }
@@ -77,8 +77,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         decision: TransactionOutcome,
         fx: &mut impl Effects<Self>,
     ) {
-        // Release the reservation so that the event can use the capacity. The prepared record stays on disk until the
-        // event is enqueued.
+        // Release the reservation so that the event can use the capacity. The prepared record stays
+        // on disk until the event is enqueued.
         let prepared = self.store.prepared.remove(&id);
         if let (Some((mut copies, event)), TransactionOutcome::Commit) = (prepared, decision) {
             copies.retain(|copy| !self.store.has_accepted(*copy));

@@ -1,8 +1,8 @@
 //! Transient messages, which the broker forwards without storing them.
 //!
-//! Source: Tanenbaum and van Steen, *Distributed Systems*, section 4.1, on transient and persistent communication. A
-//! consumer that is down when a message arrives never receives it, unless the producer waits for delivery or processing
-//! and therefore retransmits the message.
+//! Source: Tanenbaum and van Steen, *Distributed Systems*, section 4.1, on transient and persistent
+//! communication. A consumer that is down when a message arrives never receives it, unless the
+//! producer waits for delivery or processing and therefore retransmits the message.
 
 use kernel::prelude::*;
 
@@ -12,8 +12,8 @@ use super::Broker;
 use crate::{ConfirmStatus, MessageEvent, MessageId, Publish};
 
 impl<Q: AtLeast<FairLoss>> Broker<Q> {
-    /// Forwards a message to the next consumer of each destination queue in round-robin order, ignoring the prefetch
-    /// limit.
+    /// Forwards a message to the next consumer of each destination queue in round-robin order,
+    /// ignoring the prefetch limit.
     pub(super) fn relay(&mut self, id: MessageId, publish: &Publish, fx: &mut impl Effects<Self>) {
         let Some(copies) = self.route_copies(id, publish) else {
             fx.mark("unroutable");
@@ -43,8 +43,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
     }
 
-    /// Turns a consumer's receipt or acknowledgment into a publisher confirm, if it is the response that the confirm
-    /// mode waits for. The broker keeps no state for transient messages.
+    /// Turns a consumer's receipt or acknowledgment into a publisher confirm, if it is the response
+    /// that the confirm mode waits for. The broker keeps no state for transient messages.
     pub(super) fn on_transient_ack(&mut self, msg: &ConsumerMessage, fx: &mut impl Effects<Self>) {
         match (msg, self.settings.confirm_mode) {
             (ConsumerMessage::Received { id, .. }, ConfirmMode::UntilDelivered)

@@ -1,5 +1,6 @@
-//! The handler of a consumer that waits for other nodes, because it publishes events or uses the idempotency store. It
-//! starts a message only after it has acknowledged or rejected the previous one.
+//! The handler of a consumer that waits for other nodes, because it publishes events or uses the
+//! idempotency store. It starts a message only after it has acknowledged or rejected the previous
+//! one.
 
 use kernel::prelude::*;
 
@@ -62,7 +63,8 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
         }
     }
 
-    /// Continues after a local commit. Does nothing in the store and in a consumer that does not block.
+    /// Continues after a local commit. Does nothing in the store and in a consumer that does not
+    /// block.
     pub(super) fn on_committed(&mut self, fx: &mut impl Effects<Self>) {
         match (self.step, self.settings.store) {
             (Some(Step::Commit), Some(_)) => {

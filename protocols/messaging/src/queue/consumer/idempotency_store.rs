@@ -17,11 +17,11 @@ use super::{Consumer, ConsumerTimer, ConsumerWrite, Step};
 /// The relation between the effect of a message and the record of its ID in the idempotency store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 pub enum StoreMode {
-    /// The store is the consumers' database. One transaction inserts the ID under a unique constraint, applies the
-    /// effect and writes its event to the outbox.
+    /// The store is the consumers' database. One transaction inserts the ID under a unique
+    /// constraint, applies the effect and writes its event to the outbox.
     Transactional,
-    /// The effect is outside the store. A consumer looks up the ID, applies the effect and then records the ID. A crash
-    /// or a redelivery between these steps duplicates the effect.
+    /// The effect is outside the store. A consumer looks up the ID, applies the effect and then
+    /// records the ID. A crash or a redelivery between these steps duplicates the effect.
     CheckThenAct,
 }
 

@@ -1,14 +1,16 @@
 //! A queue consumer, which processes messages one at a time and acknowledges them.
 //!
-//! Source: the AMQP 0-9-1 model; Kleppmann 2017, chapter 11, for the inbox. Requires fair-loss links.
+//! Source: the AMQP 0-9-1 model; Kleppmann 2017, chapter 11, for the inbox. Requires fair-loss
+//! links.
 //!
 //! Cost without failures: 1 message per delivery.
 //!
 //! Fault model: crash-recovery. A crash loses the consumer's buffer of unprocessed messages.
 //!
-//! Limitations: if the consumer acknowledges on receipt, a crash before processing loses the message. If it
-//! acknowledges after processing, a crash before the acknowledgment causes duplicate processing, unless the consumer
-//! keeps an [`Inbox`]. Deduplication across consumers requires an [idempotency store](StoreMode).
+//! Limitations: if the consumer acknowledges on receipt, a crash before processing loses the
+//! message. If it acknowledges after processing, a crash before the acknowledgment causes duplicate
+//! processing, unless the consumer keeps an [`Inbox`]. Deduplication across consumers requires an
+//! [idempotency store](StoreMode).
 
 mod blocking;
 mod idempotency_store;
@@ -60,7 +62,8 @@ pub struct ConsumerSettings {
     pub mirror: Option<NodeId>,
     /// Whether to send the broker a receipt for each delivery.
     pub receipts: bool,
-    /// Whether to notify the broker after a restart, so that it requeues the messages of the previous incarnation.
+    /// Whether to notify the broker after a restart, so that it requeues the messages of the
+    /// previous incarnation.
     pub reconnects: bool,
     /// Acknowledgment mode.
     pub ack_mode: AckMode,
@@ -70,19 +73,23 @@ pub struct ConsumerSettings {
     pub processing_time: Option<Sampler>,
     /// Probability that a processing attempt fails.
     pub failure_probability: Probability,
-    /// Whether to persist the ID of each processed message atomically with its effect, and skip duplicates.
+    /// Whether to persist the ID of each processed message atomically with its effect, and skip
+    /// duplicates.
     pub inbox: bool,
-    /// Handling of messages with an unknown version. If `None`, the consumer understands all versions.
+    /// Handling of messages with an unknown version. If `None`, the consumer understands all
+    /// versions.
     pub unknown_version: Option<UnknownVersionPolicy>,
     /// Polling settings. If `None`, the broker pushes messages.
     pub polling: Option<PollSettings>,
-    /// Whether events are self-contained or the consumer must fetch their details from the producer.
+    /// Whether events are self-contained or the consumer must fetch their details from the
+    /// producer.
     pub events: EventStyle,
     /// Message fields that the consumer requires and is allowed to see.
     pub fields: FieldPolicy,
     /// Event to publish for each processed message.
     pub emits: Option<Publish>,
-    /// Settings for publishing events. Required on the node that commits the effect of a message with an event.
+    /// Settings for publishing events. Required on the node that commits the effect of a message
+    /// with an event.
     pub producer: Option<ProducerSettings>,
     /// Idempotency store that the consumers share.
     pub store: Option<StoreSettings>,
@@ -117,18 +124,20 @@ impl Inbox {
     }
 }
 
-/// A timer of a consumer. Every timer is serialized as a message ID, because most consumers use only `ProcessingDone`.
+/// A timer of a consumer. Every timer is serialized as a message ID, because most consumers use
+/// only `ProcessingDone`.
 #[payload(Copy)]
 #[serde(from = "MessageId", into = "MessageId")]
 pub enum ConsumerTimer {
     /// Processing of the given message finished.
     ///
-    /// The timer is armed when the message arrives, even if other messages are ahead of it in the buffer. In the trace,
-    /// the cause of the processing event is therefore the message's delivery, not the processing of the previous
-    /// message.
+    /// The timer is armed when the message arrives, even if other messages are ahead of it in the
+    /// buffer. In the trace, the cause of the processing event is therefore the message's delivery,
+    /// not the processing of the previous message.
     #[display("processing {_0}")]
     ProcessingDone(MessageId),
-    /// The consumer polls again or repeats its requests for event details, after an empty or lost response.
+    /// The consumer polls again or repeats its requests for event details, after an empty or lost
+    /// response.
     #[display("poll")]
     Poll,
     /// The idempotency store did not respond in time.
@@ -172,12 +181,12 @@ impl From<ConsumerTimer> for MessageId {
     }
 }
 
-/// A queue consumer, over links with the guarantee `Q`. The idempotency store is a consumer that receives its inbox
-/// entries from the other consumers.
+/// A queue consumer, over links with the guarantee `Q`. The idempotency store is a consumer that
+/// receives its inbox entries from the other consumers.
 ///
-/// Marks `processing_failed`, `field_missing`, `version_unknown`, `inbox_duplicate` (a duplicate was skipped) and
-/// `broker_message_rejected` (an unexpected message arrived). The `buffer` gauge is the number of messages that the
-/// consumer holds.
+/// Marks `processing_failed`, `field_missing`, `version_unknown`, `inbox_duplicate` (a duplicate
+/// was skipped) and `broker_message_rejected` (an unexpected message arrived). The `buffer` gauge
+/// is the number of messages that the consumer holds.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Consumer<Q> {
     settings: ConsumerSettings,
@@ -186,7 +195,8 @@ pub struct Consumer<Q> {
     broker: NodeId,
     /// Latest known incarnation of the broker.
     broker_incarnation: u32,
-    /// Delivery tags received, by broker incarnation. Used to drop duplicates that the network creates.
+    /// Delivery tags received, by broker incarnation. Used to drop duplicates that the network
+    /// creates.
     seen_tags: SeenSet<u32>,
     /// Unprocessed messages. The first one is in progress.
     buffer: VecDeque<Job>,
@@ -201,12 +211,13 @@ pub struct Consumer<Q> {
     reported_buffer: Option<usize>,
     /// Number of polls sent in this incarnation.
     poll_count: u32,
-    /// Whether polling is suspended: a poll is in flight, the poll interval has not elapsed, or the consumer lacks read
-    /// permission.
+    /// Whether polling is suspended: a poll is in flight, the poll interval has not elapsed, or the
+    /// consumer lacks read permission.
     poll_pending: bool,
     /// Progress of the first buffered message, if the consumer blocks and has started that message.
     step: Option<Step>,
-    /// Number of lookups in the idempotency store in this incarnation, not counting retransmissions.
+    /// Number of lookups in the idempotency store in this incarnation, not counting
+    /// retransmissions.
     lookup_count: u32,
     producer: Option<Box<NestedProducer<Q>>>,
     /// The message whose state change `producer` has not committed yet.
@@ -218,8 +229,8 @@ pub struct Consumer<Q> {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Job {
     delivery: Delivery,
-    /// Other copies of the same message in the broker's queue, which dead-lettering can create. They are acknowledged
-    /// once the message is processed.
+    /// Other copies of the same message in the broker's queue, which dead-lettering can create.
+    /// They are acknowledged once the message is processed.
     copies: Vec<Delivery>,
     /// Sampled processing time.
     processing_time: SimDuration,
@@ -275,8 +286,9 @@ impl<Q: AtLeast<FairLoss>> Protocol for Consumer<Q> {
                     }
                 }
                 self.inbox = boot.disk.inbox;
-                // The consumer may have crashed after it persisted the inbox entry but before it reported the message
-                // as processed. The entries of a store that is not transactional have no effect to report.
+                // The consumer may have crashed after it persisted the inbox entry but before it
+                // reported the message as processed. The entries of a store that is not
+                // transactional have no effect to report.
                 if let Some(last) = self.inbox.last_entry.clone()
                     && !(self.is_store(fx.me())
                         && self.store_mode() == Some(StoreMode::CheckThenAct))
@@ -386,13 +398,14 @@ fn check_bounded_buffer<Q: AtLeast<FairLoss>>(
 }
 
 impl<Q: AtLeast<FairLoss>> Consumer<Q> {
-    /// Returns the number of messages that the consumer holds, including those that are waiting for details.
+    /// Returns the number of messages that the consumer holds, including those that are waiting for
+    /// details.
     fn buffered_count(&self) -> usize {
         self.buffer.len() + self.awaiting_details.len()
     }
 
-    /// Polls for a message. The poll also goes to the mirror, because the consumer does not know which broker serves
-    /// the queues.
+    /// Polls for a message. The poll also goes to the mirror, because the consumer does not know
+    /// which broker serves the queues.
     fn poll(&mut self, polling: PollSettings, fx: &mut impl Effects<Self>) {
         let incarnation = self.incarnation;
         let number = self.poll_count;
@@ -406,8 +419,9 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
 
     /// Requests the details of a thin event from its producer.
     ///
-    /// If the response is lost, a push consumer retries when the message is redelivered. A polling consumer gets no
-    /// redelivery, because it does not poll while it holds a message. It therefore needs a retry timer.
+    /// If the response is lost, a push consumer retries when the message is redelivered. A polling
+    /// consumer gets no redelivery, because it does not poll while it holds a message. It therefore
+    /// needs a retry timer.
     fn request_details(&self, id: MessageId, fx: &mut impl Effects<Self>) {
         fx.send(id.producer.node, Either::Left(ProducerMessage::DetailsRequest(id)));
         if let Some(polling) = self.settings.polling {
@@ -443,8 +457,8 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
             core::mem::replace(&mut self.broker_incarnation, incarnation) < incarnation;
         match self.settings.ack_mode {
             AckMode::OnReceipt => self.ack(&delivery, fx),
-            // A restarted broker redelivers all unacknowledged messages, so discard the buffered ones. A blocking
-            // consumer finishes the message that it has started.
+            // A restarted broker redelivers all unacknowledged messages, so discard the buffered
+            // ones. A blocking consumer finishes the message that it has started.
             AckMode::AfterProcessing if broker_restarted => {
                 for job in self.buffer.drain(usize::from(self.step.is_some())..) {
                     fx.disarm(ProcessingDone(job.delivery.id));
@@ -458,12 +472,13 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
             fx.mark("inbox_duplicate");
             return self.ack_after_processing(&delivery, fx);
         }
-        // The broker may redeliver a message that this consumer still holds, for example after a visibility timeout.
+        // The broker may redeliver a message that this consumer still holds, for example after a
+        // visibility timeout.
         let buffered = self.buffer.iter_mut().find(|job| job.delivery.id == id);
         if let Some(job) = buffered {
             let previous = core::mem::replace(&mut job.delivery, delivery);
-            // A different offset means that dead-lettering has put a second copy in the queue. Process the message
-            // once and acknowledge every copy.
+            // A different offset means that dead-lettering has put a second copy in the queue.
+            // Process the message once and acknowledge every copy.
             job.copies.retain(|copy| copy.offset != job.delivery.offset);
             if previous.offset != job.delivery.offset {
                 job.copies.push(previous);
@@ -478,8 +493,8 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
         self.start_processing(delivery, fx);
     }
 
-    /// Samples a message's processing time and adds the message to the buffer. If `processing_time` is `None`, finishes
-    /// the message immediately. A blocking consumer only buffers the message.
+    /// Samples a message's processing time and adds the message to the buffer. If `processing_time`
+    /// is `None`, finishes the message immediately. A blocking consumer only buffers the message.
     fn start_processing(&mut self, delivery: Delivery, fx: &mut impl Effects<Self>) {
         let id = delivery.id;
         if self.is_blocking() {
@@ -510,8 +525,8 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
         self.started_at.after(total).since(now)
     }
 
-    /// Finishes the first buffered message if its processing time has elapsed. If the message `id` is still in the
-    /// buffer because the messages before it finished late, restarts its timer.
+    /// Finishes the first buffered message if its processing time has elapsed. If the message `id`
+    /// is still in the buffer because the messages before it finished late, restarts its timer.
     fn on_processing_timer(&mut self, id: MessageId, fx: &mut impl Effects<Self>) {
         let now = fx.monotonic();
         if self.remaining_time(1, now) == SimDuration::ZERO
@@ -530,7 +545,8 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
         }
     }
 
-    /// Completes a processing attempt, and acknowledges or rejects the message and its copies according to the outcome.
+    /// Completes a processing attempt, and acknowledges or rejects the message and its copies
+    /// according to the outcome.
     fn finish_processing(
         &mut self,
         delivery: &Delivery,
@@ -543,8 +559,8 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
         }
     }
 
-    /// Returns whether a processing attempt succeeds. Otherwise, drops or rejects the message and its copies, or stops
-    /// the consumer.
+    /// Returns whether a processing attempt succeeds. Otherwise, drops or rejects the message and
+    /// its copies, or stops the consumer.
     fn attempt(
         &mut self,
         delivery: &Delivery,
@@ -571,7 +587,8 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
             }
             Some(UnknownVersionPolicy::Fail) | None => (),
         }
-        // Only self-contained events can lack a field. For a thin event, the producer supplies all required fields.
+        // Only self-contained events can lack a field. For a thin event, the producer supplies all
+        // required fields.
         let is_self_contained = self.settings.events == EventStyle::Fat;
         let lacks_field =
             is_self_contained && self.settings.fields.lacks_required(&delivery.publish);

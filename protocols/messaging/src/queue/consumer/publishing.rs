@@ -1,4 +1,5 @@
-//! Consumers that publish: the effect of a message is a state change, which a nested producer announces with an event.
+//! Consumers that publish: the effect of a message is a state change, which a nested producer
+//! announces with an event.
 //!
 //! Source: Richardson 2018 ("Microservices patterns"), sections 3.3 and 4.2.1, on choreography.
 //!
@@ -35,8 +36,8 @@ impl<P: Protocol> Emit<P> for EffectBuffer<'_, P> {
 }
 
 impl<Q: AtLeast<FairLoss>> Consumer<Q> {
-    /// Commits the effect of a message and publishes `event`, if there is one. With `PublishStrategy::EventFirst`, the
-    /// commit waits for the broker's confirm.
+    /// Commits the effect of a message and publishes `event`, if there is one. With
+    /// `PublishStrategy::EventFirst`, the commit waits for the broker's confirm.
     pub(super) fn commit(
         &mut self,
         entry: InboxEntry,
@@ -55,8 +56,8 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
         self.on_committed(fx);
     }
 
-    /// Passes an event to the nested producer, if there is one. The write that commits the producer's state change also
-    /// records the message that caused the change.
+    /// Passes an event to the nested producer, if there is one. The write that commits the
+    /// producer's state change also records the message that caused the change.
     pub(super) fn run_producer(
         &mut self,
         event: Event<NestedProducer<Q>>,

@@ -21,7 +21,8 @@ pub struct ConsumerStorage {
 pub enum ConsumerWrite {
     /// A message was processed.
     Inbox(InboxEntry),
-    /// The outbox changed. If the write commits a state change, the entry identifies the message that caused it.
+    /// The outbox changed. If the write commits a state change, the entry identifies the message
+    /// that caused it.
     Outbox(Option<InboxEntry>, OutboxWrite),
 }
 
@@ -51,8 +52,8 @@ impl fmt::Display for ConsumerWrite {
     }
 }
 
-/// Reserved message ID that starts the encoding of `ConsumerWrite::Outbox`. Most consumers write only inbox entries,
-/// which start with a real ID and need no tag.
+/// Reserved message ID that starts the encoding of `ConsumerWrite::Outbox`. Most consumers write
+/// only inbox entries, which start with a real ID and need no tag.
 const OUTBOX_TAG: MessageId = MessageId::in_first_incarnation(NodeId::ALL, u32::MAX);
 
 impl Serialize for ConsumerWrite {

@@ -15,7 +15,8 @@ fn delayed_message_is_delivered_when_due() {
     assert_eq!(deliveries(&on_due), [(2, 0, 1)]);
 }
 
-/// A durable queue flushes buffered messages before it confirms them. An in-memory queue confirms them immediately.
+/// A durable queue flushes buffered messages before it confirms them. An in-memory queue confirms
+/// them immediately.
 #[test]
 fn group_commit_writes_before_confirming() {
     let flush_interval = SimDuration::from_millis(100);
@@ -76,8 +77,8 @@ fn two_missed_heartbeats_requeue_all_unacked_messages() {
     assert_eq!(deliveries(&on_recovery), [(1, 2, 2)]);
 }
 
-/// Returns whether the broker sends the confirm at each of three stages: when the message is accepted, received and
-/// processed.
+/// Returns whether the broker sends the confirm at each of three stages: when the message is
+/// accepted, received and processed.
 fn confirm_points(confirm_mode: ConfirmMode, transient: bool) -> [bool; 3] {
     let mut harness = broker(BrokerSettings { confirm_mode, transient, ..settings() });
     let offset = 0;
@@ -155,7 +156,8 @@ fn mirror_takes_over_after_three_missed_pings() {
     assert_eq!(on_stale_change, [send(NodeId(0), msg)]);
 }
 
-/// The queue has capacity for only two of the three messages in the batch, unless it drops an older message.
+/// The queue has capacity for only two of the three messages in the batch, unless it drops an older
+/// message.
 #[test]
 fn batch_is_accepted_atomically() {
     let publish_batch = |overflow| {
@@ -180,7 +182,8 @@ fn batch_is_accepted_atomically() {
     assert_eq!(publish_batch(Overflow::DropOldest), accepted_batch);
 }
 
-/// Until the transaction commits, no consumer receives the event and no other message can use its reserved capacity.
+/// Until the transaction commits, no consumer receives the event and no other message can use its
+/// reserved capacity.
 #[test]
 fn prepared_event_reserves_capacity_and_is_not_delivered() {
     let receive_step = |harness: &mut TestHarness<TestBroker>, number, step| {

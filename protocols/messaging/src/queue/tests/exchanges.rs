@@ -2,8 +2,9 @@
 
 use super::*;
 
-/// Returns settings with three queues: `a` (consumed by node 1), `b` (consumed by node 2) and `c` (no consumer). The
-/// fanout exchange `x` is bound to `a` and `b`. The argument sets the dead-letter target of `a`.
+/// Returns settings with three queues: `a` (consumed by node 1), `b` (consumed by node 2) and `c`
+/// (no consumer). The fanout exchange `x` is bound to `a` and `b`. The argument sets the
+/// dead-letter target of `a`.
 fn exchange_settings(dead_letter_target: Option<&str>) -> BrokerSettings {
     let queue = |consumer: &[u32], dead_letter_target: Option<&str>| QueueConfig {
         dead_letter_target: dead_letter_target.map(Text::from),
@@ -90,8 +91,8 @@ fn request_with_another_producers_reply_queue_is_rejected() {
     assert_eq!(confirm_status(&effects), Some(ConfirmStatus::Rejected));
 }
 
-/// If the target queue has a consumer, the message is routed there and delivered. If the target queue has no consumer,
-/// the message is reported as dead-lettered.
+/// If the target queue has a consumer, the message is routed there and delivered. If the target
+/// queue has no consumer, the message is reported as dead-lettered.
 #[test]
 fn dead_letters_go_to_the_configured_target() {
     let dead_letter_to = |target| {

@@ -80,7 +80,8 @@ fn publish_with(key: &str, properties: MessageProperties) -> Publish {
     Publish { properties: Some(Arc::new(properties)), ..publish(key) }
 }
 
-/// Publishes a message with sequence number `number` to the broker and returns the broker's effects.
+/// Publishes a message with sequence number `number` to the broker and returns the broker's
+/// effects.
 fn receive_publish(
     harness: &mut TestHarness<TestBroker>,
     number: u32,
@@ -90,7 +91,8 @@ fn receive_publish(
     harness.receive(PRODUCER, Either::Left(ProducerMessage::Publish { id, publish }))
 }
 
-/// Returns the consumer, the message's sequence number and the attempt number of each delivery in `effects`.
+/// Returns the consumer, the message's sequence number and the attempt number of each delivery in
+/// `effects`.
 fn deliveries(effects: &[Effect<TestBroker>]) -> Vec<(u32, u32, u32)> {
     let delivery = |(NodeId(to), msg)| match msg {
         Either::Right(ConsumerMessage::Deliver(Delivery { id, attempt, .. })) => {
@@ -186,7 +188,8 @@ fn message_is_dead_lettered_after_max_attempts() {
     assert_eq!(deliveries(&harness.receive(PRODUCER, msg)), []);
 }
 
-/// Replayed dead letters count as new messages: they get a new TTL and are subject to the queue limit.
+/// Replayed dead letters count as new messages: they get a new TTL and are subject to the queue
+/// limit.
 #[test]
 fn replay_requeues_dead_letters_up_to_capacity() {
     let ttl = Some(SimDuration::from_secs(1));
@@ -217,7 +220,8 @@ fn replay_requeues_dead_letters_up_to_capacity() {
     assert_eq!(expire(&mut harness, 300), [(0, RemovalReason::Expired)]);
 }
 
-/// The acknowledgment refers to an earlier message that had the same offset and was lost in a crash.
+/// The acknowledgment refers to an earlier message that had the same offset and was lost in a
+/// crash.
 #[test]
 fn ack_with_mismatched_id_is_ignored() {
     let mut harness = broker(settings());
@@ -263,7 +267,8 @@ fn full_queue_rejects_or_drops_oldest() {
     );
 }
 
-/// Two 100-byte messages fill the queue. A message that exceeds the whole limit evicts all messages, including itself.
+/// Two 100-byte messages fill the queue. A message that exceeds the whole limit evicts all
+/// messages, including itself.
 #[test]
 fn large_message_evicts_several_others() {
     let publish_of_size = |bytes| {
@@ -312,8 +317,8 @@ fn higher_priority_is_delivered_first() {
     assert_eq!(deliveries(&harness.receive(NodeId(1), ack(0))), [(1, 2, 1)]);
 }
 
-/// After a restart, the broker redelivers unacknowledged messages, because it does not know whether they were
-/// processed.
+/// After a restart, the broker redelivers unacknowledged messages, because it does not know whether
+/// they were processed.
 #[test]
 fn durable_queue_survives_a_crash() {
     let mut disk = QueueStore::default();
@@ -394,7 +399,8 @@ fn ack_effect(number: u32) -> Effect<TestConsumer> {
     send(NodeId(0), ack(number))
 }
 
-/// Waits for one processing time, then fires the processing timer of message `number` and returns the effects.
+/// Waits for one processing time, then fires the processing timer of message `number` and returns
+/// the effects.
 fn finish_processing(
     harness: &mut TestHarness<TestConsumer>,
     number: u32,
@@ -425,8 +431,8 @@ fn consumer_follows_its_ack_mode() {
     assert_eq!(on_completion, [processed_effect(7)]);
 }
 
-/// Each message's timer starts on receipt, so that the trace shows the delivery as the timer's cause. If an earlier
-/// message finishes late, the timer is restarted.
+/// Each message's timer starts on receipt, so that the trace shows the delivery as the timer's
+/// cause. If an earlier message finishes late, the timer is restarted.
 #[test]
 fn consumer_processes_messages_sequentially() {
     let mut harness = TestHarness::new(consumer(AckMode::AfterProcessing, false));
@@ -443,7 +449,8 @@ fn consumer_processes_messages_sequentially() {
     assert_eq!(on_completion, [processed_effect(8), ack_effect(8)]);
 }
 
-/// After a visibility timeout, the broker can redeliver a message to the consumer that is still processing it.
+/// After a visibility timeout, the broker can redeliver a message to the consumer that is still
+/// processing it.
 #[test]
 fn redelivery_during_processing_is_processed_once() {
     let mut harness = TestHarness::new(consumer(AckMode::AfterProcessing, false));
@@ -455,7 +462,8 @@ fn redelivery_during_processing_is_processed_once() {
     assert_eq!(harness.timer(ProcessingDone(id(7))).effects(), []);
 }
 
-/// A restarted broker redelivers all unacknowledged messages, so the old buffer would hold duplicates.
+/// A restarted broker redelivers all unacknowledged messages, so the old buffer would hold
+/// duplicates.
 #[test]
 fn broker_restart_clears_consumer_buffer() {
     let mut harness = TestHarness::new(consumer(AckMode::AfterProcessing, false));
@@ -497,8 +505,8 @@ fn restarted_consumer_reconnects() {
     assert_eq!(restarted(consumer, ConsumerStorage::default()).effects(), [reconnect]);
 }
 
-/// Delivers a version 2 message and then a version 1 message to a consumer that understands versions up to `release`.
-/// Returns the number of effects for each message.
+/// Delivers a version 2 message and then a version 1 message to a consumer that understands
+/// versions up to `release`. Returns the number of effects for each message.
 fn process_new_version(policy: UnknownVersionPolicy, release: u32) -> [usize; 2] {
     let mut harness = TestHarness::new(TestConsumer::new(ConsumerSettings {
         processing_time: None,
@@ -517,7 +525,8 @@ fn process_new_version(policy: UnknownVersionPolicy, release: u32) -> [usize; 2]
     [version_2, deliver(0, 1, 8)].map(|arrival| harness.indication(arrival).effects().len())
 }
 
-/// Two effects mean that the message was processed and acknowledged. One effect is an ack or nack without processing.
+/// Two effects mean that the message was processed and acknowledged. One effect is an ack or nack
+/// without processing.
 #[test]
 fn old_release_does_not_process_new_version() {
     assert_eq!(process_new_version(UnknownVersionPolicy::Drop, 1), [1, 2]);

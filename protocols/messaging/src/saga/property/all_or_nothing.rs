@@ -11,11 +11,11 @@ use kernel::property::{Checker, Context, Description, Observation, Violation, al
 
 use crate::saga::port::{SagaEvent, SagaId, Sagas};
 
-/// Checks that a saga commits only if all of its steps are executed and not compensated, and aborts only if all of its
-/// executed steps are compensated.
+/// Checks that a saga commits only if all of its steps are executed and not compensated, and aborts
+/// only if all of its executed steps are compensated.
 ///
-/// A saga has one outcome: a coordinator that repeats the outcome after a recovery must not change it. The checker
-/// stores the steps of each saga until the saga ends.
+/// A saga has one outcome: a coordinator that repeats the outcome after a recovery must not change
+/// it. The checker stores the steps of each saga until the saga ends.
 pub(super) fn all_or_nothing() -> impl Checker<Sagas> {
     always::<Sagas, _>("saga", State::default(), |state, cx, observation| {
         let Observation::Indicated(node, event) = *observation else {

@@ -8,11 +8,11 @@ use kernel::property::{Checker, Description, Ignored, Moment, Observation, Viola
 
 use crate::saga::port::{SagaEvent, SagaId, Sagas};
 
-/// Checks that a service executes its step of a saga at most once, and compensates it at most once and only after
-/// executing it.
+/// Checks that a service executes its step of a saga at most once, and compensates it at most once
+/// and only after executing it.
 ///
-/// A service may repeat the current state of a step at the instant of its recovery. The checker stores every step for
-/// the entire run.
+/// A service may repeat the current state of a step at the instant of its recovery. The checker
+/// stores every step for the entire run.
 pub(super) fn integrity() -> impl Checker<Sagas> {
     // The moment of each step's last state change, and whether the step is compensated.
     let steps = BTreeMap::<(NodeId, SagaId), (Ignored<Moment>, bool)>::new();

@@ -10,9 +10,10 @@ use crate::saga::port::{SagaEvent, SagaId, Sagas};
 
 /// Checks that a service never compensates a step that made it reject another saga.
 ///
-/// A rejection caused by a step that is later compensated is an aborted read (G1a in Adya 1999). Sagas do not guarantee
-/// this property (Garcia-Molina and Salem 1987). A service rejects a step when other steps use all of its capacity, so
-/// a rejection depends on every uncompensated step at that service.
+/// A rejection caused by a step that is later compensated is an aborted read (G1a in Adya 1999).
+/// Sagas do not guarantee this property (Garcia-Molina and Salem 1987). A service rejects a step
+/// when other steps use all of its capacity, so a rejection depends on every uncompensated step at
+/// that service.
 pub(super) fn isolation() -> impl Checker<Sagas> {
     // The steps that use capacity at each service. Each step maps to the first saga that was
     // rejected because of that step, if any.
@@ -27,8 +28,8 @@ pub(super) fn isolation() -> impl Checker<Sagas> {
                 cx.count_if(!executed.contains_key(&saga));
                 executed.entry(saga).or_default();
             }
-            // Ignore a rejection that a recovering service repeats. The sagas that hold the capacity now may not be
-            // the ones that caused it.
+            // Ignore a rejection that a recovering service repeats. The sagas that hold the
+            // capacity now may not be the ones that caused it.
             SagaEvent::Rejected(_) if cx.is_recovering(node) => (),
             SagaEvent::Rejected(saga) => {
                 for (_, rejected) in executed.iter_mut().filter(|(other, _)| **other != saga) {

@@ -1,7 +1,7 @@
 //! Saga properties and their checkers.
 //!
-//! Sagas provide the ACID properties (Haerder and Reuter 1983) except isolation. A scenario can assert `isolation`, but
-//! sagas do not guarantee it.
+//! Sagas provide the ACID properties (Haerder and Reuter 1983) except isolation. A scenario can
+//! assert `isolation`, but sagas do not guarantee it.
 
 mod all_or_nothing;
 mod integrity;

@@ -8,7 +8,8 @@ use kernel::time::SimTime;
 
 use crate::saga::port::{SagaEvent, SagaId, Sagas};
 
-/// An observer that measures how long the intermediate state of each saga is visible, from its first step to its end.
+/// An observer that measures how long the intermediate state of each saga is visible, from its
+/// first step to its end.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct SagaMetrics {
     /// The sagas that have begun and not ended, each with the time of its first executed step.

@@ -8,7 +8,8 @@ use crate::saga::port::{SagaEvent, SagaId, Sagas};
 
 /// Checks that every saga that has begun eventually commits or aborts.
 ///
-/// The obligation is canceled if the coordinator omits a message or becomes Byzantine, but not if it crashes.
+/// The obligation is canceled if the coordinator omits a message or becomes Byzantine, but not if
+/// it crashes.
 pub(super) fn termination() -> impl Checker<Sagas> {
     leads_to::<Sagas, SagaId, (), _>(
         "saga",

@@ -1,5 +1,5 @@
-//! The happens-before relation among the events at a port. Each event stores its causal past as a set, so the relation
-//! does not depend on the clock under test.
+//! The happens-before relation among the events at a port. Each event stores its causal past as a
+//! set, so the relation does not depend on the clock under test.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -20,8 +20,8 @@ pub(super) struct Causality<P, T> {
     events: Vec<StampedEvent<P, T>>,
     /// The index of each process's latest event.
     last: BTreeMap<NodeId, usize>,
-    /// The index of each send event, keyed by the fields that identify it in a receipt: sender, payload and
-    /// timestamp.
+    /// The index of each send event, keyed by the fields that identify it in a receipt: sender,
+    /// payload and timestamp.
     sends: BTreeMap<(NodeId, P, T), usize>,
     failures: FailurePattern,
     /// The number of events that were not recorded because [`EVENTS_MAX`] was reached.
@@ -33,8 +33,8 @@ pub(super) struct Causality<P, T> {
 pub(super) struct StampedEvent<P, T> {
     pub(super) node: NodeId,
     pub(super) indication: Indication<P, T>,
-    /// Whether the process was Byzantine or excluded at the time. The timestamp of such an event is not checked, but
-    /// the event can still cause other events.
+    /// Whether the process was Byzantine or excluded at the time. The timestamp of such an event is
+    /// not checked, but the event can still cause other events.
     pub(super) untrusted: bool,
     /// The causal past: bit `i` is set if event `i` happened before this event.
     past: Vec<u64>,
@@ -105,7 +105,8 @@ impl<P: Payload, T: Timestamp> Causality<P, T> {
         self.events.len()
     }
 
-    /// Returns `(older, newest, happened_before)` for each event that was recorded before the newest one.
+    /// Returns `(older, newest, happened_before)` for each event that was recorded before the
+    /// newest one.
     pub(super) fn pairs_with_newest(
         &self,
     ) -> impl Iterator<Item = (&StampedEvent<P, T>, &StampedEvent<P, T>, bool)> {

@@ -17,15 +17,17 @@ use crate::clocked::port::Clocked;
 pub enum Rule {
     /// The clock condition: if `a` happened before `b`, then `C(a) < C(b)`.
     Consistent,
-    /// The strong clock condition: `C(a) < C(b)` if and only if `a` happened before `b`. The timestamps of concurrent
-    /// events must be incomparable.
+    /// The strong clock condition: `C(a) < C(b)` if and only if `a` happened before `b`. The
+    /// timestamps of concurrent events must be incomparable.
     Characterizes,
 }
 
-/// Checker for the clock condition: if one event happened before another, it has the smaller timestamp. With
-/// [`Rule::Characterizes`], the timestamps of concurrent events must also be incomparable.
+/// Checker for the clock condition: if one event happened before another, it has the smaller
+/// timestamp. With [`Rule::Characterizes`], the timestamps of concurrent events must also be
+/// incomparable.
 ///
-/// The checker compares every pair among the first 1,024 events, except for events of Byzantine and excluded processes.
+/// The checker compares every pair among the first 1,024 events, except for events of Byzantine and
+/// excluded processes.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ClockCondition<P, T> {
     rule: Rule,
@@ -58,8 +60,8 @@ impl<P: Payload, T: Timestamp> ClockCondition<P, T> {
                 continue;
             }
             let timestamp_order = old.indication.timestamp().causal_cmp(new.indication.timestamp());
-            // The newer event cannot have happened before the older one, so `!before` means that the two are
-            // concurrent.
+            // The newer event cannot have happened before the older one, so `!before` means that
+            // the two are concurrent.
             let holds = match (before, self.rule) {
                 (true, _) => timestamp_order == Some(Ordering::Less),
                 (false, Rule::Consistent) => true,

@@ -1,10 +1,12 @@
 //! Properties of logical clocks and their checkers (Lamport 1978; Mattern 1989).
 //!
-//! The checkers compare timestamps with the true happens-before relation, which they derive from the indications at the
-//! port. Each event of a process follows the previous event of that process, and a receipt follows its send event. A
-//! process has a single history across all its incarnations.
+//! The checkers compare timestamps with the true happens-before relation, which they derive from
+//! the indications at the port. Each event of a process follows the previous event of that process,
+//! and a receipt follows its send event. A process has a single history across all its
+//! incarnations.
 //!
-//! The timestamps of a Byzantine process are not checked, but causality still passes through its events.
+//! The timestamps of a Byzantine process are not checked, but causality still passes through its
+//! events.
 
 mod causality;
 mod clock_condition;
@@ -21,8 +23,8 @@ use crate::property::{self as of_multicast, Guarantees};
 
 pub use clock_condition::{ClockCondition, Rule};
 
-/// Returns the properties that a scenario can assert for a timestamped multicast: first those of the timestamps, then
-/// those of the multicast.
+/// Returns the properties that a scenario can assert for a timestamped multicast: first those of
+/// the timestamps, then those of the multicast.
 pub fn assertable<G: Guarantees>() -> impl Iterator<Item = PropertyInfo> {
     let of_timestamps = OF_TIMESTAMPS.iter().copied();
     of_timestamps.chain(of_multicast::assertable::<G>())
@@ -39,15 +41,16 @@ properties! {
          other.";
 }
 
-/// Returns the checker of the property `name` for `nodes` processes, or `None` if the name is unknown.
+/// Returns the checker of the property `name` for `nodes` processes, or `None` if the name is
+/// unknown.
 #[must_use]
 pub fn checker<P: Payload, T: Timestamp, G: Guarantees>(
     name: &str,
     nodes: u32,
 ) -> Option<Box<dyn Property<Clocked<P, T, G>>>> {
     timestamp_checker(name).or_else(|| {
-        // Properties of the underlying multicast use the multicast checkers, which observe the deliveries without
-        // timestamps.
+        // Properties of the underlying multicast use the multicast checkers, which observe the
+        // deliveries without timestamps.
         Some(Box::new(Adapted::new(
             of_multicast::checker::<P, G>(name, nodes)?,
             |request| match request {

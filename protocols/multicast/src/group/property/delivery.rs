@@ -70,8 +70,8 @@ fn describe((origin, message): &Sent) -> String {
     format!("{} from {}", summary(message), origin.named())
 }
 
-/// Checks that a receiver is a member, and that it delivers neither duplicates nor messages that were never sent.
-/// Messages from Byzantine and excluded senders are not checked.
+/// Checks that a receiver is a member, and that it delivers neither duplicates nor messages that
+/// were never sent. Messages from Byzantine and excluded senders are not checked.
 pub(super) fn group_integrity() -> impl Checker<GroupCommunication> {
     always::<GroupCommunication, _>("delivery", Ledger::default(), |ledger, cx, observation| {
         let delivery = ledger.observe(observation);
@@ -92,8 +92,8 @@ pub(super) fn group_integrity() -> impl Checker<GroupCommunication> {
     })
 }
 
-/// Checks that all processes together deliver an anycast no more often than it was sent. Messages from Byzantine and
-/// excluded senders are not checked.
+/// Checks that all processes together deliver an anycast no more often than it was sent. Messages
+/// from Byzantine and excluded senders are not checked.
 pub(super) fn single_receiver() -> impl Checker<GroupCommunication> {
     always::<GroupCommunication, _>("anycast", Ledger::default(), |ledger, cx, observation| {
         if let Some((node, sent)) = ledger.observe(observation)
@@ -114,14 +114,16 @@ pub(super) fn single_receiver() -> impl Checker<GroupCommunication> {
     })
 }
 
-/// Checks that the k-th send of a message is followed by its k-th delivery: at each member for a multicast, and at any
-/// process for an anycast.
+/// Checks that the k-th send of a message is followed by its k-th delivery: at each member for a
+/// multicast, and at any process for an anycast.
 ///
-/// The failure model is crash-stop. An obligation is waived if its sender or one of its possible receivers has had a
-/// fault or is absent. An absent process has not reported its groups, so it is a possible receiver of every anycast.
-/// The deliveries of Byzantine and excluded processes are not observed, so such a process waives all anycasts.
+/// The failure model is crash-stop. An obligation is waived if its sender or one of its possible
+/// receivers has had a fault or is absent. An absent process has not reported its groups, so it is
+/// a possible receiver of every anycast. The deliveries of Byzantine and excluded processes are not
+/// observed, so such a process waives all anycasts.
 pub(super) fn group_delivery(nodes: u32) -> impl Checker<GroupCommunication> {
-    // The key has the receiver (`None` for an anycast) and k. The data lists the processes that must not fail.
+    // The key has the receiver (`None` for an anycast) and k. The data lists the processes that
+    // must not fail.
     leads_to::<GroupCommunication, (Sent, Option<NodeId>, u64), Vec<NodeId>, _>(
         "delivery",
         Exempt::Faulty,
@@ -186,8 +188,8 @@ struct DeliveryOrder {
     position: u64,
 }
 
-/// Checks that no two processes deliver two multicasts in opposite orders. If a sender repeats a multicast, the
-/// k-th deliveries of that multicast correspond to each other.
+/// Checks that no two processes deliver two multicasts in opposite orders. If a sender repeats a
+/// multicast, the k-th deliveries of that multicast correspond to each other.
 pub(super) fn group_order() -> impl Checker<GroupCommunication> {
     let order = DeliveryOrder::default();
     always::<GroupCommunication, _>("comparison", order, |order, cx, observation| {

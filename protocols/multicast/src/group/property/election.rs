@@ -9,8 +9,8 @@ use kernel::property::{Checker, Exempt, Ignored, Moment, Observation, always, le
 use crate::group::GroupIndication::Coordinator;
 use crate::group::{GroupCommunication, GroupRequest};
 
-/// Checks that there is no split brain. A process acts as the coordinator from the moment it reports itself as the
-/// winner until it reports another winner or crashes.
+/// Checks that there is no split brain. A process acts as the coordinator from the moment it
+/// reports itself as the winner until it reports another winner or crashes.
 pub(super) fn unique_coordinator() -> impl Checker<GroupCommunication> {
     let acting = None::<(NodeId, Ignored<Moment>)>;
     always::<GroupCommunication, _>("election", acting, |acting, cx, observation| {
@@ -37,8 +37,8 @@ pub(super) fn unique_coordinator() -> impl Checker<GroupCommunication> {
     })
 }
 
-/// Checks that every `Elect` request of a correct process is followed by a result. The named winner must have reported
-/// its own victory, unless it is Byzantine or excluded.
+/// Checks that every `Elect` request of a correct process is followed by a result. The named winner
+/// must have reported its own victory, unless it is Byzantine or excluded.
 pub(super) fn election_termination() -> impl Checker<GroupCommunication> {
     leads_to::<GroupCommunication, NodeId, (), _>(
         "election",

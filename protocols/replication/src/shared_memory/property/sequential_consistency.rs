@@ -1,7 +1,8 @@
 //! The checker for sequential consistency (Lamport 1979).
 //!
-//! The problem is NP-complete (Gibbons and Korach 1997). The checker first tries the order in which the accesses
-//! completed. Only if that order is not legal does it search for another interleaving, at the end of the run.
+//! The problem is NP-complete (Gibbons and Korach 1997). The checker first tries the order in which
+//! the accesses completed. Only if that order is not legal does it search for another interleaving,
+//! at the end of the run.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -30,8 +31,9 @@ struct Operation {
 
 /// A checker for sequential consistency.
 ///
-/// Each incarnation of a node is a separate process. A pending write may or may not take effect. The accesses of
-/// Byzantine and excluded nodes remain pending. If the search exceeds its budget, the result is inconclusive.
+/// Each incarnation of a node is a separate process. A pending write may or may not take effect.
+/// The accesses of Byzantine and excluded nodes remain pending. If the search exceeds its budget,
+/// the result is inconclusive.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct SequentialConsistency {
     failures: FailurePattern,
@@ -117,7 +119,8 @@ impl Property<SharedMemory> for SequentialConsistency {
 }
 
 impl SequentialConsistency {
-    /// Completes the oldest pending access of `node`. Returns `None` if there is none, or if it has another type.
+    /// Completes the oldest pending access of `node`. Returns `None` if there is none, or if it has
+    /// another type.
     fn complete(&mut self, node: NodeId, completion: Completion, moment: Moment) -> Option<()> {
         let (program, next) = self.cursors.get_mut(&node)?;
         let operation = self.programs[*program].get_mut(*next)?;
@@ -136,8 +139,9 @@ impl SequentialConsistency {
         Some(())
     }
 
-    /// Returns whether all writes and the reads among the first `limit` completions have a legal interleaving, or
-    /// `None` if the search exceeds its budget. A pending write that takes no effect is placed after all reads.
+    /// Returns whether all writes and the reads among the first `limit` completions have a legal
+    /// interleaving, or `None` if the search exceeds its budget. A pending write that takes no
+    /// effect is placed after all reads.
     fn has_interleaving(&self, limit: usize) -> Option<bool> {
         let is_included =
             |it: &Operation| it.is_write || it.completion.is_some_and(|it| it < limit);
@@ -160,7 +164,8 @@ impl SequentialConsistency {
         let mut budget = SEARCH_BUDGET;
         while let Some((mut positions, memory)) = stack.pop() {
             let word = |address| memory.get(&address).copied().unwrap_or(0);
-            // A read changes nothing, so executing it as early as possible excludes no interleaving.
+            // A read changes nothing, so executing it as early as possible excludes no
+            // interleaving.
             let mut heads = Vec::new();
             for (process, program) in programs.iter().enumerate() {
                 let rest = program[positions[process]..].iter();
@@ -177,7 +182,8 @@ impl SequentialConsistency {
             // The write that completed first ends up on top of the stack.
             heads.sort_by_key(|(_, it)| Reverse(it.completion.unwrap_or(usize::MAX)));
             for (process, write) in heads.into_iter().filter(|(_, it)| it.is_write) {
-                // Never overwrite a value that a remaining read needs and no remaining write restores.
+                // Never overwrite a value that a remaining read needs and no remaining write
+                // restores.
                 let address = write.address;
                 let old = word(write.address);
                 if remains((false, address, old), &positions)
@@ -203,8 +209,9 @@ mod tests {
     use super::*;
     use base::test_support::violated_properties;
 
-    /// Returns whether a history such as `0wx1 1rx0` is sequentially consistent. Each access consists of a node, a
-    /// type, an address and a value. The type `p` is a write that remains pending.
+    /// Returns whether a history such as `0wx1 1rx0` is sequentially consistent. Each access
+    /// consists of a node, a type, an address and a value. The type `p` is a write that remains
+    /// pending.
     fn is_consistent(history: &str) -> bool {
         let parse = |access: &str| {
             let &[node, kind, address, value] = access.as_bytes() else {

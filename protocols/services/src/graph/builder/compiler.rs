@@ -1,7 +1,8 @@
-//! Compiles the steps of a handler to a flat program with jumps, so that a job needs only a program counter.
+//! Compiles the steps of a handler to a flat program with jumps, so that a job needs only a program
+//! counter.
 //!
-//! Repetitions are unrolled. Every call and write then has its own instruction, and therefore a subcall number that is
-//! the same in all attempts of the request.
+//! Repetitions are unrolled. Every call and write then has its own instruction, and therefore a
+//! subcall number that is the same in all attempts of the request.
 
 use alloc::format;
 use alloc::string::String;
@@ -34,7 +35,8 @@ pub(super) struct Compiler<'b, 'r> {
 }
 
 impl<'b, 'r> Compiler<'b, 'r> {
-    /// Compiles `steps`, followed by `last`. Returns the program, and whether it must run on the primary.
+    /// Compiles `steps`, followed by `last`. Returns the program, and whether it must run on the
+    /// primary.
     pub(super) fn compile(
         builder: &'b mut Builder<'r>,
         (service, span): (usize, Span),
@@ -190,8 +192,8 @@ impl<'b, 'r> Compiler<'b, 'r> {
         Some(())
     }
 
-    /// Starts a single branch, which ends with a `Return` before `join`. A branch has its own data and tracks its own
-    /// effects, so the steps before it do not affect a cache entry or a claim.
+    /// Starts a single branch, which ends with a `Return` before `join`. A branch has its own data
+    /// and tracks its own effects, so the steps before it do not affect a cache entry or a claim.
     fn start_scope(&mut self, join: Label, on_error: Label) {
         let branch = self.label();
         self.emit(Op::Fork { branches: alloc::vec![branch], join }, on_error);

@@ -1,13 +1,15 @@
-//! Parser for Graphviz DOT: `graph { a -- b [weight=3] }`, `digraph { a -> b -> {c d} }`. A subgraph that is an
-//! endpoint of an edge stands for all of its nodes. Other subgraphs are flattened into the main graph.
+//! Parser for Graphviz DOT: `graph { a -- b [weight=3] }`, `digraph { a -> b -> {c d} }`. A
+//! subgraph that is an endpoint of an edge stands for all of its nodes. Other subgraphs are
+//! flattened into the main graph.
 
 use std::collections::BTreeSet;
 
 use super::lexer::{Token, first_tokens, tokenize};
 use super::{ParsedGraph, TopologyError, edge_weight, line_error, sanitize, weight, weight_rank};
 
-/// Maximum number of edges that statements such as `{a b} -- {c d}` may expand to in one file. The expansion is
-/// quadratic in the file size, so this limit is lower than the limit for individually listed edges.
+/// Maximum number of edges that statements such as `{a b} -- {c d}` may expand to in one file. The
+/// expansion is quadratic in the file size, so this limit is lower than the limit for individually
+/// listed edges.
 const EXPANDED_EDGES_MAX: usize = 1_000_000;
 
 /// Returns whether the text looks like DOT.
@@ -80,8 +82,8 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
     Err(line_error(line, "unterminated graph, expected `}`"))
 }
 
-/// Parses a node or a chain of edges, with its attributes. `expanded_edges` is the running total that is checked
-/// against [`EXPANDED_EDGES_MAX`].
+/// Parses a node or a chain of edges, with its attributes. `expanded_edges` is the running total
+/// that is checked against [`EXPANDED_EDGES_MAX`].
 fn parse_statement(
     tokens: &[Token],
     cursor: &mut usize,

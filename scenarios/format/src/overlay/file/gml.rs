@@ -51,8 +51,8 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
     Err(line_error(line, "unterminated graph, expected `]`"))
 }
 
-/// Parses a key and its value. If the value is a scalar, returns that single key-value pair. If the value is a list,
-/// returns the list's scalar fields and skips its nested lists.
+/// Parses a key and its value. If the value is a scalar, returns that single key-value pair. If the
+/// value is a list, returns the list's scalar fields and skips its nested lists.
 fn parse_entry(
     tokens: &[Token],
     cursor: &mut usize,

@@ -15,8 +15,8 @@ const PREFIXES_MAX: usize = 64;
 
 /// Parses a GraphML document.
 ///
-/// Uses `roxmltree`, which is small (a few thousand lines on top of `memchr`), reports positions and does not recurse.
-/// It also rejects DTDs, which prevents entity expansion attacks.
+/// Uses `roxmltree`, which is small (a few thousand lines on top of `memchr`), reports positions
+/// and does not recurse. It also rejects DTDs, which prevents entity expansion attacks.
 pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
     check_limits(text)?;
     let document = Document::parse(text).map_err(|error| {
@@ -93,12 +93,14 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
     Ok(parsed)
 }
 
-/// Rejects documents on which `roxmltree` needs quadratic time or memory. `roxmltree` compares all pairs of attributes
-/// of an element, and copies every prefix in scope into each element that declares a namespace.
+/// Rejects documents on which `roxmltree` needs quadratic time or memory. `roxmltree` compares all
+/// pairs of attributes of an element, and copies every prefix in scope into each element that
+/// declares a namespace.
 fn check_limits(text: &str) -> Result<(), TopologyError> {
     let mut prefixes = BTreeSet::new();
     let mut line: u32 = 1;
-    // Splitting at `<` never splits a tag, because XML forbids `<` inside a tag, even in an attribute value.
+    // Splitting at `<` never splits a tag, because XML forbids `<` inside a tag, even in an
+    // attribute value.
     for fragment in text.split('<') {
         let mut rest = if fragment.starts_with(['!', '?']) { "" } else { fragment };
         let mut attributes = 0;
@@ -127,8 +129,8 @@ fn check_limits(text: &str) -> Result<(), TopologyError> {
     Ok(())
 }
 
-/// Returns the name of the first attribute in `tag`, and the text after that attribute's value. `tag` is the unparsed
-/// remainder of an XML tag.
+/// Returns the name of the first attribute in `tag`, and the text after that attribute's value.
+/// `tag` is the unparsed remainder of an XML tag.
 fn next_attribute(tag: &str) -> Option<(&str, &str)> {
     let (before, quoted) = tag.split_at(tag.find(['"', '\'', '>'])?);
     let quote = quoted.chars().next().filter(|quote| *quote != '>')?;

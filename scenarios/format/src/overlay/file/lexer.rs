@@ -98,7 +98,8 @@ fn lex_html_string(rest: &str) -> (String, usize) {
     (rest[1..].to_owned(), rest.len())
 }
 
-/// Returns the length in bytes of an unquoted identifier or number. A minus sign before digits is part of the number.
+/// Returns the length in bytes of an unquoted identifier or number. A minus sign before digits is
+/// part of the number.
 fn unquoted_length(rest: &str) -> usize {
     let token_end = |(index, c): (usize, char)| {
         let tail = &rest[index..];

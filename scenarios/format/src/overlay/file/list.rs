@@ -1,5 +1,5 @@
-//! Parser for edge lists: one `a b` per line, or a table delimited by commas, semicolons or tabs, with an optional
-//! header.
+//! Parser for edge lists: one `a b` per line, or a table delimited by commas, semicolons or tabs,
+//! with an optional header.
 
 use std::collections::BTreeSet;
 
@@ -17,8 +17,8 @@ struct Columns {
     weight: Option<(usize, WeightFormat)>,
 }
 
-/// Parses an edge list. A line with a single name declares a node, which may be isolated. A comment starts with `#` at
-/// the start of a word, or `%` at the start of a line.
+/// Parses an edge list. A line with a single name declares a node, which may be isolated. A comment
+/// starts with `#` at the start of a word, or `%` at the start of a line.
 pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
     let mut parsed = ParsedGraph::default();
     let mut columns = Columns { from: 0, to: 1, weight: Some((2, WeightFormat::from_name(""))) };
@@ -106,8 +106,8 @@ fn without_comment(line: &str) -> &str {
     comment.map_or(line, |(index, _)| &line[..index])
 }
 
-/// Returns whether any cell in `first`, the file's first row, appears again in `lines`. A cell that recurs is a node
-/// name, so the first row is an edge and not a header.
+/// Returns whether any cell in `first`, the file's first row, appears again in `lines`. A cell that
+/// recurs is a node name, so the first row is an edge and not a header.
 fn mentions_any<'t>(lines: impl Iterator<Item = &'t str>, first: &[&str]) -> bool {
     let first: BTreeSet<&str> = first.iter().copied().collect();
     lines
@@ -116,8 +116,8 @@ fn mentions_any<'t>(lines: impl Iterator<Item = &'t str>, first: &[&str]) -> boo
         .any(|cell| !cell.is_empty() && first.contains(cell))
 }
 
-/// Splits a NetworkX line such as `1 2 {'weight': 3}` into the text before the brace and the names and values of
-/// its attributes.
+/// Splits a NetworkX line such as `1 2 {'weight': 3}` into the text before the brace and the names
+/// and values of its attributes.
 fn split_attributes(line: &str) -> (&str, Vec<(&str, &str)>) {
     let inside = line.trim_end().strip_suffix('}').and_then(|line| line.split_once('{'));
     let Some((edge, attributes)) = inside else {
@@ -147,7 +147,8 @@ fn parse_header(cells: &[&str]) -> Option<Columns> {
     let to = find(&TARGET_HEADERS)?;
     let weights = cells.iter().enumerate();
     let weights = weights.filter_map(|(index, cell)| Some((weight_rank(cell)?, index)));
-    // If there is exactly one column besides the endpoints, it is the weight, regardless of its name.
+    // If there is exactly one column besides the endpoints, it is the weight, regardless of its
+    // name.
     let remaining_column =
         (0..cells.len()).find(|index| cells.len() == 3 && ![from, to].contains(index));
     let weight = weights.min().map(|(_, index)| index).or(remaining_column);

@@ -1,7 +1,7 @@
 //! Graph file parsers: edge lists, tables with a header, GraphML, GML and DOT.
 //!
-//! Each parser returns node names and edges. This module assigns node IDs, drops duplicate edges and self-loops, and
-//! adds notes about the dropped edges and the attributes that have no effect.
+//! Each parser returns node names and edges. This module assigns node IDs, drops duplicate edges
+//! and self-loops, and adds notes about the dropped edges and the attributes that have no effect.
 
 mod dot;
 mod gml;
@@ -50,8 +50,8 @@ struct ParsedGraph {
     ignored: BTreeSet<String>,
 }
 
-/// An edge between two node indices. Edges store indices rather than names, because a short DOT file can use a long
-/// name in many edges, and copying the name would exhaust memory.
+/// An edge between two node indices. Edges store indices rather than names, because a short DOT
+/// file can use a long name in many edges, and copying the name would exhaust memory.
 #[derive(Debug)]
 struct Edge {
     from: usize,
@@ -62,8 +62,8 @@ struct Edge {
 /// Parses a graph file and detects its format. `nodes` is the required node count, if known.
 ///
 /// # Errors
-/// Returns an error if the text is malformed, has too many edges or has the wrong node count. Syntax errors include the
-/// line number.
+/// Returns an error if the text is malformed, has too many edges or has the wrong node count.
+/// Syntax errors include the line number.
 pub fn read(text: &str, nodes: Option<u32>) -> Result<GraphFile, TopologyError> {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let parsed = if text.trim_start().starts_with('<') {
@@ -79,8 +79,8 @@ pub fn read(text: &str, nodes: Option<u32>) -> Result<GraphFile, TopologyError> 
 }
 
 impl GraphFile {
-    /// Returns the latency of each weighted channel. Weights without a unit are multiplied by `per_weight`. If
-    /// `per_weight` is `None`, channels with such weights are omitted.
+    /// Returns the latency of each weighted channel. Weights without a unit are multiplied by
+    /// `per_weight`. If `per_weight` is `None`, channels with such weights are omitted.
     #[must_use]
     pub fn latencies(
         &self,
@@ -108,7 +108,8 @@ impl ParsedGraph {
         index
     }
 
-    /// Records the attributes of a node or an edge as ignored, except for those that only describe a drawing.
+    /// Records the attributes of a node or an edge as ignored, except for those that only describe
+    /// a drawing.
     fn ignore<'a>(&mut self, attributes: impl IntoIterator<Item = &'a str>) {
         for name in attributes {
             let is_known = |known: &&str| known.eq_ignore_ascii_case(name);
@@ -139,8 +140,8 @@ impl ParsedGraph {
         let (Some(first), [_, ..]) = (sources.first(), targets) else {
             return;
         };
-        // Add the first source before the targets, so that nodes get the same indices as if the edges were listed one
-        // by one.
+        // Add the first source before the targets, so that nodes get the same indices as if the
+        // edges were listed one by one.
         self.add_node(first);
         let targets: Vec<usize> = targets.iter().map(|name| self.add_node(name)).collect();
         for source in sources {
@@ -221,8 +222,8 @@ impl ParsedGraph {
     }
 }
 
-/// Returns the node ID for each name. If all names are integers (`0`), or all are `n` plus an integer (`n0`), the IDs
-/// follow numeric order. Otherwise they follow the order of appearance.
+/// Returns the node ID for each name. If all names are integers (`0`), or all are `n` plus an
+/// integer (`n0`), the IDs follow numeric order. Otherwise they follow the order of appearance.
 fn assign_node_ids(names: &[&str]) -> Vec<NodeId> {
     let mut order: Vec<usize> = (0..names.len()).collect();
     for prefix in ["", "n"] {
@@ -265,8 +266,8 @@ fn file_error(message: impl Into<String>) -> TopologyError {
     TopologyError::File { line: None, message: message.into() }
 }
 
-/// Prepares text from the file for an error message: truncates it and replaces unprintable characters, such as terminal
-/// escapes.
+/// Prepares text from the file for an error message: truncates it and replaces unprintable
+/// characters, such as terminal escapes.
 fn sanitize(word: &str) -> String {
     const LENGTH_MAX: usize = 60;
     let printable = |c: char| if is_printable(c) { c } else { '?' };
@@ -277,13 +278,15 @@ fn sanitize(word: &str) -> String {
     truncated
 }
 
-/// The interpretation of the weights in a column or attribute. The format is derived from the column or attribute name
-/// once, rather than for each edge, because the name can be arbitrarily long.
+/// The interpretation of the weights in a column or attribute. The format is derived from the
+/// column or attribute name once, rather than for each edge, because the name can be arbitrarily
+/// long.
 #[derive(Clone, Copy, Debug, PartialEq)]
 struct WeightFormat {
     /// Nanoseconds per unit if the name ends in a unit, as `latency_ms` does.
     unit: Option<f64>,
-    /// Whether the values are round-trip times. If so, the delay in each direction is half the value.
+    /// Whether the values are round-trip times. If so, the delay in each direction is half the
+    /// value.
     round_trip: bool,
 }
 
@@ -325,7 +328,8 @@ fn weight(name: &str, text: &str) -> Option<Weight> {
     WeightFormat::from_name(name).parse(text)
 }
 
-/// Returns the weight of the edge on `line`, given its attributes. Fails if the weight attribute has an invalid value.
+/// Returns the weight of the edge on `line`, given its attributes. Fails if the weight attribute
+/// has an invalid value.
 fn edge_weight(
     attributes: &[(String, String)],
     line: u32,
@@ -341,7 +345,8 @@ fn edge_weight(
 /// Parses `text` as a weight. `rank` is the attribute's index in [`WEIGHT_PREFIXES`].
 fn parse_weight(rank: usize, format: WeightFormat, text: &str) -> Result<Option<Weight>, String> {
     match format.parse(text) {
-        // `value` and `label` often hold free text, so an invalid weight in one of them is not an error.
+        // `value` and `label` often hold free text, so an invalid weight in one of them is not an
+        // error.
         None if !["value", "label"].contains(&WEIGHT_PREFIXES[rank]) => Err(format!(
             "`{}` is not a valid weight; write a non-negative number, or a duration such as \
              \"12ms\"",
@@ -396,7 +401,8 @@ const WEIGHT_PREFIXES: [&str; 11] = [
     "label",
 ];
 
-/// Returns the index in [`WEIGHT_PREFIXES`] of the prefix that `name` starts with, or `None` if the attribute is not a weight.
+/// Returns the index in [`WEIGHT_PREFIXES`] of the prefix that `name` starts with, or `None` if the
+/// attribute is not a weight.
 fn weight_rank(name: &str) -> Option<usize> {
     let name = name.to_lowercase();
     WEIGHT_PREFIXES.iter().position(|prefix| name.starts_with(prefix))

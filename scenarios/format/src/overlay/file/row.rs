@@ -17,8 +17,8 @@ pub(crate) fn find_delimiter(line: &str, candidates: [u8; 3]) -> Option<u8> {
     candidates.into_iter().find(occurs)
 }
 
-/// Returns the trimmed cells of a row. Cells may be quoted as in RFC 4180. If `delimiter` is `None`, whitespace
-/// separates the cells.
+/// Returns the trimmed cells of a row. Cells may be quoted as in RFC 4180. If `delimiter` is
+/// `None`, whitespace separates the cells.
 pub(crate) fn split_cells(
     line: &str,
     delimiter: Option<u8>,

@@ -56,7 +56,8 @@ impl<'r> Fields<'r> {
     fn report_unknown_field(&self, struct_name: &str, key: &str, span: SourceSpan) {
         let title = format!("{struct_name} has no field `{}`", sanitize_input(key));
         let diagnostic = Diagnostic::error(Code::S101, span, title).label("unknown field");
-        // Renaming to a field that is already present is no fix, but a hint about that field still applies.
+        // Renaming to a field that is already present is no fix, but a hint about that field still
+        // applies.
         let has_hint = synonym(key, &self.declared_fields).is_some_and(|it| it.1.is_some());
         let absent = self.declared_fields.iter().copied().filter(|it| {
             has_hint
@@ -71,8 +72,8 @@ impl<'r> Fields<'r> {
         )));
     }
 
-    /// Reports a quoted string where a name is expected. If the string contains a valid name, pass it as `name` to
-    /// suggest it as the fix.
+    /// Reports a quoted string where a name is expected. If the string contains a valid name, pass
+    /// it as `name` to suggest it as the fix.
     pub(crate) fn report_quoted_name(&self, raw: RawRon<'_>, field: &str, name: Option<String>) {
         let title = format!("`{field}` must be a name, not a string");
         let diagnostic = Diagnostic::error(Code::S104, raw.span, title).label("found a string");

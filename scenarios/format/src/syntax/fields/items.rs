@@ -13,8 +13,8 @@ use crate::syntax::source_span::SourceSpan;
 const ENTRIES_MAX: usize = 1_000;
 
 impl<'r> Fields<'r> {
-    /// Returns the entries of a map. If the value is not a map, reports an error that shows `example`. The callback
-    /// `explain` can add details to that error.
+    /// Returns the entries of a map. If the value is not a map, reports an error that shows
+    /// `example`. The callback `explain` can add details to that error.
     pub(crate) fn entries(
         &self,
         name: &str,
@@ -36,7 +36,8 @@ impl<'r> Fields<'r> {
         }
     }
 
-    /// Returns the entries of a map with string keys, each with the span of its key and its overrides.
+    /// Returns the entries of a map with string keys, each with the span of its key and its
+    /// overrides.
     pub(crate) fn named_items(
         &self,
         name: &str,
@@ -134,7 +135,8 @@ impl<'r> Fields<'r> {
     }
 }
 
-/// Returns the constructor name of a list item, such as `Crash`, unless the item is removed or anonymous.
+/// Returns the constructor name of a list item, such as `Crash`, unless the item is removed or
+/// anonymous.
 fn constructor_name<'r>(item: &Node<'r>) -> Option<&'r str> {
     match item.raw?.parse_shallow() {
         ShallowValue::Struct(name, _) | ShallowValue::Tuple(name, _) if !name.is_empty() => {
@@ -144,8 +146,8 @@ fn constructor_name<'r>(item: &Node<'r>) -> Option<&'r str> {
     }
 }
 
-/// Returns the index of the item that an override selects, either by index or by a unique constructor name. An override
-/// that appends an item selects the end of the list.
+/// Returns the index of the item that an override selects, either by index or by a unique
+/// constructor name. An override that appends an item selects the end of the list.
 fn select_item(
     list: &str,
     items: &[Node<'_>],

@@ -20,7 +20,8 @@ const CAPACITIES_MAX: usize = 32;
 type Counterfactual = (String, Variation);
 
 impl Explainer<'_> {
-    /// Returns the removal of each cause. Without causes, returns the removal of bandwidth limits and of the variation in latency.
+    /// Returns the removal of each cause. Without causes, returns the removal of bandwidth limits
+    /// and of the variation in latency.
     pub(super) fn counterfactuals(&self, causes: &Causes) -> Vec<Counterfactual> {
         let scenario = self.scenario;
         let is_scripted =
@@ -75,7 +76,8 @@ impl Explainer<'_> {
         tested.take(COUNTERFACTUALS_MAX).filter_map(removal).collect()
     }
 
-    /// Reruns a violated metric bound with each capacity doubled and with all faults, and reports the runs that meet the bound.
+    /// Reruns a violated metric bound with each capacity doubled and with all faults, and reports
+    /// the runs that meet the bound.
     pub(super) fn try_doubled_capacities(&self) -> Vec<ExplanationStep> {
         let capacities =
             if self.is_metric() { self.scenario.protocol.spec.capacities() } else { Vec::new() };

@@ -34,10 +34,12 @@ use crate::step::ExplanationStep;
 use rows::{Focus, Rows, first_difference};
 use steps::Steps;
 
-/// Estimated memory per recorded event in bytes: the event and its text in two runs, and their comparison.
+/// Estimated memory per recorded event in bytes: the event and its text in two runs, and their
+/// comparison.
 const BYTES_PER_EVENT: u64 = 500;
 
-/// Explains each violation and the panic of a run. If the run cannot be repeated, only its own trace is used.
+/// Explains each violation and the panic of a run. If the run cannot be repeated, only its own
+/// trace is used.
 pub(crate) fn explain(scenario: &Scenario, run: &mut Run, can_repeat: bool) {
     let _names = scenario.names.enter();
     let violated = (0..run.assertions.len()).filter(|index| run.assertions[*index].is_violation());
@@ -72,7 +74,8 @@ pub(crate) fn explain(scenario: &Scenario, run: &mut Run, can_repeat: bool) {
     refer_to_first_violation(run);
 }
 
-/// Adds a note to each violation that needs more faults than the first one. Those faults may only spread the earlier damage.
+/// Adds a note to each violation that needs more faults than the first one. Those faults may only
+/// spread the earlier damage.
 fn refer_to_first_violation(run: &mut Run) {
     let safety_violations =
         run.assertions.iter_mut().filter(|it| it.class == AssertionClass::Always);
@@ -169,7 +172,8 @@ impl<'a> Explainer<'a> {
         Ok(lines)
     }
 
-    /// Describes the run of a variation that may not have the failure of the `reduced` run, whose steps are `failing`.
+    /// Describes the run of a variation that may not have the failure of the `reduced` run, whose
+    /// steps are `failing`.
     fn compare(
         &self,
         reduced: &Run,
@@ -210,7 +214,8 @@ impl<'a> Explainer<'a> {
         self.target.result(self.original).is_some_and(|it| it.violation.is_none())
     }
 
-    /// Returns the part of a run that its steps lead to, unless its failure has no particular event.
+    /// Returns the part of a run that its steps lead to, unless its failure has no particular
+    /// event.
     fn focus<'r>(&self, run: &'r Run) -> Option<Focus<'r>> {
         let Some(result) = self.target.result(run) else {
             return Some(Focus::Violation { event: run.metrics.events, conflict: None });
@@ -443,7 +448,8 @@ impl<'a> Explainer<'a> {
         warnings.collect()
     }
 
-    /// States a fact that no single step shows: the length of the worst sample, or the nodes that no message reached.
+    /// States a fact that no single step shows: the length of the worst sample, or the nodes that
+    /// no message reached.
     fn summarize(&self, run: &Run, trace: &Trace) -> Option<String> {
         let result = self.target.result(run)?;
         if let Some((since, _)) = result.peak {
@@ -467,7 +473,8 @@ impl<'a> Explainer<'a> {
                     format_instant(start)
                 ))
             }
-            // A program also receives messages from its clients, which the trace does not show as messages.
+            // A program also receives messages from its clients, which the trace does not show as
+            // messages.
             Focus::Obligation { nodes, .. }
                 if Policy::of(self.scenario).has_state_machines && trace.unrecorded_events == 0 =>
             {

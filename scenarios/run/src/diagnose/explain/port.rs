@@ -1,5 +1,5 @@
-//! Lets a port explain the violated bounds on its metrics. The run is repeated without a trace, so its length does
-//! not matter.
+//! Lets a port explain the violated bounds on its metrics. The run is repeated without a trace, so
+//! its length does not matter.
 
 use format::{Assertion, AssertionKind, Comparison, Scenario, TimeWindow};
 use kernel::port_spec::ViolatedBound;

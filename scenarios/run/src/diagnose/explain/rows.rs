@@ -1,7 +1,7 @@
 //! Formats the steps of a run as rows: the time, the node, the input and the effects.
 //!
-//! Every step with an effect gets a row. The rows are not limited to the causal past of the violation, because an invariant
-//! relates nodes that need not have communicated.
+//! Every step with an effect gets a row. The rows are not limited to the causal past of the
+//! violation, because an invariant relates nodes that need not have communicated.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +22,8 @@ use crate::step::ExplanationStep;
 
 /// The number of rows above which a run is long.
 const ROWS_MAX: usize = 60;
-/// The same for a run with a scripted schedule or a full trace, one of which a long minimized scenario has.
+/// The same for a run with a scripted schedule or a full trace, one of which a long minimized
+/// scenario has.
 const DETAILED_ROWS_MAX: usize = 300;
 /// The number of rows that are shown of a long run.
 const EXCERPT_ROWS: usize = 25;
@@ -34,7 +35,8 @@ const WAITING_MAX: usize = 3;
 /// The part of a run that its rows lead to.
 #[derive(Clone, Copy)]
 pub(super) enum Focus<'a> {
-    /// The event that violates a safety property or panics, and an earlier one that it conflicts with.
+    /// The event that violates a safety property or panics, and an earlier one that it conflicts
+    /// with.
     Violation { event: u64, conflict: Option<u64> },
     /// The event that created an unmet obligation, and the nodes that wait.
     Obligation { event: u64, nodes: &'a [NodeId] },
@@ -69,7 +71,8 @@ impl<'a> Rows<'a> {
     pub(super) fn format(&self) -> (Vec<ExplanationStep>, bool) {
         let Some(anchor) = self.anchor() else { return (Vec::new(), false) };
         let mut positions = self.positions(anchor);
-        // The excerpt of an unmet obligation starts at its trigger, because nothing happens at its deadline.
+        // The excerpt of an unmet obligation starts at its trigger, because nothing happens at its
+        // deadline.
         let is_forward = matches!(self.focus, Focus::Obligation { .. });
         let first = positions.first().copied();
         let last = positions.last().copied();
@@ -149,8 +152,9 @@ impl<'a> Rows<'a> {
         }
     }
 
-    /// Returns the steps of the operation that lasted from `start` to `end`: the consequences of its request, the retransmissions
-    /// of their messages, the causes of its completion, and the faults.
+    /// Returns the steps of the operation that lasted from `start` to `end`: the consequences of
+    /// its request, the retransmissions of their messages, the causes of its completion, and the
+    /// faults.
     fn operation(&self, start: SimTime, end: Moment, anchor: usize) -> Vec<usize> {
         let steps = self.steps;
         let chain = causal_chain(steps.trace, end.event);
@@ -249,7 +253,8 @@ impl<'a> Rows<'a> {
         let rows = rows.into_iter().filter_map(|mut row| {
             let step = &steps.all[row.position];
             let known = changes.by_input.remove(&step.id());
-            // A message may have changed a state that is not visible. Ignoring a message may have caused a wait.
+            // A message may have changed a state that is not visible. Ignoring a message may have
+            // caused a wait.
             let may_matter = Policy::of(scenario).shows_messages
                 && step.input.is_some_and(|it| matches!(it.kind, Kind::Recv { .. }))
                 && (known.is_none()
@@ -275,7 +280,8 @@ impl<'a> Rows<'a> {
         (rows, waiting.collect())
     }
 
-    /// Returns for each row the earlier row that it repeats, if any. A row is not folded across a unique row or a fault of its node.
+    /// Returns for each row the earlier row that it repeats, if any. A row is not folded across a
+    /// unique row or a fault of its node.
     fn originals(&self, rows: &[Row<'a>]) -> Vec<Option<usize>> {
         let keys = rows.iter().map(|it| {
             (
@@ -366,8 +372,9 @@ fn list_changes(changes: &[Change]) -> String {
     describe::list(changes.iter().map(|(field, change)| format!("{field} {change}")), "; ")
 }
 
-/// Returns the first step of the `other` run that the `failing` run lacks, or has only after its violation at the time `end`.
-/// A step with a write, an output or a send is preferred to one that only receives a message.
+/// Returns the first step of the `other` run that the `failing` run lacks, or has only after its
+/// violation at the time `end`. A step with a write, an output or a send is preferred to one that
+/// only receives a message.
 pub(super) fn first_difference<'a>(
     failing: &Steps<'a>,
     other: &Steps<'a>,

@@ -1,6 +1,7 @@
 //! The changes of node states in single steps.
 //!
-//! `Debug` is the only view that every state type offers, so states are compared through the structure of their `{:#?}` output.
+//! `Debug` is the only view that every state type offers, so states are compared through the
+//! structure of their `{:#?}` output.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::Peekable;
@@ -28,7 +29,8 @@ pub(super) type Change = (String, String);
 /// The changes of node states in one run.
 #[derive(Default)]
 pub(super) struct StateChanges {
-    /// The inputs whose steps are still to be read, each with whether it is read regardless of the size of the states.
+    /// The inputs whose steps are still to be read, each with whether it is read regardless of the
+    /// size of the states.
     inputs: BTreeMap<u64, bool>,
     /// The states at the start of the run.
     initial: BTreeMap<NodeId, Vec<String>>,
@@ -42,7 +44,8 @@ pub(super) struct StateChanges {
 }
 
 impl StateChanges {
-    /// Repeats a run up to the event `end`, and reads the changes in the steps of `inputs` and those of `nodes` since the start.
+    /// Repeats a run up to the event `end`, and reads the changes in the steps of `inputs` and
+    /// those of `nodes` since the start.
     pub(super) fn read(
         scenario: &Scenario,
         variation: &Variation,
@@ -167,7 +170,8 @@ impl Value {
         (value, lines.next().map_or("", |it| &it[1..]))
     }
 
-    /// Formats the value on one line. Structs lose their names unless `is_named` is set, and all lose their empty fields.
+    /// Formats the value on one line. Structs lose their names unless `is_named` is set, and all
+    /// lose their empty fields.
     fn show(&self, is_named: bool) -> String {
         let Some(open) = self.bracket else { return self.name.clone() };
         let is_struct = open == '{' && !self.name.is_empty();

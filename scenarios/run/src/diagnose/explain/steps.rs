@@ -1,4 +1,5 @@
-//! Groups the events of a trace into steps. A step is one input of a node with all of its effects, or the start or end of a fault.
+//! Groups the events of a trace into steps. A step is one input of a node with all of its effects,
+//! or the start or end of a fault.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -45,7 +46,8 @@ impl Step<'_> {
 pub(super) enum Effect<'a> {
     /// A verb such as `writes`, and its object.
     Local(&'static str, &'a str),
-    /// A message, and each receiver with the fate of its copy. The fate is empty if the copy arrived once.
+    /// A message, and each receiver with the fate of its copy. The fate is empty if the copy
+    /// arrived once.
     Send(&'a str, Vec<(NodeId, &'static str)>),
     /// The time at which a slow write has completed, and the following effects are executed.
     Wait(SimTime),
@@ -66,13 +68,15 @@ pub(super) struct Steps<'a> {
     disrupted: BTreeSet<(NodeId, NodeId)>,
     /// The last crash of each node.
     crashes: BTreeMap<NodeId, u64>,
-    /// For each sender, receiver and content, the steps that sent it and the steps that received it. Only if links are hidden.
+    /// For each sender, receiver and content, the steps that sent it and the steps that received
+    /// it. Only if links are hidden.
     transfers: BTreeMap<(NodeId, NodeId, u64), [Vec<usize>; 2]>,
 }
 
 impl<'a> Steps<'a> {
-    /// Groups the steps that start no later than the event `end`. The links are shown if `shows_links` is set, or if they are
-    /// involved: they are the protocol under test, or they gave up on a message, or they passed one on too often.
+    /// Groups the steps that start no later than the event `end`. The links are shown if
+    /// `shows_links` is set, or if they are involved: they are the protocol under test, or they
+    /// gave up on a message, or they passed one on too often.
     pub(super) fn new(
         scenario: &'a Scenario,
         trace: &'a Trace,
@@ -233,7 +237,8 @@ impl<'a> Steps<'a> {
                 && !step.input.is_some_and(|it| matches!(it.kind, Kind::Recv { .. }))
     }
 
-    /// Describes the input of a step. Also returns the time at which its message was sent, if it has one.
+    /// Describes the input of a step. Also returns the time at which its message was sent, if it
+    /// has one.
     pub(super) fn input(&self, position: usize) -> (String, Option<SimTime>) {
         let step = &self.all[position];
         let trace = self.trace;
@@ -302,7 +307,8 @@ impl<'a> Steps<'a> {
         format!("{}{incarnation}{disk}", describe::fault(self.scenario, input))
     }
 
-    /// Returns the writes, outputs, marks and sends of a step, in order. `has_fates` adds the fate of each message.
+    /// Returns the writes, outputs, marks and sends of a step, in order. `has_fates` adds the fate
+    /// of each message.
     pub(super) fn effects(&self, position: usize, has_fates: bool) -> Vec<Effect<'a>> {
         let step = &self.all[position];
         let trace = self.trace;
@@ -503,7 +509,8 @@ impl<'a> Steps<'a> {
     }
 }
 
-/// Formats the time at which a message was sent, if a row other than the previous one may have sent it.
+/// Formats the time at which a message was sent, if a row other than the previous one may have sent
+/// it.
 pub(super) fn sent_at(sent: Option<SimTime>, previous_row: SimTime) -> String {
     sent.filter(|it| *it < previous_row)
         .map(|it| format!(" (sent at {})", format_instant(it)))

@@ -15,8 +15,9 @@ pub const CONTENT_MAX: usize = 1 << 30;
 const ENTRIES_MAX: usize = 65_535;
 /// Signature of the end-of-central-directory record.
 const END_SIGNATURE: &[u8] = b"PK\x05\x06";
-/// Maximum number of occurrences of [`END_SIGNATURE`]. The `zip` crate tries each one in turn, which takes quadratic
-/// time without a limit. Compressed data contains the signature by chance about once in 4 GiB.
+/// Maximum number of occurrences of [`END_SIGNATURE`]. The `zip` crate tries each one in turn,
+/// which takes quadratic time without a limit. Compressed data contains the signature by chance
+/// about once in 4 GiB.
 const END_SIGNATURES_MAX: usize = 16;
 
 /// An error from reading a ZIP archive.
@@ -33,7 +34,8 @@ pub enum ZipError {
     TooLarge,
 }
 
-/// Builds an archive from `entries`. The same entries produce the same bytes at any time and on every platform.
+/// Builds an archive from `entries`. The same entries produce the same bytes at any time and on
+/// every platform.
 ///
 /// # Errors
 /// Fails if two entries have the same name.
@@ -73,8 +75,8 @@ pub fn read(bytes: &[u8]) -> Result<Vec<Entry>, ZipError> {
         let mut file = archive.by_index(index).map_err(|_| ZipError::Corrupted)?;
         let size = file.size();
         content_left = content_left.checked_sub(size).ok_or(ZipError::TooLarge)?;
-        // Reject the archive if the compressed sizes add up to more than its length. Such entries overlap, and could
-        // make the reader decompress the whole archive once per entry.
+        // Reject the archive if the compressed sizes add up to more than its length. Such entries
+        // overlap, and could make the reader decompress the whole archive once per entry.
         input_left = input_left.checked_sub(file.compressed_size()).ok_or(ZipError::Corrupted)?;
         // Request one extra byte, because the checksum is verified only at the end of the entry.
         let mut content = Vec::new();
@@ -121,7 +123,8 @@ mod tests {
             for bit in 0..8 {
                 let mut corrupted = bytes.clone();
                 corrupted[offset] ^= 1 << bit;
-                // A corrupted archive may still be readable, because file names and timestamps have no checksum.
+                // A corrupted archive may still be readable, because file names and timestamps have
+                // no checksum.
                 if let Ok(read) = read(&corrupted) {
                     let contents = |entries: &[Entry]| {
                         entries.iter().map(|entry| entry.1.clone()).collect::<Vec<_>>()

@@ -1,8 +1,10 @@
-//! Run bundles: single files with everything needed to inspect and reproduce a run on another machine.
+//! Run bundles: single files with everything needed to inspect and reproduce a run on another
+//! machine.
 //!
-//! A bundle is a standard ZIP archive. It contains the run directory without machine-specific data. The files that the
-//! scenario references are stored under `files/`. Opening a bundle extracts it into the directory that holds all runs.
-//! The extracted bundle behaves like any other run directory.
+//! A bundle is a standard ZIP archive. It contains the run directory without machine-specific data.
+//! The files that the scenario references are stored under `files/`. Opening a bundle extracts it
+//! into the directory that holds all runs. The extracted bundle behaves like any other run
+//! directory.
 
 mod archive;
 
@@ -17,12 +19,13 @@ use crate::storage::OutputPath;
 use crate::storage::files::{INPUTS, REPORT, RESOLVED, RESULT, error_with_path};
 use archive::Entry;
 
-/// Name of the directory into which bundles are extracted. It is inside the directory that holds all runs.
+/// Name of the directory into which bundles are extracted. It is inside the directory that holds
+/// all runs.
 const BUNDLES_DIRECTORY: &str = "bundles";
 /// Optional files of a run directory that are included if present.
 const OPTIONAL_FILES: [&str; 2] = ["trace.bin", "metrics.csv"];
-/// Maximum number of components in an entry's path. Without a limit, a small archive could fill the disk, because every
-/// two bytes of a path can create a directory.
+/// Maximum number of components in an entry's path. Without a limit, a small archive could fill the
+/// disk, because every two bytes of a path can create a directory.
 const PATH_DEPTH_MAX: usize = 8;
 /// File name of the bundle manifest.
 pub const MANIFEST_FILE: &str = format::BUNDLE_MANIFEST;
@@ -32,7 +35,8 @@ pub const MANIFEST_FILE: &str = format::BUNDLE_MANIFEST;
 pub struct BundleManifest {
     /// Stormglass version.
     pub program: String,
-    /// Version of the simulation semantics. Within one version, a scenario and a seed always produce the same run.
+    /// Version of the simulation semantics. Within one version, a scenario and a seed always
+    /// produce the same run.
     pub model: u32,
 }
 
@@ -42,7 +46,8 @@ pub fn read_manifest(directory: &Path) -> Option<BundleManifest> {
     serde_json::from_slice(&fs::read(directory.join(MANIFEST_FILE)).ok()?).ok()
 }
 
-/// Returns whether `directory` contains a `.recording` file, which is written by a run over a real network.
+/// Returns whether `directory` contains a `.recording` file, which is written by a run over a real
+/// network.
 #[must_use]
 pub fn has_recordings(directory: &Path) -> bool {
     sorted_file_names(directory).is_ok_and(|names| names.iter().any(|name| is_recording(name)))
@@ -76,11 +81,13 @@ pub struct BundledFile {
     pub name: String,
     /// The real path of the original, if that is not in the run directory.
     pub origin: Option<PathBuf>,
-    /// Whether the original is outside both the run directory and the directory of the scenario that the user ran.
+    /// Whether the original is outside both the run directory and the directory of the scenario
+    /// that the user ran.
     pub is_outside: bool,
 }
 
-/// Packs a run directory into a bundle. `reproduce_command` is the command that reproduces the run from the bundle.
+/// Packs a run directory into a bundle. `reproduce_command` is the command that reproduces the run
+/// from the bundle.
 ///
 /// # Errors
 /// Fails if a file cannot be read or the run is too large. The error message includes the path.
@@ -97,7 +104,8 @@ pub fn pack(
         (MANIFEST_FILE.to_owned(), serde_json::to_vec(manifest)?),
         (RESOLVED.to_owned(), text.into_bytes()),
     ];
-    // Replace the stored `reproduce` command, because it refers to a file that the bundle's recipient does not have.
+    // Replace the stored `reproduce` command, because it refers to a file that the bundle's
+    // recipient does not have.
     let mut result: serde_json::Value = serde_json::from_slice(&read(&directory.join(RESULT))?)?;
     if !result.is_object() {
         let reason = io::Error::other("not a valid run result");
@@ -129,7 +137,8 @@ pub fn pack(
 }
 
 fn list_contents(directory: &Path, scenario: &Scenario, entries: &[Entry]) -> Vec<BundledFile> {
-    // A received directory can claim that any path belongs to its scenario, but not without knowing the file's content.
+    // A received directory can claim that any path belongs to its scenario, but not without knowing
+    // the file's content.
     let inputs = read(&directory.join(INPUTS)).unwrap_or_default();
     let inputs: BTreeMap<String, String> = serde_json::from_slice(&inputs).unwrap_or_default();
     let data_files = scenario.data_files();
@@ -158,8 +167,8 @@ pub fn is_bundle(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("zip")) && path.exists()
 }
 
-/// Extracts the bundle at `path` into a directory under `root`, and returns that directory. The same bundle always maps
-/// to the same directory.
+/// Extracts the bundle at `path` into a directory under `root`, and returns that directory. The
+/// same bundle always maps to the same directory.
 ///
 /// # Errors
 /// Fails if the file cannot be read or is not a bundle. The error message includes the path.

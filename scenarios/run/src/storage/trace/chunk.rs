@@ -1,7 +1,8 @@
 //! Binary encoding of a trace chunk: a string table followed by the events.
 //!
-//! Event IDs and timestamps grow slowly, so they are delta-encoded against the previous event. Most deltas take one or
-//! two bytes. Deltas use wrapping arithmetic, so any pair of values can be encoded.
+//! Event IDs and timestamps grow slowly, so they are delta-encoded against the previous event. Most
+//! deltas take one or two bytes. Deltas use wrapping arithmetic, so any pair of values can be
+//! encoded.
 
 use engine::trace::{EVENTS_PER_CHUNK, StringId, Trace, TraceEvent, TraceEventKind};
 use kernel::id::NodeId;
@@ -18,8 +19,8 @@ struct EncodedEvent {
     /// Nanoseconds since the previous event.
     at: u64,
     node: NodeId,
-    /// The event kind. The message ID is relative to the previous message ID, the string ID indexes this chunk's table,
-    /// and the send time is relative to the event's time.
+    /// The event kind. The message ID is relative to the previous message ID, the string ID indexes
+    /// this chunk's table, and the send time is relative to the event's time.
     kind: TraceEventKind,
 }
 
@@ -90,8 +91,8 @@ const fn unzigzag(number: u64) -> u64 {
 /// A chunk encoder that reuses its buffers.
 #[derive(Default)]
 pub(super) struct ChunkEncoder {
-    /// For each string of the trace, one plus its index in the chunk's table. The entry is 0 if the string is not in
-    /// the table.
+    /// For each string of the trace, one plus its index in the chunk's table. The entry is 0 if the
+    /// string is not in the table.
     local_ids: Vec<u32>,
     /// The strings of the chunk, in order of first use.
     used_strings: Vec<usize>,
@@ -129,8 +130,8 @@ impl ChunkEncoder {
         Ok(out)
     }
 
-    /// Returns the chunk-local ID of a string, adding the string to the table if needed. If the trace has no string
-    /// with the ID `text`, the chunk stores an empty string for it.
+    /// Returns the chunk-local ID of a string, adding the string to the table if needed. If the
+    /// trace has no string with the ID `text`, the chunk stores an empty string for it.
     fn intern(&mut self, text: StringId) -> StringId {
         let text = text.0 as usize;
         if self.local_ids.len() <= text {
@@ -150,8 +151,8 @@ impl ChunkEncoder {
 /// Returns a description of the problem if the chunk is malformed.
 pub(super) fn decode(bytes: &[u8], last_id: u64, trace: &mut Trace) -> Result<(), &'static str> {
     const MALFORMED: &str = "invalid chunk encoding";
-    // A valid chunk has at most one string per event. Rejecting chunks with more strings bounds the reader's memory
-    // use.
+    // A valid chunk has at most one string per event. Rejecting chunks with more strings bounds the
+    // reader's memory use.
     const TOO_MANY_STRINGS: &str = "the chunk has more strings than events";
     trace.events.clear();
     trace.strings.clear();

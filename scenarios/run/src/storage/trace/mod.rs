@@ -1,4 +1,5 @@
-//! Trace files. The events of a run are streamed to disk in bounded memory, regardless of the run's length.
+//! Trace files. The events of a run are streamed to disk in bounded memory, regardless of the run's
+//! length.
 //!
 //! ```text
 //! stormglass.trace/3 ⏎      format version
@@ -7,9 +8,10 @@
 //! footer frame              fingerprint and number of unrecorded events
 //! ```
 //!
-//! Each frame starts with its length and two checksums ([`FrameFormat`]). Each chunk can be decoded independently
-//! (`chunk.rs`), so the file of a killed run is valid up to its last complete chunk, and a reader needs only one chunk
-//! in memory. The same run produces the same bytes on every machine.
+//! Each frame starts with its length and two checksums ([`FrameFormat`]). Each chunk can be decoded
+//! independently (`chunk.rs`), so the file of a killed run is valid up to its last complete chunk,
+//! and a reader needs only one chunk in memory. The same run produces the same bytes on every
+//! machine.
 
 mod chunk;
 mod read;
@@ -33,7 +35,8 @@ pub use write::TraceWriter;
 const MAGIC: &str = "stormglass.trace/";
 const VERSION: &str = "3";
 
-/// A typical chunk needs about a fifth of the maximum length, which must also fit a header that lists all faults.
+/// A typical chunk needs about a fifth of the maximum length, which must also fit a header that
+/// lists all faults.
 const FRAMES: FrameFormat = FrameFormat { checksum: crc32fast::hash, body_max: 4 << 20 };
 /// Frame kinds. The body of a frame is one kind byte, followed by the postcard-encoded payload.
 const HEADER: u8 = 0;
@@ -96,7 +99,8 @@ pub enum TraceError {
          scenario again)"
     )]
     Version(String),
-    /// The file is truncated, because the run was killed or the disk was full. The earlier chunks are valid.
+    /// The file is truncated, because the run was killed or the disk was full. The earlier chunks
+    /// are valid.
     #[error(
         "the trace is truncated {} because the run did not finish (byte {offset}, chunk {})",
         if *.event == 0 { "before its first event".to_owned() } else { format!("after event {event}") },

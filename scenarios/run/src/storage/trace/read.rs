@@ -11,7 +11,8 @@ use super::{
     VERSION, chunk,
 };
 
-/// A streaming trace reader that holds one chunk in memory at a time. It does not panic on any input.
+/// A streaming trace reader that holds one chunk in memory at a time. It does not panic on any
+/// input.
 pub struct TraceReader<R> {
     input: R,
     header: TraceHeader,
@@ -87,12 +88,12 @@ impl<R: Read> TraceReader<R> {
         self.footer
     }
 
-    /// Reads the next chunk of events with its string table, or returns `None` at the end of the trace. Fault numbers
-    /// are the same in all chunks, but string IDs are local to each chunk.
+    /// Reads the next chunk of events with its string table, or returns `None` at the end of the
+    /// trace. Fault numbers are the same in all chunks, but string IDs are local to each chunk.
     ///
     /// # Errors
-    /// Returns [`TraceError::Truncated`] if the file is truncated, and other errors if it is corrupted or unreadable. Do
-    /// not read further after an error.
+    /// Returns [`TraceError::Truncated`] if the file is truncated, and other errors if it is
+    /// corrupted or unreadable. Do not read further after an error.
     pub fn chunk(&mut self) -> Result<Option<&Trace>, TraceError> {
         if self.footer.is_some() {
             return Ok(None);

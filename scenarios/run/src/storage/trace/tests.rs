@@ -317,7 +317,8 @@ proptest! {
         }
         FRAMES.seal(&mut chunk).expect("the frame should be within the size limit");
         let bytes = encode(&Trace::default());
-        let end = bytes.len() - 17; // The footer frame has a 12-byte prefix, a kind byte, and two numbers in four bytes.
+        // The footer frame has a 12-byte prefix, a kind byte, and two numbers in four bytes.
+        let end = bytes.len() - 17;
         let file = [&bytes[..end], &chunk, &bytes[end..]].concat();
         if let Ok(loaded) = read(&file) {
             for record in &loaded.trace.events {
@@ -334,8 +335,8 @@ proptest! {
     }
 }
 
-/// The size limit keeps a trace from filling the disk by accident. The events written so far stay valid, and the
-/// omitted ones are counted.
+/// The size limit keeps a trace from filling the disk by accident. The events written so far stay
+/// valid, and the omitted ones are counted.
 #[test]
 fn writer_stops_at_size_limit() {
     let record = |id| TraceEvent {

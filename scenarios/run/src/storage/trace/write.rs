@@ -9,8 +9,8 @@ use serde::Serialize;
 use super::chunk::ChunkEncoder;
 use super::{CHUNK, FOOTER, FRAMES, HEADER, MAGIC, TraceFooter, TraceHeader, VERSION};
 
-/// A trace writer that emits one chunk at a time. It can serve as the [`TraceSink`] of a run's recorder, or write a
-/// trace that is already in memory.
+/// A trace writer that emits one chunk at a time. It can serve as the [`TraceSink`] of a run's
+/// recorder, or write a trace that is already in memory.
 pub struct TraceWriter<W> {
     out: W,
     /// Reusable frame buffer.
@@ -47,8 +47,8 @@ impl<W: Write + Send> TraceWriter<W> {
         Ok(writer)
     }
 
-    /// Sets the size in bytes at which the writer stops accepting events. The file can exceed this size by the last
-    /// chunk and the footer.
+    /// Sets the size in bytes at which the writer stops accepting events. The file can exceed this
+    /// size by the last chunk and the footer.
     pub const fn set_size_limit(&mut self, bytes: u64) {
         self.bytes_max = bytes;
     }

@@ -42,14 +42,17 @@ pub(super) enum Status {
 pub(super) struct LocalState {
     pub(super) node: NodeId,
     pub(super) status: Status,
-    /// The program and the disk, as saved in the cluster. The program of a crashed node is in its initial state.
+    /// The program and the disk, as saved in the cluster. The program of a crashed node is in its
+    /// initial state.
     pub(super) process: u32,
     incarnation: u32,
     /// The number of requests that the node has yet to receive.
     pub(super) remaining_requests: usize,
-    /// The values of the armed timers in ascending order. The durations are zero unless the search has a clock.
+    /// The values of the armed timers in ascending order. The durations are zero unless the search
+    /// has a clock.
     pub(super) timers: Vec<(u32, SimDuration)>,
-    /// The values that the node has sent to itself. They bypass the network, so they are neither lost nor reordered.
+    /// The values that the node has sent to itself. They bypass the network, so they are neither
+    /// lost nor reordered.
     pub(super) loopback: Vec<u32>,
 }
 
@@ -294,8 +297,9 @@ impl<'e, 's> Locals<'e, 's> {
         Ok(step)
     }
 
-    /// Adds the outcomes of a handler for every combination of its random choices and every point at which the node can
-    /// crash. `input` holds the sender and the value that the handler receives, and is `None` for a boot.
+    /// Adds the outcomes of a handler for every combination of its random choices and every point
+    /// at which the node can crash. `input` holds the sender and the value that the handler
+    /// receives, and is `None` for a boot.
     fn enumerate_choices(
         &mut self,
         state: &LocalState,
@@ -348,7 +352,8 @@ impl<'e, 's> Locals<'e, 's> {
                 witness.crash_after = Some(done);
                 self.add_outcome(first, outcome, witness.clone());
             }
-            // With a clock, the search is no proof anyway, and trying long durations would multiply the states.
+            // With a clock, the search is no proof anyway, and trying long durations would multiply
+            // the states.
             let has_next = |(choice, point): (&u32, &ChoicePoint)| {
                 choice + 1 < point.options && !(point.is_duration && self.mode.has_clock)
             };
@@ -366,11 +371,12 @@ impl<'e, 's> Locals<'e, 's> {
         Ok(())
     }
 
-    /// Returns the points at which a node can crash during a step, each as the number of surviving effects and the number
-    /// of all effects before it.
+    /// Returns the points at which a node can crash during a step, each as the number of surviving
+    /// effects and the number of all effects before it.
     ///
-    /// A crash before the first effect equals a crash before the step, unless the start of the step `is_observed`. A
-    /// crash after the last effect equals a crash after the step, unless other nodes have yet to boot.
+    /// A crash before the first effect equals a crash before the step, unless the start of the step
+    /// `is_observed`. A crash after the last effect equals a crash after the step, unless other
+    /// nodes have yet to boot.
     fn crash_points(
         &self,
         effects: &[LocalEffect],
@@ -410,7 +416,8 @@ impl<'e, 's> Locals<'e, 's> {
         context.set_node_and_clock(node, clock);
         context.env.choices = ChoiceSource::enumerated(choices);
         context.env.reads = ReadCounts::default();
-        // The node's state is loaded again before its next use, so a panic cannot expose a broken state.
+        // The node's state is loaded again before its next use, so a panic cannot expose a broken
+        // state.
         let result = catch_unwind(AssertUnwindSafe(|| engine.cluster.handle(node, event, context)));
         let result = result.map_err(|payload| {
             if payload.is::<HostingError>() {
@@ -462,7 +469,8 @@ impl<'e, 's> Locals<'e, 's> {
         interned
     }
 
-    /// Applies effects to `state` and to the node's current process in the cluster, and then optionally crashes the node.
+    /// Applies effects to `state` and to the node's current process in the cluster, and then
+    /// optionally crashes the node.
     fn apply(
         &mut self,
         mut state: LocalState,

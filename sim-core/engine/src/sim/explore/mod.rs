@@ -1,10 +1,12 @@
-//! Exhaustive exploration: a breadth-first search of every order of deliveries, timer firings, requests and faults.
+//! Exhaustive exploration: a breadth-first search of every order of deliveries, timer firings,
+//! requests and faults.
 //!
-//! The explorer is a second, untimed driver of the nodes and checkers of an engine. A global state is a short list of
-//! IDs: the remaining fault budgets, the checkers, one local state per node, and the messages in flight. `local.rs`
-//! runs each handler only once per local state and input, and `observers.rs` does the same for checkers. The
-//! fingerprint of a state is the sum of the hashes of its IDs, so `transitions.rs` can compute the fingerprint of a
-//! successor without constructing it. Only fingerprints are stored, as in the hash compaction of Stern and Dill (1995).
+//! The explorer is a second, untimed driver of the nodes and checkers of an engine. A global state
+//! is a short list of IDs: the remaining fault budgets, the checkers, one local state per node, and
+//! the messages in flight. `local.rs` runs each handler only once per local state and input, and
+//! `observers.rs` does the same for checkers. The fingerprint of a state is the sum of the hashes
+//! of its IDs, so `transitions.rs` can compute the fingerprint of a successor without constructing
+//! it. Only fingerprints are stored, as in the hash compaction of Stern and Dill (1995).
 
 mod counterexample;
 mod local;
@@ -58,7 +60,8 @@ pub struct ExplorationProgress {
     pub depth: u32,
     /// The number of states whose successors have not been generated yet.
     pub frontier: u64,
-    /// The estimated memory use in bytes, including the next growth of the table of states if it is imminent.
+    /// The estimated memory use in bytes, including the next growth of the table of states if it is
+    /// imminent.
     pub memory: u64,
 }
 
@@ -97,7 +100,8 @@ pub enum Violated {
 pub struct Counterexample {
     /// The violated property.
     pub violated: Violated,
-    /// The event after which the steps start. See [`Interleaving::after`](super::Interleaving::after).
+    /// The event after which the steps start. See
+    /// [`Interleaving::after`](super::Interleaving::after).
     pub after: u64,
     /// The steps.
     pub steps: Vec<InterleavingStep>,
@@ -131,21 +135,22 @@ pub struct Exploration {
     pub quiescent_states: u64,
     /// Whether the bound on timer firings kept a timer from firing.
     pub reached_timer_bound: bool,
-    /// Whether a message stayed in flight if delivering it changed nothing. The results then hold for any number of
-    /// losses.
+    /// Whether a message stayed in flight if delivering it changed nothing. The results then hold
+    /// for any number of losses.
     pub is_reduced: bool,
-    /// Whether a handler read a clock. Only some clock readings were tried, so the results are no proof.
+    /// Whether a handler read a clock. Only some clock readings were tried, so the results are no
+    /// proof.
     pub reads_clock: bool,
-    /// The label of a sampled duration that affected more than a timer. Only its minimum and maximum were tried, so the
-    /// results are no proof.
+    /// The label of a sampled duration that affected more than a timer. Only its minimum and
+    /// maximum were tried, so the results are no proof.
     pub sampled_duration: Option<&'static str>,
     /// The results of each checker, in the order in which the checkers were added.
     pub coverage: Vec<PropertyCoverage>,
 }
 
 impl Exploration {
-    /// Returns an upper bound on the probability that two states had the same 64-bit fingerprint, which would have
-    /// hidden one of them.
+    /// Returns an upper bound on the probability that two states had the same 64-bit fingerprint,
+    /// which would have hidden one of them.
     #[must_use]
     pub fn collision_probability(&self) -> f64 {
         let states = self.progress.states as f64;
@@ -162,7 +167,8 @@ pub enum ExploreError {
     TooManyNodes,
     /// The workload has 1,000 or more requests.
     TooManyRequests,
-    /// A handler has too many combinations of random choices. Holds the label of the choice with the most options.
+    /// A handler has too many combinations of random choices. Holds the label of the choice with
+    /// the most options.
     TooManyChoices(&'static str),
     /// The requests depend on earlier responses.
     ClosedLoop,
@@ -203,9 +209,9 @@ impl std::error::Error for ExploreError {}
 /// The assumptions of a search. If one turns out to be wrong, the search starts again without it.
 #[derive(Clone, Copy, Debug)]
 struct Mode {
-    /// Whether a message stays in flight if delivering it changes nothing. The state with the message can take every
-    /// step that the state without it can, so this preserves safety properties on unordered channels. It does not
-    /// preserve quiescent states.
+    /// Whether a message stays in flight if delivering it changes nothing. The state with the
+    /// message can take every step that the state without it can, so this preserves safety
+    /// properties on unordered channels. It does not preserve quiescent states.
     is_reduced: bool,
     /// Whether the clock and the durations of timers are part of the state.
     has_clock: bool,
@@ -249,12 +255,14 @@ struct Start {
 }
 
 impl AnyEngine<'_> {
-    /// Checks the properties and invariants in every state that is reachable from the current one within `bounds`.
+    /// Checks the properties and invariants in every state that is reachable from the current one
+    /// within `bounds`.
     ///
-    /// The engine may be new, or paused by [`AnyEngine::run_to`]. The bounds replace its faults, its message losses and
-    /// all times. Each node receives its requests in order. The deadline of each liveness property should be
-    /// [`SimDuration::MAX`](kernel::time::SimDuration::MAX). `progress` is called regularly and can stop the
-    /// exploration. The engine cannot run afterward.
+    /// The engine may be new, or paused by [`AnyEngine::run_to`]. The bounds replace its faults,
+    /// its message losses and all times. Each node receives its requests in order. The deadline of
+    /// each liveness property should be [`SimDuration::MAX`](kernel::time::SimDuration::MAX).
+    /// `progress` is called regularly and can stop the exploration. The engine cannot run
+    /// afterward.
     ///
     /// # Errors
     /// Fails if the system has a feature that the explorer does not support.
@@ -269,7 +277,8 @@ impl AnyEngine<'_> {
         self.explore_with(bounds, true, progress)
     }
 
-    /// Like [`AnyEngine::explore`], but removes every delivered message. Tests use this to check the reduction.
+    /// Like [`AnyEngine::explore`], but removes every delivered message. Tests use this to check
+    /// the reduction.
     ///
     /// # Errors
     /// Fails in the same cases as [`AnyEngine::explore`].

@@ -14,12 +14,13 @@ use crate::sim::interleaving::STEP_INTERVAL;
 struct CheckerState {
     /// The checkers of the first history that led to this state, as saved in the cluster.
     saved: u32,
-    /// The moment of the last observation in that history. Checkers compare moments only by their order, so it does not
-    /// matter which history they come from.
+    /// The moment of the last observation in that history. Checkers compare moments only by their
+    /// order, so it does not matter which history they come from.
     last_moment: Moment,
     /// The first property that is violated if the system is quiescent in this state.
     violated_if_quiescent: Option<u32>,
-    /// The results if the system is quiescent in this state. They are removed when they are added to the coverage.
+    /// The results if the system is quiescent in this state. They are removed when they are added
+    /// to the coverage.
     results_if_quiescent: Vec<Evidence>,
 }
 
@@ -29,8 +30,8 @@ pub(super) type CheckerStep = Result<u32, u32>;
 /// The interned states of the checkers.
 pub(super) struct Observers {
     mode: Mode,
-    /// The bytes that each state feeds to a hasher. A boxed checker cannot be compared directly, but a derived `Hash`
-    /// writes different bytes for different values.
+    /// The bytes that each state feeds to a hasher. A boxed checker cannot be compared directly,
+    /// but a derived `Hash` writes different bytes for different values.
     identities: Interner<Vec<u8>>,
     states: Vec<CheckerState>,
     steps: Memo<(u32, u32), CheckerStep>,
@@ -105,7 +106,8 @@ impl Observers {
         Ok(next)
     }
 
-    /// Returns the ID of the cluster's current checkers, or a property that they violate if the run ends now.
+    /// Returns the ID of the cluster's current checkers, or a property that they violate if the run
+    /// ends now.
     fn intern(
         &mut self,
         locals: &mut Locals<'_, '_>,

@@ -16,8 +16,8 @@ use crate::sim::engine::{AnyEngine, node_id};
 /// The number of states that are expanded between two progress reports.
 const REPORT_INTERVAL: usize = 256;
 
-/// A set of fingerprints, as a table with linear probing. A lookup costs one cache miss, where a general-purpose hash set
-/// needs two, and the misses of several lookups can overlap.
+/// A set of fingerprints, as a table with linear probing. A lookup costs one cache miss, where a
+/// general-purpose hash set needs two, and the misses of several lookups can overlap.
 struct Fingerprints {
     /// The length is a power of two. Zero marks an empty slot.
     slots: Vec<u64>,
@@ -77,15 +77,16 @@ impl Fingerprints {
         }
     }
 
-    /// Returns the memory use in bytes. While the table grows, both it and one of twice its size are allocated.
+    /// Returns the memory use in bytes. While the table grows, both it and one of twice its size
+    /// are allocated.
     fn memory(&self) -> u64 {
         let is_about_to_grow = self.len + 64 * REPORT_INTERVAL > self.capacity();
         size_of_val(&self.slots[..]) as u64 * if is_about_to_grow { 3 } else { 1 }
     }
 }
 
-/// The transition through which a state was first reached: the number of its source state, and its index among the
-/// transitions from that state.
+/// The transition through which a state was first reached: the number of its source state, and its
+/// index among the transitions from that state.
 #[derive(Clone, Copy)]
 struct Parent {
     state: u32,
@@ -95,7 +96,8 @@ struct Parent {
 pub(super) struct Search<'e, 's> {
     system: System<'e, 's>,
     visited: Fingerprints,
-    /// The combinations of processes for which the invariants have been checked, if there are any invariants.
+    /// The combinations of processes for which the invariants have been checked, if there are any
+    /// invariants.
     checked_processes: Option<Fingerprints>,
     /// The parent of each state, in the order of their discovery.
     parents: Vec<Parent>,
@@ -157,7 +159,8 @@ impl<'e, 's> Search<'e, 's> {
         })
     }
 
-    /// Visits the states level by level. Breaks with the path to a violation, or with `None` if `report` stops the search.
+    /// Visits the states level by level. Breaks with the path to a violation, or with `None` if
+    /// `report` stops the search.
     fn visit_all(
         &mut self,
         initial: &[u32],
@@ -252,7 +255,8 @@ impl<'e, 's> Search<'e, 's> {
         violated.map(Violated::Property)
     }
 
-    /// Returns the path to the state that is being expanded, optionally followed by one of its transitions.
+    /// Returns the path to the state that is being expanded, optionally followed by one of its
+    /// transitions.
     fn path(&self, violated: Violated, last: Option<u32>) -> Path {
         let mut transitions = Vec::from_iter(last);
         let mut state = self.expanded;

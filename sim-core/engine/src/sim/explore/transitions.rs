@@ -7,20 +7,21 @@ use super::local::{Input, Locals, Status, Step};
 use super::observers::{CheckerStep, Observers};
 use super::{Abort, Bounds, Interner, Mode, Part, Start, Violated, to_id};
 
-/// The number of words that precede the local states: the IDs of the [`Shared`] part and of the checkers.
+/// The number of words that precede the local states: the IDs of the [`Shared`] part and of the
+/// checkers.
 const HEADER: usize = 2;
 
 /// The part of a global state that belongs to no node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Shared {
     remaining: Bounds,
-    /// The reading of all clocks. It advances when a timer fires, by the duration of that timer, so that the order of
-    /// firings does not matter.
+    /// The reading of all clocks. It advances when a timer fires, by the duration of that timer, so
+    /// that the order of firings does not matter.
     clock: SimTime,
 }
 
-/// A global state: the header, one local state per node, and the messages in flight. The messages are sorted by ID, or
-/// by channel and then in send order if the channels are FIFO.
+/// A global state: the header, one local state per node, and the messages in flight. The messages
+/// are sorted by ID, or by channel and then in send order if the channels are FIFO.
 #[derive(Clone, Copy)]
 pub(super) struct State<'w> {
     shared: u32,
@@ -38,7 +39,8 @@ pub(super) struct Transition {
     pub(super) outcome: u32,
     shared: u32,
     checkers: u32,
-    /// The position of the message that leaves the network. It is `None` for the delivery of a duplicate.
+    /// The position of the message that leaves the network. It is `None` for the delivery of a
+    /// duplicate.
     pub(super) removed: Option<u32>,
     pub(super) violated: Option<Violated>,
 }
@@ -117,8 +119,8 @@ impl<'e, 's> System<'e, 's> {
         locals.fold(header.wrapping_add(messages), u64::wrapping_add)
     }
 
-    /// Replaces the contents of `out` with the transitions from a state. Returns whether the state is quiescent,
-    /// which it can be with messages in flight whose senders are down.
+    /// Replaces the contents of `out` with the transitions from a state. Returns whether the state
+    /// is quiescent, which it can be with messages in flight whose senders are down.
     pub(super) fn expand(
         &mut self,
         state: State<'_>,
@@ -168,15 +170,16 @@ impl<'e, 's> System<'e, 's> {
         let mut previous = None;
         for (position, &id) in (0..).zip(state.in_flight) {
             let message = self.locals.messages[id as usize];
-            // Equal messages are interchangeable, and a FIFO channel delivers only its first message.
+            // Equal messages are interchangeable, and a FIFO channel delivers only its first
+            // message.
             let class = (message.from, message.to, if self.is_fifo { 0 } else { id });
             let node = message.to.index();
             let is_first = previous.replace(class) != Some(class);
             if is_gone >> node & 1 == 1 {
                 continue;
             }
-            // A crash can lose the sender's messages. Never delivering one has the same effect, unless the sender
-            // restarts. A FIFO channel can lose only a suffix.
+            // A crash can lose the sender's messages. Never delivering one has the same effect,
+            // unless the sender restarts. A FIFO channel can lose only a suffix.
             let is_orphan = is_down >> message.from.0 & 1 == 1;
             if is_orphan && remaining.restarts > 0 && (self.is_fifo || !self.is_reduced) {
                 let next = state
@@ -285,7 +288,8 @@ impl<'e, 's> System<'e, 's> {
                 removed,
                 violated,
             };
-            // The order of the messages matters on FIFO channels, so their hashes cannot simply be added.
+            // The order of the messages matters on FIFO channels, so their hashes cannot simply be
+            // added.
             if self.is_fifo {
                 let mut words = std::mem::take(&mut self.scratch);
                 words.clear();
@@ -321,7 +325,8 @@ impl<'e, 's> System<'e, 's> {
         }
     }
 
-    /// Inserts a message into the sorted messages at the end of `words`, which start at index `first`.
+    /// Inserts a message into the sorted messages at the end of `words`, which start at index
+    /// `first`.
     #[inline]
     fn insert_message(&self, words: &mut Vec<u32>, first: usize, message: u32) {
         let channel = |id: u32| {

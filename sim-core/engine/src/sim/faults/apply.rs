@@ -14,8 +14,8 @@ use crate::sim::schedule::ScheduledEvent;
 use crate::trace::TraceEventKind;
 
 impl AnyEngine<'_> {
-    /// Schedules a phase of a fault. A phase after the time limit does not keep the run from becoming quiescent, and is
-    /// skipped unless the run can be resumed until then.
+    /// Schedules a phase of a fault. A phase after the time limit does not keep the run from
+    /// becoming quiescent, and is skipped unless the run can be resumed until then.
     pub(super) fn schedule_fault_phase(&mut self, phase: Phase, at: SimTime) {
         let time = at.since(SimTime::ZERO);
         let flaps = usize::from(matches!(phase, Phase::Flap(_)));
@@ -79,8 +79,8 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Extends the idle period if the fault caused no node activity, that is, if at most one event (the fault's own
-    /// start or end) follows `previous_event`.
+    /// Extends the idle period if the fault caused no node activity, that is, if at most one event
+    /// (the fault's own start or end) follows `previous_event`.
     fn extend_idle_period(&mut self, previous_time: SimTime, previous_event: u64) {
         let latest_event = self.event_log.last_event();
         if latest_event <= previous_event + 1 {
@@ -112,7 +112,8 @@ impl AnyEngine<'_> {
             }
         };
         let until = match (&action, fault_duration) {
-            // A fault that recurs forever does not suspend deadlines, because no deadline would ever expire if it did.
+            // A fault that recurs forever does not suspend deadlines, because no deadline would
+            // ever expire if it did.
             (Action::Leave(_), _) | (_, FaultDuration::Recurring(_)) => None,
             // An eavesdropper cannot delay progress.
             (Action::Eavesdrop { .. }, _) => None,
@@ -162,8 +163,8 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Applies a fault that takes effect whether or not its target is up. `marked_node` is the target, if a mark
-    /// selected it.
+    /// Applies a fault that takes effect whether or not its target is up. `marked_node` is the
+    /// target, if a mark selected it.
     fn apply_fault(
         &mut self,
         index: u32,
@@ -414,7 +415,8 @@ impl AnyEngine<'_> {
         event
     }
 
-    /// Suspends liveness deadlines if `fault` is temporary and has just had its first effect since it began.
+    /// Suspends liveness deadlines if `fault` is temporary and has just had its first effect since
+    /// it began.
     pub(crate) fn suspend_deadlines_on_first_effect(&mut self, fault: u32, event: u64) {
         let dormant = self.faults.dormant_faults.remove(&fault);
         if let Some(DormantFault { until, can_wake_system }) =
@@ -446,8 +448,9 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Records that a temporary fault has ended. Does nothing if the fault never had an effect. A fault that recurs
-    /// forever never counts as repaired, because each repair would extend the deadlines and none would ever expire.
+    /// Records that a temporary fault has ended. Does nothing if the fault never had an effect. A
+    /// fault that recurs forever never counts as repaired, because each repair would extend the
+    /// deadlines and none would ever expire.
     pub(crate) fn record_repair(&mut self, event: u64, fault: u32) {
         if self.event_log.faults()[fault as usize].fired == 0 {
             return;

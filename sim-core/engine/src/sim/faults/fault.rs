@@ -9,7 +9,8 @@ use kernel::time::SimDuration;
 use super::partition::NetworkPartition;
 use crate::sim::net::degradation::Degradation;
 
-/// A fault to inject. Several faults can share a number, for example when one scenario fault targets several nodes.
+/// A fault to inject. Several faults can share a number, for example when one scenario fault
+/// targets several nodes.
 #[derive(Clone, Debug)]
 pub struct Fault {
     /// Number that identifies the fault in traces and counters.
@@ -42,8 +43,8 @@ pub enum Trigger {
     Start,
     /// Fires at the given virtual time, before any requests at the same time.
     At(SimDuration),
-    /// Fires as soon as the node has sent the given number of messages to other nodes, even in the middle of a
-    /// multicast. With a count of 0, fires on the first attempt to send.
+    /// Fires as soon as the node has sent the given number of messages to other nodes, even in the
+    /// middle of a multicast. With a count of 0, fires on the first attempt to send.
     AfterSends(NodeId, u64),
     /// Fires after `count` messages from other nodes have been received and handled.
     AfterReceives {
@@ -54,10 +55,11 @@ pub enum Trigger {
         /// Number of messages.
         count: u64,
     },
-    /// Fires as soon as the node has completed the given number of durable writes, before the node executes its next
-    /// effect.
+    /// Fires as soon as the node has completed the given number of durable writes, before the node
+    /// executes its next effect.
     AfterWrites(NodeId, u64),
-    /// Fires as soon as the node has executed the given number of effects of any kind, before the next one.
+    /// Fires as soon as the node has executed the given number of effects of any kind, before the
+    /// next one.
     AfterEffects(NodeId, u64),
     /// Fires when a mark has been emitted `count` times.
     OnMark {
@@ -73,15 +75,16 @@ pub enum Trigger {
 /// The effect of a fault.
 #[derive(Clone, Debug)]
 pub enum Action {
-    /// Crashes the node (crash-stop, CGR 2.2.2). If the fault ends, the node restarts with a new program and boots from
-    /// its disk (crash-recovery, CGR 2.2.4). If `disk_lost` is set, that disk is empty.
+    /// Crashes the node (crash-stop, CGR 2.2.2). If the fault ends, the node restarts with a new
+    /// program and boots from its disk (crash-recovery, CGR 2.2.4). If `disk_lost` is set, that
+    /// disk is empty.
     Crash {
         /// The target node.
         node: NodeId,
         /// Whether the node also loses its stable storage.
         disk_lost: bool,
-        /// The receivers that get none of the node's undelivered messages. A reliable link guarantees delivery only
-        /// if the sender is correct (CGR 2.4.4, PL1).
+        /// The receivers that get none of the node's undelivered messages. A reliable link
+        /// guarantees delivery only if the sender is correct (CGR 2.4.4, PL1).
         loses: NodeBitSet,
     },
     /// Adds loss or delay to channels from the node.
@@ -91,35 +94,36 @@ pub enum Action {
         /// The affected receivers, and the effect.
         degradation: Degradation,
     },
-    /// Removes the node from the group gracefully. Unlike a crash, this runs the node's leave handler, which can notify
-    /// other nodes.
+    /// Removes the node from the group gracefully. Unlike a crash, this runs the node's leave
+    /// handler, which can notify other nodes.
     Leave(NodeId),
-    /// Adds the node to the group. If the node has not left before, it is absent from the start of the run and boots
-    /// for the first time when it joins. A node that rejoins gets a new program and boots from its disk.
+    /// Adds the node to the group. If the node has not left before, it is absent from the start of
+    /// the run and boots for the first time when it joins. A node that rejoins gets a new program
+    /// and boots from its disk.
     Join(NodeId),
-    /// Pauses the node and queues its incoming events. A step that is in progress still completes. A crash ends the
-    /// pause, so the node is not paused after a restart.
+    /// Pauses the node and queues its incoming events. A step that is in progress still completes.
+    /// A crash ends the pause, so the node is not paused after a restart.
     Pause {
         /// The paused node.
         node: NodeId,
-        /// Whether the node handles expired timers first when it resumes, like a runtime with a dedicated timer thread.
-        /// Otherwise it processes its backlog in FIFO order.
+        /// Whether the node handles expired timers first when it resumes, like a runtime with a
+        /// dedicated timer thread. Otherwise it processes its backlog in FIFO order.
         timers_first: bool,
     },
     /// Stops the node's application. See [`Kills`](kernel::env::Kills).
     Kill(NodeId),
     /// Damages a file of the node. The protocol implements this.
     CorruptFile(NodeId, kernel::env::FileCorruption),
-    /// Adds a processing time to every event, during which the node is busy. If several such faults overlap, the latest
-    /// one applies.
+    /// Adds a processing time to every event, during which the node is busy. If several such faults
+    /// overlap, the latest one applies.
     Slow {
         /// The target node.
         node: NodeId,
         /// Distribution of the processing time per event.
         processing: Sampler,
     },
-    /// Scales all durations that the node samples, such as RPC service times (a brownout). If several such faults
-    /// overlap, the latest one applies.
+    /// Scales all durations that the node samples, such as RPC service times (a brownout). If
+    /// several such faults overlap, the latest one applies.
     BrownOut {
         /// The target node.
         node: NodeId,
@@ -132,15 +136,16 @@ pub enum Action {
         node: NodeId,
         /// Probability that an outgoing message is dropped.
         send: Probability,
-        /// Probability that an incoming message is dropped. A message and its network duplicate are either both dropped
-        /// or both received.
+        /// Probability that an incoming message is dropped. A message and its network duplicate are
+        /// either both dropped or both received.
         receive: Probability,
     },
     /// Makes the node Byzantine by activating one of its behaviors.
     Byzantine {
         /// The target node.
         node: NodeId,
-        /// Index of the behavior, which is its bit position in [`Adversary`](kernel::env::Adversary).
+        /// Index of the behavior, which is its bit position in
+        /// [`Adversary`](kernel::env::Adversary).
         behavior: u8,
     },
     /// Makes the node Byzantine by delaying all its outgoing messages.
@@ -157,8 +162,8 @@ pub enum Action {
         /// The node that the target impersonates.
         sender: NodeId,
     },
-    /// Captures the messages that the node sends to some receivers. The fault fires once per captured copy. It is
-    /// passive, so it affects no message and no deadline.
+    /// Captures the messages that the node sends to some receivers. The fault fires once per
+    /// captured copy. It is passive, so it affects no message and no deadline.
     Eavesdrop {
         /// The sender.
         node: NodeId,
@@ -179,7 +184,8 @@ pub enum Action {
         /// Offset in nanoseconds. A positive value puts the clock ahead of true time.
         offset: i64,
     },
-    /// Makes the node's wall clock and monotonic clock run fast or slow. Pending timers keep their deadlines.
+    /// Makes the node's wall clock and monotonic clock run fast or slow. Pending timers keep their
+    /// deadlines.
     ClockDrift {
         /// The target node.
         node: NodeId,
@@ -197,17 +203,17 @@ pub enum Action {
     Partition {
         /// The links that are blocked.
         partition: NetworkPartition,
-        /// If set, the partition flaps: it blocks messages for the first duration, heals for the second duration, and
-        /// repeats.
+        /// If set, the partition flaps: it blocks messages for the first duration, heals for the
+        /// second duration, and repeats.
         flap: Option<(SimDuration, SimDuration)>,
     },
-    /// Applies an action to the node that most recently emitted a mark. The node is selected when the fault begins.
-    /// Does nothing if no node has emitted the mark.
+    /// Applies an action to the node that most recently emitted a mark. The node is selected when
+    /// the fault begins. Does nothing if no node has emitted the mark.
     Targeted {
         /// Name of the mark.
         mark: String,
-        /// The action to apply. The selected node replaces the action's target. For a partition, the node fills the
-        /// empty side.
+        /// The action to apply. The selected node replaces the action's target. For a partition,
+        /// the node fills the empty side.
         action: Box<Action>,
     },
 }
@@ -317,8 +323,8 @@ pub(crate) struct ActionTraits {
     pub(crate) can_wake_system: bool,
 }
 
-/// Returns the nodes that join without having left before, each with the number of the fault that adds it. These nodes
-/// are not initial members.
+/// Returns the nodes that join without having left before, each with the number of the fault that
+/// adds it. These nodes are not initial members.
 pub(crate) fn late_joiners(faults: &[Fault]) -> BTreeMap<NodeId, u32> {
     let mut first_change: BTreeMap<NodeId, (SimDuration, Option<u32>)> = BTreeMap::new();
     for fault in faults {
@@ -327,8 +333,8 @@ pub(crate) fn late_joiners(faults: &[Fault]) -> BTreeMap<NodeId, u32> {
             Action::Leave(node) => (node, None),
             _ => continue,
         };
-        // The time of an event-triggered fault is unknown, so sort it after all timed faults. For a leave this is
-        // safe, because a node cannot leave before it has joined.
+        // The time of an event-triggered fault is unknown, so sort it after all timed faults. For a
+        // leave this is safe, because a node cannot leave before it has joined.
         let at = match fault.trigger {
             Trigger::Start => SimDuration::ZERO,
             Trigger::At(at) => at,
@@ -348,7 +354,8 @@ pub(crate) fn late_joiners(faults: &[Fault]) -> BTreeMap<NodeId, u32> {
 pub enum DiskFault {
     /// Writes have the given latency, during which the node is blocked.
     Slow(Sampler),
-    /// The disk acknowledges writes before they are durable. A crash loses up to this many of the most recent writes.
+    /// The disk acknowledges writes before they are durable. A crash loses up to this many of the
+    /// most recent writes.
     LosesWrites(u32),
     /// A crash tears the last write. The disk detects this on read, so the write is lost.
     TornWrite,
@@ -367,8 +374,8 @@ pub enum FaultDuration {
     Until(SimDuration),
     /// The fault ends the given duration after it began.
     For(SimDuration),
-    /// The fault lasts for the given duration and belongs to a series that repeats forever. Its end does not count as a
-    /// repair and extends no deadline.
+    /// The fault lasts for the given duration and belongs to a series that repeats forever. Its end
+    /// does not count as a repair and extends no deadline.
     Recurring(SimDuration),
 }
 

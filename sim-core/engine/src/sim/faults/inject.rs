@@ -1,7 +1,8 @@
 //! Requests and faults that a caller adds while a simulation is paused.
 //!
-//! The entries of a setup precede all other events of their instant, whereas an injected action follows them. The two orders
-//! agree if the action is alone in its instant, which [`AnyEngine::run_to_free_instant`] ensures.
+//! The entries of a setup precede all other events of their instant, whereas an injected action
+//! follows them. The two orders agree if the action is alone in its instant, which
+//! [`AnyEngine::run_to_free_instant`] ensures.
 
 use kernel::id::NodeId;
 use kernel::time::{SimDuration, SimTime};
@@ -18,8 +19,8 @@ impl AnyEngine<'_> {
         self.net.compact_unicasts = false;
     }
 
-    /// Returns the first instant from `at` on at which no event is due, after processing all earlier events. Returns
-    /// `None` if the run reaches a limit first. The nodes must have booted.
+    /// Returns the first instant from `at` on at which no event is due, after processing all
+    /// earlier events. Returns `None` if the run reaches a limit first. The nodes must have booted.
     ///
     /// # Panics
     /// Panics if the protocol panics.
@@ -53,9 +54,11 @@ impl AnyEngine<'_> {
         Ok(())
     }
 
-    /// Appends a fault whose trigger is the time `at`, and returns its index for [`AnyEngine::end_injected_fault`].
+    /// Appends a fault whose trigger is the time `at`, and returns its index for
+    /// [`AnyEngine::end_injected_fault`].
     ///
-    /// The fault may share its counter with a network fault, so the counters of the outcome are not valid.
+    /// The fault may share its counter with a network fault, so the counters of the outcome are not
+    /// valid.
     pub fn inject_fault(&mut self, at: SimDuration, fault: Fault) -> u32 {
         let index = self.faults.indices().end;
         self.event_log.add_fault_counter(fault.number);
@@ -64,7 +67,8 @@ impl AnyEngine<'_> {
         index
     }
 
-    /// Ends an injected fault. The checkers have taken it to be permanent, so their verdicts are not valid.
+    /// Ends an injected fault. The checkers have taken it to be permanent, so their verdicts are
+    /// not valid.
     pub fn end_injected_fault(&mut self, at: SimDuration, index: u32) {
         self.schedule_fault_phase(Phase::End(index), SimTime::ZERO.after(at));
     }

@@ -51,7 +51,8 @@ impl Phase {
 #[derive(Clone, Copy, Debug)]
 struct DormantFault {
     until: SimTime,
-    /// Whether the fault is a crash or a partition. The end of such a fault can wake an idle system.
+    /// Whether the fault is a crash or a partition. The end of such a fault can wake an idle
+    /// system.
     can_wake_system: bool,
 }
 
@@ -81,19 +82,21 @@ pub(crate) struct Faults {
     outlasts_horizon: bool,
     /// The end of the last fault or unstable period.
     last_repair: Option<FaultRepair>,
-    /// Temporary faults that have begun but have not had an effect yet, by fault number. Each one suspends deadlines at
-    /// its first effect.
+    /// Temporary faults that have begun but have not had an effect yet, by fault number. Each one
+    /// suspends deadlines at its first effect.
     dormant_faults: BTreeMap<u32, DormantFault>,
     disruptions: Disruptions,
-    /// The global stabilization time (GST). Cleared once the checkers have been notified that the network is unstable
-    /// until GST.
+    /// The global stabilization time (GST). Cleared once the checkers have been notified that the
+    /// network is unstable until GST.
     unstable_until: Option<SimTime>,
     /// Nodes that have already been reported to the checkers as omission-faulty or Byzantine.
     omitting_nodes: BTreeSet<NodeId>,
     byzantine_nodes: BTreeSet<NodeId>,
-    /// Whether a node restarts or a partition heals after the time limit, which could wake up an idle system.
+    /// Whether a node restarts or a partition heals after the time limit, which could wake up an
+    /// idle system.
     outlasts_run: bool,
-    /// The global stabilization time (GST). Cleared once the checkers have been notified that GST has passed.
+    /// The global stabilization time (GST). Cleared once the checkers have been notified that GST
+    /// has passed.
     pending_gst: Option<SimTime>,
     /// Whether the fault that is currently ending will recur.
     is_recurring: bool,
@@ -105,8 +108,8 @@ pub(crate) struct Faults {
 }
 
 impl Faults {
-    /// Creates the state for a list of faults. Every fault number must be less than `fault_count`. `gst` is the
-    /// network's global stabilization time, if any.
+    /// Creates the state for a list of faults. Every fault number must be less than `fault_count`.
+    /// `gst` is the network's global stabilization time, if any.
     pub(crate) fn new(
         definitions: Vec<Fault>,
         fault_count: u32,
@@ -191,8 +194,8 @@ impl Faults {
         }
     }
 
-    /// Returns the global stabilization time (GST) and records it as a repair, once `now` has reached GST. All other
-    /// calls return `None`.
+    /// Returns the global stabilization time (GST) and records it as a repair, once `now` has
+    /// reached GST. All other calls return `None`.
     pub(crate) fn take_elapsed_gst(&mut self, now: SimTime) -> Option<SimTime> {
         let at = self.pending_gst.take_if(|at| *at <= now)?;
         if self.last_repair.is_none_or(|last| last.at < at) {
@@ -201,7 +204,8 @@ impl Faults {
         Some(at)
     }
 
-    /// Returns a bound on the delay that faults add to one message. A random delay counts as at most `limit`.
+    /// Returns a bound on the delay that faults add to one message. A random delay counts as at
+    /// most `limit`.
     pub(crate) fn max_send_delay(&self, limit: SimDuration) -> SimDuration {
         let mut delays = BTreeMap::new();
         for Fault { number, action, .. } in &self.definitions {
@@ -266,8 +270,8 @@ impl Faults {
         };
         let target = self.mark_targets.get(&mark).copied().flatten()?;
         let action = action.with_target(target);
-        // Store the target, so that the end of the fault applies to the same node even if another node emits the mark
-        // later.
+        // Store the target, so that the end of the fault applies to the same node even if another
+        // node emits the mark later.
         self.definitions[index as usize].action = action.clone();
         Some(action)
     }

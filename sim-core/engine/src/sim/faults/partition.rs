@@ -11,15 +11,16 @@ use crate::sim::event_log::EventKind;
 /// The set of links that a network partition blocks.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NetworkPartition {
-    /// Blocks both directions between nodes in different groups. The vector holds the group of each node. A node in
-    /// group `u32::MAX` stays connected to all others.
+    /// Blocks both directions between nodes in different groups. The vector holds the group of each
+    /// node. A node in group `u32::MAX` stays connected to all others.
     Groups(Vec<u32>),
     /// Blocks messages from the first set to the second, but not the reverse direction.
     OneWay(NodeBitSet, NodeBitSet),
     /// Isolates each of these nodes from all other nodes.
     Isolated(NodeBitSet),
-    /// Arranges the nodes in a ring. Each node reaches only its nearest neighbors, so every node sees a different
-    /// majority (Jepsen's majorities ring). The vector holds the ring position of each node.
+    /// Arranges the nodes in a ring. Each node reaches only its nearest neighbors, so every node
+    /// sees a different majority (Jepsen's majorities ring). The vector holds the ring position of
+    /// each node.
     MajorityRing(Vec<u32>),
     /// Blocks the same links as another partition, except those of one node.
     Except(NodeId, Box<NetworkPartition>),
@@ -60,8 +61,8 @@ impl NetworkPartition {
                 let nodes = u32::try_from(positions.len())
                     .expect("the number of nodes should fit in a u32");
                 let distance = positions[from.index()].abs_diff(positions[to.index()]);
-                // A node needs `nodes / 2` other nodes for a majority. Half of them are on each side of it in the
-                // ring.
+                // A node needs `nodes / 2` other nodes for a majority. Half of them are on each
+                // side of it in the ring.
                 distance.min(nodes - distance) > (nodes / 2).div_ceil(2)
             }
         }
@@ -92,7 +93,8 @@ impl AnyEngine<'_> {
         self.schedule_flap(index, next, if is_blocking { until } else { None });
     }
 
-    /// Schedules the next flap. With `until`, the partition can suspend deadlines up to that flap, but not beyond `until`.
+    /// Schedules the next flap. With `until`, the partition can suspend deadlines up to that flap,
+    /// but not beyond `until`.
     pub(super) fn schedule_flap(&mut self, index: u32, after: SimDuration, until: Option<SimTime>) {
         let at = self.scheduler.now().after(after);
         if let Some(until) = until {

@@ -62,7 +62,8 @@ impl CountTriggers {
             let Some(countdowns) = self.0.get_mut(&key) else {
                 continue;
             };
-            // Consecutive faults of a repeating series share a filter, so evaluate the filter only once per series.
+            // Consecutive faults of a repeating series share a filter, so evaluate the filter only
+            // once per series.
             let series = countdowns.chunk_by_mut(|previous, next| previous.filter == next.filter);
             for countdown in series.filter(|series| is_match(&series[0].filter)).flatten() {
                 countdown.remaining -= 1;
@@ -182,8 +183,8 @@ impl AnyEngine<'_> {
         self.begin_faults(triggered, event);
     }
 
-    /// Counts a send to `others` receivers, not including the sender. If a trigger fires during the send, returns the
-    /// number of copies that are sent before the trigger fires.
+    /// Counts a send to `others` receivers, not including the sender. If a trigger fires during the
+    /// send, returns the number of copies that are sent before the trigger fires.
     pub(crate) fn sends_before_fault(&mut self, node: NodeId, others: u64) -> Option<u64> {
         if !self.processes.has_any_flag(node, NodeFlags::SEND_TRIGGER) {
             return None;

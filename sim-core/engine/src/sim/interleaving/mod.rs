@@ -1,8 +1,9 @@
-//! Interleavings, which replace the event queue with a list of steps. They reproduce the counterexamples of an
-//! exhaustive exploration.
+//! Interleavings, which replace the event queue with a list of steps. They reproduce the
+//! counterexamples of an exhaustive exploration.
 //!
-//! While an interleaving is active, the queue holds only its next step. All messages, timers and requests wait in a separate
-//! list until a step selects them. A step runs the same code as any other event, so it is traced and checked as usual.
+//! While an interleaving is active, the queue holds only its next step. All messages, timers and
+//! requests wait in a separate list until a step selects them. A step runs the same code as any
+//! other event, so it is traced and checked as usual.
 
 mod step;
 
@@ -28,12 +29,13 @@ pub(super) const MAX_REQUESTS: usize = 1_000;
 
 /// A list of steps that determines a part of a run.
 ///
-/// When the interleaving starts, all faults end, and the network stops losing messages. A step that is impossible in the
-/// current state is skipped. After the last step, the remaining messages and timers proceed as usual, and the remaining
-/// requests are discarded.
+/// When the interleaving starts, all faults end, and the network stops losing messages. A step that
+/// is impossible in the current state is skipped. After the last step, the remaining messages and
+/// timers proceed as usual, and the remaining requests are discarded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Interleaving {
-    /// The event after which the interleaving starts. If it is 0, the interleaving starts before the nodes boot.
+    /// The event after which the interleaving starts. If it is 0, the interleaving starts before
+    /// the nodes boot.
     pub after: u64,
     /// The steps, in order.
     pub steps: Vec<InterleavingStep>,
@@ -64,8 +66,9 @@ pub(super) struct InterleavingState {
     next_step: usize,
     booted_nodes: usize,
     pending: Vec<PendingEvent>,
-    /// The reading of all nodes' clocks. It advances by the duration of each timer that fires, and by one nanosecond per
-    /// step. The explorer omits that nanosecond, so a counterexample that needs stopped clocks is not confirmed.
+    /// The reading of all nodes' clocks. It advances by the duration of each timer that fires, and
+    /// by one nanosecond per step. The explorer omits that nanosecond, so a counterexample that
+    /// needs stopped clocks is not confirmed.
     clock: SimTime,
 }
 
@@ -114,8 +117,8 @@ impl AnyEngine<'_> {
         pending
     }
 
-    /// Moves all queued events to `pending`. Then removes the canceled timers, the messages that a crash has lost, and
-    /// those that a crashed node had sent to itself.
+    /// Moves all queued events to `pending`. Then removes the canceled timers, the messages that a
+    /// crash has lost, and those that a crashed node had sent to itself.
     fn drain_queue(&mut self, pending: &mut Vec<PendingEvent>) {
         let now = self.scheduler.now();
         let mut requests = 0;
@@ -184,7 +187,8 @@ impl AnyEngine<'_> {
         self.queue_next_step(state);
     }
 
-    /// Boots the nodes that the next possible step needs and queues that step. Ends the interleaving if no step remains.
+    /// Boots the nodes that the next possible step needs and queues that step. Ends the
+    /// interleaving if no step remains.
     fn queue_next_step(&mut self, mut state: Box<InterleavingState>) {
         let interleaving = Rc::clone(&state.interleaving);
         loop {
@@ -207,7 +211,8 @@ impl AnyEngine<'_> {
             if let Some(delay) = self.step_delay(&state, step) {
                 let at = self.scheduler.now().after(STEP_INTERVAL).after(delay);
                 state.clock = state.clock.after(delay).after(SimDuration::from_nanos(1));
-                // An interleaving delays messages arbitrarily, so deadlines start after its last step.
+                // An interleaving delays messages arbitrarily, so deadlines start after its last
+                // step.
                 self.suspend_deadlines(self.event_log.last_event(), at);
                 self.scheduler.push(at, step.node, ScheduledEvent::Step);
                 self.interleaving = Some(state);
@@ -238,8 +243,9 @@ impl AnyEngine<'_> {
 
     /// Returns the index of the pending event that a step selects.
     ///
-    /// A value can contain a clock reading that differs from the explorer's. Once a node has read its clock, a step without an
-    /// exact match therefore selects the most similar value of its kind. Any choice gives a legal execution.
+    /// A value can contain a clock reading that differs from the explorer's. Once a node has read
+    /// its clock, a step without an exact match therefore selects the most similar value of its
+    /// kind. Any choice gives a legal execution.
     fn find_pending(&self, state: &InterleavingState, step: &InterleavingStep) -> Option<usize> {
         let candidates = state.pending.iter().enumerate().filter(|(_, pending)| {
             pending.node == step.node
@@ -324,7 +330,8 @@ impl AnyEngine<'_> {
         self.drain_queue(&mut state.pending);
     }
 
-    /// Runs the handler of a step with the step's inputs, and executes its effects up to the step's crash, if any.
+    /// Runs the handler of a step with the step's inputs, and executes its effects up to the step's
+    /// crash, if any.
     pub(super) fn interpret_step(&mut self, node: NodeId, input: ErasedEvent, cause: EventCause) {
         let Some(inputs) = self.step_inputs.as_deref() else {
             return;

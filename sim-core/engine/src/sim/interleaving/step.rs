@@ -8,7 +8,8 @@ use kernel::id::NodeId;
 /// The action of a [`InterleavingStep`]. The variants for messages hold the sender.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StepAction {
-    /// The node boots for the first time. Nodes without such a step boot in order, before all other steps.
+    /// The node boots for the first time. Nodes without such a step boot in order, before all other
+    /// steps.
     Boot,
     /// The node receives a request of the workload.
     Request,
@@ -33,8 +34,15 @@ pub enum StepAction {
 /// ```
 /// use engine::sim::InterleavingStep;
 ///
-/// for text in ["crash 2", "fire 0: election", "deliver 0->1 choose 1,0 crash-after 2 #0badcafe: Vote{term: 2}"] {
-///     assert_eq!(text.parse::<InterleavingStep>().map(|step| step.to_string()).as_deref(), Ok(text));
+/// for text in [
+///     "crash 2",
+///     "fire 0: election",
+///     "deliver 0->1 choose 1,0 crash-after 2 #0badcafe: Vote{term: 2}",
+/// ] {
+///     assert_eq!(
+///         text.parse::<InterleavingStep>().map(|step| step.to_string()).as_deref(),
+///         Ok(text)
+///     );
 /// }
 /// assert!("deliver 1: Vote".parse::<InterleavingStep>().is_err(), "a message needs a sender");
 /// ```
@@ -44,13 +52,17 @@ pub struct InterleavingStep {
     pub action: StepAction,
     /// The node that takes the step, or the receiver of the message.
     pub node: NodeId,
-    /// The text of the request, timer or message. The step applies to the oldest one with this text.
+    /// The text of the request, timer or message. The step applies to the oldest one with this
+    /// text.
     pub text: String,
-    /// The low bits of the value's digest. It is needed only if different values have the same text.
+    /// The low bits of the value's digest. It is needed only if different values have the same
+    /// text.
     pub digest: Option<u32>,
-    /// The results of the handler's random choices. See [`ChoiceSource::Enumerated`](kernel::env::ChoiceSource).
+    /// The results of the handler's random choices. See
+    /// [`ChoiceSource::Enumerated`](kernel::env::ChoiceSource).
     pub choices: Vec<u32>,
-    /// If set, the node crashes after this many messages to other nodes, disk writes and indications of the handler.
+    /// If set, the node crashes after this many messages to other nodes, disk writes and
+    /// indications of the handler.
     pub crash_after: Option<u32>,
 }
 

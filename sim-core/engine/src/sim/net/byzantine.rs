@@ -15,7 +15,8 @@ impl AnyEngine<'_> {
         let Some((&sender, fault)) = forgery else {
             return from;
         };
-        // On authenticated links, the fault is not counted here. It is counted once for each copy that is rejected.
+        // On authenticated links, the fault is not counted here. It is counted once for each copy
+        // that is rejected.
         if !self.net.model.authenticated {
             self.record_fault_effect(fault, event);
         }
@@ -23,7 +24,8 @@ impl AnyEngine<'_> {
         sender
     }
 
-    /// If authentication rejects the messages of `from` as forged, returns the fault number of the forgery.
+    /// If authentication rejects the messages of `from` as forged, returns the fault number of the
+    /// forgery.
     pub(crate) fn rejected_forgery(&self, network: &NetworkModel, from: NodeId) -> Option<u32> {
         if !network.authenticated || !self.processes.has_any_flag(from, NodeFlags::BYZANTINE_SENDS)
         {
@@ -33,7 +35,8 @@ impl AnyEngine<'_> {
         Some(fault)
     }
 
-    /// Returns the delay that a Byzantine sender adds to the copy of message `slot` that is addressed to `to`.
+    /// Returns the delay that a Byzantine sender adds to the copy of message `slot` that is
+    /// addressed to `to`.
     pub(crate) fn byzantine_delay(&mut self, from: NodeId, slot: u32, to: NodeId) -> SimDuration {
         if !self.processes.has_any_flag(from, NodeFlags::BYZANTINE_SENDS) {
             return SimDuration::ZERO;

@@ -10,13 +10,14 @@ use super::model::{Bandwidth, ChannelModel, Hop, Loss, NetworkModel};
 use super::transit::Transit;
 use crate::trace::DropReason;
 
-/// Channel states, keyed by sender and receiver and created on first use. [`NodeId::ALL`] stands for the other end of an
-/// uplink or a downlink.
+/// Channel states, keyed by sender and receiver and created on first use. [`NodeId::ALL`] stands
+/// for the other end of an uplink or a downlink.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Channels {
     channels: BTreeMap<(NodeId, NodeId), Channel>,
-    /// On a shared medium, the departure time of the frame that carries the current multicast, and whether that frame
-    /// has been counted. A multicast uses one frame even if a fault begins between two of its copies.
+    /// On a shared medium, the departure time of the frame that carries the current multicast, and
+    /// whether that frame has been counted. A multicast uses one frame even if a fault begins
+    /// between two of its copies.
     frame_departure: Option<SimTime>,
     frame_counted: bool,
 }
@@ -45,13 +46,14 @@ impl Channels {
         self.frame_counted = false;
     }
 
-    /// Returns `true` on the first call after `begin_send`. On a shared medium, all copies of a multicast travel in one
-    /// frame.
+    /// Returns `true` on the first call after `begin_send`. On a shared medium, all copies of a
+    /// multicast travel in one frame.
     pub(crate) fn is_new_frame(&mut self) -> bool {
         !std::mem::replace(&mut self.frame_counted, true)
     }
 
-    /// Samples whether a packet is lost on one edge of its path. `entity` identifies its sender and its fragment.
+    /// Samples whether a packet is lost on one edge of its path. `entity` identifies its sender and
+    /// its fragment.
     pub(crate) fn is_lost(
         &mut self,
         keys: &NetworkKeys,
@@ -73,8 +75,9 @@ impl Channels {
         }
     }
 
-    /// Returns the time at which a copy has been fully transmitted, or an error if a queue is full. The slower of the
-    /// sender's uplink and the channel determines that time. On a shared medium, all senders use a single channel.
+    /// Returns the time at which a copy has been fully transmitted, or an error if a queue is full.
+    /// The slower of the sender's uplink and the channel determines that time. On a shared medium,
+    /// all senders use a single channel.
     pub(crate) fn departure(
         &mut self,
         now: SimTime,
@@ -93,7 +96,8 @@ impl Channels {
         {
             return Ok(departure);
         }
-        // The uplink is reserved last, so that a copy that overflows either queue takes no time in the other.
+        // The uplink is reserved last, so that a copy that overflows either queue takes no time in
+        // the other.
         let uplink = (copy.from, NodeId::ALL);
         let uplink_end = match network.uplink {
             Some(limit) => Some(
@@ -116,7 +120,8 @@ impl Channels {
         Ok(departure)
     }
 
-    /// Adds `bytes` to a queue. Returns when their transmission ends, or `None` if the queue is full.
+    /// Adds `bytes` to a queue. Returns when their transmission ends, or `None` if the queue is
+    /// full.
     pub(crate) fn reserve(
         &mut self,
         queue: (NodeId, NodeId),
@@ -133,8 +138,8 @@ impl Channels {
         self.channels.entry(channel).or_default()
     }
 
-    /// Empties the transmit queues of a channel and of its sender's uplink. On a shared medium, the reserved time stays
-    /// unused instead.
+    /// Empties the transmit queues of a channel and of its sender's uplink. On a shared medium, the
+    /// reserved time stays unused instead.
     pub(crate) fn clear_queue(&mut self, from: NodeId, to: NodeId) {
         for queue in [(from, to), (from, NodeId::ALL)] {
             if let Some(channel) = self.channels.get_mut(&queue) {
@@ -143,7 +148,8 @@ impl Channels {
         }
     }
 
-    /// Returns the arrival time on a FIFO channel, which is the later of `at` and the previous arrival.
+    /// Returns the arrival time on a FIFO channel, which is the later of `at` and the previous
+    /// arrival.
     pub(crate) fn fifo_arrival(&mut self, from: NodeId, to: NodeId, at: SimTime) -> SimTime {
         let channel = self.channels.entry((from, to)).or_default();
         channel.last_arrival = channel.last_arrival.max(at.as_nanos());

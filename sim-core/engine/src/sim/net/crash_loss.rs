@@ -1,8 +1,9 @@
 //! Messages in flight that are lost because their sender crashed.
 //!
-//! The event queue cannot remove entries, so a crash records the number of the latest message, and older copies are
-//! dropped when they arrive. This also covers the copies that a partition holds. A channel always loses a suffix of its
-//! messages, so a FIFO channel has no gaps within one incarnation of the sender.
+//! The event queue cannot remove entries, so a crash records the number of the latest message, and
+//! older copies are dropped when they arrive. This also covers the copies that a partition holds. A
+//! channel always loses a suffix of its messages, so a FIFO channel has no gaps within one
+//! incarnation of the sender.
 
 use std::collections::BTreeMap;
 
@@ -33,7 +34,8 @@ impl AnyEngine<'_> {
         self.net.crash_losses.entry(sender).or_default().push(loss);
     }
 
-    /// Returns the number of the crash that lost message `number` on its way from `sender` to `node`, if any.
+    /// Returns the number of the crash that lost message `number` on its way from `sender` to
+    /// `node`, if any.
     pub(super) fn losing_crash(&self, sender: NodeId, node: NodeId, number: u64) -> Option<u32> {
         let losses = self.net.crash_losses.get(&sender)?;
         if sender == node {

@@ -1,4 +1,5 @@
-//! Faults that add loss or delay to the channels from a node. Unlike an omission, they do not make the node faulty.
+//! Faults that add loss or delay to the channels from a node. Unlike an omission, they do not make
+//! the node faulty.
 
 use kernel::random::{Probability, Sampler};
 use kernel::time::SimDuration;
@@ -9,7 +10,8 @@ use crate::sim::engine::AnyEngine;
 use crate::sim::faults::fault::NodeBitSet;
 use crate::sim::processes::fault_state::NodeFlags;
 
-/// Additional loss and delay on the channels from one node. The effects of overlapping faults are independent and add up.
+/// Additional loss and delay on the channels from one node. The effects of overlapping faults are
+/// independent and add up.
 #[derive(Clone, Debug)]
 pub struct Degradation {
     /// The receivers of the affected channels.
@@ -18,7 +20,8 @@ pub struct Degradation {
     pub loss: Probability,
     /// The distribution of the additional delay.
     pub delay: Option<Sampler>,
-    /// Whether the fault ends and does not recur forever. Deadlines are then suspended until its last delayed message arrives.
+    /// Whether the fault ends and does not recur forever. Deadlines are then suspended until its
+    /// last delayed message arrives.
     pub is_temporary: bool,
 }
 
@@ -36,7 +39,8 @@ impl AnyEngine<'_> {
         Some(degradation.1)
     }
 
-    /// Returns the delay that faults add to a copy, and whether a temporary one is among them. Records their effects.
+    /// Returns the delay that faults add to a copy, and whether a temporary one is among them.
+    /// Records their effects.
     #[inline]
     pub(super) fn degraded_delay(&mut self, copy: Transit) -> (SimDuration, bool) {
         let mut total = SimDuration::ZERO;
@@ -58,7 +62,8 @@ impl AnyEngine<'_> {
         (total, is_temporary)
     }
 
-    /// Returns the active faults on the channel of a copy, each with its number and the ordinal of its draws.
+    /// Returns the active faults on the channel of a copy, each with its number and the ordinal of
+    /// its draws.
     #[inline]
     fn degradations(
         &self,

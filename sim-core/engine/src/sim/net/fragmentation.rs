@@ -9,11 +9,12 @@ use crate::trace::DropReason;
 /// Maximum size of an encoded message on a network with an MTU, in bytes.
 pub const MESSAGE_BYTES_MAX: u32 = 64 << 10;
 
-/// The default maximum transmission unit (MTU), in bytes. IP does not fragment such a datagram on any path that supports IPv6.
+/// The default maximum transmission unit (MTU), in bytes. IP does not fragment such a datagram on
+/// any path that supports IPv6.
 pub const DEFAULT_MTU: u32 = 1_200;
 
-/// The bytes of each packet that are not available to its message. This is the size of the IPv6 and UDP headers, and about
-/// that of the UDP runtime's own framing.
+/// The bytes of each packet that are not available to its message. This is the size of the IPv6 and
+/// UDP headers, and about that of the UDP runtime's own framing.
 const PACKET_HEADER_BYTES: u32 = 48;
 
 impl NetworkModel {
@@ -39,7 +40,8 @@ impl NetworkModel {
         }
     }
 
-    /// Returns the entity of the loss draws for each fragment of a message. That of the first fragment is the sender.
+    /// Returns the entity of the loss draws for each fragment of a message. That of the first
+    /// fragment is the sender.
     #[inline]
     pub(super) fn fragments(&self, copy: Transit) -> impl Iterator<Item = u64> + use<> {
         let count = match u64::from(self.packet_capacity()) {

@@ -19,7 +19,8 @@ pub(crate) struct HeldMessage {
     slot: u32,
     /// The network delay after release, and the additional delay from faults.
     delay: [SimDuration; 2],
-    /// Whether the copy has a scripted or temporary delay. Such a delay suspends deadlines until the copy arrives.
+    /// Whether the copy has a scripted or temporary delay. Such a delay suspends deadlines until
+    /// the copy arrives.
     is_delayed: bool,
     /// The partition that holds the copy.
     fault: u32,
@@ -48,7 +49,8 @@ impl AnyEngine<'_> {
         for held in std::mem::take(&mut self.net.held) {
             let HeldMessage { from, to, slot, delay, is_delayed, .. } = held;
             if let Some(fault) = self.faults.partition_between(from, to) {
-                // Another partition that keeps the copy has an effect too, and must suspend the deadlines.
+                // Another partition that keeps the copy has an effect too, and must suspend the
+                // deadlines.
                 if fault != held.fault {
                     self.record_fault_effect(fault, self.event_log.last_event());
                 }

@@ -20,16 +20,17 @@ pub(crate) struct Envelope {
     pub(crate) to: Group,
     /// Sequence number among the sender's sends, used as the ordinal for random draws.
     pub(crate) ordinal: u32,
-    /// Index of the first copy's receiver in the group `to`. Nonzero if a fault began in the middle of the multicast
-    /// and this envelope holds the remaining copies.
+    /// Index of the first copy's receiver in the group `to`. Nonzero if a fault began in the middle
+    /// of the multicast and this envelope holds the remaining copies.
     pub(crate) first_receiver_index: u32,
     /// Send time.
     pub(crate) sent_at: SimTime,
-    /// Event number and message number of the first copy. The other copies are numbered consecutively in receiver
-    /// order.
+    /// Event number and message number of the first copy. The other copies are numbered
+    /// consecutively in receiver order.
     pub(crate) first_event: u64,
     pub(crate) first_message: u64,
-    /// Length of the causal chain of network messages that led to this message, not counting the message itself.
+    /// Length of the causal chain of network messages that led to this message, not counting the
+    /// message itself.
     pub(crate) depth: u32,
     /// Number of copies that have not arrived yet.
     pub(crate) remaining: u32,
@@ -37,8 +38,9 @@ pub(crate) struct Envelope {
     pub(crate) size: u32,
 }
 
-/// Fixed overhead in bytes that each message counts toward the memory limit. This is somewhat above the actual size on
-/// a 64-bit machine. Do not change the value, because it determines when a run hits the limit.
+/// Fixed overhead in bytes that each message counts toward the memory limit. This is somewhat above
+/// the actual size on a 64-bit machine. Do not change the value, because it determines when a run
+/// hits the limit.
 const BYTES_PER_MESSAGE: u64 = 128;
 
 impl Envelope {
@@ -56,17 +58,17 @@ impl Envelope {
     }
 }
 
-/// Compact metadata for an untraced unicast on a network that only delays messages. It takes 16 bytes instead of 72.
-/// This halves the total memory with a million messages in flight (benchmark W2 at 10^6: 41 bytes per message instead
-/// of 81).
+/// Compact metadata for an untraced unicast on a network that only delays messages. It takes 16
+/// bytes instead of 72. This halves the total memory with a million messages in flight (benchmark
+/// W2 at 10^6: 41 bytes per message instead of 81).
 #[derive(Clone, Copy, Debug)]
 struct CompactUnicast {
     from: NodeId,
     /// Length of the causal chain of messages, including this one.
     depth: u32,
     size: u16,
-    /// The 48-bit message number, split in two to avoid 8-byte alignment. At one message per microsecond, 48 bits last
-    /// for nine years.
+    /// The 48-bit message number, split in two to avoid 8-byte alignment. At one message per
+    /// microsecond, 48 bits last for nine years.
     number_high: u16,
     number_low: u32,
 }
@@ -87,7 +89,8 @@ pub(crate) struct ArrivingCopy {
     pub(crate) ordinal: u32,
     /// Whether the node sent the message to itself.
     pub(crate) is_loopback: bool,
-    /// The message number, and the number of the send event. The event number is needed only for tracing.
+    /// The message number, and the number of the send event. The event number is needed only for
+    /// tracing.
     pub(crate) number: u64,
     pub(crate) event: u64,
     /// Send time, needed only for tracing.
@@ -144,8 +147,9 @@ impl InFlight {
         self.messages.insert(message)
     }
 
-    /// Inserts a unicast in compact form. Returns `false` if its size or number does not fit, in which case the caller
-    /// must insert a full envelope. `depth` is the length of the causal chain that led to the message.
+    /// Inserts a unicast in compact form. Returns `false` if its size or number does not fit, in
+    /// which case the caller must insert a full envelope. `depth` is the length of the causal chain
+    /// that led to the message.
     #[inline(always)]
     pub(crate) fn insert_unicast(
         &mut self,
@@ -174,8 +178,8 @@ impl InFlight {
         true
     }
 
-    /// Sets the number of copies that will arrive. If `copies` is zero, removes the message and returns the slot of its
-    /// payload, which the caller must free.
+    /// Sets the number of copies that will arrive. If `copies` is zero, removes the message and
+    /// returns the slot of its payload, which the caller must free.
     #[must_use]
     pub(crate) fn set_remaining(&mut self, slot: u32, copies: u32) -> Option<u32> {
         let message = self.messages.get_mut(slot);
@@ -232,7 +236,8 @@ impl InFlight {
         let message = self.messages.get_mut(slot);
         message.remaining -= 1;
         self.copies -= 1;
-        // Only other nodes see a forged sender. A message that a node sends to itself keeps its actual sender.
+        // Only other nodes see a forged sender. A message that a node sends to itself keeps its
+        // actual sender.
         let is_loopback = message.sender == node;
         let index = message.copy_index(node, overlay);
         let copy = ArrivingCopy {

@@ -32,7 +32,8 @@ use model::NetworkModel;
 use queued::TransmitQueues;
 use script::SendCounts;
 
-/// A bit that is set in the entity of a draw to get a second, independent random stream under the same key.
+/// A bit that is set in the entity of a draw to get a second, independent random stream under the
+/// same key.
 pub(crate) const SECOND_DRAW: u64 = 1 << 63;
 
 /// The network model of a run and its runtime state.
@@ -53,8 +54,8 @@ pub(crate) struct NetworkState {
     is_uniform: bool,
     /// Whether the network is uniform and only delays messages. Always `false` in real-time mode.
     only_delays: bool,
-    /// Whether unicasts can be stored in compact form. Requires `only_delays`, no interleaving, and no fault that drops
-    /// messages on arrival.
+    /// Whether unicasts can be stored in compact form. Requires `only_delays`, no interleaving, and
+    /// no fault that drops messages on arrival.
     pub(super) compact_unicasts: bool,
     /// The size in bytes above which a message is fragmented, and takes no fast path.
     packet_capacity: u32,
@@ -101,7 +102,8 @@ impl NetworkState {
         }
     }
 
-    /// Resets to an empty network with a new setup, and keeps the allocations for messages in flight.
+    /// Resets to an empty network with a new setup, and keeps the allocations for messages in
+    /// flight.
     pub(crate) fn reset(&mut self, setup: &Setup) {
         let mut in_flight = std::mem::replace(&mut self.in_flight, InFlight::new());
         in_flight.clear();

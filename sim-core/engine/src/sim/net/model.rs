@@ -21,8 +21,8 @@ use crate::sim::schedule::ScheduledEvent;
 pub struct NetworkModel {
     /// The topology. Messages to a node that is not a neighbor are dropped.
     pub overlay: Overlay,
-    /// Whether all nodes share one medium (a bus). A multicast is then a single frame, and only one node can transmit
-    /// at a time.
+    /// Whether all nodes share one medium (a bus). A multicast is then a single frame, and only one
+    /// node can transmit at a time.
     pub shared_medium: bool,
     /// The model for channels that are not listed in [`NetworkModel::overrides`].
     pub default_channel: ChannelModel,
@@ -30,28 +30,30 @@ pub struct NetworkModel {
     pub overrides: Vec<ChannelOverride>,
     /// Propagation delays, which add to the channel latency.
     pub distances: Distances,
-    /// The paths of messages through a physical network below the overlay. Each edge of a path adds the latency, the
-    /// distance and the loss of its own channel. All other settings are those of the channel between the endpoints.
+    /// The paths of messages through a physical network below the overlay. Each edge of a path adds
+    /// the latency, the distance and the loss of its own channel. All other settings are those of
+    /// the channel between the endpoints.
     pub router: Option<Arc<dyn Router>>,
     /// The limit on everything that one node sends.
     pub uplink: Option<Bandwidth>,
     /// The limit on everything that one node receives.
     pub downlink: Option<Bandwidth>,
-    /// The maximum size of a packet in bytes, including its header. A larger message is fragmented, and is lost if one of
-    /// its fragments is. `None` means that every message is one packet, and that its size is unlimited.
+    /// The maximum size of a packet in bytes, including its header. A larger message is fragmented,
+    /// and is lost if one of its fragments is. `None` means that every message is one packet, and
+    /// that its size is unlimited.
     pub mtu: Option<u32>,
     /// Whether frames carry a checksum, so that corrupted ones are dropped.
     pub checksum: bool,
-    /// Whether messages that cross a partition are buffered until the partition heals, which models reliable links. If
-    /// `false`, these messages are dropped.
+    /// Whether messages that cross a partition are buffered until the partition heals, which models
+    /// reliable links. If `false`, these messages are dropped.
     pub buffer_during_partition: bool,
     /// Whether messages with a forged sender are rejected, which models authenticated links.
     pub authenticated: bool,
     /// Optional delay bound after a global stabilization time.
     pub partial_synchrony: Option<PartialSynchrony>,
-    /// If set, only the message copies listed in this script are delivered. A copy that is listed with a time arrives
-    /// at that virtual time. If that time has already passed when the copy is sent, it arrives immediately. A copy
-    /// without a time has the latency of its channel.
+    /// If set, only the message copies listed in this script are delivered. A copy that is listed
+    /// with a time arrives at that virtual time. If that time has already passed when the copy is
+    /// sent, it arrives immediately. A copy without a time has the latency of its channel.
     pub deliveries: Option<MessageScript>,
     /// Individual copies with an additional delay.
     pub delayed_messages: Option<DelayedMessages>,
@@ -61,7 +63,8 @@ pub struct NetworkModel {
 
 /// A static routing table.
 pub trait Router: fmt::Debug + Send + Sync {
-    /// Returns the node before `to` on the path from `from`, which is `from` if the path has one edge.
+    /// Returns the node before `to` on the path from `from`, which is `from` if the path has one
+    /// edge.
     fn last_relay(&self, from: NodeId, to: NodeId) -> NodeId;
 }
 
@@ -70,7 +73,8 @@ pub trait Router: fmt::Debug + Send + Sync {
 pub(crate) struct Hop<'m> {
     pub(crate) edge: (NodeId, NodeId),
     pub(crate) model: &'m ChannelModel,
-    /// The ordinal of the draws on this edge. The message's own ordinal has 32 bits, and the rest count the edges.
+    /// The ordinal of the draws on this edge. The message's own ordinal has 32 bits, and the rest
+    /// count the edges.
     pub(crate) ordinal: u64,
 }
 
@@ -87,7 +91,8 @@ pub struct MessageFault {
     pub payload: u64,
 }
 
-/// A rule that selects the faults of individual messages, so that a run can be repeated with only some of them.
+/// A rule that selects the faults of individual messages, so that a run can be repeated with only
+/// some of them.
 pub trait MessageFaultFilter: fmt::Debug + Send + Sync {
     /// Returns whether the fault occurs. `is_sampled` is the random choice of the channel's model.
     fn occurs(&self, fault: MessageFault, at: kernel::time::SimTime, is_sampled: bool) -> bool;
@@ -117,8 +122,8 @@ impl NetworkModel {
         }
     }
 
-    /// Removes all modeled delay, loss, duplication and corruption, so that only the real transport affects messages.
-    /// Keeps the topology and the assumed link guarantees.
+    /// Removes all modeled delay, loss, duplication and corruption, so that only the real transport
+    /// affects messages. Keeps the topology and the assumed link guarantees.
     #[must_use]
     pub fn without_emulation(mut self) -> NetworkModel {
         let is_fifo = self.default_channel.fifo && self.buffer_during_partition;
@@ -155,8 +160,8 @@ impl NetworkModel {
         Some(SimTime::ZERO.after(synchrony.gst))
     }
 
-    /// Returns the model of the channel from `from` to `to`. This is the last matching override, or the default if no
-    /// override matches.
+    /// Returns the model of the channel from `from` to `to`. This is the last matching override, or
+    /// the default if no override matches.
     #[must_use]
     pub fn channel_model(&self, from: NodeId, to: NodeId) -> &ChannelModel {
         let applies = |entry: &&ChannelOverride| entry.from.contains(from) && entry.to.contains(to);
@@ -164,7 +169,8 @@ impl NetworkModel {
         matching.map_or(&self.default_channel, |entry| &entry.model)
     }
 
-    /// Returns the edges on the path of a copy, last edge first. `model` is the channel between its endpoints.
+    /// Returns the edges on the path of a copy, last edge first. `model` is the channel between its
+    /// endpoints.
     #[inline]
     pub(crate) fn hops<'m>(
         &'m self,
@@ -261,7 +267,8 @@ pub struct ChannelModel {
     pub latency: Sampler,
     /// Loss model.
     pub loss: Loss,
-    /// Probability that a message that is not lost is duplicated. The duplicate has an independent delay.
+    /// Probability that a message that is not lost is duplicated. The duplicate has an independent
+    /// delay.
     pub duplicate: Probability,
     /// Probability that one bit of a message is flipped.
     pub corrupt: Probability,
@@ -301,7 +308,8 @@ impl ChannelModel {
     }
 }
 
-/// The numbers that identify a channel's faults in traces and counters. `u32::MAX` means that a fault is not counted.
+/// The numbers that identify a channel's faults in traces and counters. `u32::MAX` means that a
+/// fault is not counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ChannelFaultNumbers {
     /// Fault number for message loss.
@@ -330,12 +338,12 @@ impl Default for ChannelFaultNumbers {
 pub enum Loss {
     /// Independent loss of each packet with the given probability.
     Bernoulli(Probability),
-    /// Burst loss (Gilbert 1960, Elliott 1963). The channel is a Markov chain with a good and a bad state, and starts
-    /// in the good state. It can change state before each packet, which is then lost with the loss probability of the
-    /// current state.
+    /// Burst loss (Gilbert 1960, Elliott 1963). The channel is a Markov chain with a good and a bad
+    /// state, and starts in the good state. It can change state before each packet, which is then
+    /// lost with the loss probability of the current state.
     ///
-    /// In the steady state, a fraction `to_bad / (to_bad + to_good)` of the messages see the bad state. The mean burst
-    /// length is `1 / to_good` messages.
+    /// In the steady state, a fraction `to_bad / (to_bad + to_good)` of the messages see the bad
+    /// state. The mean burst length is `1 / to_good` messages.
     GilbertElliott {
         /// Transition probability from the good to the bad state.
         to_bad: Probability,
@@ -382,20 +390,20 @@ impl From<Probability> for Loss {
     }
 }
 
-/// The bandwidth limit of a channel or a node. Messages are transmitted in order, and each takes `8 · bytes / bits_per_second`
-/// seconds.
+/// The bandwidth limit of a channel or a node. Messages are transmitted in order, and each takes
+/// `8 · bytes / bits_per_second` seconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bandwidth {
     /// Bit rate. Must be greater than zero.
     pub bits_per_second: u64,
-    /// Queue capacity in bytes, including the message being transmitted. A message that does not fit is dropped (tail
-    /// drop).
+    /// Queue capacity in bytes, including the message being transmitted. A message that does not
+    /// fit is dropped (tail drop).
     pub queue: u64,
 }
 
 impl Bandwidth {
-    /// Returns when the transmission of `bytes` bytes ends if the queue is busy until `busy_until`, or `None` if they do
-    /// not fit into the queue. All times are in nanoseconds.
+    /// Returns when the transmission of `bytes` bytes ends if the queue is busy until `busy_until`,
+    /// or `None` if they do not fit into the queue. All times are in nanoseconds.
     pub(crate) fn finish_time(self, now: u64, busy_until: u64, bytes: u64) -> Option<u64> {
         // An idle link transmits a message of any size.
         let fits = busy_until <= now
@@ -409,7 +417,8 @@ impl Bandwidth {
         u64::try_from(time).unwrap_or(u64::MAX)
     }
 
-    /// Returns the number of queued bytes when the channel will be busy for another `nanos` nanoseconds.
+    /// Returns the number of queued bytes when the channel will be busy for another `nanos`
+    /// nanoseconds.
     pub(crate) fn queued_bytes(self, nanos: u64) -> u64 {
         let bytes = u128::from(nanos) * u128::from(self.bits_per_second) / 8_000_000_000;
         u64::try_from(bytes).unwrap_or(u64::MAX)
@@ -419,14 +428,16 @@ impl Bandwidth {
 /// A fault that delays individual message copies.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DelayedMessages {
-    /// The selected copies and their additional delays. A delay of [`SimDuration::MAX`] loses the copy.
+    /// The selected copies and their additional delays. A delay of [`SimDuration::MAX`] loses the
+    /// copy.
     pub copies: MessageScript,
     /// Fault number under which the delays are counted.
     pub number: u32,
 }
 
-/// Partial synchrony (Dwork, Lynch, Stockmeyer 1988). Delays follow the channel models until the global stabilization
-/// time (GST) and are bounded afterward. A message sent before GST arrives by `gst + bound`.
+/// Partial synchrony (Dwork, Lynch, Stockmeyer 1988). Delays follow the channel models until the
+/// global stabilization time (GST) and are bounded afterward. A message sent before GST arrives by
+/// `gst + bound`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PartialSynchrony {
     /// The global stabilization time.

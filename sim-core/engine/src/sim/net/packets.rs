@@ -9,7 +9,8 @@ use crate::sim::cluster::ValueRef;
 use crate::sim::engine::AnyEngine;
 use crate::sim::real_time::{InputError, Output, Packet};
 
-/// The delay bound that is assumed for a source of delay that has no bound in the network model, such as queueing.
+/// The delay bound that is assumed for a source of delay that has no bound in the network model,
+/// such as queueing.
 const MAX_HOLD_TIME: SimDuration = SimDuration::from_secs(60);
 
 impl AnyEngine<'_> {
@@ -53,12 +54,12 @@ impl AnyEngine<'_> {
         }));
     }
 
-    /// Accepts an incoming packet and schedules its delivery after the packet's delay. With a delay of zero, the next
-    /// call of [`AnyEngine::advance`] delivers it.
+    /// Accepts an incoming packet and schedules its delivery after the packet's delay. With a delay
+    /// of zero, the next call of [`AnyEngine::advance`] delivers it.
     ///
     /// # Errors
-    /// Returns an error if the destination is not local, the sender is unknown, the delay is too long or the payload
-    /// cannot be decoded.
+    /// Returns an error if the destination is not local, the sender is unknown, the delay is too
+    /// long or the payload cannot be decoded.
     pub fn receive(&mut self, now: SimTime, packet: &Packet) -> Result<(), InputError> {
         let Packet { from, to, .. } = *packet;
         self.ensure_local(to)?;
@@ -75,7 +76,8 @@ impl AnyEngine<'_> {
         let slot = self.net.in_flight.insert(Envelope {
             body,
             from,
-            // A packet from the network never counts as a node's message to itself, even if `from` equals `to`.
+            // A packet from the network never counts as a node's message to itself, even if `from`
+            // equals `to`.
             sender: if from == to { NodeId::ALL } else { from },
             to: Group::One(to),
             ordinal: u32::try_from(packet.number & u64::from(u32::MAX)).unwrap_or_default(),

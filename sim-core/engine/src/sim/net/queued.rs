@@ -1,7 +1,7 @@
 //! Message copies that wait for limited bandwidth: that of a channel, an uplink or a downlink.
 //!
-//! A copy in a transmit queue is still at its sender. It meets the partitions and the loss that apply when it leaves the queue, and
-//! it is lost if the sender crashes before then.
+//! A copy in a transmit queue is still at its sender. It meets the partitions and the loss that
+//! apply when it leaves the queue, and it is lost if the sender crashes before then.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
@@ -25,7 +25,8 @@ impl AnyEngine<'_> {
         self.scheduler.push(departure, copy.from, ScheduledEvent::Departure(copy.to.0));
     }
 
-    /// Transmits the oldest queued copy of a channel. Returns `false` if a crash has discarded the copy that was due.
+    /// Transmits the oldest queued copy of a channel. Returns `false` if a crash has discarded the
+    /// copy that was due.
     pub(crate) fn on_departure_due(&mut self, from: NodeId, to: NodeId) -> bool {
         let now = self.scheduler.now();
         let queue = self.net.queued.get_mut(&(from, to));
@@ -56,7 +57,8 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Queues a copy that has reached the downlink of `to`. It is delivered when its last bit has been received.
+    /// Queues a copy that has reached the downlink of `to`. It is delivered when its last bit has
+    /// been received.
     #[cold]
     pub(crate) fn on_ingress(&mut self, to: NodeId, slot: u32) {
         let now = self.scheduler.now();

@@ -20,7 +20,8 @@ impl AnyEngine<'_> {
     #[inline(always)] // Inlined into the event loop.
     pub(crate) fn arrive(&mut self, node: NodeId, message: ScheduledEvent) {
         match message {
-            // Separate calls let the compiler specialize `deliver` for the constant fields of a unicast.
+            // Separate calls let the compiler specialize `deliver` for the constant fields of a
+            // unicast.
             ScheduledEvent::Unicast(slot) => {
                 let copy = self.net.in_flight.arrive_unicast(slot);
                 self.deliver(node, copy);
@@ -58,8 +59,8 @@ impl AnyEngine<'_> {
         self.handle(node, input, cause);
     }
 
-    /// Handles a message and counts it for the fault triggers. The kind is read first, because the handler consumes
-    /// the message.
+    /// Handles a message and counts it for the fault triggers. The kind is read first, because the
+    /// handler consumes the message.
     #[cold]
     fn handle_and_count_receive(
         &mut self,

@@ -12,15 +12,16 @@ type Selections = BTreeMap<u64, Vec<Option<SimDuration>>>;
 
 /// A selection of individual message copies, each with an optional time.
 ///
-/// A copy is identified by its sender, receiver and kind, and by its 1-based sequence number among the copies with the
-/// same sender, receiver and kind. The identity is therefore stable when other kinds of messages are added or removed.
-/// The kind is that of the [message](kernel::canonical::Digest::kind) or of its [frame](kernel::canonical::frame_kind).
+/// A copy is identified by its sender, receiver and kind, and by its 1-based sequence number among
+/// the copies with the same sender, receiver and kind. The identity is therefore stable when other
+/// kinds of messages are added or removed. The kind is that of the
+/// [message](kernel::canonical::Digest::kind) or of its [frame](kernel::canonical::frame_kind).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MessageScript(BTreeMap<(NodeId, NodeId), BTreeMap<String, Selections>>);
 
 impl MessageScript {
-    /// Selects the `number`-th copy that has the given sender, receiver and kind. A copy that is selected twice is
-    /// delivered twice.
+    /// Selects the `number`-th copy that has the given sender, receiver and kind. A copy that is
+    /// selected twice is delivered twice.
     pub fn add(
         &mut self,
         (from, to, kind): (NodeId, NodeId, String),
@@ -41,14 +42,15 @@ pub(super) struct SendCounts {
 }
 
 impl SendCounts {
-    /// Returns whether the current message, which may be withheld, or an earlier one blocks a FIFO channel.
+    /// Returns whether the current message, which may be withheld, or an earlier one blocks a FIFO
+    /// channel.
     pub(super) fn blocks(&mut self, from: NodeId, to: NodeId, is_withheld: bool) -> bool {
         self.blocked.extend(is_withheld.then_some((from, to)));
         self.blocked.contains(&(from, to))
     }
 
-    /// Counts a sent copy and returns its entries in the script. A copy has one entry for each time that it was
-    /// selected.
+    /// Counts a sent copy and returns its entries in the script. A copy has one entry for each time
+    /// that it was selected.
     pub(super) fn count_and_look_up<'n>(
         &mut self,
         script: &'n MessageScript,

@@ -1,7 +1,9 @@
-//! The send path for unicasts and multicasts. A fault can occur between any two copies of a multicast.
+//! The send path for unicasts and multicasts. A fault can occur between any two copies of a
+//! multicast.
 //!
-//! A multicast is a single message with a single ordinal, and uses one draw per receiver and purpose. The draws depend
-//! only on the seed, the sender, the ordinal and the receiver, so they are stable when other parts of a run change.
+//! A multicast is a single message with a single ordinal, and uses one draw per receiver and
+//! purpose. The draws depend only on the seed, the sender, the ordinal and the receiver, so they
+//! are stable when other parts of a run change.
 
 use std::rc::Rc;
 
@@ -39,8 +41,8 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Returns whether a unicast can take the fast path. This requires that tracing is off and that delay is the
-    /// network's only effect on the message.
+    /// Returns whether a unicast can take the fast path. This requires that tracing is off and that
+    /// delay is the network's only effect on the message.
     #[inline]
     fn can_use_fast_path(&self, from: NodeId, to: NodeId, size: u32) -> bool {
         const OBSERVES_SENDING: NodeFlags = NodeFlags::SEND_TRIGGER.with(NodeFlags::TAPPED);
@@ -53,9 +55,9 @@ impl AnyEngine<'_> {
             && to.index() < self.processes.len()
     }
 
-    /// Sends a unicast on the fast path, which covers nearly all unicasts. Equivalent to [`AnyEngine::send`] without
-    /// the checks for disabled features. Without this path, benchmark W2 takes 1.5 times as long, and 2.5 times as long
-    /// if a million messages are in flight.
+    /// Sends a unicast on the fast path, which covers nearly all unicasts. Equivalent to
+    /// [`AnyEngine::send`] without the checks for disabled features. Without this path, benchmark
+    /// W2 takes 1.5 times as long, and 2.5 times as long if a million messages are in flight.
     #[inline(always)]
     fn send_fast_path(
         &mut self,
@@ -93,8 +95,8 @@ impl AnyEngine<'_> {
         self.update_pending_max();
     }
 
-    /// Sends a unicast or multicast. If a fault trigger fires partway through a multicast, the fault begins before the
-    /// remaining copies are sent.
+    /// Sends a unicast or multicast. If a fault trigger fires partway through a multicast, the
+    /// fault begins before the remaining copies are sent.
     fn send_to_group(&mut self, from: NodeId, transmission: &Transmission, cause: EventCause) {
         self.net.channels.begin_send();
         let mut receivers = transmission.to.receivers(from, &self.net.model.overlay);
@@ -133,7 +135,8 @@ impl AnyEngine<'_> {
         }
         let now = self.scheduler.now();
         let network = &Rc::clone(&self.net.model);
-        // A copy for a node that is not a neighbor appears in the trace, but does not count as sent.
+        // A copy for a node that is not a neighbor appears in the trace, but does not count as
+        // sent.
         let to_others = network.overlay.count_neighbors(from, receivers);
         let counts = [to_others, receivers.remote_count() - to_others];
         if let Some(sent) = self.messages_by_node.get_mut(from.index()) {
@@ -157,8 +160,8 @@ impl AnyEngine<'_> {
             message.from = self.claimed_sender(from, first.0);
         }
         let slot = self.net.in_flight.insert(message);
-        // A node that acts on a corrupted or forged message can reply to a nonexistent node. There is no channel to
-        // such a node.
+        // A node that acts on a corrupted or forged message can reply to a nonexistent node. There
+        // is no channel to such a node.
         let receiver_exists = !matches!(to, Group::One(to) if to.index() >= self.processes.len());
         let is_uniform = self.net.is_uniform
             && self.faults.has_no_partitions()
@@ -187,8 +190,8 @@ impl AnyEngine<'_> {
         self.update_pending_max();
     }
 
-    /// Fires the eavesdroppers that capture copies of a message. A copy is captured when it leaves the sender, even if
-    /// the network then drops it.
+    /// Fires the eavesdroppers that capture copies of a message. A copy is captured when it leaves
+    /// the sender, even if the network then drops it.
     #[cold]
     fn capture(&mut self, from: NodeId, receivers: &Receivers, ordinal: u32, first_event: u64) {
         let taps = self.processes.fault_state(from).taps.clone();
@@ -204,14 +207,16 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Sets the number of copies of a message that will arrive, and frees the payload if there are none.
+    /// Sets the number of copies of a message that will arrive, and frees the payload if there are
+    /// none.
     pub(crate) fn set_expected_copies(&mut self, slot: u32, copies: u32) {
         if let Some(body) = self.net.in_flight.set_remaining(slot, copies) {
             self.cluster.free(ValueRef::Message(body));
         }
     }
 
-    /// Builds the envelope of a message from the event number and the message number of its first copy.
+    /// Builds the envelope of a message from the event number and the message number of its first
+    /// copy.
     #[inline]
     fn build_envelope(
         &self,

@@ -1,4 +1,5 @@
-//! Applies the network model to each message copy: loss, delay, duplication, corruption and partitions.
+//! Applies the network model to each message copy: loss, delay, duplication, corruption and
+//! partitions.
 
 use kernel::id::NodeId;
 use kernel::port::Group;
@@ -31,11 +32,12 @@ pub(crate) struct Transit {
 }
 
 impl AnyEngine<'_> {
-    /// Transmits all copies of a message over a uniform, stateless network, and returns the number of scheduled
-    /// arrivals.
+    /// Transmits all copies of a message over a uniform, stateless network, and returns the number
+    /// of scheduled arrivals.
     ///
-    /// This is a fast path. [`AnyEngine::transmit_each`] gives the same result, but makes a whole run execute 1.4 times
-    /// as many instructions: 1,281 instead of 929 per copy for a multicast to 400 nodes with 1% loss.
+    /// This is a fast path. [`AnyEngine::transmit_each`] gives the same result, but makes a whole
+    /// run execute 1.4 times as many instructions: 1,281 instead of 929 per copy for a multicast to
+    /// 400 nodes with 1% loss.
     pub(crate) fn transmit_uniform(
         &mut self,
         network: &NetworkModel,
@@ -60,7 +62,8 @@ impl AnyEngine<'_> {
         let delay = self.net.delay_key.at(sender, ordinal);
         let loss =
             (!loss_probability.is_never()).then(|| self.net.keys.loss.get().at(sender, ordinal));
-        // A duplicate samples its delay with a separate key, so that the delay of the original is unaffected.
+        // A duplicate samples its delay with a separate key, so that the delay of the original is
+        // unaffected.
         let duplicate = (!duplication.is_never()).then(|| {
             let key = self.net.keys.duplicate.get();
             (key.at(sender, ordinal), key.at(sender | SECOND_DRAW, ordinal))
@@ -91,8 +94,8 @@ impl AnyEngine<'_> {
         arrivals
     }
 
-    /// Transmits each copy of a message through the full network and fault model. Returns the number of scheduled
-    /// arrivals.
+    /// Transmits each copy of a message through the full network and fault model. Returns the
+    /// number of scheduled arrivals.
     pub(crate) fn transmit_each(
         &mut self,
         network: &NetworkModel,
@@ -124,8 +127,8 @@ impl AnyEngine<'_> {
         arrivals
     }
 
-    /// Transmits all copies of a message without loss or delay, because an interleaving decides their fate. Returns the
-    /// number of scheduled arrivals.
+    /// Transmits all copies of a message without loss or delay, because an interleaving decides
+    /// their fate. Returns the number of scheduled arrivals.
     #[cold]
     pub(crate) fn transmit_unchanged(
         &mut self,
@@ -144,7 +147,8 @@ impl AnyEngine<'_> {
         arrivals
     }
 
-    /// Loses a copy that has been removed from the queue. If its sender is down, the crash is the reason.
+    /// Loses a copy that has been removed from the queue. If its sender is down, the crash is the
+    /// reason.
     pub(crate) fn lose_in_flight(&mut self, to: NodeId, copy: ScheduledEvent, fault: u32) {
         let slot = envelope_slot(copy);
         let crash = self.processes.down_fault(self.net.in_flight.get(slot).sender);
@@ -166,7 +170,8 @@ impl AnyEngine<'_> {
         self.net.in_flight.add_copy(envelope_slot(copy));
     }
 
-    /// Transmits one copy. Returns the number of arrivals that were scheduled, or the reason that the copy was dropped.
+    /// Transmits one copy. Returns the number of arrivals that were scheduled, or the reason that
+    /// the copy was dropped.
     fn transmit_copy(&mut self, network: &NetworkModel, copy: Transit) -> Result<u32, DropReason> {
         let Transit { from, to, ordinal, .. } = copy;
         if let Some(deliveries) = &network.deliveries {
@@ -197,8 +202,8 @@ impl AnyEngine<'_> {
         self.depart(network, copy)
     }
 
-    /// Applies the network's faults to a copy that leaves its sender now. Returns the number of arrivals that were
-    /// scheduled, or the reason that the copy was dropped.
+    /// Applies the network's faults to a copy that leaves its sender now. Returns the number of
+    /// arrivals that were scheduled, or the reason that the copy was dropped.
     pub(crate) fn depart(
         &mut self,
         network: &NetworkModel,
@@ -215,7 +220,8 @@ impl AnyEngine<'_> {
         }
         // Loss occurs after transmission, so a lost message still consumes bandwidth.
         for hop in network.hops(model, copy) {
-            // Every fragment is transmitted, so each one advances the state of a channel with burst loss.
+            // Every fragment is transmitted, so each one advances the state of a channel with burst
+            // loss.
             let is_lost = network.fragments(copy).fold(false, |is_lost, fragment| {
                 self.net.channels.is_lost(&self.net.keys, hop, fragment, to) | is_lost
             });
@@ -295,7 +301,8 @@ impl AnyEngine<'_> {
         let times = self.net.send_counts.count_and_look_up(deliveries, from, to, message);
         let number = network.default_channel.fault_numbers.loss;
         network.check_sendable(from, to, copy.size)?;
-        // A lossless FIFO channel only delays a message that is not listed, so the later ones have to wait for it.
+        // A lossless FIFO channel only delays a message that is not listed, so the later ones have
+        // to wait for it.
         let is_fifo = network.buffer_during_partition && network.channel_model(from, to).fifo;
         if is_fifo && self.net.send_counts.blocks(from, to, times.is_empty()) || times.is_empty() {
             return Err(DropReason::Lost(number));
@@ -324,8 +331,8 @@ impl AnyEngine<'_> {
         Ok(copies)
     }
 
-    /// Schedules the arrival of a copy and of a possible duplicate, or holds the copy until a partition heals. Returns
-    /// the number of arrivals.
+    /// Schedules the arrival of a copy and of a possible duplicate, or holds the copy until a
+    /// partition heals. Returns the number of arrivals.
     fn propagate(
         &mut self,
         network: &NetworkModel,
@@ -380,8 +387,8 @@ impl AnyEngine<'_> {
         copies + self.schedule_ingress(to, at, slot)
     }
 
-    /// Flips one bit in a copy. Returns the slot of the corrupted message, or `None` if the corrupted bytes cannot be
-    /// decoded.
+    /// Flips one bit in a copy. Returns the slot of the corrupted message, or `None` if the
+    /// corrupted bytes cannot be decoded.
     fn corrupt(&mut self, copy: Transit, fault: u32) -> Option<u32> {
         let Transit { from, to, slot, ordinal, .. } = copy;
         let original = self.net.in_flight.get(slot).clone();
@@ -438,8 +445,8 @@ impl AnyEngine<'_> {
         at
     }
 
-    /// Schedules the arrival of a copy, or emits it as a packet in real-time mode. Returns the number of locally
-    /// scheduled arrivals.
+    /// Schedules the arrival of a copy, or emits it as a packet in real-time mode. Returns the
+    /// number of locally scheduled arrivals.
     #[inline]
     fn schedule_arrival(&mut self, to: NodeId, at: SimTime, slot: u32) -> u32 {
         if self.real_time.is_some() {
@@ -449,7 +456,8 @@ impl AnyEngine<'_> {
         self.schedule_local_arrival(to, at, slot)
     }
 
-    /// Like [`AnyEngine::schedule_arrival`], but the copy then passes through the receiver's downlink, if it is limited.
+    /// Like [`AnyEngine::schedule_arrival`], but the copy then passes through the receiver's
+    /// downlink, if it is limited.
     pub(crate) fn schedule_ingress(&mut self, to: NodeId, at: SimTime, slot: u32) -> u32 {
         if self.real_time.is_some() {
             return self.schedule_arrival(to, at, slot);

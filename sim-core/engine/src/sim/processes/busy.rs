@@ -1,5 +1,5 @@
-//! Busy nodes. A node is busy while it is paused, processing an event slowly or blocked on its disk. Events that arrive
-//! in the meantime wait in a FIFO backlog.
+//! Busy nodes. A node is busy while it is paused, processing an event slowly or blocked on its
+//! disk. Events that arrive in the meantime wait in a FIFO backlog.
 
 use std::collections::VecDeque;
 
@@ -20,7 +20,8 @@ pub(crate) enum Work {
     Idle,
     /// The node is processing an input. The handler runs at the given time, in nanoseconds.
     Handling(PendingInput, u64),
-    /// The node is blocked on its disk until the given time, in nanoseconds. The first effect is the write.
+    /// The node is blocked on its disk until the given time, in nanoseconds. The first effect is
+    /// the write.
     Writing(VecDeque<ErasedEffect>, EventCause, u64),
 }
 
@@ -46,7 +47,8 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Starts processing an input. The handler runs immediately, or after the processing time if the node is slow.
+    /// Starts processing an input. The handler runs immediately, or after the processing time if
+    /// the node is slow.
     fn start_processing(&mut self, node: NodeId, input: PendingInput) {
         // A timer that was canceled while it waited in the backlog takes no processing time.
         let is_canceled = matches!(
@@ -100,8 +102,8 @@ impl AnyEngine<'_> {
         self.scheduler.push(at, node, ScheduledEvent::Resume);
     }
 
-    /// Completes a node's current work if the work is due. Then processes the backlog until the backlog is empty or the
-    /// node is busy again.
+    /// Completes a node's current work if the work is due. Then processes the backlog until the
+    /// backlog is empty or the node is busy again.
     pub(crate) fn resume(&mut self, node: NodeId) {
         let now = self.scheduler.now().as_nanos();
         while self.processes.is_up(node) {
@@ -149,8 +151,8 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Discards the current work of a node that has stopped. The inputs in its backlog go through the normal dispatch
-    /// code, which drops them because the node is down.
+    /// Discards the current work of a node that has stopped. The inputs in its backlog go through
+    /// the normal dispatch code, which drops them because the node is down.
     pub(crate) fn discard_work(&mut self, node: NodeId) {
         let Some(state) = self.processes.get_fault_state_mut(node) else {
             return;

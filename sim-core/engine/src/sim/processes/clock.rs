@@ -1,4 +1,5 @@
-//! Per-node clocks with skew and drift. A node reads only its local clocks, and its timers use the monotonic clock.
+//! Per-node clocks with skew and drift. A node reads only its local clocks, and its timers use the
+//! monotonic clock.
 
 use kernel::time::{LocalTime, SimDuration, SimTime};
 
@@ -9,7 +10,8 @@ use super::fault_state::ActiveFaults;
 pub(crate) struct NodeClock {
     /// Offset of the wall clock from the monotonic clock in nanoseconds, including steps.
     pub(crate) offset: i64,
-    /// Drift rate of both clocks in parts per million. Greater than −1,000,000, so the clocks never stop.
+    /// Drift rate of both clocks in parts per million. Greater than −1,000,000, so the clocks never
+    /// stop.
     ppm: i64,
     /// Time of the last change of the drift rate.
     rate_changed_at: SimTime,
@@ -49,7 +51,8 @@ impl NodeClock {
         }
         let target = i128::from(self.monotonic(now).as_nanos()) + i128::from(duration.as_nanos());
         let rate = 1_000_000 + i128::from(self.ppm);
-        // The clock advances by floor(t · rate / 10^6) in time t, so round up to get the smallest sufficient t.
+        // The clock advances by floor(t · rate / 10^6) in time t, so round up to get the smallest
+        // sufficient t.
         let remaining = target - i128::from(self.base_reading);
         let elapsed = (remaining * 1_000_000 + rate - 1).div_euclid(rate);
         let at = i128::from(self.rate_changed_at.as_nanos()) + elapsed;

@@ -93,7 +93,8 @@ impl AnyEngine<'_> {
         WriteStatus::DurableAt(self.scheduler.now().after(delay))
     }
 
-    /// Completes a write that the disk has acknowledged. A faulty disk can still lose the write in a crash.
+    /// Completes a write that the disk has acknowledged. A faulty disk can still lose the write in
+    /// a crash.
     pub(crate) fn complete_write(&mut self, node: NodeId, write: u32, cause: EventCause) {
         if !self.processes.is_up(node) {
             self.cluster.free(ValueRef::Write(write));
@@ -122,8 +123,8 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Applies a write to the simulated disk. In real-time mode, also emits the write so that the driver can persist
-    /// it.
+    /// Applies a write to the simulated disk. In real-time mode, also emits the write so that the
+    /// driver can persist it.
     fn apply_write(&mut self, node: NodeId, write: u32) {
         if let Some(real_time) = &mut self.real_time {
             let bytes = self.cluster.value(ValueRef::Write(write)).encode();
@@ -142,8 +143,8 @@ impl AnyEngine<'_> {
         if lost.is_empty() {
             return;
         }
-        // Count one effect of a lost-write fault for each write that it lost, and a single effect of a torn-write
-        // fault.
+        // Count one effect of a lost-write fault for each write that it lost, and a single effect
+        // of a torn-write fault.
         let lost_write_faults = disk.lost_writes.iter();
         let lost_counts =
             lost_write_faults.map(|(count, fault)| (lost.len().min(*count as usize), fault));

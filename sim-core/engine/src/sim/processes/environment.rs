@@ -1,5 +1,5 @@
-//! Exposes clock faults, brownouts, slow disks and Byzantine behaviors to a handler, and afterward determines which of
-//! these faults had an effect.
+//! Exposes clock faults, brownouts, slow disks and Byzantine behaviors to a handler, and afterward
+//! determines which of these faults had an effect.
 
 use kernel::env::Adversary;
 use kernel::id::NodeId;
@@ -11,7 +11,8 @@ use crate::sim::interpret::EventCause;
 use crate::trace::TraceEventKind;
 
 impl AnyEngine<'_> {
-    /// Sets up the environment with the node's local clocks, adversary state, brownout factor and disk latency.
+    /// Sets up the environment with the node's local clocks, adversary state, brownout factor and
+    /// disk latency.
     #[cold]
     pub(crate) fn expose_faults(&mut self, node: NodeId) {
         let now = self.scheduler.now();
@@ -39,7 +40,8 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Returns the expiry time of a timer that `node` arms now, taking the node's clock drift into account.
+    /// Returns the expiry time of a timer that `node` arms now, taking the node's clock drift into
+    /// account.
     #[cold]
     pub(crate) fn local_timer_deadline(
         &mut self,

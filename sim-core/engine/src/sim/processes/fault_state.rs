@@ -1,4 +1,5 @@
-//! Per-node fault state. Every node has a set of flags, and only faulty nodes have additional state.
+//! Per-node fault state. Every node has a set of flags, and only faulty nodes have additional
+//! state.
 
 use std::collections::VecDeque;
 
@@ -12,8 +13,9 @@ use super::disk::DiskFaults;
 use crate::sim::faults::fault::NodeBitSet;
 use crate::sim::net::degradation::Degradation;
 
-/// The status and fault flags of a node. A single test of the flags can rule out all faults. The clock, disk and
-/// Byzantine flags stay set after their fault ends. [`FaultState`] holds the faults that are currently active.
+/// The status and fault flags of a node. A single test of the flags can rule out all faults. The
+/// clock, disk and Byzantine flags stay set after their fault ends. [`FaultState`] holds the faults
+/// that are currently active.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct NodeFlags(u16);
 
@@ -84,7 +86,8 @@ pub(crate) struct FaultState {
     pub(crate) timers_first: bool,
     /// Inputs that arrived while the node was busy, in order.
     pub(crate) backlog: VecDeque<PendingInput>,
-    /// Distribution of the processing time, and the number of samples drawn so far (the next ordinal).
+    /// Distribution of the processing time, and the number of samples drawn so far (the next
+    /// ordinal).
     pub(crate) slowdowns: ActiveFaults<(Sampler, u32)>,
     /// Brownout multipliers, in thousandths.
     pub(crate) brownouts: ActiveFaults<u32>,
@@ -109,7 +112,8 @@ pub(crate) struct FaultState {
     pub(crate) disk: DiskFaults,
 }
 
-/// The active faults of one kind at a node, each with its fault number. Overlapping faults end independently.
+/// The active faults of one kind at a node, each with its fault number. Overlapping faults end
+/// independently.
 #[derive(Clone, Debug)]
 pub(crate) struct ActiveFaults<T>(Vec<(T, u32)>);
 
@@ -138,8 +142,8 @@ impl<T> ActiveFaults<T> {
         self.0.iter().map(|(value, fault)| (value, *fault))
     }
 
-    /// Returns the most recently activated fault. For kinds of faults that cannot be combined, this is the one that
-    /// applies.
+    /// Returns the most recently activated fault. For kinds of faults that cannot be combined, this
+    /// is the one that applies.
     pub(crate) fn last(&self) -> Option<(&T, u32)> {
         self.iter().last()
     }

@@ -35,7 +35,8 @@ impl AnyEngine<'_> {
         true
     }
 
-    /// Clears the gauges and the pending work of a node that has stopped, and checks the invariants.
+    /// Clears the gauges and the pending work of a node that has stopped, and checks the
+    /// invariants.
     fn clear_volatile_state(&mut self, node: NodeId, event: u64) {
         let now = self.scheduler.now();
         if let Some(gauges) = self.event_log.gauges() {
@@ -70,7 +71,8 @@ impl AnyEngine<'_> {
         self.clear_volatile_state(node, event);
     }
 
-    /// Marks a node as absent at the start of the run. `fault` is the fault that later makes the node join.
+    /// Marks a node as absent at the start of the run. `fault` is the fault that later makes the
+    /// node join.
     pub(crate) fn start_absent(&mut self, node: NodeId, fault: u32) {
         let event = self.event(EventKind::Absent, node, u64::from(fault));
         self.trace_event(event, 0, node, |_| TraceEventKind::Absent(fault));
@@ -80,8 +82,8 @@ impl AnyEngine<'_> {
         self.observe(event, ErasedObservation::Crashed(node));
     }
 
-    /// Adds a node to the group, unless it is already a member. The node boots with a new program and its previous
-    /// disk.
+    /// Adds a node to the group, unless it is already a member. The node boots with a new program
+    /// and its previous disk.
     pub(crate) fn join(&mut self, node: NodeId, fault: u32, cause: u64) {
         let Some(incarnation) = self.processes.join(node) else {
             return;
@@ -98,8 +100,8 @@ impl AnyEngine<'_> {
         self.boot(node, EventCause { event, depth: 0 });
     }
 
-    /// Restarts a node that was crashed by `fault`. The node boots with a new program and, unless `disk_lost` is set,
-    /// its previous disk.
+    /// Restarts a node that was crashed by `fault`. The node boots with a new program and, unless
+    /// `disk_lost` is set, its previous disk.
     pub(crate) fn recover(&mut self, node: NodeId, fault: u32, disk_lost: bool) {
         let Some(incarnation) = self.processes.recover(node, fault) else {
             return;

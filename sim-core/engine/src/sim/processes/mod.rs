@@ -25,7 +25,8 @@ pub(crate) struct Processes {
     flags: Vec<NodeFlags>,
     /// Number of previous boots of each node.
     incarnations: LazyCounters,
-    /// Number of disk writes of each node across all incarnations. This is the ordinal for the draws of the next write.
+    /// Number of disk writes of each node across all incarnations. This is the ordinal for the
+    /// draws of the next write.
     writes: LazyCounters,
     fault_state: BTreeMap<NodeId, FaultState>,
     /// Nodes that are down.
@@ -144,7 +145,8 @@ impl Processes {
         self.fault_state.is_empty()
     }
 
-    /// Restores the incarnation and the write ordinal of a restarted node, so that it does not repeat earlier draws.
+    /// Restores the incarnation and the write ordinal of a restarted node, so that it does not
+    /// repeat earlier draws.
     pub(crate) fn restore_counters(&mut self, boot_state: &BootState) {
         let nodes = self.len();
         *self.incarnations.get_mut(boot_state.node, nodes) = boot_state.incarnation;
@@ -170,22 +172,23 @@ impl Processes {
         self.down.insert(node, DownState { since, fault, reason });
     }
 
-    /// Marks a node as up and returns its new incarnation number. Does nothing and returns `None` if the node is not
-    /// down because of the crash fault `fault`.
+    /// Marks a node as up and returns its new incarnation number. Does nothing and returns `None`
+    /// if the node is not down because of the crash fault `fault`.
     pub(crate) fn recover(&mut self, node: NodeId, fault: u32) -> Option<u32> {
         let crashed_by_fault =
             |down: &DownState| down.reason == DownReason::Crashed && down.fault == fault;
         self.down.get(&node).is_some_and(crashed_by_fault).then(|| self.mark_up(node))
     }
 
-    /// Marks a node as up and returns its new incarnation number. Does nothing and returns `None` if the node is
-    /// already a member.
+    /// Marks a node as up and returns its new incarnation number. Does nothing and returns `None`
+    /// if the node is already a member.
     pub(crate) fn join(&mut self, node: NodeId) -> Option<u32> {
         let is_absent = |down: &DownState| down.reason != DownReason::Crashed;
         self.down.get(&node).is_some_and(is_absent).then(|| self.mark_up(node))
     }
 
-    /// Marks a node as up and returns its incarnation number, which increases unless this is the first boot.
+    /// Marks a node as up and returns its incarnation number, which increases unless this is the
+    /// first boot.
     fn mark_up(&mut self, node: NodeId) -> u32 {
         let previous = self.down.remove(&node);
         self.set_flag(node, NodeFlags::DOWN, false);
@@ -209,15 +212,15 @@ impl Processes {
         down.map(|(node, down)| (*node, down.since)).collect()
     }
 
-    /// Returns the number of the fault that makes `from` omit its send number `ordinal` to `to`, if there is such a
-    /// fault.
+    /// Returns the number of the fault that makes `from` omit its send number `ordinal` to `to`, if
+    /// there is such a fault.
     pub(crate) fn send_omission(&self, from: NodeId, to: NodeId, ordinal: u64) -> Option<u32> {
         let draws = (u64::from(from.0), ordinal);
         self.omission_fault(from, draws, to, |omission| omission.send)
     }
 
-    /// Returns the number of the fault that makes `node` omit receiving send number `ordinal` of `sender`, if there is
-    /// such a fault.
+    /// Returns the number of the fault that makes `node` omit receiving send number `ordinal` of
+    /// `sender`, if there is such a fault.
     pub(crate) fn receive_omission(
         &self,
         node: NodeId,
@@ -231,8 +234,8 @@ impl Processes {
         self.omission_fault(node, draws, node, |omission| omission.receive)
     }
 
-    /// Returns the first of a node's omission faults that drops the copy. Each fault has its own probability and an
-    /// independent draw.
+    /// Returns the first of a node's omission faults that drops the copy. Each fault has its own
+    /// probability and an independent draw.
     fn omission_fault(
         &self,
         node: NodeId,

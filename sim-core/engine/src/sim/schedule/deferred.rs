@@ -1,20 +1,21 @@
 //! Lazy scheduling of the copies of large multicasts.
 //!
-//! The arrival time of a copy is a pure function of its sender, ordinal and receiver. When many messages are in flight,
-//! the copies of a multicast therefore need no individual queue entries. It is enough to store the multicast and
-//! recompute the delays later. The queue then holds only the events within a time *window*. When the window is
-//! exhausted, the next one begins and its copies are pushed into the queue.
+//! The arrival time of a copy is a pure function of its sender, ordinal and receiver. When many
+//! messages are in flight, the copies of a multicast therefore need no individual queue entries. It
+//! is enough to store the multicast and recompute the delays later. The queue then holds only the
+//! events within a time *window*. When the window is exhausted, the next one begins and its copies
+//! are pushed into the queue.
 //!
-//! Recomputing all delays for every window would be too slow, so several windows form an *epoch*. At the start of an
-//! epoch, all delays are recomputed and the copies that arrive within the epoch are marked in a bitmap. Each window
-//! examines only the marked copies.
+//! Recomputing all delays for every window would be too slow, so several windows form an *epoch*.
+//! At the start of an epoch, all delays are recomputed and the copies that arrive within the epoch
+//! are marked in a bitmap. Each window examines only the marked copies.
 //!
-//! Deferral must affect only memory use and speed, so simultaneous events must still occur in the order in which they
-//! were scheduled. To preserve that order, *all* events after the window are deferred as long as any copy is deferred.
-//! They are later queued in their original order.
+//! Deferral must affect only memory use and speed, so simultaneous events must still occur in the
+//! order in which they were scheduled. To preserve that order, *all* events after the window are
+//! deferred as long as any copy is deferred. They are later queued in their original order.
 //!
-//! With deferral, a hundred million copies take 50 MiB instead of 1.5 GiB. The memory limit still counts them at full
-//! size.
+//! With deferral, a hundred million copies take 50 MiB instead of 1.5 GiB. The memory limit still
+//! counts them at full size.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
@@ -38,8 +39,8 @@ const SAMPLE_SIZE: u64 = 4_096;
 /// The deferred events and the bounds of the current window and epoch.
 #[derive(Clone)]
 pub(crate) struct DeferredEvents {
-    /// End of the window (inclusive), or `u64::MAX` if nothing is deferred. All events up to this time are in the
-    /// queue. The queue may also hold some later events.
+    /// End of the window (inclusive), or `u64::MAX` if nothing is deferred. All events up to this
+    /// time are in the queue. The queue may also hold some later events.
     window_end: u64,
     /// End of the epoch (inclusive). All copies up to this time are marked or in the queue.
     epoch_end: u64,
@@ -52,8 +53,8 @@ pub(crate) struct DeferredEvents {
     /// Number of deferred copies, and number of marked copies.
     copies: u64,
     marked: u64,
-    /// The deferred events that are not multicast copies, keyed by time and sequence number. Each event is stored with
-    /// the number of multicasts that were deferred before it.
+    /// The deferred events that are not multicast copies, keyed by time and sequence number. Each
+    /// event is stored with the number of multicasts that were deferred before it.
     entries: BTreeMap<(u64, u64), (QueueEntry, u64)>,
     entry_count: u64,
 }
@@ -105,7 +106,8 @@ impl DeferredMulticast {
         latency.filter(self.draws, from - self.sent_at..=max_delay)
     }
 
-    /// Marks the copies that arrive in `from..=until` and returns their count. None of them may be marked already.
+    /// Marks the copies that arrive in `from..=until` and returns their count. None of them may be
+    /// marked already.
     fn mark(&mut self, latency: &Sampler, from: u64, until: u64) -> u64 {
         let filter = self.arrival_filter(latency, from, until);
         let count = self.receiver_count();
@@ -132,7 +134,8 @@ impl DeferredMulticast {
         marked
     }
 
-    /// Unmarks the marked copies that arrive by `until` and passes them to `on_copy`, in receiver order.
+    /// Unmarks the marked copies that arrive by `until` and passes them to `on_copy`, in receiver
+    /// order.
     fn take_marked(&mut self, latency: &Sampler, until: u64, mut on_copy: impl FnMut(u32, u64)) {
         let filter = self.arrival_filter(latency, self.sent_at, until);
         for word in 0..self.marks.len() {
@@ -184,8 +187,8 @@ impl DeferredEvents {
         self.entries.insert(key, (entry, self.multicast_count));
     }
 
-    /// Removes and returns the individually deferred events that are due by `until`, in the order in which they were
-    /// deferred. Multicast copies are not included.
+    /// Removes and returns the individually deferred events that are due by `until`, in the order
+    /// in which they were deferred. Multicast copies are not included.
     fn take_due_entries(&mut self, until: u64) -> Vec<(QueueEntry, u64)> {
         let after = self.entries.split_off(&(until, u64::MAX));
         let due = std::mem::replace(&mut self.entries, after);
@@ -194,8 +197,9 @@ impl DeferredEvents {
         due.into_iter().map(|(_, entry)| entry).collect()
     }
 
-    /// Estimates the time by which about `capacity` copies have arrived, based on a sample. `copies` is the number of
-    /// copies that arrive between `after` and `until`. The result is at most `until`.
+    /// Estimates the time by which about `capacity` copies have arrived, based on a sample.
+    /// `copies` is the number of copies that arrive between `after` and `until`. The result is at
+    /// most `until`.
     fn estimate_end(
         &self,
         latency: &Sampler,
@@ -235,8 +239,8 @@ impl Scheduler {
     #[cold]
     pub(crate) fn defer(&mut self, entry: QueueEntry) {
         self.deferred.add(entry);
-        // Individually deferred events take more memory than queue entries. If there are too many, move all deferred
-        // events into the queue.
+        // Individually deferred events take more memory than queue entries. If there are too many,
+        // move all deferred events into the queue.
         if self.deferred.entries.len() as u64 > self.deferred.window_size {
             self.deferred.window_size *= 2;
             self.begin_epoch(u64::MAX);
@@ -244,8 +248,9 @@ impl Scheduler {
         }
     }
 
-    /// Schedules the arrival of a copy at each receiver, over channels that only delay messages. The receivers are
-    /// given as two ranges of node IDs. If there are many copies, some are deferred.
+    /// Schedules the arrival of a copy at each receiver, over channels that only delay messages.
+    /// The receivers are given as two ranges of node IDs. If there are many copies, some are
+    /// deferred.
     pub(crate) fn schedule_multicast(
         &mut self,
         from: NodeId,
@@ -315,7 +320,8 @@ impl Scheduler {
             deferred.window_end = now + (deferred.window_end - now) / 2;
         }
         deferred.marked += multicast.mark(latency, now, deferred.epoch_end);
-        // The sender's own copy arrives immediately. `enqueue` pushes it at the sender's position among the receivers.
+        // The sender's own copy arrives immediately. `enqueue` pushes it at the sender's position
+        // among the receivers.
         let loopback = loopback.then_some(QueueEntry { at: now, node: from.0, handle });
         self.enqueue(&mut multicast, loopback);
         if multicast.remaining > 0 {
@@ -323,8 +329,8 @@ impl Scheduler {
         }
     }
 
-    /// Queues the copies that arrive in the current window. `loopback` is the sender's own copy, if any. It is pushed
-    /// at the sender's position among the receivers.
+    /// Queues the copies that arrive in the current window. `loopback` is the sender's own copy, if
+    /// any. It is pushed at the sender's position among the receivers.
     fn enqueue(&mut self, multicast: &mut DeferredMulticast, mut loopback: Option<QueueEntry>) {
         let queue = &mut self.queue;
         let latency = &self.network.default_channel.latency;
@@ -380,8 +386,8 @@ impl Scheduler {
         }
     }
 
-    /// Starts a window by queuing the marked copies and all other events up to `until`, in the order in which they were
-    /// scheduled.
+    /// Starts a window by queuing the marked copies and all other events up to `until`, in the
+    /// order in which they were scheduled.
     fn begin_window(&mut self, until: u64) {
         self.deferred.window_end = until;
         let mut entries = self.deferred.take_due_entries(until).into_iter().peekable();

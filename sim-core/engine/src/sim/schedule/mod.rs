@@ -77,8 +77,8 @@ impl ScheduledEvent {
     }
 }
 
-/// The virtual clock and the future event list. Events are ordered by time, and simultaneous events by the order in
-/// which they were scheduled.
+/// The virtual clock and the future event list. Events are ordered by time, and simultaneous events
+/// by the order in which they were scheduled.
 #[derive(Clone)]
 pub(crate) struct Scheduler {
     now: SimTime,
@@ -139,8 +139,8 @@ impl Scheduler {
         }
     }
 
-    /// Returns the time of the next event in nanoseconds. Starts the next window of deferred copies if the current one
-    /// is exhausted.
+    /// Returns the time of the next event in nanoseconds. Starts the next window of deferred copies
+    /// if the current one is exhausted.
     #[inline]
     pub(crate) fn next_at(&mut self) -> Option<u64> {
         loop {
@@ -160,8 +160,8 @@ impl Scheduler {
         Some((SimTime::from_nanos(at), NodeId(node), ScheduledEvent::from_handle(handle)))
     }
 
-    /// Returns the next batch of events for prefetching. Each batch is returned only once, when the queue sorts it.
-    /// Other calls return no events.
+    /// Returns the next batch of events for prefetching. Each batch is returned only once, when the
+    /// queue sorts it. Other calls return no events.
     #[inline]
     pub(crate) fn upcoming(&mut self) -> impl Iterator<Item = (NodeId, ScheduledEvent)> {
         let entries = self.queue.refill_if_empty();

@@ -1,15 +1,15 @@
 //! The event queue: a hierarchical timing wheel with lazy sorting.
 //!
-//! A simulator needs only the *next* event, so keeping all events sorted is wasted work. This queue sorts only the
-//! earliest few. They are stored in `bottom`, which holds every pending entry up to a time called the *horizon*. Later
-//! entries are stored unsorted in the slots of a wheel. To find an entry's slot, write its time in base 32 and take the
-//! most significant digit that differs from the horizon. The position of that digit is the level, and its value is the
-//! slot.
+//! A simulator needs only the *next* event, so keeping all events sorted is wasted work. This queue
+//! sorts only the earliest few. They are stored in `bottom`, which holds every pending entry up to
+//! a time called the *horizon*. Later entries are stored unsorted in the slots of a wheel. To find
+//! an entry's slot, write its time in base 32 and take the most significant digit that differs from
+//! the horizon. The position of that digit is the level, and its value is the slot.
 //!
-//! When `bottom` is empty, the earliest entries are in the lowest occupied slot of the lowest occupied level. If that
-//! slot has at most 32 entries, they are sorted into `bottom` and the horizon moves to the end of the slot. A larger
-//! slot is first cascaded to a lower level. This example uses base 10, with the horizon at 4299 and seven pending
-//! entries:
+//! When `bottom` is empty, the earliest entries are in the lowest occupied slot of the lowest
+//! occupied level. If that slot has at most 32 entries, they are sorted into `bottom` and the
+//! horizon moves to the end of the slot. A larger slot is first cascaded to a lower level. This
+//! example uses base 10, with the horizon at 4299 and seven pending entries:
 //!
 //! ```text
 //! bottom                   4288  4288  4295     up to the horizon, in order
@@ -18,21 +18,22 @@
 //! level 3 (thousands)  5:  5120
 //! ```
 //!
-//! *Entries with equal times pop in FIFO order.* Slots are append-only, cascading preserves order, the sort is stable,
-//! and an insert into `bottom` goes after entries with the same time. No sequence number is needed, so an entry takes
-//! 16 bytes.
+//! *Entries with equal times pop in FIFO order.* Slots are append-only, cascading preserves order,
+//! the sort is stable, and an insert into `bottom` goes after entries with the same time. No
+//! sequence number is needed, so an entry takes 16 bytes.
 //!
-//! An entry moves only a few times, with sequential memory access, whereas a binary heap incurs a cache miss per level.
-//! Compared with `BinaryHeap`, this queue is 1.4 to 1.7 times as fast with 10³ pending entries, 6 to 8 times with 10⁵,
-//! and 15 to 22 times with 10⁶. On an idle machine with a larger cache, the speedups for the same three sizes are 1.8,
-//! 3.5, and 11 to 15. While the wheel is empty, only `bottom` is used, so a two-node ping-pong is as fast as with a
-//! heap.
+//! An entry moves only a few times, with sequential memory access, whereas a binary heap incurs a
+//! cache miss per level. Compared with `BinaryHeap`, this queue is 1.4 to 1.7 times as fast with
+//! 10³ pending entries, 6 to 8 times with 10⁵, and 15 to 22 times with 10⁶. On an idle machine with
+//! a larger cache, the speedups for the same three sizes are 1.8, 3.5, and 11 to 15. While the
+//! wheel is empty, only `bottom` is used, so a two-node ping-pong is as fast as with a heap.
 
 use std::collections::VecDeque;
 use std::mem;
 use std::ops::Range;
 
-/// Bits per digit. With 4 or 6 bits, the benchmarks take 1.0 to 1.3 times as long, depending on the queue size.
+/// Bits per digit. With 4 or 6 bits, the benchmarks take 1.0 to 1.3 times as long, depending on the
+/// queue size.
 const DIGIT_BITS: u32 = 5;
 const SLOTS: usize = 1 << DIGIT_BITS;
 const LEVELS: usize = u64::BITS.div_ceil(DIGIT_BITS) as usize;
@@ -41,9 +42,9 @@ const CHUNK: u32 = 32;
 const CHUNK_LEN: usize = CHUNK as usize;
 /// Maximum number of entries to prefetch.
 const MAX_PREFETCH: usize = CHUNK_LEN;
-/// Maximum number of entries that an insert into `bottom` may shift. If an insert would shift more, the later entries
-/// spill into the wheel. With one distant timer and 100 pending messages, a limit of 16 is twice as fast as a limit of
-/// 64.
+/// Maximum number of entries that an insert into `bottom` may shift. If an insert would shift more,
+/// the later entries spill into the wheel. With one distant timer and 100 pending messages, a limit
+/// of 16 is twice as fast as a limit of 64.
 const MAX_SHIFT: usize = 16;
 
 /// A pending event, 16 bytes in size.
@@ -130,8 +131,8 @@ impl EventQueue {
         self.bottom.front().map(|entry| entry.at)
     }
 
-    /// Refills `bottom` if it is empty and returns the newly sorted entries for prefetching. Returns no entries if
-    /// `bottom` was not empty.
+    /// Refills `bottom` if it is empty and returns the newly sorted entries for prefetching.
+    /// Returns no entries if `bottom` was not empty.
     #[inline]
     pub(crate) fn refill_if_empty(&mut self) -> impl Iterator<Item = &QueueEntry> {
         let count = if self.bottom.is_empty() {
@@ -155,14 +156,15 @@ impl EventQueue {
         Some(entry)
     }
 
-    /// Inserts an entry into `bottom`, after the entries with the same time. The entry must not be later than the
-    /// horizon.
+    /// Inserts an entry into `bottom`, after the entries with the same time. The entry must not be
+    /// later than the horizon.
     ///
-    /// `VecDeque` shifts the shorter side, so an insert near either end is cheap even with a million equal times. An
-    /// insert into the middle of a long `bottom` spills the later entries into the wheel instead.
+    /// `VecDeque` shifts the shorter side, so an insert near either end is cheap even with a
+    /// million equal times. An insert into the middle of a long `bottom` spills the later entries
+    /// into the wheel instead.
     fn insert(&mut self, entry: QueueEntry) {
-        // Scan the last few entries before trying a binary search. With ten pending entries, this makes the queue 1.2
-        // times as fast.
+        // Scan the last few entries before trying a binary search. With ten pending entries, this
+        // makes the queue 1.2 times as fast.
         let len = self.bottom.len();
         let from_back =
             self.bottom.iter().rev().take(MAX_SHIFT).position(|other| other.at <= entry.at);
@@ -176,8 +178,8 @@ impl EventQueue {
         self.bottom.insert(index, entry);
     }
 
-    /// Moves the entries of `bottom` from `index` onward back into the wheel. They are all later than the new
-    /// `horizon`, so entries with equal times stay together and in order.
+    /// Moves the entries of `bottom` from `index` onward back into the wheel. They are all later
+    /// than the new `horizon`, so entries with equal times stay together and in order.
     #[cold]
     fn spill(&mut self, index: usize, horizon: u64) {
         self.wheel.lower_horizon(self.horizon, horizon);
@@ -202,7 +204,8 @@ impl EventQueue {
                 self.horizon = start;
                 return self.wheel.drain(chain, |_, entry| bottom.push_back(entry));
             }
-            // Cascade directly to the highest level at which the times differ, which can be several levels down.
+            // Cascade directly to the highest level at which the times differ, which can be several
+            // levels down.
             let level = level_of(differing);
             self.wheel.drain(chain, |wheel, entry| wheel.push(level, entry));
         }
@@ -215,13 +218,13 @@ impl Default for EventQueue {
     }
 }
 
-/// The unsorted part of the queue. For an entry on level `l`, the digits above position `l` equal the horizon's, and
-/// digit `l` is greater than the horizon's. The levels are therefore ordered by time, and so are the slots within a
-/// level.
+/// The unsorted part of the queue. For an entry on level `l`, the digits above position `l` equal
+/// the horizon's, and digit `l` is greater than the horizon's. The levels are therefore ordered by
+/// time, and so are the slots within a level.
 ///
-/// A slot is a linked list of fixed-size chunks, so any slot can reuse a free chunk. The steady state allocates
-/// nothing, and there is about one partially filled chunk per occupied slot. All chunks share one contiguous buffer, so
-/// an append takes one slot lookup and one write.
+/// A slot is a linked list of fixed-size chunks, so any slot can reuse a free chunk. The steady
+/// state allocates nothing, and there is about one partially filled chunk per occupied slot. All
+/// chunks share one contiguous buffer, so an append takes one slot lookup and one write.
 #[derive(Clone, Debug)]
 struct Wheel {
     /// Bit `l` is set if level `l` has an occupied slot.
@@ -257,8 +260,8 @@ impl Chain {
     }
 }
 
-/// A link to the next chunk, with the number of entries in the current chunk. A chunk that has a successor is full,
-/// except where two chains were concatenated.
+/// A link to the next chunk, with the number of entries in the current chunk. A chunk that has a
+/// successor is full, except where two chains were concatenated.
 #[derive(Clone, Copy, Debug)]
 struct ChunkLink {
     next: u32,
@@ -353,10 +356,11 @@ impl Wheel {
         Some((level, self.slots[level as usize][slot as usize]))
     }
 
-    /// Reorganizes the wheel when the horizon moves back from `from` to `to`. Let `level` be the position of the most
-    /// significant digit in which the two horizons differ. Entries on that level and above stay in place. All entries
-    /// on lower levels have the same digit at that position as `from`. They move into the slot for that digit on
-    /// `level`, which is guaranteed to be empty.
+    /// Reorganizes the wheel when the horizon moves back from `from` to `to`. Let `level` be the
+    /// position of the most significant digit in which the two horizons differ. Entries on that
+    /// level and above stay in place. All entries on lower levels have the same digit at that
+    /// position as `from`. They move into the slot for that digit on `level`, which is guaranteed
+    /// to be empty.
     fn lower_horizon(&mut self, from: u64, to: u64) {
         let level = level_of(from ^ to);
         let lower_levels = (1 << level) - 1;
@@ -393,7 +397,8 @@ impl Wheel {
         start..start + self.links[chunk as usize].len as usize
     }
 
-    /// Passes the entries of an unlinked chain to `on_entry` in order, and frees the chain's chunks.
+    /// Passes the entries of an unlinked chain to `on_entry` in order, and frees the chain's
+    /// chunks.
     fn drain(&mut self, chain: Chain, mut on_entry: impl FnMut(&mut Self, QueueEntry)) {
         let mut chunk = chain.first;
         loop {
@@ -431,7 +436,8 @@ impl Wheel {
     }
 }
 
-/// Returns the level for an entry. `difference` is the XOR of the entry's time and the horizon, and must be nonzero.
+/// Returns the level for an entry. `difference` is the XOR of the entry's time and the horizon, and
+/// must be nonzero.
 #[inline]
 fn level_of(difference: u64) -> u32 {
     difference.ilog2() / DIGIT_BITS
@@ -448,9 +454,9 @@ fn low_digits(level: u32) -> u64 {
     (1 << (DIGIT_BITS * level)) - 1
 }
 
-/// Sorts a chunk into the empty `bottom` with a rank sort. An entry's rank is the number of entries that precede it.
-/// Counting is branchless and so avoids mispredictions. This makes the queue 1.1 to 1.3 times as fast as with insertion
-/// sort.
+/// Sorts a chunk into the empty `bottom` with a rank sort. An entry's rank is the number of entries
+/// that precede it. Counting is branchless and so avoids mispredictions. This makes the queue 1.1
+/// to 1.3 times as fast as with insertion sort.
 fn sort_into(bottom: &mut VecDeque<QueueEntry>, chunk: &[QueueEntry]) {
     let mut ranks = [0u8; CHUNK_LEN];
     for (i, entry) in chunk.iter().enumerate() {

@@ -23,8 +23,8 @@ pub(super) struct Controller {
 }
 
 impl Controller {
-    /// Starts the controller and a session timer for each broker. In a new cluster, all logs are empty, so the ISR
-    /// contains every broker.
+    /// Starts the controller and a session timer for each broker. In a new cluster, all logs are
+    /// empty, so the ISR contains every broker.
     pub(super) fn boot<Q: AtLeast<FairLoss>>(
         settings: ServerSettings,
         mut leader_and_isr: LeaderAndIsr,
@@ -73,8 +73,8 @@ impl Controller {
         self.elect_if_leaderless(fx);
     }
 
-    /// Removes a restarted broker from the ISR if the broker may have lost unflushed changes. The last ISR member is
-    /// never removed. Returns `true` if the ISR changed.
+    /// Removes a restarted broker from the ISR if the broker may have lost unflushed changes. The
+    /// last ISR member is never removed. Returns `true` if the ISR changed.
     fn remove_restarted_from_isr(&mut self, broker: NodeId) -> bool {
         let in_sync = &mut self.leader_and_isr.in_sync;
         let was_removed = self.settings.flush_interval.is_some()
@@ -106,8 +106,8 @@ impl Controller {
         }
     }
 
-    /// Handles a request to change the ISR. The controller accepts the request only if it comes from the current leader
-    /// and `expected_version` matches the current epoch and version.
+    /// Handles a request to change the ISR. The controller accepts the request only if it comes
+    /// from the current leader and `expected_version` matches the current epoch and version.
     pub(super) fn on_alter_isr<Q: AtLeast<FairLoss>>(
         &mut self,
         from: NodeId,
@@ -124,8 +124,9 @@ impl Controller {
         }
     }
 
-    /// Elects the most preferred live broker in the ISR. If no ISR member is alive and unclean leader election is enabled,
-    /// elects any live broker. If no broker qualifies, the partition has no leader.
+    /// Elects the most preferred live broker in the ISR. If no ISR member is alive and unclean
+    /// leader election is enabled, elects any live broker. If no broker qualifies, the partition
+    /// has no leader.
     fn elect<Q: AtLeast<FairLoss>>(&mut self, fx: &mut impl Effects<IsrServer<Q>>) {
         let partition = self.settings.broker.partition.unwrap_or(0);
         let candidates = || {

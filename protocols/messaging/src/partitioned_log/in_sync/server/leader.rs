@@ -1,5 +1,5 @@
-//! The leader role. The leader runs the log broker and withholds the effects of each write until all in-sync replicas
-//! have it.
+//! The leader role. The leader runs the log broker and withholds the effects of each write until
+//! all in-sync replicas have it.
 
 use alloc::collections::BTreeMap;
 use alloc::vec;
@@ -39,13 +39,14 @@ struct FollowerState {
     fetch_pending: bool,
     /// Length of the leader's journal at the follower's last fetch.
     leader_end_at_last_fetch: u64,
-    /// Last time that the follower was caught up, meaning that a fetch reached `leader_end_at_last_fetch`.
+    /// Last time that the follower was caught up, meaning that a fetch reached
+    /// `leader_end_at_last_fetch`.
     last_caught_up: LocalTime,
 }
 
 impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
-    /// Creates the leader state and boots the broker from the entire local journal, including changes that are not
-    /// fully replicated.
+    /// Creates the leader state and boots the broker from the entire local journal, including
+    /// changes that are not fully replicated.
     pub(super) fn become_leader(
         journal: &mut Journal,
         settings: &ServerSettings,
@@ -82,8 +83,8 @@ impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
         fx.gauge("lag", 0);
     }
 
-    /// Handles a message from a producer or consumer. With `Acks::All`, drops records while the ISR is smaller than
-    /// `min_insync_replicas`. Producers retransmit them.
+    /// Handles a message from a producer or consumer. With `Acks::All`, drops records while the ISR
+    /// is smaller than `min_insync_replicas`. Producers retransmit them.
     pub(super) fn on_message(
         &mut self,
         arrival: Arrival<ClientMessage>,
@@ -127,8 +128,8 @@ impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
         self.advance(journal, fx);
     }
 
-    /// Handles a fetch from a follower that has all changes before `fetch_index`. `last_epoch` is the epoch of the
-    /// follower's last change.
+    /// Handles a fetch from a follower that has all changes before `fetch_index`. `last_epoch` is
+    /// the epoch of the follower's last change.
     pub(super) fn on_fetch(
         &mut self,
         from: NodeId,
@@ -150,8 +151,9 @@ impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
             };
             return fx.send(from, Either::Right(msg));
         }
-        // A fetch whose index is below the follower's known `end_index` may be an old, reordered message, so ignore
-        // the first such fetch. A follower that has actually lost changes repeats the fetch.
+        // A fetch whose index is below the follower's known `end_index` may be an old, reordered
+        // message, so ignore the first such fetch. A follower that has actually lost changes
+        // repeats the fetch.
         let has_regressed = fetch_index < follower.end_index;
         if has_regressed && follower.regressed_index.replace(fetch_index) != Some(fetch_index) {
             return;
@@ -164,8 +166,8 @@ impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
         follower.fetch_pending = true;
         follower.leader_end_at_last_fetch = journal.len();
         let in_sync = &journal.leader_and_isr.in_sync;
-        // A new leader underestimates the high watermark until every in-sync replica has fetched, so any change of an
-        // earlier epoch may be committed (KAFKA-7128).
+        // A new leader underestimates the high watermark until every in-sync replica has fetched,
+        // so any change of an earlier epoch may be committed (KAFKA-7128).
         let has_committed_changes = fetch_index >= high_watermark.max(self.epoch_start_index);
         if has_committed_changes && self.proposed_isr.is_none() && !in_sync.contains(&from) {
             let mut expanded_isr = [&in_sync[..], &[from]].concat();
@@ -204,8 +206,8 @@ impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
         fx: &mut impl Effects<IsrServer<Q>>,
     ) {
         self.proposed_isr = None;
-        // Do not confirm under-replicated records. Producers retransmit them and get a confirm once the ISR is large
-        // enough.
+        // Do not confirm under-replicated records. Producers retransmit them and get a confirm once
+        // the ISR is large enough.
         if settings.acks == Acks::All && self.is_under_min_isr(journal, settings) {
             self.broker.discard_confirms();
         }
@@ -226,8 +228,9 @@ impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
         fx.send(settings.controller, Either::Right(msg));
     }
 
-    /// Returns the high watermark: every in-sync replica has all changes below this index. Members of the proposed ISR
-    /// count as in sync, because the controller may already consider them eligible for election.
+    /// Returns the high watermark: every in-sync replica has all changes below this index. Members
+    /// of the proposed ISR count as in sync, because the controller may already consider them
+    /// eligible for election.
     fn high_watermark(&self, journal: &Journal) -> u64 {
         let in_sync = journal.leader_and_isr.in_sync.iter();
         let replicas = in_sync.chain(self.proposed_isr.iter().flatten());

@@ -36,29 +36,32 @@ pub struct ServerSettings {
     pub brokers: u32,
     /// Acknowledgments required for a record.
     pub acks: Acks,
-    /// Acknowledgments required for an offset commit. Any value other than [`Acks::All`] requires only the leader.
+    /// Acknowledgments required for an offset commit. Any value other than [`Acks::All`] requires
+    /// only the leader.
     pub offset_acks: Acks,
-    /// Minimum ISR size, including the leader (`min.insync.replicas`). With [`Acks::All`], the leader accepts no
-    /// records while the ISR is below this size.
+    /// Minimum ISR size, including the leader (`min.insync.replicas`). With [`Acks::All`], the
+    /// leader accepts no records while the ISR is below this size.
     pub min_insync_replicas: u32,
     /// Whether a broker outside the ISR may become leader if no in-sync replica is alive
     /// (`unclean.leader.election.enable`).
     pub unclean_leader_election: bool,
-    /// Time after which a lagging follower is removed from the ISR (`replica.lag.time.max.ms`). Measured on the
-    /// leader's monotonic clock.
+    /// Time after which a lagging follower is removed from the ISR (`replica.lag.time.max.ms`).
+    /// Measured on the leader's monotonic clock.
     pub max_replica_lag: SimDuration,
-    /// Interval at which a broker writes its buffered changes to disk, in one write. The broker confirms and replicates
-    /// changes without waiting for the flush. If `None`, it writes each change synchronously.
+    /// Interval at which a broker writes its buffered changes to disk, in one write. The broker
+    /// confirms and replicates changes without waiting for the flush. If `None`, it writes each
+    /// change synchronously.
     pub flush_interval: Option<SimDuration>,
-    /// Settings of the partitioned log. The controller uses their `session_timeout` for broker sessions as well.
+    /// Settings of the partitioned log. The controller uses their `session_timeout` for broker
+    /// sessions as well.
     pub broker: BrokerSettings,
 }
 
 /// A timer of the controller or a broker.
 #[payload(Copy)]
 pub enum ServerTimer {
-    /// The heartbeat interval elapsed. A broker sends a heartbeat and retries unanswered requests. The controller
-    /// broadcasts the leader and ISR.
+    /// The heartbeat interval elapsed. A broker sends a heartbeat and retries unanswered requests.
+    /// The controller broadcasts the leader and ISR.
     #[display("heartbeat")]
     Heartbeat,
     /// Controller: the given broker's session timed out.
@@ -80,8 +83,8 @@ pub enum ServerTimer {
 /// * `unclean_election`: the controller elected a broker outside the ISR.
 /// * `broker_message_rejected`: the process received an unexpected message.
 ///
-/// The leader reports the ISR size as the `in_sync` gauge. It also emits the marks and gauges of the [single-node
-/// broker](super::super::Broker).
+/// The leader reports the ISR size as the `in_sync` gauge. It also emits the marks and gauges of
+/// the [single-node broker](super::super::Broker).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct IsrServer<Q: AtLeast<FairLoss>> {
     settings: ServerSettings,

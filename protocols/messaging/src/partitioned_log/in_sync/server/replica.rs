@@ -23,13 +23,14 @@ pub(super) struct Replica<Q: AtLeast<FairLoss>> {
     /// Number of changes on disk. Used only with periodic flushing.
     flushed: u64,
     leader_state: Option<Box<LeaderState<Q>>>,
-    /// Fetches that arrived before this replica learned of their epoch, by follower. Each value holds the leader epoch,
-    /// the fetch index and the epoch of the follower's last change.
+    /// Fetches that arrived before this replica learned of their epoch, by follower. Each value
+    /// holds the leader epoch, the fetch index and the epoch of the follower's last change.
     early_fetches: BTreeMap<NodeId, (u32, u64, u32)>,
 }
 
 impl<Q: AtLeast<FairLoss>> Replica<Q> {
-    /// Starts the replica as a follower. It becomes the leader only when the controller elects this incarnation.
+    /// Starts the replica as a follower. It becomes the leader only when the controller elects this
+    /// incarnation.
     pub(super) fn boot(
         settings: ServerSettings,
         journal: Journal,
@@ -66,7 +67,8 @@ impl<Q: AtLeast<FairLoss>> Replica<Q> {
                     fx,
                 );
             }
-            // Followers ignore client messages. Clients learn the current leader from the controller.
+            // Followers ignore client messages. Clients learn the current leader from the
+            // controller.
             (Either::Left(_), None) => (),
             (Either::Right(ReplicationMessage::LeaderAndIsr(leader_and_isr)), _)
                 if from == self.settings.controller =>
@@ -97,7 +99,8 @@ impl<Q: AtLeast<FairLoss>> Replica<Q> {
                 }
             }
             (Either::Right(ReplicationMessage::Truncate { epoch, new_len, fetched_at }), None) => {
-                // A stale `Truncate` would remove changes that this follower has since fetched and acknowledged.
+                // A stale `Truncate` would remove changes that this follower has since fetched and
+                // acknowledged.
                 let len = self.journal.len();
                 let is_current = fetched_at == (len, self.journal.epoch_before(len));
                 if is_from_leader && is_current_epoch(epoch) && is_current && new_len < len {
@@ -189,7 +192,8 @@ impl<Q: AtLeast<FairLoss>> Replica<Q> {
         }
     }
 
-    /// Requests the changes after the end of the local journal. The fetch also acknowledges all earlier changes.
+    /// Requests the changes after the end of the local journal. The fetch also acknowledges all
+    /// earlier changes.
     fn fetch(&self, fx: &mut impl Effects<IsrServer<Q>>) {
         let leader = self.journal.leader_and_isr.leader();
         // The recorded leader may be an earlier incarnation of this node.

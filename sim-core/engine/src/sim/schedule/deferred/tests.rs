@@ -13,8 +13,8 @@ use crate::trace::Recorder;
 
 const NODES: u32 = 150;
 
-/// A flooding protocol. A node multicasts each new number that it receives. It also arms timers and sends unicasts, so
-/// that many events are simultaneous.
+/// A flooding protocol. A node multicasts each new number that it receives. It also arms timers and
+/// sends unicasts, so that many events are simultaneous.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Flood {
     highest_seen: u32,

@@ -8,8 +8,8 @@ use rand_chacha::rand_core::{Rng, SeedableRng};
 
 use super::*;
 
-/// The queue together with a reference model, which is a map ordered by time and push count. Each entry's `handle` is
-/// its push count.
+/// The queue together with a reference model, which is a map ordered by time and push count. Each
+/// entry's `handle` is its push count.
 #[derive(Default)]
 struct CheckedQueue {
     queue: EventQueue,
@@ -115,7 +115,8 @@ fn push_at_current_time_goes_after_pending_ties() {
 
 #[test]
 fn push_in_the_past_panics() {
-    // Pushing at the last popped time is allowed, but an earlier time would make the clock run backward.
+    // Pushing at the last popped time is allowed, but an earlier time would make the clock run
+    // backward.
     let mut queue = EventQueue::new();
     queue.push(QueueEntry { at: 9, node: 0, handle: 0 });
     queue.pop();
@@ -127,7 +128,8 @@ fn push_in_the_past_panics() {
 
 #[test]
 fn ascending_pushes_use_the_wheel_after_one_chunk() {
-    // Each entry could be appended to `bottom`, but later inserts into a long `bottom` would be expensive.
+    // Each entry could be appended to `bottom`, but later inserts into a long `bottom` would be
+    // expensive.
     let mut queue = CheckedQueue::default();
     (0..1000).for_each(|at| queue.push(at));
     assert_eq!(queue.queue.bottom.len(), CHUNK_LEN);
@@ -136,7 +138,8 @@ fn ascending_pushes_use_the_wheel_after_one_chunk() {
 
 #[test]
 fn bottom_spills_when_inserts_get_expensive() {
-    // A single distant timer pushes the horizon far out, so all later pushes start as inserts into `bottom`.
+    // A single distant timer pushes the horizon far out, so all later pushes start as inserts into
+    // `bottom`.
     let mut queue = CheckedQueue::default();
     let mut random = ChaCha8Rng::seed_from_u64(2);
     queue.push(1 << 40);
@@ -149,8 +152,9 @@ fn bottom_spills_when_inserts_get_expensive() {
 
 #[test]
 fn lowering_the_horizon_after_next_at_preserves_order() {
-    // `next_at` moves the horizon far past the last popped time and leaves entries on the low levels. Pushing earlier
-    // entries then causes a spill. After the spill, the old low levels no longer hold the earliest entries.
+    // `next_at` moves the horizon far past the last popped time and leaves entries on the low
+    // levels. Pushing earlier entries then causes a spill. After the spill, the old low levels no
+    // longer hold the earliest entries.
     let mut queue = CheckedQueue::default();
     let mut random = ChaCha8Rng::seed_from_u64(3);
     queue.push(5);
@@ -193,8 +197,8 @@ fn steady_state_does_not_allocate() {
     let before = allocation_sizes(&event_queue);
     run_rounds(&mut event_queue, 300_000);
     assert_eq!(allocation_sizes(&event_queue), before);
-    // At most one chunk per slot is partially filled, so 3000 entries in about twenty slots need fewer than 150
-    // chunks.
+    // At most one chunk per slot is partially filled, so 3000 entries in about twenty slots need
+    // fewer than 150 chunks.
     assert!(before.0 < 200, "{before:?}");
 }
 
