@@ -74,9 +74,9 @@ impl fmt::Display for Millis {
         let mut fraction = ns % 1_000_000;
         let mut digits = 6;
         if fraction > 0 {
-            while fraction % 10 == 0 {
-                fraction = fraction / 10;
-                digits = digits - 1;
+            while fraction.is_multiple_of(10) {
+                fraction /= 10;
+                digits -= 1;
             }
             write!(f, ".{fraction:0digits$}")?;
         }

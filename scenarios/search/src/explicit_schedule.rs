@@ -428,7 +428,7 @@ fn explicit_faults(scenario: &Scenario, events: &[&TraceEvent], point: CrashPoin
         match event.kind {
             TraceEventKind::Send { to, .. } if to != event.node => {
                 let (count, input) = sends.entry(event.node).or_default();
-                *count = *count + 1;
+                *count += 1;
                 *input = event.cause;
             }
             TraceEventKind::Crash(_) => {

@@ -260,7 +260,7 @@ fn expand_grid(
         let mut indices = vec![0; lengths.len()];
         for (index, length) in indices.iter_mut().zip(&lengths).rev() {
             *index = rest % length;
-            rest = rest / length;
+            rest /= length;
         }
         let mut sets = Vec::new();
         let mut point = Vec::new();

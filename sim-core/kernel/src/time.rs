@@ -138,9 +138,9 @@ impl fmt::Display for RoundedDuration {
         let unit = u128::from(unit);
         let mut digits = (u128::from(ns) * scale + unit / 2) / unit;
         while decimals > 0 && digits % 10 == 0 {
-            digits = digits / 10;
-            scale = scale / 10;
-            decimals = decimals - 1;
+            digits /= 10;
+            scale /= 10;
+            decimals -= 1;
         }
         write!(f, "{}", digits / scale)?;
         if decimals > 0 {

@@ -143,7 +143,9 @@ impl Topology {
         let width = (nodes - 1).isqrt() + 1;
         low != high
             && match self {
-                Topology::Grid => high - low == width || high - low == 1 && high % width != 0,
+                Topology::Grid => {
+                    high - low == width || high - low == 1 && !high.is_multiple_of(width)
+                }
                 Topology::Line => high - low == 1,
                 Topology::Total => true,
                 Topology::Tree2 => (high - 1) / 2 == low,

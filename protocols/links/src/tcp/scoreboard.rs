@@ -97,8 +97,8 @@ impl Scoreboard {
             if core::mem::replace(&mut segment.status, Status::Delivered) == Status::InFlight {
                 self.pipe -= segment.len;
             }
-            bytes = bytes + segment.len;
-            self.sacked = self.sacked + 1;
+            bytes += segment.len;
+            self.sacked += 1;
             let rtt = now.since(segment.at);
             // An acknowledgment that is too early for the retransmission belongs to the original.
             let is_spurious = segment.is_repeated && Some(rtt) < self.min_rtt;

@@ -94,8 +94,8 @@ impl ExactCounts {
     fn on_accepted(&mut self, id: MessageId, node: NodeId, moment: Moment) {
         if let Some(key) = self.published.remove(&id) {
             let counts = self.keys.entry(key.clone()).or_default();
-            counts.unconfirmed = counts.unconfirmed - 1;
-            counts.accepted = counts.accepted + 1;
+            counts.unconfirmed -= 1;
+            counts.accepted += 1;
             // Each accepted record restarts the deadline of its key.
             self.inexact.retain(|(inexact, _), _| *inexact != key);
             self.update_obligations(&key, node, moment);

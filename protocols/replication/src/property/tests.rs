@@ -33,10 +33,8 @@ fn violated(steps: &[Step]) -> Vec<&'static str> {
     for name in ["termination", "regularity", "read_order", "linearizability"] {
         let mut property =
             checker::<char, Atomic>(name, 4).expect("the property should have a checker");
-        let mut event = 0;
         let mut holds = true;
-        for step in steps {
-            event += 1;
+        for (event, step) in (1..).zip(steps) {
             let at = SimTime::ZERO;
             let moment = Moment { at, event };
             let (request, indication);

@@ -107,7 +107,7 @@ impl Pools {
         if slot.leases == pool.settings.mode.concurrency() {
             pool.available.push(lease.slot);
         }
-        slot.leases = slot.leases - 1;
+        slot.leases -= 1;
         slot.last_released = now;
         self.released.push(lease.pool as usize);
     }

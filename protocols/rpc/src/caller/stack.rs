@@ -173,7 +173,7 @@ impl<S: Service> Caller<S> {
                     && edge.withdraw(fx)
                 {
                     let delay = retry.backoff.sample(*retries, *backoff, fx);
-                    *retries = *retries + 1;
+                    *retries += 1;
                     *backoff = Some(delay);
                     call.was_retried = true;
                     if delay == SimDuration::ZERO {

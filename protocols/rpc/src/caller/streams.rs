@@ -130,7 +130,7 @@ impl<S: Service> Caller<S> {
                 && stream.unread < stream.window.saturating_add(size.into())
             {
                 stream.unsent.0 = count - 1;
-                stream.unread = stream.unread + u64::from(size);
+                stream.unread += u64::from(size);
                 fx.request(P::write(
                     stream.connection,
                     Message::Chunk { call_id, attempt: id.attempt, key: stream.key, size },

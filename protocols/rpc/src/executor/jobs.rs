@@ -161,7 +161,7 @@ impl<S: Service, T: Clone> Executor<S, T> {
                     match self.connections.get_mut(&id) {
                         Some(inbound) if inbound.mode.is_multiplexed() => {
                             let written = self.update_stream(id, waiter.stream(), fx, |it| {
-                                it.unread = it.unread + u64::from(size);
+                                it.unread += u64::from(size);
                                 it.message_size = size;
                                 it.writers.push(number);
                             });

@@ -70,7 +70,7 @@ impl ClosedLoops {
         if self.groups.contains_key(&(node, job)) {
             let duration = now.since(since);
             let (count, total) = self.waits.entry(duration.as_nanos().max(1).ilog2()).or_default();
-            *count = *count + 1;
+            *count += 1;
             *total = total.saturating_add(duration.as_nanos());
             self.longest_wait =
                 self.longest_wait.max(Some(BlockedClient { duration, since, node }));

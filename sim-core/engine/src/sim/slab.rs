@@ -37,7 +37,7 @@ impl<T> Slab<T> {
         let mut count = self.slots.len();
         let mut free = self.next_free;
         while let Some(Slot::Vacant(next)) = self.slots.get(free as usize) {
-            count = count - 1;
+            count -= 1;
             free = *next;
         }
         count

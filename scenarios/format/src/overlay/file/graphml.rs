@@ -106,7 +106,7 @@ fn check_limits(text: &str) -> Result<(), TopologyError> {
         let mut attributes = 0;
         while let Some((name, after)) = next_attribute(rest) {
             rest = after;
-            attributes = attributes + 1;
+            attributes += 1;
             prefixes.extend(name.strip_prefix("xmlns:"));
             if attributes > ATTRIBUTES_MAX {
                 let message = format!(

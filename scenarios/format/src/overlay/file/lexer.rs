@@ -34,7 +34,7 @@ pub(super) fn first_tokens(text: &str, count: usize) -> Vec<Token> {
         && tokens.len() < count
     {
         let length = if first == '\n' {
-            line = line + 1;
+            line += 1;
             begins_line = true;
             rest = &rest[1..];
             continue;

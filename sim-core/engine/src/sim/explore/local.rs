@@ -252,7 +252,7 @@ impl<'e, 's> Locals<'e, 's> {
             }
             Input::Restart => {
                 state.status = Status::Up;
-                state.incarnation = state.incarnation + 1;
+                state.incarnation += 1;
                 observed.push(Observed::Recovered(node));
                 Some(None)
             }
