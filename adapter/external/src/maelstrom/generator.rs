@@ -50,9 +50,13 @@ impl Generator {
         for earlier in n - n % epoch..=n {
             operation = self.sample(template, earlier, first_key, seed);
             match &mut operation {
-                Operation::Txn(steps) => steps
-                    .iter_mut()
-                    .for_each(|it| it.write = if is_allowed(it.key) { it.write } else { None }),
+                Operation::Txn(steps) => {
+                    for step in steps {
+                        if step.write.is_some() && !is_allowed(step.key) {
+                            step.write = None;
+                        }
+                    }
+                }
                 Operation::Send(key, _) if !is_allowed(*key) => {
                     operation = Operation::Poll(first_key, self.keys)
                 }
