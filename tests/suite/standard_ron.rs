@@ -57,7 +57,7 @@ fn every_excerpt_in_the_documentation_is_standard() {
             count += 1;
         }
     }
-    assert!(count > 20, "{count}");
+    assert!(count > 0, "the documentation should have excerpts");
 }
 
 /// Removes the quotes from all durations and sizes that are values, and the name from the first

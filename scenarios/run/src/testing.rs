@@ -4,7 +4,7 @@
 //! # // Stub out the `insta` macro, which would read snapshot files.
 //! # macro_rules! assert_snapshot { ($name:expr, $text:expr) => { let _ = ($name, $text); } }
 //! # let registry = registry::Registry::new();
-//! for run in crate::testing::runs(&registry, "scenarios/library/multicast/eager.ron") {
+//! for run in run::testing::runs(&registry, "scenarios/library/multicast/eager.ron") {
 //!     assert_snapshot!(run.title(), run.snapshot());      // insta::assert_snapshot!
 //! }
 //! ```

@@ -131,10 +131,10 @@ mod tests {
             parse(&text)
         };
         let text = |tree: RonValue| tree.without_defaults().to_line();
-        let four = scenario(4, &[3, 1], &["0->3 Data #1", "0->1 Data #1 at 5ms", "3->0 Ack #1"]);
-        let three = scenario(3, &[1], &["0->1 Data #1 at 5ms"]);
+        let four = scenario(4, &[3, 1], &["0->3 Msg #1", "0->1 Msg #1 at 5ms", "3->0 Ack #1"]);
+        let three = scenario(3, &[1], &["0->1 Msg #1 at 5ms"]);
         assert_eq!(without_node(&four, 3).map(text), Some(text(three.tree())));
-        let renumbered = scenario(3, &[2], &["0->2 Data #1", "2->0 Ack #1"]);
+        let renumbered = scenario(3, &[2], &["0->2 Msg #1", "2->0 Ack #1"]);
         assert_eq!(without_node(&four, 1).map(text), Some(text(renumbered.tree())));
         assert_eq!(without_node(&scenario(1, &[], &[]), 0), None);
     }

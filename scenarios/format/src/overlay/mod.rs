@@ -13,7 +13,7 @@
 //! G(n,p), and its output changes between `rand` releases.
 //!
 //! ```
-//! use crate::overlay::{TopologySpec, build, measure};
+//! use format::overlay::{TopologySpec, build, measure};
 //!
 //! let ring = build(&TopologySpec::Ring, 10, 1).expect("a ring of ten nodes should be valid");
 //! assert_eq!(

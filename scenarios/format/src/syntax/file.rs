@@ -197,7 +197,7 @@ mod tests {
             |directory: &str, file: &str| relative_path(Path::new(directory), Path::new(file));
         assert_eq!(relative("src", "Cargo.toml"), "../Cargo.toml");
         assert_eq!(relative("", "Cargo.toml"), "Cargo.toml");
-        assert_eq!(relative("src/syntax", "src/format/mod.rs"), "../format/mod.rs");
+        assert_eq!(relative("src/syntax", "src/editor/mod.rs"), "../editor/mod.rs");
         // There is no relative path from a nonexistent directory.
         assert!(Path::new(&relative("src/nowhere", "Cargo.toml")).is_absolute());
     }

@@ -9,7 +9,7 @@ use crate::syntax::resolved::RonValue;
 fn every_example_is_a_valid_scenario() {
     for (path, text) in examples() {
         // One example references a graph file in `library/overlays/`.
-        let fixture = Fixture::with_path("library/overlays/test.ron", &text);
+        let fixture = Fixture::with_path("../library/overlays/test.ron", &text);
         assert_eq!(fixture.short_diagnostics(), [""; 0], "{path}\n{text}");
         let (_, option) = path.rsplit_once('.').unwrap();
         let scenario = fixture.scenario();
@@ -18,7 +18,8 @@ fn every_example_is_a_valid_scenario() {
             assert!(debug_text.contains(option), "{path}: {debug_text}");
         }
         let reparsed =
-            Fixture::with_path("library/overlays/test.ron", &scenario.resolved_text()).scenario();
+            Fixture::with_path("../library/overlays/test.ron", &scenario.resolved_text())
+                .scenario();
         assert_eq!(reparsed.resolved_text(), scenario.resolved_text(), "{path}");
         assert_eq!(comparable_text(&reparsed), comparable_text(&scenario), "{path}");
     }
