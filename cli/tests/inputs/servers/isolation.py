@@ -2,6 +2,7 @@
 
 import ctypes
 import errno
+import mmap
 import os
 import socket
 import struct
@@ -58,7 +59,13 @@ def check():
                 while error_of(own["datagram"].recv, 1, socket.MSG_DONTWAIT) is None:
                     pass
     assert error_of(socket.socket(socket.AF_UNIX).connect, "/run/missing") == errno.ENOENT
-    assert error_of(os.open, "/proc/self/comm", os.O_WRONLY) == errno.EROFS
+    page = mmap.mmap(-1, 4096, flags=mmap.MAP_PRIVATE, prot=mmap.PROT_WRITE)
+    page.write(struct.pack("H", socket.AF_UNIX) + b"/scenario/stream")
+    sender = socket.socket(socket.AF_UNIX)
+    address = ctypes.byref(ctypes.c_char.from_buffer(page))
+    assert ctypes.CDLL(None).connect(sender.fileno(), address, 110) < 0
+    assert error_of(os.open, "../proc/self/oom_score_adj", os.O_WRONLY) == errno.EROFS
+    os.write(os.open(f"/proc/self/task/{os.getpid()}/comm", os.O_RDWR), b"name")
     print("all checks passed", file=sys.stderr, flush=True)
 
 

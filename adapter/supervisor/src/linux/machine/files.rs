@@ -105,6 +105,16 @@ impl Machine {
         if let Some(path) = path.and_then(|it| it.strip_prefix("/proc/")) {
             let (directory, entry) = path.split_once('/').unwrap_or((path, ""));
             let is_process = directory.ends_with("self") || directory.parse::<u32>().is_ok();
+            let is_read_only = arguments[index + 1] as c_int & O_ACCMODE == O_RDONLY;
+            let mut redirect = |target: &str| {
+                arguments[index] = thread.scratch();
+                thread.id.write(thread.scratch(), format!("{target}\0").as_bytes());
+                Outcome::Return(thread.execute_instead(number, &arguments))
+            };
+            // `pthread_setname_np` must succeed, although `/proc` is read-only.
+            if is_process && path.ends_with("/comm") && !is_read_only {
+                return redirect("/dev/null");
+            }
             if is_process
                 && (STABLE_ENTRIES.contains(&entry)
                     || entry.starts_with("fd/")
@@ -116,9 +126,7 @@ impl Machine {
             let Some(position) = PROC_FILES.iter().position(|it| it.0 == path) else {
                 return error(ENOENT);
             };
-            arguments[index] = thread.scratch();
-            thread.id.write(thread.scratch(), format!("/.proc/{position}\0").as_bytes());
-            return Outcome::Return(thread.execute_instead(number, &arguments));
+            return redirect(&format!("/.proc/{position}"));
         }
 
         let flags = arguments[index + 1] as c_int;

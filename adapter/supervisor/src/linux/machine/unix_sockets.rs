@@ -15,7 +15,10 @@ impl Machine {
     /// Executes a call that is addressed to a path, or refuses it if the path leads out of the
     /// machine's file system. Returns `None` for all other calls.
     pub(in crate::linux) fn unix_socket_call(&self, thread: &Thread) -> Option<Outcome> {
-        let paths = destinations(thread);
+        // The kernel can read some memory that a tracer cannot, such as a write-only page.
+        let Some(paths) = destinations(thread) else {
+            return Some(error(EFAULT));
+        };
         if paths.is_empty() {
             return None;
         }
@@ -41,26 +44,39 @@ impl Machine {
     }
 }
 
-/// Returns the null-terminated paths to which the current call connects or sends.
-fn destinations(thread: &Thread) -> Vec<Vec<u8>> {
+/// Returns the null-terminated paths to which the current call connects or sends, or `None` if an
+/// argument is unreadable.
+fn destinations(thread: &Thread) -> Option<Vec<Vec<u8>>> {
     let (number, [_, second, third, _, fifth, sixth]) = thread.call();
     // A `msghdr` starts with a socket address and its length.
-    let header =
-        |index: u64| thread.id.read_words(second.wrapping_add(index * size_of::<mmsghdr>() as u64));
+    let header = |index: u64| {
+        let start = second.wrapping_add(index * size_of::<mmsghdr>() as u64);
+        let mut words = [[0; 8]; 2];
+        thread.id.read_into(start, words.as_flattened_mut()).then(|| words.map(u64::from_ne_bytes))
+    };
     let addresses = match number {
         SYS_connect => vec![[second, third]],
         SYS_sendto => vec![[fifth, sixth]],
-        SYS_sendmsg => vec![header(0)],
-        SYS_sendmmsg => (0..(third as u32).min(UIO_MAXIOV as u32).into()).map(header).collect(),
+        SYS_sendmsg => vec![header(0)?],
+        SYS_sendmmsg => {
+            let count = (third as u32).min(UIO_MAXIOV as u32);
+            (0..count.into()).map(header).collect::<Option<_>>()?
+        }
         _ => Vec::new(),
     };
-    addresses.into_iter().filter_map(|it| read_path(thread, it)).collect()
+    let mut paths = Vec::new();
+    for [address, length] in addresses.into_iter().filter(|[address, _]| *address != 0) {
+        let mut bytes = vec![0; size_of::<sockaddr_un>().min(length as socklen_t as usize)];
+        if !thread.id.read_into(address, &mut bytes) {
+            return None;
+        }
+        paths.extend(socket_path(&bytes));
+    }
+    Some(paths)
 }
 
-fn read_path(thread: &Thread, [address, length]: [u64; 2]) -> Option<Vec<u8>> {
-    let length = size_of::<sockaddr_un>().min(length as socklen_t as usize);
-    let bytes = thread.id.read(address, length);
-    let (family, path) = bytes.split_at_checked(offset_of!(sockaddr_un, sun_path))?;
+fn socket_path(address: &[u8]) -> Option<Vec<u8>> {
+    let (family, path) = address.split_at_checked(offset_of!(sockaddr_un, sun_path))?;
     let is_path = family == (AF_UNIX as sa_family_t).to_ne_bytes() && *path.first()? != 0;
     is_path.then(|| [path, &[0]].concat())
 }

@@ -129,11 +129,17 @@ impl Tid {
     /// Reads the thread's memory. Unmapped bytes are zero.
     pub fn read(self, address: u64, length: usize) -> Vec<u8> {
         let mut bytes = vec![0_u8; length];
-        let local = span(bytes.as_mut_ptr(), length);
-        let remote = span(address as _, length);
-        // SAFETY: `local` describes `bytes`. `remote` refers to another address space.
-        unsafe { libc::process_vm_readv(self.0, &local, 1, &remote, 1, 0) };
+        self.read_into(address, &mut bytes);
         bytes
+    }
+
+    /// Fills `bytes` from the thread's memory. Returns whether all of that memory was readable.
+    pub fn read_into(self, address: u64, bytes: &mut [u8]) -> bool {
+        let local = span(bytes.as_mut_ptr(), bytes.len());
+        let remote = span(address as _, bytes.len());
+        // SAFETY: `local` describes `bytes`. `remote` refers to another address space.
+        let count = unsafe { libc::process_vm_readv(self.0, &local, 1, &remote, 1, 0) };
+        usize::try_from(count) == Ok(bytes.len())
     }
 
     pub fn read_word(self, address: u64) -> u64 {
