@@ -79,6 +79,7 @@ impl ScenarioFile {
     ) -> Result<ScenarioFile, Error> {
         let (path, trust) = match Input::classify(registry, path) {
             Input::Bundle => return ScenarioFile::unpack(received, runs_dir, path),
+            Input::BuiltIn(file) if is_shadowed(file) => (Path::new(file.path), received),
             Input::BuiltIn(file) => (Path::new(file.path), Trust::NamedByUser),
             Input::Other => (path, received),
             Input::Scenario | Input::Directory if is_part_of_results(path) => (path, received),
@@ -98,6 +99,12 @@ impl ScenarioFile {
         let path = unpack(runs_dir, bundle).map_err(Error::read)?.join(RESOLVED).to_path_buf();
         Ok(ScenarioFile { path, trust, bundle: Some(bundle.to_owned()) })
     }
+}
+
+/// Returns whether a different file on disk would be read in place of a built-in scenario.
+fn is_shadowed(file: &LibraryFile) -> bool {
+    let path = Path::new(file.path);
+    path.exists() && !(path.is_file() && fs::read_to_string(path).is_ok_and(|it| it == file.text))
 }
 
 /// Returns whether a path is the scenario of a run, or is inside a sweep or an unpacked bundle.

@@ -244,6 +244,9 @@ fn a_scenario_under_another_name_starts_no_program() {
             assert!(!matches!(code, None | Some(5 | 70)), "{command}\n{output}");
         }
     }
+    project.write("scenarios/library/rpc/lost-reply.ron", &text);
+    project.expect("run lost-reply", 2, "--allow-programs");
+    assert!(!project.has_started("STARTED"));
     project.run("run eager --allow-programs");
     assert!(project.has_started("STARTED"));
     project.expect("check --help", 0, "--allow-programs");

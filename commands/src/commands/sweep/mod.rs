@@ -254,6 +254,9 @@ impl<'a> Sweep<'a> {
         let plan = match planned {
             Ok(plan) => plan,
             Err(diagnostics) => {
+                if !read(&sources, file, &overrides, registry.entries()).unloaded_files.is_empty() {
+                    return Err(plan::consent_required(path.display()));
+                }
                 report(&diagnostics);
                 let errors =
                     diagnostics.iter().filter(|diagnostic| diagnostic.severity == Severity::Error);

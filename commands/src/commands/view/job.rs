@@ -99,11 +99,11 @@ pub fn execute(
     };
     let mut backend = Backend::new(registry, &send);
     backend.command = program_name();
-    if let Some(file) = file
-        && let Ok(text) = read_scenario(registry, file)
-    {
-        let trust = ScenarioFile::named(registry, received, None, file)?.trust;
-        backend.open(&file.to_string_lossy(), &text, trust);
+    if let Some(name) = file {
+        let file = ScenarioFile::named(registry, received, None, name)?;
+        if let Ok(text) = read_scenario(registry, &file.path) {
+            backend.open(&file.path.to_string_lossy(), &text, file.trust);
+        }
     }
     backend.handle(request.as_bytes());
     Ok(Exit::Success)

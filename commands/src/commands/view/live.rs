@@ -36,6 +36,8 @@ struct LiveServer {
     /// The path of this program. After a rebuild, jobs run the new protocol code.
     executable: PathBuf,
     file: Option<PathBuf>,
+    /// The name that the user gave for `file`, which determines its trust.
+    name: Option<PathBuf>,
     next_job: AtomicU64,
     jobs: Mutex<BTreeMap<String, Arc<Mutex<Job>>>>,
 }
@@ -45,10 +47,10 @@ pub fn serve(
     out: Console,
     registry: &Registry,
     received: Trust,
-    file: Option<&Path>,
+    name: Option<&Path>,
     open: bool,
 ) -> Result<Exit, Error> {
-    let file = file.map(|it| ScenarioFile::named(registry, received, None, it)).transpose()?;
+    let file = name.map(|it| ScenarioFile::named(registry, received, None, it)).transpose()?;
     let file = file.map(|it| it.path);
     if let Some(file) = &file {
         if file.is_dir() || file == Path::new("-") {
@@ -58,7 +60,8 @@ pub fn serve(
         }
         read_scenario(registry, file)?;
     }
-    let server = LiveServer::start(registry, received, file).map_err(Error::io)?;
+    let server =
+        LiveServer::start(registry, received, file, name.map(Path::to_owned)).map_err(Error::io)?;
     let url = format!("http://{}/{}/", server.address, server.token);
     out.print(format_args!("{url}\n"));
     out.note("Open this address in a browser. Press Ctrl-C to stop.");
@@ -84,6 +87,7 @@ impl LiveServer {
         registry: &Registry,
         received: Trust,
         file: Option<PathBuf>,
+        name: Option<PathBuf>,
     ) -> io::Result<Arc<LiveServer>> {
         // The HTTP library does not report the port that it gets, so find a free one first.
         let address = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?;
@@ -95,6 +99,7 @@ impl LiveServer {
             received,
             executable: std::env::current_exe()?,
             file,
+            name,
             next_job: AtomicU64::new(0),
             jobs: Mutex::default(),
         });
@@ -187,7 +192,7 @@ impl LiveServer {
             }
             ("POST", ("jobs", "")) => {
                 let body = io::read_to_string(request.body_mut().take(REQUEST_BYTES_MAX))?;
-                let job = Job::start(&self.executable, self.received, self.file.as_deref(), &body)?;
+                let job = Job::start(&self.executable, self.received, self.name.as_deref(), &body)?;
                 let number = self.next_job.fetch_add(1, Ordering::Relaxed).to_string();
                 lock(&self.jobs).insert(number.clone(), Arc::new(Mutex::new(job)));
                 Ok(number)
