@@ -18,7 +18,7 @@ use kernel::summary::pluralize;
 use kernel::text::Text;
 use kernel::time::{Moment, SimTime, format_instant};
 use rpc::executor::ServerStatus;
-use rpc::{CallEvent, ErrorCause, IdempotencyKey};
+use rpc::{CallEvent, CallOutcome, ErrorCause, IdempotencyKey};
 
 use super::property::Scope;
 use super::{CallSpan, CallStatus, Indication, ServerSpan, ServiceGraph};
@@ -55,6 +55,8 @@ pub(super) struct CriticalPath {
     window: [Option<SimDuration>; 2],
     /// The duration to maximize, or `None` to find the first failed call.
     duration: Option<fn(&CallSpan) -> Option<SimDuration>>,
+    /// Whether only a successful call can be the example.
+    needs_success: bool,
     example: Option<Reported<CallSpan>>,
     /// The number of calls on each edge within the window, by error.
     edges: BTreeMap<(String, String), BTreeMap<Option<ErrorCause>, u64>>,
@@ -157,7 +159,7 @@ impl CriticalPath {
     pub(super) fn new(bound: &ViolatedBound<'_>) -> Option<CriticalPath> {
         let ViolatedBound { metric, label, is_upper_bound, window } = *bound;
         let duration: Option<fn(&CallSpan) -> _> = match (metric, is_upper_bound) {
-            ("call_latency", true) => Some(|call| error(call).is_none().then_some(call.total)),
+            ("call_latency", true) => Some(|call| Some(call.total)),
             ("pool_wait" | "pool_wait_ratio", true) => Some(|call| Some(call.pool)),
             ("first_message_latency", true) => Some(|call| call.first_message),
             ("success_ratio" | "throughput" | "availability", false) => None,
@@ -165,7 +167,8 @@ impl CriticalPath {
         };
         let covers_all_calls = duration.is_some() && metric != "call_latency";
         let scope = label.or(covers_all_calls.then_some("")).map(Scope::new);
-        Some(CriticalPath { scope, window, duration, ..CriticalPath::default() })
+        let needs_success = metric == "call_latency";
+        Some(CriticalPath { scope, window, duration, needs_success, ..CriticalPath::default() })
     }
 
     fn on_indication(&mut self, node: NodeId, end: Moment, indication: Indication) {
@@ -174,7 +177,14 @@ impl CriticalPath {
             Indication::Rpc(Either::Left(CallEvent::Started { key, .. })) => {
                 self.requests.insert(key, RequestSpans::default());
             }
-            Indication::Rpc(Either::Left(CallEvent::Finished { key, .. })) => {
+            Indication::Rpc(Either::Left(CallEvent::Finished { key, outcome, .. })) => {
+                // A `Fallback` makes a call of the workload succeed, although its span has failed.
+                let last = self.requests.get(&key).and_then(|it| it.calls.last());
+                if self.scope.is_none()
+                    && let Some(call) = last.cloned()
+                {
+                    self.consider(&call, matches!(outcome, CallOutcome::Success(_)));
+                }
                 self.finished.push_back(key);
                 let example = self.example.as_ref().map(|it| root(it.span.key));
                 if self.finished.len() > FINISHED_MAX {
@@ -199,26 +209,33 @@ impl CriticalPath {
         }
     }
 
+    fn is_in_window(&self, call: &Reported<CallSpan>) -> bool {
+        let [from, until] = self.window;
+        let at = start(call, call.span.total).since(SimTime::ZERO);
+        from.is_none_or(|from| from <= at) && until.is_none_or(|until| at < until)
+    }
+
     fn on_call(&mut self, call: &Reported<CallSpan>) {
         let caller = self.services.get(&call.node).map_or("", Text::as_str);
         let span = &call.span;
-        let [from, until] = self.window;
-        let at = start(call, span.total).since(SimTime::ZERO);
-        if from.is_some_and(|from| at < from) || until.is_some_and(|until| at >= until) {
-            return;
+        if self.duration.is_none() && self.is_in_window(call) {
+            let edge = (caller.to_owned(), span.endpoint.as_str().to_owned());
+            *self.edges.entry(edge).or_default().entry(error(span)).or_default() += 1;
         }
-        let is_covered = (self.scope.as_ref())
-            .map_or(span.parent.is_none(), |scope| scope.includes_call(caller, &span.endpoint));
+        if self.scope.as_ref().is_some_and(|it| it.includes_call(caller, &span.endpoint)) {
+            self.consider(call, error(span).is_none());
+        }
+    }
+
+    /// Makes a call the example if it illustrates the violation better than the current one.
+    fn consider(&mut self, call: &Reported<CallSpan>, is_success: bool) {
         let best = self.example.as_ref().map(|it| &it.span);
         let is_better = match self.duration {
-            Some(duration) => duration(span) > best.and_then(duration),
-            None => {
-                let edge = (caller.to_owned(), span.endpoint.as_str().to_owned());
-                *self.edges.entry(edge).or_default().entry(error(span)).or_default() += 1;
-                best.is_none() && error(span).is_some()
-            }
+            Some(_) if self.needs_success && !is_success => false,
+            Some(duration) => duration(&call.span) > best.and_then(duration),
+            None => best.is_none() && !is_success,
         };
-        if is_covered && is_better {
+        if is_better && self.is_in_window(call) {
             self.example = Some(call.clone());
         }
     }
@@ -392,7 +409,15 @@ impl CallTree<'_> {
         let omitted = nested.split_off(nested.len().min(LISTED_MAX));
         nested.sort_by_key(|it| it.span.key);
         for call in nested {
+            let largest = self.largest.clone();
             self.add_call(call, depth + 2);
+            // The handler recovered, so any later work of the callee did not delay the request.
+            if *status == ServerStatus::Ok && error(&call.span).is_some() {
+                let place =
+                    format!("in the failed call {server} → {}", call.span.endpoint.as_str());
+                self.largest =
+                    if call.span.total > largest.0 { (call.span.total, place) } else { largest };
+            }
         }
         if !omitted.is_empty() {
             let text = format!("… and {}", pluralize(omitted.len() as u64, "shorter call"));

@@ -105,6 +105,7 @@ fn order_of_policies_matters() {
 fn explanation_attributes_latency_to_its_largest_part() {
     let table = r#"
         (on: {"get": [Io("50ms")]}) | Retry(1) => 50ms of service time at db
+        (on: {"get": [Io("500ms")]}) | Fallback, Timeout("20ms") => 20ms in the failed call api → db.get
         (on: {"get": [Cpu("10ms")]}) | Retry(1) => 40ms in the queue of db
         (on: {"get": [Io("10ms")]}) | Pool(1) => 50ms waiting for the pool of api → db.get
         (on: {"get": []}, tcp: (tls: Tls12)) | Pool(5) => 6ms in the handshakes of api → db.get
