@@ -112,7 +112,9 @@ impl Machine {
                 Outcome::Return(thread.execute_instead(number, &arguments))
             };
             // `pthread_setname_np` must succeed, although `/proc` is read-only.
-            if is_process && path.ends_with("/comm") && !is_read_only {
+            let parts = Vec::from_iter(entry.split('/'));
+            let is_name = matches!(parts[..], ["comm"] | ["task", _, "comm"]);
+            if is_process && is_name && !is_read_only {
                 return redirect("/dev/null");
             }
             if is_process
