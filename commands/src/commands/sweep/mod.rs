@@ -254,7 +254,13 @@ impl<'a> Sweep<'a> {
         let plan = match planned {
             Ok(plan) => plan,
             Err(diagnostics) => {
-                if !read(&sources, file, &overrides, registry.entries()).unloaded_files.is_empty() {
+                let needs_consent = |variant: &Option<String>| {
+                    let mut sources = sources.clone();
+                    let variant = variant.as_ref().map(|it| sources.add("--variant", it.as_str()));
+                    let overrides = Overrides { variant, ..overrides.clone() };
+                    !read(&sources, file, &overrides, registry.entries()).unloaded_files.is_empty()
+                };
+                if variants.iter().any(needs_consent) {
                     return Err(plan::consent_required(path.display()));
                 }
                 report(&diagnostics);
