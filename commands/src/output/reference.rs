@@ -75,7 +75,11 @@ impl Reference {
     pub fn descriptions(&self) -> impl Iterator<Item = (String, &'static str)> {
         let docs = self.docs.iter().filter(|doc| doc.path != "scenario.protocol");
         docs.flat_map(|doc| {
-            let options = if self.is_canonical(&doc.path) { doc.options.iter() } else { [].iter() };
+            let options = if !doc.options.is_empty() && self.is_canonical(&doc.path) {
+                doc.options.iter()
+            } else {
+                [].iter()
+            };
             let options = options
                 .filter_map(|option| Some((option.clone(), doc.option_description(option)?)));
             options.chain([(doc.path.clone(), doc.doc)])

@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use stormglass::links::{PointToPoint};
-use stormglass::prelude::{*};
+use stormglass::links::PointToPoint;
+use stormglass::prelude::*;
 
 /// Returns a registry with this crate's protocol and the built-in protocols.
 pub fn registry() -> Registry {
