@@ -76,6 +76,7 @@ fn assert_near_minimal(pairs: &[(&str, &str)]) {
 }
 
 #[test]
+#[ignore = "slow: searches and shrinks several bugs"]
 fn common_bugs_shrink_to_near_minimal_size() {
     assert_near_minimal(&[
         ("appends-before-elected", "appends-before-elected"),

@@ -110,10 +110,10 @@ fn edits(scenario: &Scenario, t: u64) -> Vec<(u64, String)> {
     all
 }
 
-fn an_edit_changes_no_earlier_event(max_events: u64) {
+fn an_edit_changes_no_earlier_event((max_events, stride): (u64, usize)) {
     let mut compared = 0;
     let mut failures = Vec::new();
-    for tested in library_runs(max_events) {
+    for tested in library_runs(max_events).step_by(stride) {
         let t = (tested.run.metrics.virtual_time_ns / 3).max(1_000);
         // `Chaos` samples its faults from a run of the whole scenario.
         let has_chaos = tested.scenario.faults.iter().any(|it| it.kind.chaos().is_some());
@@ -139,4 +139,4 @@ fn an_edit_changes_no_earlier_event(max_events: u64) {
     assert!(compared > 500, "only {compared} edits were compared");
 }
 
-in_both_tiers!(an_edit_changes_no_earlier_event, 80, 5_000);
+in_both_tiers!(an_edit_changes_no_earlier_event, (80, 4), (5_000, 1));

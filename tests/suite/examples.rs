@@ -57,7 +57,7 @@ fn every_example_runs(max_events: u64) {
 
 in_both_tiers!(every_example_runs, 2_000, u64::MAX);
 
-/// Every scenario in the guide is a valid file and has assertions.
+/// Every scenario of a built-in protocol in the guide is a valid file and has assertions.
 #[test]
 fn guide_scenarios_parse() {
     let docs = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../docs");
@@ -66,8 +66,11 @@ fn guide_scenarios_parse() {
         let page = page.expect("the directory entry should be readable").path();
         let text = fs::read_to_string(&page).unwrap_or_default();
         let text = text.replace("\r\n", "\n");
-        for snippet in text.split("```rust\nScenario(").skip(1) {
+        for snippet in text.split("```ron\nScenario(").skip(1) {
             let snippet = snippet.split("```").next().unwrap_or_default();
+            if ["Python(", "Servers(", "protocol: Acked"].iter().any(|it| snippet.contains(it)) {
+                continue;
+            }
             let mut sources = Sources::new();
             let file = sources.add("", format!("Scenario({snippet}"));
             let parsed = read(&sources, file, &Overrides::default(), builtin_registry().entries());

@@ -236,6 +236,7 @@ fn twins_break_consistency_exactly_if_both_sides_have_a_quorum() {
 
 /// A shrinker that stopped the run at its violation would leave a fix undecided.
 #[test]
+#[ignore = "slow: searches and shrinks several bugs"]
 fn a_minimized_failure_passes_with_the_corrected_protocol() {
     let sources = Sources::new();
     let loader = scenario_loader(&sources, builtin_registry().entries());

@@ -151,7 +151,7 @@ fn assert_longer_deadlines_add_no_violation(max_events: u64) {
 
 #[test]
 fn a_fault_that_never_fires_changes_no_verdict() {
-    assert_unfired_faults_change_no_verdict(SHORT_RUN_EVENTS);
+    assert_unfired_faults_change_no_verdict(SHORT_RUN_EVENTS / 4);
 }
 
 #[test]

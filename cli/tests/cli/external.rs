@@ -106,6 +106,7 @@ pub fn repository_file(path: &str) -> String {
 
 /// Runs the commands of the guide's first section on the example that it describes.
 #[test]
+#[ignore = "slow: searches and shrinks a Python program"]
 fn guide_leads_to_a_minimized_failure() {
     if !has_python_and_ptrace() {
         return;

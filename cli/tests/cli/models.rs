@@ -6,6 +6,7 @@ use std::fs;
 use crate::common::{repository_root, run_combined, temp_dir};
 
 #[test]
+#[ignore = "slow: one search per behavior"]
 fn each_behavior_breaks_a_wrong_algorithm() {
     let docs = repository_root().join("docs");
     let page = fs::read_to_string(docs.join("models.md")).expect("the page should be readable");

@@ -201,6 +201,48 @@ fn examples_are_valid_and_inapplicable_faults_are_not() {
     );
 }
 
+/// A client whose store loses one key after 3 s, and then rejects the first read of each key.
+const FORGETFUL_CLIENT: &str = r#"
+import json, sys, time
+start, values, rejected = time.monotonic(), {}, set()
+for request in map(json.loads, sys.stdin):
+    key, reply = request["key"], {"type": request["type"] + "_ok"}
+    if request["type"] == "write":
+        values[key] = request["value"]
+    elif time.monotonic() - start > 3 and key not in rejected:
+        values.pop(int(sys.argv[1]), None)
+        rejected.add(key)
+        reply = {"type": "error", "code": 11}
+    else:
+        reply["value"] = values.get(key)
+    print(json.dumps({**reply, "in_reply_to": request["msg_id"]}), flush=True)
+"#;
+
+#[test]
+fn final_reads_pass_only_if_they_cover_every_written_key() {
+    if !has_namespaces() {
+        return;
+    }
+    let project = Project::with_script("");
+    project.write("client.py", FORGETFUL_CLIENT);
+    // The 21 keys need two reads each.
+    for (lost, reads, code) in [(0, 30, 3), (0, 42, 1), (20, 30, 1), (5, 41, 3), (5, 42, 0)] {
+        let scenario = format!(
+            r#"(name: "s", nodes: 2, stop: (at: 9s, when: Never), expect: ["always linearizability"],
+            protocol: Servers(workload: LinKv, servers: {{"db": (command: "sleep 99")}},
+                client: "python3 -S /scenario/client.py {lost}"),
+            faults: [Kill(node: "db", at: 2500ms, for: 500ms)],
+            workload: [(at: 1s, node: 1, do: Put(0, 1)), (at: 1500ms, node: 1, do: Get(0)),
+                (at: 2s, node: 1, do: Put(20, 2)),
+                (at: 6s, every: 20ms, count: {reads}, node: 1, do: FinalRead)])"#
+        );
+        project.write("s.ron", &scenario);
+        let text = if code == 3 { "the final reads missed 1 key" } else { "linearizability" };
+        project.expect("run s.ron", code, &[text]);
+    }
+    project.expect("run s.ron --set faults.0.at=8s", 3, &["the final reads missed 2 keys"]);
+}
+
 #[test]
 fn a_cluster_without_a_final_read_does_not_pass() {
     if !has_namespaces() {
@@ -290,7 +332,7 @@ fn assertions_of_the_antithesis_format_become_verdicts_and_marks() {
         ("always", true, true, true, 0, "1 assertion held"),
         ("always", true, true, false, 1, r#"db violated `always` "x y""#),
         ("always", true, false, false, 1, r#"db violated `always` "x y""#),
-        ("always", false, true, false, 3, r#"not reached, such as "x y""#),
+        ("always", false, true, false, 3, r#"not satisfied, such as "x y""#),
         ("sometimes", true, true, true, 0, "first occurred"),
         ("sometimes", true, true, false, 3, "never occurred"),
         ("reachability", true, true, true, 0, "first occurred"),
@@ -491,6 +533,7 @@ fn a_search_with_only_safety_assertions_does_not_tolerate_an_outage() {
 }
 
 #[test]
+#[ignore = "slow: searches real servers"]
 fn random_faults_reach_the_clients() {
     if !has_namespaces() {
         return;
@@ -667,17 +710,23 @@ fn a_run_passes_only_with_evidence_after_its_last_fault() {
 }
 
 #[test]
-fn some_run_must_evaluate_each_declared_assertion() {
+fn some_run_must_satisfy_each_declared_assertion() {
     if !has_namespaces() {
         return;
     }
     let [declare, evaluate] = [false, true].map(|it| assertion("recovered", it));
     let server = format!("{declare}; test -e started && {evaluate}; touch started; sync; sleep 99");
     let project = self_driven("race.py", &format!("command: {server:?}"), "sleep 2.5", "", "");
-    project.expect("run s.ron", 3, &["never evaluated", "\"recovered\""]);
-    let named = r#"no run evaluated the assertion "recovered""#;
+    project.expect("run s.ron", 3, &["never satisfied", "\"recovered\""]);
+    let named = r#"no run satisfied the assertion "recovered""#;
     project.expect("check s.ron --chaos partitions --seeds 4", 3, &[named]);
     project.expect("check s.ron --chaos restarts --seeds 8", 0, &[]);
+
+    let goal = evaluate.replace("always", "sometimes");
+    let unmet = goal.replace(r#""condition":true"#, r#""condition":false"#);
+    let server = format!("{unmet}; sleep 99");
+    let project = self_driven("race.py", &format!("command: {server:?}"), "true", "", "");
+    project.expect("check s.ron --seeds 2", 3, &[named]);
 }
 
 #[test]

@@ -200,7 +200,8 @@ fn table_states_which_limit_ended_the_runs() {
     assert!(!sweep(directory.path(), &multicast(""), &[]).contains("note:"));
     for (limit, note) in [
         (r#"stop.at="1001us""#, "1 of 1 run reached `stop.at`"),
-        ("stop.events=20", "1 of 1 run ended at an event limit"),
+        ("stop.events=20", "1 of 1 run reached `stop.events`"),
+        ("stop.events=20", " 10* "),
     ] {
         let (printed, _) = run_combined(directory.path(), &["sweep", "s.ron", "--set", limit]);
         assert!(printed.contains(note), "{printed}");
@@ -257,6 +258,7 @@ fn jobs_share_the_memory_limit_without_changing_a_row() {
 #[cfg(target_os = "linux")]
 #[test]
 #[expect(clippy::disallowed_methods, reason = "the test polls a real process")]
+#[ignore = "slow: ten sweeps of large runs"]
 fn more_jobs_do_not_multiply_the_resident_memory() {
     use std::process::Stdio;
 

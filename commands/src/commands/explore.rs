@@ -12,7 +12,7 @@ use format::{
 };
 use kernel::summary::pluralize;
 use kernel::time::SimDuration;
-use registry::Registry;
+use registry::{LinkGuarantee, Registry};
 use run::report::wrap;
 use run::storage::{OutputPath, run_directory};
 use run::{Verdict, most_varied_field};
@@ -230,7 +230,13 @@ pub fn explore_and_report(
         format_header(out, scenario, options.from, options.bounds, &explored.exploration);
     text.push_str(&format_assertions(out, &explored));
     text.push_str(&format_verdict(out, &explored, &stop_reason));
-    if let Some((field, count)) = most_varied_field(&explored.exploration.sampled_states) {
+    let has_link_layer =
+        !scenario.links.is_assumed() && scenario.links.guarantee() != LinkGuarantee::FairLoss;
+    if has_link_layer && !explored.exploration.sampled_states.is_empty() {
+        let note = "note: the acknowledgments and timers of the links add many states; \
+            `links: Assumed(..)` explores the protocol without them";
+        text += &wrap("  ", note, "        ");
+    } else if let Some((field, count)) = most_varied_field(&explored.exploration.sampled_states) {
         let sample = explored.exploration.sampled_states.len();
         let note = format!(
             "note: `{field}` has the most distinct values ({count} in a sample of {sample} node \

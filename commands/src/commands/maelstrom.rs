@@ -420,9 +420,11 @@ impl MaelstromArgs {
         )];
         // The last operation can take until its timeout of 5 s.
         let recovered = limit + RECOVERY_SECONDS + 1;
-        // About one final read follows every 20 operations, and it may take several round trips.
+        // The workload adds a key about every 20 operations. Its final read may take four round
+        // trips.
+        let keys = self.rate * limit as f64 / 20.0 + self.key_count.unwrap_or(0) as f64;
         #[expect(clippy::cast_possible_truncation, reason = "the value is at most 600")]
-        let extra = (self.rate * (limit * self.latency.max(1)) as f64 / 2_500.0).min(600.0) as u64;
+        let extra = (keys * self.latency.max(1) as f64 * 8.0 / 1_000.0).min(600.0) as u64;
         let (from, stop) = match workload {
             Workload::Echo | Workload::UniqueIds => return (jobs, limit + 5),
             Workload::Kafka => (recovered, recovered + 10 + extra),

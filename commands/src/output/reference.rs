@@ -10,6 +10,9 @@ const WIDTH: usize = 100;
 /// Maximum number of options that are shown with their arguments in a summary.
 const MAX_OPTIONS_WITH_SIGNATURES: usize = 6;
 
+/// Maximum length of a signature that the descriptions in a list of options are aligned with.
+const MAX_ALIGNED_SIGNATURE: usize = 60;
+
 /// Fields that set the start and end of any fault.
 const COMMON_FAULT_FIELDS: [&str; 6] = ["at", "when", "until", "for", "every", "count"];
 
@@ -153,7 +156,8 @@ impl Reference {
                 (signature, option)
             })
             .collect();
-        let width = signatures.iter().map(|(signature, _)| signature.len()).max().unwrap_or(0);
+        let lengths = signatures.iter().map(|(signature, _)| signature.len());
+        let width = lengths.filter(|it| *it <= MAX_ALIGNED_SIGNATURE).max().unwrap_or(0);
         let mut text = String::new();
         for (signature, option) in signatures {
             let description = self.option_description(path, option);
@@ -287,11 +291,11 @@ impl Reference {
     pub fn fault_rows(&self) -> impl Iterator<Item = [String; 4]> + '_ {
         fault_kinds().map(|(name, info)| {
             let start_condition = match info.start {
-                FaultStart::OnTrigger => "on a trigger",
-                FaultStart::AtTime => "at a time",
-                FaultStart::Simultaneous => "on a trigger, all nodes together",
-                FaultStart::OptionalTrigger => "from the start or on a trigger",
-                FaultStart::OptionalTime => "from the start or at a time",
+                FaultStart::OnTrigger => "at, when",
+                FaultStart::AtTime => "at",
+                FaultStart::Simultaneous => "at, when; all nodes together",
+                FaultStart::OptionalTrigger => "from the start, at, when",
+                FaultStart::OptionalTime => "from the start, at",
                 FaultStart::AtStart => "from the start",
             };
             let end_condition = match info.end {

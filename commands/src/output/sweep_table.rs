@@ -75,7 +75,10 @@ pub fn format_table(description: &SweepDescription, rows: &[RunRow], out: Consol
         let value = |point: &SweepPoint<'_>, name: &str| {
             format_value(mean(point, name).map(|it| it.value), unit)
         };
-        add_column(&column.label, &|point| value(point, name));
+        add_column(&column.label, &|point| {
+            let is_incomplete = point.rows.iter().any(|row| row.is_cut_short());
+            value(point, name) + if is_incomplete { "*" } else { "" }
+        });
         let varies = |point: &SweepPoint<'_>| {
             mean(point, name).and_then(|it| it.interval).is_some_and(|(low, high)| low < high)
         };
@@ -110,14 +113,21 @@ pub fn format_table(description: &SweepDescription, rows: &[RunRow], out: Consol
     let reasons = Vec::from_iter(rows.iter().filter_map(RunRow::stop_reason));
     let stopped_by = |reason| reasons.iter().filter(|it| **it == reason).count();
     let total = rows.len();
-    let timed_out = stopped_by(StopReason::Time);
     let positive =
         |column| points.iter().flat_map(|it| it.numbers(column)).filter(|it| *it > 0.0).count();
     for (count, note) in [
-        (timed_out, "reached `stop.at`, so their counts depend on that limit"),
+        (stopped_by(StopReason::Time), "reached `stop.at`, so their counts depend on that limit"),
         (
-            total - timed_out - stopped_by(StopReason::Quiescent),
-            "ended at an event limit, a memory limit or a panic, so their metrics are incomplete",
+            stopped_by(StopReason::Events),
+            "reached `stop.events`, so their metrics are incomplete (*)",
+        ),
+        (
+            stopped_by(StopReason::Memory),
+            "reached `stop.memory`, so their metrics are incomplete (*)",
+        ),
+        (
+            stopped_by(StopReason::Panicked),
+            "ended with an error, so their metrics are incomplete (*)",
         ),
         (
             positive(sweep::UNFINISHED),

@@ -127,7 +127,7 @@ pub fn run_all(
             exit =
                 exit.worst(report_saving(out, &finished.saved, &finished.report, args.trace_limit));
             if let Some(dir) = &planned_run.bundle_dir {
-                report_fingerprint_match(out, dir, Some(&finished.report.fingerprint));
+                report_fingerprint_match(out, dir, &finished.report.fingerprint);
             }
             if args.snapshot || args.update_snapshots {
                 check_snapshot(out, planned_run, args.update_snapshots, &mut case);

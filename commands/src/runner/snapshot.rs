@@ -44,8 +44,9 @@ pub(super) fn compare(
     if is_same || update {
         if !is_same {
             write(&path)?;
-            out.print(format_args!("snapshot   {name} updated\n"));
         }
+        let status = if is_same { "matches" } else { "updated" };
+        out.print(format_args!("snapshot   {name} {status}\n"));
         let _ = pending_path.remove_file();
         return Ok(None);
     }

@@ -59,7 +59,7 @@ pub fn verify_bundle(
             ));
         }
     };
-    if report_fingerprint_match(out, &dir, fingerprint.as_deref())
+    if report_fingerprint_match(out, &dir, &fingerprint)
         && let Err(error) = regenerate(out, registry, received, &dir, run_name)
     {
         out.eprintln(format_args!("warning: the stored report and trace are unverified: {error}"));
@@ -85,9 +85,11 @@ fn regenerate(
         None => evaluate(&scenario, RunOptions::default()),
     };
     diagnose(&scenario, &mut run);
+    let consent =
+        if scenario.protocol.hosting.program.is_some() { " --allow-programs" } else { "" };
     let report = RunReport {
         is_minimized: report_in(dir).is_some_and(|it| it.is_minimized),
-        reproduce: format!("{} run {}", program_name(), shell_quote(run_name)),
+        reproduce: format!("{} run {}{consent}", program_name(), shell_quote(run_name)),
         ..RunReport::new(&sources, &scenario, &run)
     };
     let files = RunFiles {
@@ -103,50 +105,42 @@ fn regenerate(
 
 /// Compares the re-execution's fingerprint, `actual`, with the stored one and prints the result.
 /// Returns true if they match. Returns false for a UDP run, which only `udp replay` can verify.
-pub fn report_fingerprint_match(out: Console, dir: &Path, actual: Option<&str>) -> bool {
+pub fn report_fingerprint_match(out: Console, dir: &Path, actual: &str) -> bool {
     if has_recordings(dir) {
         return false;
     }
     let stored_fingerprint = fingerprint_in(dir).unwrap_or_default();
+    if actual == stored_fingerprint {
+        out.note(format_args!(
+            "note: this build reproduces the bundled run (fingerprint {actual})"
+        ));
+        return true;
+    }
     let origin = match read_manifest(dir) {
         Some(BundleManifest { program, model }) => {
             format!(" (it was made by version {program}, model version {model})")
         }
         None => String::new(),
     };
-    match actual {
-        Some(actual) if actual == stored_fingerprint => out.note(format_args!(
-            "note: this build reproduces the bundled run (fingerprint {actual})"
-        )),
-        Some(actual) => out.eprintln(format_args!(
-            "warning: re-execution has the fingerprint {actual} instead of \
-             {stored_fingerprint}{origin}; the stored report and trace are unverified"
-        )),
-        None => out.eprintln(format_args!(
-            "warning: this program cannot re-execute the run{origin}; the stored report and trace \
-             are unverified"
-        )),
-    }
-    actual == Some(&stored_fingerprint)
+    out.eprintln(format_args!(
+        "warning: re-execution has the fingerprint {actual} instead of \
+         {stored_fingerprint}{origin}; the stored report and trace are unverified"
+    ));
+    false
 }
 
-/// Re-executes the run in a directory and returns its fingerprint, or `None` if this build cannot
-/// read its scenario.
+/// Re-executes the run in a directory and returns its fingerprint.
 ///
 /// # Errors
-/// Fails if the run needs a program that it may not start.
+/// Fails if this build cannot read the scenario, or if the run needs a program that it may not
+/// start.
 pub fn rerun_fingerprint(
     registry: &Registry,
     received: Trust,
     dir: &Path,
-) -> Result<Option<String>, Error> {
-    let Ok((_, mut scenario)) =
-        load_scenario(registry, received, &dir.join(run_directory::RESOLVED))
-    else {
-        return Ok(None);
-    };
+) -> Result<String, Error> {
+    let (_, mut scenario) = load_scenario(registry, received, &dir.join(run_directory::RESOLVED))?;
     require_program(&scenario)?;
     scenario.trace = Level::Off;
-    let options = RunOptions::default();
-    Ok(Some(format_fingerprint(evaluate(&scenario, options).fingerprint)))
+    Ok(format_fingerprint(evaluate(&scenario, RunOptions::default()).fingerprint))
 }

@@ -468,22 +468,23 @@ impl<'a> CallTree<'a> {
         // Without a crash, another attempt's handler may have made the calls of this period.
         if let Some(outage) = outage.filter(|it| it.start > attempt.sent_at) {
             let during = attempt.sent_at..=outage.start;
-            self.add_nested(attempt.host, span.key, &during, false, depth);
+            self.add_nested(attempt.host, span.key, &during, depth);
         }
     }
 
     /// Describes an attempt that a server finished, and the calls of that server.
     fn add_served(&mut self, served: &Reported<ServerSpan>, depth: usize) {
         let server = (self.name)(served.node);
-        let ServerSpan { status, total, queue, service, .. } = &served.span;
+        let ServerSpan { status, total, queue, service, failed_by_step, .. } = &served.span;
         let parts = [
             ("queue", *queue, format!("in the queue of {server}")),
             ("service", *service, format!("of service time at {server}")),
         ];
         let times = format!(" after {}", total.rounded());
-        self.add_line(depth + 1, [&format!("{server}: {status}"), &times], &parts);
+        let cause = if failed_by_step.0 { " in a `Fail` step" } else { "" };
+        self.add_line(depth + 1, [&format!("{server}: {status}{cause}"), &times], &parts);
         let during = start(served, *total)..=served.end.at;
-        self.add_nested(served.node, served.span.key, &during, *status == ServerStatus::Ok, depth);
+        self.add_nested(served.node, served.span.key, &during, depth);
     }
 
     /// Describes the calls that `node` made while it handled the call `key`.
@@ -492,7 +493,6 @@ impl<'a> CallTree<'a> {
         node: NodeId,
         key: IdempotencyKey,
         during: &RangeInclusive<SimTime>,
-        has_succeeded: bool,
         depth: usize,
     ) {
         let spans = self.spans;
@@ -518,14 +518,18 @@ impl<'a> CallTree<'a> {
         let omitted = nested.split_off(nested.len().min(LISTED_MAX));
         nested.sort_by_key(|it| it.span.key);
         for call in nested {
-            let largest = self.largest.clone();
+            let earlier = core::mem::take(&mut self.largest);
             self.add_call(call, depth + 2);
-            // The handler recovered, so any later work of the callee did not delay the request.
-            if has_succeeded && error(&call.span).is_some() {
-                let place =
-                    format!("in the failed call {server} → {}", call.span.endpoint.as_str());
-                self.largest =
-                    if call.span.total > largest.0 { (call.span.total, place) } else { largest };
+            // A callee can outlast a timeout, but only the caller's wait delays the request.
+            let (time, place) = &self.largest;
+            if error(&call.span).is_some() && *time > call.span.total {
+                let edge = format!("{server} → {}", call.span.endpoint.as_str());
+                let time = time.rounded();
+                let place = format!("in the failed call {edge}, which needed {time} {place}");
+                self.largest = (call.span.total, place);
+            }
+            if earlier.0 >= self.largest.0 {
+                self.largest = earlier;
             }
         }
         if !omitted.is_empty() {

@@ -37,6 +37,8 @@ pub(super) struct SharedState {
     pub indications: Vec<Indication>,
     /// The requests to the queue that have not been emitted yet.
     pub queue_requests: Vec<QueueRequest>,
+    /// The calls that a `Fail` step has ended, and whose spans have not been emitted yet.
+    pub failed_by_step: Vec<IdempotencyKey>,
     cache: Cache,
     /// The jobs that wait for another job's computation, by program, instruction and key.
     followers: BTreeMap<(usize, usize, u64), Vec<u32>>,
@@ -68,6 +70,8 @@ pub(super) struct Task {
     reply: Option<Box<Reply>>,
     /// The most recent error, if it is not [`CallResult::Unknown`].
     error: Option<Box<CallResult<Reply>>>,
+    /// Whether the most recent error comes from a `Fail` step.
+    is_error_from_step: bool,
     /// Whether a write or a call of this branch may have had an effect, so that it can no longer
     /// count as rejected.
     has_effect: bool,
@@ -298,7 +302,12 @@ impl<'a> Run<'a, '_> {
                 result = fx.chance("fail", *probability).then_some(error);
             }
             Op::Jump(_) | Op::JumpIfEffect(_) => (),
-            Op::Throw => return Some(Action::Return(self.task.error())),
+            Op::Throw => {
+                if self.task.is_error_from_step && !self.task.is_branch && !self.job.is_dropped {
+                    self.state.failed_by_step.push(self.job.key);
+                }
+                return Some(Action::Return(self.task.error()));
+            }
             Op::Return => {
                 let data = Reply::Data(core::mem::take(&mut self.task.data));
                 let reply = self.task.reply.take().map_or(data, |it| *it);
@@ -385,6 +394,7 @@ impl<'a> Run<'a, '_> {
                 let is_known =
                     !matches!(error, CallResult::Success(Reply::InProgress) | CallResult::Unknown);
                 task.error = is_known.then(|| Box::new(error));
+                task.is_error_from_step = matches!(op, Op::Fail { .. });
                 next = program.address(*on_error);
             }
         }

@@ -84,6 +84,8 @@ pub struct ServerSpan {
     pub service: SimDuration,
     /// The caller's number of the attempt, counted from 1.
     pub attempt: Unhashed<u32>,
+    /// Whether a `Fail` step outside any `Parallel` ended the attempt.
+    pub failed_by_step: Unhashed<bool>,
 }
 
 /// The result of an attempt to claim an idempotency key in a store.

@@ -105,7 +105,7 @@ fn order_of_policies_matters() {
 fn explanation_attributes_latency_to_its_largest_part() {
     let table = r#"
         (on: {"get": [Io("50ms")]}) | Retry(1) => 50ms of service time at db
-        (on: {"get": [Io("500ms")]}) | Fallback, Timeout("20ms") => 20ms in the failed call api → db.get
+        (on: {"get": [Io("500ms")]}) | Fallback, Timeout("20ms") => 20ms in the failed call api → db.get, which needed 500ms of service time at db
         (on: {"get": [Cpu("10ms")]}) | Retry(1) => 40ms in the queue of db
         (on: {"get": [Io("10ms")]}) | Pool(1) => 50ms waiting for the pool of api → db.get
         (on: {"get": []}, tcp: (tls: Tls12)) | Pool(5) => 6ms in the handshakes of api → db.get
@@ -119,6 +119,33 @@ fn explanation_attributes_latency_to_its_largest_part() {
         let explanation = &run.explanation.as_ref().unwrap().critical_path;
         let last = explanation.iter().map(String::as_str).find(|it| it.starts_with("the largest"));
         assert_eq!(last, Some(&*format!("the largest part was {largest}")), "{explanation:#?}");
+    }
+}
+
+/// The work that continues after a handled timeout delays no request, however the handler ends.
+#[test]
+fn explanation_does_not_blame_work_after_a_handled_timeout() {
+    for (wait, largest) in [
+        ("", "10ms in the failed call api → hints.get"),
+        (r#"Io("5ms"),"#, "10ms in the failed call api → hints.get"),
+        (r#"Io("50ms"),"#, "50ms of service time at api"),
+    ] {
+        for end in
+            ["", "Fail(1.0)", r#"Call("broken")"#, r#"Parallel([Fail(1.0), Call("broken")])"#]
+        {
+            let run = run(&format!(
+                r#"services: {{
+                    "api": (calls: {{"hints": [Timeout("10ms")]}},
+                        on: {{"get": [Try(run: [Call("hints")], otherwise: []), {wait} {end}]}}),
+                    "hints": (on: {{"get": [Io("5s")]}}),
+                    "broken": (on: {{"get": [Fail(1.0)]}}),
+                }},
+                workload: [(at: "1ms", do: Call("api"))], expect: ["max(call_latency) < 1ms"]"#
+            ));
+            let text = run.explanation.as_ref().unwrap().critical_path.join("\n");
+            assert!(text.contains(&format!("the largest part was {largest}")), "{text}");
+            assert_eq!(text.contains("api: failed in a `Fail` step"), end == "Fail(1.0)", "{text}");
+        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! Declares the fields of network partitions.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::fault_value::{FaultValue, NodeFilter};
 use super::nodes::{NodeSet, nodes};
@@ -22,7 +22,7 @@ impl FaultValue for Vec<NodeSet> {
     }
 }
 
-/// Parses the groups of a partition, and checks that the groups with fixed members are disjoint.
+/// Parses the groups of a partition, and checks that they can be disjoint.
 pub(super) fn parse_groups(f: &mut Fields<'_>) -> Vec<NodeSet> {
     let errors_before = f.cx.diagnostic_count();
     let doc = "Node sets that cannot communicate with each other. Nodes that are in no group are \
@@ -58,7 +58,46 @@ pub(super) fn parse_groups(f: &mut Fields<'_>) -> Vec<NodeSet> {
             f.report(diagnostic.secondary_label(*other_span, "and here"));
         }
     }
-    groups.into_iter().map(|(_, group)| group).collect()
+    let (spans, groups): (Vec<_>, Vec<_>) = groups.into_iter().unzip();
+    if let Some(index) = find_starved_group(&groups, nodes) {
+        let title = "the other groups can leave too few nodes for this random group";
+        let diagnostic = Diagnostic::error(Code::S105, spans[index], title);
+        let help = "use smaller groups, or list the most constrained random group first";
+        let diagnostic = diagnostic.label(format!("the cluster has {nodes} nodes"));
+        f.report_with_cluster_size(diagnostic.help(help, Vec::new()));
+    }
+    groups
+}
+
+/// Finds a random group for which the fixed groups and the earlier random groups can leave too few
+/// nodes.
+fn find_starved_group(groups: &[NodeSet], nodes: u32) -> Option<usize> {
+    let fixed = Vec::from_iter(groups.iter().filter_map(|it| it.static_ranges(nodes)).flatten());
+    let fixed_count: u64 =
+        groups.iter().filter(|it| !it.is_random()).map(|it| it.size(nodes)).sum();
+    let is_free =
+        |node: &&u32| **node < nodes && !fixed.iter().any(|it| (it.0..=it.1).contains(*node));
+    // The number of nodes that are in no fixed group, and in neither list of exceptions.
+    let count_eligible = |first: &[u32], second: &[u32]| {
+        let excluded = BTreeSet::from_iter(first.iter().chain(second).filter(is_free));
+        u64::from(nodes).saturating_sub(fixed_count + excluded.len() as u64)
+    };
+    let mut earlier: Vec<(u64, &[u32])> = Vec::new();
+    for (index, group) in groups.iter().enumerate() {
+        let size = group.size(nodes);
+        let (needed, except) = match group {
+            NodeSet::Count { except, .. } => (size, except),
+            // Rounded fractions can add up to more than the cluster.
+            NodeSet::Fraction { except, .. } => (size.min(1), except),
+            _ => continue,
+        };
+        let taken = earlier.iter().map(|(size, other)| count_eligible(except, other).min(*size));
+        if count_eligible(except, &[]).saturating_sub(taken.sum()) < needed {
+            return Some(index);
+        }
+        earlier.push((size, except));
+    }
+    None
 }
 
 pub(super) fn require_nodes(f: &mut Fields<'_>, minimum: u32) {

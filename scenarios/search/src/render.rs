@@ -295,8 +295,8 @@ impl SearchResult {
             };
             rows.push(Row::doubt(&doubt.subject, format!("{problem} in {runs}")));
         }
-        for name in self.report.unevaluated_parts() {
-            rows.push(Row::doubt(&format!("\"{name}\""), "not evaluated in any run".to_owned()));
+        for name in self.report.unsatisfied_parts() {
+            rows.push(Row::doubt(&format!("\"{name}\""), "not satisfied in any run".to_owned()));
         }
         for goal in &self.report.unreached_goals {
             let detail = match goal.is_violation {

@@ -47,7 +47,7 @@ pub struct SearchReport {
     pub has_assertions: bool,
     /// The goals that no run reached.
     pub unreached_goals: Vec<Goal>,
-    /// The assertions that programs have declared, each with whether some run has evaluated it.
+    /// The assertions that programs have declared, each with whether some run has satisfied it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub parts: BTreeMap<String, bool>,
     /// The number of runs that reached each fault family, message kind and mark.
@@ -210,13 +210,13 @@ impl SearchReport {
     }
 
     fn add_parts(&mut self, parts: &BTreeMap<String, bool>) {
-        for (name, is_evaluated) in parts {
-            *self.parts.entry(name.clone()).or_default() |= is_evaluated;
+        for (name, is_satisfied) in parts {
+            *self.parts.entry(name.clone()).or_default() |= is_satisfied;
         }
     }
 
-    /// Returns the declared assertions that no run has evaluated.
-    pub fn unevaluated_parts(&self) -> impl Iterator<Item = &str> {
+    /// Returns the declared assertions that no run has satisfied.
+    pub fn unsatisfied_parts(&self) -> impl Iterator<Item = &str> {
         self.parts.iter().filter(|it| !it.1).map(|it| it.0.as_str())
     }
 

@@ -188,9 +188,9 @@ pub enum InconclusiveReason {
     /// The third-party code of this run could not run to the end.
     #[display("run {_0} ended with an error")]
     HostingError(u64),
-    /// No run evaluated this assertion of a program.
-    #[display("no run evaluated the assertion \"{_0}\"")]
-    Unevaluated(String),
+    /// No run satisfied this assertion of a program.
+    #[display("no run satisfied the assertion \"{_0}\"")]
+    Unsatisfied(String),
     /// This run left the protocol's implied property undecided.
     #[display("run {_0} ended before the system had recovered")]
     Suspect(u64),
@@ -290,8 +290,8 @@ impl SearchResult {
             InconclusiveReason::NoRuns
         } else if let Some((run, _)) = report.first_hosting_error {
             InconclusiveReason::HostingError(run)
-        } else if let Some(name) = report.unevaluated_parts().next() {
-            InconclusiveReason::Unevaluated(name.to_owned())
+        } else if let Some(name) = report.unsatisfied_parts().next() {
+            InconclusiveReason::Unsatisfied(name.to_owned())
         } else if let Some((run, _)) = report.first_suspect {
             InconclusiveReason::Suspect(run)
         } else if let count @ 1.. = unchecked.count() {

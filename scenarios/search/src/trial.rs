@@ -45,7 +45,7 @@ pub struct Trial {
     pub is_suspect: bool,
     /// The goals that this run reached. See [`Search::goals`].
     pub reached_goals: Vec<String>,
-    /// The named parts of the properties, each with whether this run has evaluated it.
+    /// The named parts of the properties, each with whether this run has satisfied it.
     pub parts: BTreeMap<String, bool>,
     /// The fault families, message kinds and marks of the run.
     pub reached: Reached,

@@ -319,7 +319,8 @@ impl RunRow {
     }
 
     /// Returns whether the run ended at an event limit, a memory limit or a panic.
-    pub(super) fn is_cut_short(&self) -> bool {
+    #[must_use]
+    pub fn is_cut_short(&self) -> bool {
         self.stop_reason().is_some_and(StopReason::is_cut_short)
     }
 

@@ -197,3 +197,40 @@ fn a_system_that_waits_for_a_healing_is_not_idle() {
         }
     }
 }
+
+#[test]
+fn random_groups_of_a_partition_are_disjoint() {
+    let pairs = ["Random(count: 2)", "Random(fraction: 0.34)", "[1, 4]"];
+    for seed in 0..30 {
+        let mut groups = pairs;
+        groups.rotate_left(seed % 3);
+        let text = format!(
+            r#"(name: "s", seed: {seed}, nodes: 6, protocol: EagerMulticast,
+            faults: [Partition(groups: [{}], at: 1ms)])"#,
+            groups.join(", ")
+        );
+        let mut sources = Sources::new();
+        let file = sources.add("s.ron", text);
+        let parsed = read(&sources, file, &Overrides::default(), builtin_registry().entries());
+        let fault = run::with_sampled_nodes(&parsed.scenario.unwrap(), 0);
+        let format::FaultKind::Partition { groups } = fault else { unreachable!() };
+        let mut nodes =
+            Vec::from_iter(groups.iter().flat_map(|it| it.resolve(6, || unreachable!())));
+        nodes.sort();
+        assert!(nodes.iter().map(|it| it.0).eq(0..6), "seed {seed}: {groups:?}");
+    }
+    for (groups, is_valid) in [
+        ("All, Random(count: 1)", false),
+        ("[0, 1], Random(count: 1, except: [2])", false),
+        ("Random(fraction: 0.9), Random(count: 2)", false),
+        ("Random(count: 2), Random(count: 1, except: [0, 1])", false),
+        ("Random(count: 1, except: [0, 1]), Random(count: 2)", true),
+        ("Random(count: 2, except: [2]), Random(count: 1, except: [0, 1])", true),
+        ("Random(fraction: 0.5), Random(fraction: 0.5)", true),
+    ] {
+        let result = run_fields(&format!(
+            "nodes: 3, protocol: EagerMulticast, faults: [Partition(groups: [{groups}], at: 1ms)]"
+        ));
+        assert_eq!(result.is_ok(), is_valid, "{groups}");
+    }
+}

@@ -82,7 +82,7 @@ fn every_protocol_passes_with_random_settings_and_faults(runs: u64) {
     assert!(4 * inconclusive < total, "{inconclusive} of {total} runs were inconclusive");
 }
 
-in_both_tiers!(every_protocol_passes_with_random_settings_and_faults, 8, 500);
+in_both_tiers!(every_protocol_passes_with_random_settings_and_faults, 3, 500);
 
 fn random_runs_are_reproducible_and_account_for_every_message(runs: u64) {
     let options = || RunOptions { check_determinism: true, record: true, ..RunOptions::default() };

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
+use std::sync::LazyLock;
 
 use builtin::builtin_registry;
 use engine::sim::StopReason;
@@ -15,8 +16,7 @@ use super::generator::generate;
 use crate::golden::library_runs;
 
 /// The size of a corpus.
-#[derive(Clone, Copy)]
-pub struct Size {
+struct Size {
     /// Maximum number of library scenarios of each protocol.
     per_protocol: usize,
     /// Maximum number of events of a library scenario.
@@ -25,8 +25,12 @@ pub struct Size {
     generated: u64,
 }
 
-pub const REGULAR: Size = Size { per_protocol: 2, events: 1_500, generated: 30 };
-pub const SLOW: Size = Size { per_protocol: 10, events: 3_000, generated: 300 };
+/// The corpus of the regular tier. It is computed once for all tests.
+pub static REGULAR: LazyLock<Vec<Sample>> =
+    LazyLock::new(|| corpus(&Size { per_protocol: 2, events: 1_500, generated: 30 }));
+/// The corpus of the slow tier.
+pub static SLOW: LazyLock<Vec<Sample>> =
+    LazyLock::new(|| corpus(&Size { per_protocol: 10, events: 3_000, generated: 300 }));
 
 /// A modified run ends after this number of events, so that a long timeout cannot dominate a test.
 const MAX_EVENTS: u64 = 20_000;
@@ -137,7 +141,7 @@ pub fn quoted(duration: SimDuration) -> String {
 
 /// Returns short library scenarios of every protocol, each with and without an additional fault,
 /// followed by generated scenarios.
-pub fn corpus(size: Size) -> Vec<Sample> {
+fn corpus(size: &Size) -> Vec<Sample> {
     let mut by_protocol: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for tested in library_runs(size.events) {
         let scenario = &tested.scenario;

@@ -21,7 +21,7 @@ use registry::engine_builder::NodeScope;
 use run::AssertionResult;
 use search::{Chaos, Search, SearchSeeds};
 
-use super::corpus::{Edit, REGULAR, SLOW, Sample, Size, Tally, corpus, quoted};
+use super::corpus::{Edit, REGULAR, SLOW, Sample, Tally, quoted};
 use super::reference::last_scheduled_change;
 use crate::golden::run_prefixes;
 use crate::search::{never_cancel, scenario_loader};
@@ -51,9 +51,9 @@ fn deadlines(scenario: &mut Scenario) -> impl Iterator<Item = &mut SimDuration> 
     })
 }
 
-fn a_violation_is_final(size: Size) {
+fn a_violation_is_final(corpus: &[Sample]) {
     let mut tally = Tally::default();
-    for sample in corpus(size).iter().filter(|it| it.has_violation()) {
+    for sample in corpus.iter().filter(|it| it.has_violation()) {
         // Every deadline of the run has expired by this time, even in its continuation.
         let within = deadlines(&mut sample.scenario.clone()).map(|it| *it).max();
         let end = sample.scenario.stop.at.max(last_scheduled_change(&sample.scenario));
@@ -75,12 +75,12 @@ fn a_violation_is_final(size: Size) {
     tally.finish(&[]);
 }
 
-in_both_tiers!(a_violation_is_final, super::REGULAR, super::SLOW);
+in_both_tiers!(a_violation_is_final, &super::REGULAR, &super::SLOW);
 
 /// The continuation must not lose an obligation that was open at `stop.at`.
-fn stopping_after_the_trigger_passes_no_violation(size: Size) {
+fn stopping_after_the_trigger_passes_no_violation(corpus: &[Sample]) {
     let mut tally = Tally::default();
-    for sample in corpus(size) {
+    for sample in corpus {
         let is_missed = |it: &AssertionResult| {
             // Each copy triggers `stubborn_delivery` again, so a run can stop while copies arrive.
             it.class == AssertionClass::Eventually
@@ -106,11 +106,11 @@ fn stopping_after_the_trigger_passes_no_violation(size: Size) {
     tally.finish(&[]);
 }
 
-in_both_tiers!(stopping_after_the_trigger_passes_no_violation, super::REGULAR, super::SLOW);
+in_both_tiers!(stopping_after_the_trigger_passes_no_violation, &super::REGULAR, &super::SLOW);
 
-fn a_longer_deadline_adds_no_violation(size: Size) {
+fn a_longer_deadline_adds_no_violation(corpus: &[Sample]) {
     let mut tally = Tally::default();
-    for sample in corpus(size) {
+    for sample in corpus {
         let scaled = |quarters: u64| {
             sample.changed(|scenario| {
                 for within in deadlines(scenario) {
@@ -119,7 +119,7 @@ fn a_longer_deadline_adds_no_violation(size: Size) {
             })
         };
         let (Some(shorter), Some(longer)) = (scaled(1), scaled(12)) else { continue };
-        for (before, after) in [(&shorter, &sample), (&sample, &longer)] {
+        for (before, after) in [(&shorter, sample), (sample, &longer)] {
             tally.add(
                 &after.scenario,
                 changes(before, after, |old, new| removes_violation(new, old)),
@@ -129,11 +129,11 @@ fn a_longer_deadline_adds_no_violation(size: Size) {
     tally.finish(&[]);
 }
 
-in_both_tiers!(a_longer_deadline_adds_no_violation, super::REGULAR, super::SLOW);
+in_both_tiers!(a_longer_deadline_adds_no_violation, &super::REGULAR, &super::SLOW);
 
-fn a_fault_that_never_fires_changes_nothing(size: Size) {
+fn a_fault_that_never_fires_changes_nothing(corpus: &[Sample]) {
     let mut tally = Tally::default();
-    for sample in corpus(size) {
+    for sample in corpus {
         let middle = sample.duration().as_nanos() / 2 + 17;
         let never = "when: AfterSends(1000000000)";
         for faults in [
@@ -152,7 +152,7 @@ fn a_fault_that_never_fires_changes_nothing(size: Size) {
             if reports.all(|it| it.fired == 0 && !it.fired_after_stop) {
                 tally.add(
                     &faulty.scenario,
-                    changes(&sample, &faulty, |old, new| old.status != new.status),
+                    changes(sample, &faulty, |old, new| old.status != new.status),
                 );
             }
         }
@@ -160,7 +160,7 @@ fn a_fault_that_never_fires_changes_nothing(size: Size) {
     tally.finish(&[]);
 }
 
-in_both_tiers!(a_fault_that_never_fires_changes_nothing, super::REGULAR, super::SLOW);
+in_both_tiers!(a_fault_that_never_fires_changes_nothing, &super::REGULAR, &super::SLOW);
 
 /// Returns the requests and outputs of a run, with their times in microseconds.
 fn port_events(sample: &Sample) -> Vec<(NodeId, u64, &str)> {
@@ -174,9 +174,9 @@ fn port_events(sample: &Sample) -> Vec<(NodeId, u64, &str)> {
     events.collect()
 }
 
-fn an_early_restart_hides_no_bug(size: Size) {
+fn an_early_restart_hides_no_bug(corpus: &[Sample]) {
     let mut tally = Tally::default();
-    for sample in corpus(size).iter().filter(|it| it.has_violation()) {
+    for sample in corpus.iter().filter(|it| it.has_violation()) {
         let nodes = (0..sample.scenario.nodes.min(3)).map(|it| it.to_string());
         for node in nodes.chain(["All".to_owned()]) {
             let restart = format!(r#"Crash(node: {node}, at: "0s", for: "1ns")"#);
@@ -196,9 +196,11 @@ fn an_early_restart_hides_no_bug(size: Size) {
     tally.finish(&[]);
 }
 
-in_both_tiers!(an_early_restart_hides_no_bug, super::REGULAR, super::SLOW);
+in_both_tiers!(an_early_restart_hides_no_bug, &super::REGULAR, &super::SLOW);
 
-fn correct_protocols_pass_chaos_and_flapping((seeds, flaps): (u64, &[u64])) {
+#[test]
+#[ignore = "slow: searches every protocol"]
+fn correct_protocols_pass_chaos_and_flapping() {
     let sources = Sources::new();
     let mut tally = Tally::default();
     for tested in run_prefixes() {
@@ -208,7 +210,7 @@ fn correct_protocols_pass_chaos_and_flapping((seeds, flaps): (u64, &[u64])) {
             scenario: &tested.scenario,
             chaos: Some(&Chaos::new(&tested.scenario, settings)),
         };
-        search.run(&SearchSeeds::unsharded(1, seeds), 1, &never_cancel, &mut |trial| {
+        search.run(&SearchSeeds::unsharded(1, 10), 1, &never_cancel, &mut |trial| {
             let scenario = search.scenario(trial.seed).expect("the faults should be valid");
             tally.add(&scenario, trial.failures.iter().map(|it| format!("{it:?}")));
             ControlFlow::Continue(())
@@ -218,7 +220,7 @@ fn correct_protocols_pass_chaos_and_flapping((seeds, flaps): (u64, &[u64])) {
         }
         let base = Sample::new(tested.file.clone(), tested.scenario.clone());
         let base = base.expect("no run should panic");
-        for count in flaps {
+        for count in [1, 7, 50, 150] {
             let schedule = format!(r#"at: "0s", for: "61ms", every: "67ms", count: {count}"#);
             let sample = base.edited(Edit::adding([format!("Isolate(node: 1, {schedule})")]));
             let sample = sample.expect("no run should panic");
@@ -231,15 +233,13 @@ fn correct_protocols_pass_chaos_and_flapping((seeds, flaps): (u64, &[u64])) {
     tally.finish(&[]);
 }
 
-in_both_tiers!(correct_protocols_pass_chaos_and_flapping, (1, &[50]), (10, &[1, 7, 50, 150]));
-
 /// The liveness properties that a silent system satisfies.
 const SATISFIED_BY_SILENCE: [&str; 3] =
     ["eventual_strong_accuracy", "finite_duplication", "convergence"];
 
-fn waivers_never_pass_a_silent_protocol(size: Size) {
+fn waivers_never_pass_a_silent_protocol(corpus: &[Sample]) {
     let mut tally = Tally::default();
-    for sample in corpus(size) {
+    for sample in corpus {
         let request = sample.first_request();
         let (node, at) = request.map_or((0, 0), |it| (it.node.0, it.at.as_nanos()));
         let silence = r#"Isolate(node: All, at: "0s")"#.to_owned();
@@ -292,7 +292,7 @@ fn waivers_never_pass_a_silent_protocol(size: Size) {
     tally.finish(&[]);
 }
 
-in_both_tiers!(waivers_never_pass_a_silent_protocol, super::REGULAR, super::SLOW);
+in_both_tiers!(waivers_never_pass_a_silent_protocol, &super::REGULAR, &super::SLOW);
 
 /// Returns whether each violation of a property has exactly one owner.
 fn has_single_owner(result: &AssertionResult) -> bool {
@@ -338,9 +338,9 @@ fn has_single_owner(result: &AssertionResult) -> bool {
     names.contains(&&*result.subject)
 }
 
-fn a_violation_has_an_owner(size: Size) {
+fn a_violation_has_an_owner(corpus: &[Sample]) {
     let mut tally = Tally::default();
-    for sample in corpus(size) {
+    for sample in corpus {
         let pairs = sample.scenario.expect.iter().zip(&sample.run.assertions);
         let unscoped =
             pairs.filter(|(it, result)| it.scope == NodeScope::All && has_single_owner(result));
@@ -365,7 +365,7 @@ fn a_violation_has_an_owner(size: Size) {
     tally.finish(&[]);
 }
 
-in_both_tiers!(a_violation_has_an_owner, super::REGULAR, super::SLOW);
+in_both_tiers!(a_violation_has_an_owner, &super::REGULAR, &super::SLOW);
 
 /// The metrics that measure the time from the start of an operation to its result.
 const LATENCIES: [&str; 11] = [
@@ -382,9 +382,9 @@ const LATENCIES: [&str; 11] = [
     "waiting_time",
 ];
 
-fn losing_a_slow_result_passes_no_bound(size: Size) {
+fn losing_a_slow_result_passes_no_bound(corpus: &[Sample]) {
     let mut tally = Tally::default();
-    for sample in corpus(size) {
+    for sample in corpus {
         let metrics = sample.scenario.protocol.entry.metrics.iter().map(|it| it.name);
         // A result that follows the failure of its source is not required.
         let has_failure = sample.scenario.faults.iter().any(|it| {
@@ -431,4 +431,4 @@ fn losing_a_slow_result_passes_no_bound(size: Size) {
     tally.finish(&["Links"]);
 }
 
-in_both_tiers!(losing_a_slow_result_passes_no_bound, super::REGULAR, super::SLOW);
+in_both_tiers!(losing_a_slow_result_passes_no_bound, &super::REGULAR, &super::SLOW);

@@ -1,7 +1,7 @@
 //! The reads with which a node ends a workload that has keys. They reveal writes that were
 //! acknowledged and lost.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use super::generator::Generator;
 use super::{MicroOp, Operation, Outcome, Reply, Workload};
@@ -19,6 +19,8 @@ pub struct FinalReads {
     remaining: u64,
     /// The length of the workload's longest transaction.
     length: u64,
+    /// The reads that have failed. They are retried after all other keys.
+    failed: VecDeque<Operation>,
     empty_polls: usize,
     /// The next offset of each log.
     pub positions: BTreeMap<u64, i64>,
@@ -45,7 +47,10 @@ impl FinalReads {
 
     /// Returns the next read, if any key is unread.
     pub fn next(&mut self, workload: Workload) -> Option<Operation> {
-        let end = Some(self.remaining).filter(|it| *it > 0)?;
+        let end = self.remaining;
+        if end == 0 {
+            return self.failed.pop_front();
+        }
         if workload == Workload::Kafka {
             return Some(Operation::Poll(
                 end.saturating_sub(LOGS_PER_POLL),
@@ -61,10 +66,13 @@ impl FinalReads {
         })
     }
 
-    /// Advances after a final poll.
-    pub fn on_outcome(&mut self, outcome: &Outcome) {
-        let Outcome::Ok(Reply::Records(logs)) = outcome else {
-            return;
+    /// Records the outcome of a final read.
+    pub fn on_outcome(&mut self, operation: &Operation, outcome: &Outcome) {
+        let logs = match (operation, outcome) {
+            (_, Outcome::Ok(Reply::Records(logs))) => logs,
+            // A poll repeats until its logs have ended.
+            (Operation::Poll(..), _) | (_, Outcome::Ok(_)) => return,
+            _ => return self.failed.push_back(operation.clone()),
         };
         self.empty_polls += 1;
         for (key, (start, records)) in logs {

@@ -63,7 +63,8 @@ impl Session {
     }
 
     pub fn time_out(&mut self, id: u64) -> Option<Completion> {
-        Some(self.pending.remove(&id)?.completion)
+        let completion = self.pending.remove(&id)?.completion;
+        Some(self.finish(completion))
     }
 
     /// Handles the body of a response. Returns `None` if the request is not pending.
@@ -73,10 +74,14 @@ impl Session {
         let outcome =
             outcome.unwrap_or_else(|reason| Outcome::Invalid(format!("{reason} in {response}")));
         self.update_positions(&outcome);
+        Some(self.finish(Completion { outcome, ..completion }))
+    }
+
+    fn finish(&mut self, completion: Completion) -> Completion {
         if completion.is_final {
-            self.final_reads.on_outcome(&outcome);
+            self.final_reads.on_outcome(&completion.operation, &completion.outcome);
         }
-        Some(Completion { outcome, ..completion })
+        completion
     }
 
     /// Returns the body of the request for an operation, without its `msg_id`.

@@ -83,8 +83,9 @@ const MAX_FIELDS: usize = 3;
 /// Explains the fields, options, protocols, properties, metrics and marks that have exactly this
 /// name.
 fn look_up(registry: &Registry, reference: &Reference, query: &str) -> Option<String> {
-    let full_path = format!("scenario.{query}");
-    let field = reference.describe_path(if is_path(query) { query } else { &full_path });
+    if is_path(query) {
+        return explain_field(reference, query);
+    }
     let explanations: Vec<String> = [
         registry
             .entries()
@@ -95,18 +96,13 @@ fn look_up(registry: &Registry, reference: &Reference, query: &str) -> Option<St
         explain_metric(registry, query),
         explain_mark(registry, query),
         explain_term(query),
-        field,
+        explain_field(reference, &format!("scenario.{query}")),
     ]
     .into_iter()
     .flatten()
     .collect();
     if !explanations.is_empty() {
-        let mut text = explanations.join("\n");
-        if query.ends_with("expect") {
-            let grammar = Code::S132.explanation().text;
-            text.push_str(&format!("\n{}\n", wrap_words(grammar.split_whitespace(), 100)));
-        }
-        return Some(text);
+        return Some(explanations.join("\n"));
     }
     // An option can be named without its path: `Crash`, `LogNormal`.
     let options = explain_options(reference, query);
@@ -123,6 +119,17 @@ fn look_up(registry: &Registry, reference: &Reference, query: &str) -> Option<St
         .filter_map(|path| reference.describe_path(path))
         .collect();
     (1..=MAX_FIELDS).contains(&fields.len()).then(|| fields.join("\n"))
+}
+
+/// Explains the field with a full path. A list of assertions also gets its grammar.
+fn explain_field(reference: &Reference, path: &str) -> Option<String> {
+    let mut text = reference.describe_path(path)?;
+    if path.ends_with("expect") {
+        let code = if path.ends_with("sweep.expect") { Code::S141 } else { Code::S132 };
+        let grammar = code.explanation().text;
+        text.push_str(&format!("\n{}\n", wrap_words(grammar.split_whitespace(), 100)));
+    }
+    Some(text)
 }
 
 fn is_path(query: &str) -> bool {
@@ -181,10 +188,12 @@ fn explain_options(reference: &Reference, name: &str) -> Vec<String> {
     }
     let explanations = explanations.into_iter().map(|(text, _, others)| {
         let names = others.iter().map(|path| {
-            let relative_path = path.strip_prefix("scenario.protocol.").unwrap_or(path);
+            let relative_path =
+                path.trim_start_matches("scenario.").trim_start_matches("protocol.");
             relative_path.split('.').next().unwrap_or_default()
         });
-        let names: Vec<&str> = names.collect();
+        let mut names: Vec<&str> = names.collect();
+        names.dedup();
         match names.is_empty() {
             true => text,
             false => {
@@ -247,7 +256,7 @@ fn explain_properties_by_label(registry: &Registry, name: &str) -> Option<String
                 numbers => format!(" ({})", numbers.join(", ")),
             };
             format!(
-                "{}{numbers}, {kind}\n  {}\n  assertion   \"{word} {}{within}\"\n  protocols   \
+                "{}{numbers}, {kind}\n  {}\n  assertion   \"{word} {}{within}\"\n  checked on  \
                  {}\n",
                 info.name,
                 info.description,

@@ -8,9 +8,9 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use engine::sim::StopReason;
-use format::{AssertionClass, FieldDoc, Overrides, Sources, TraceLevel, closest_match, read};
+use format::{FieldDoc, Overrides, Sources, TraceLevel, closest_match, read};
 use kernel::property::{PropertyKind, Quiescence};
-use kernel::protocol_spec::{MessageComplexity, Template};
+use kernel::protocol_spec::Template;
 use registry::{LibraryFile, LinkGuarantee, Registry, RegistryEntry};
 use run::storage::OutputPath;
 use run::{AssertionResult, AssertionStatus, Run, RunOptions, Verdict, evaluate};
@@ -184,7 +184,7 @@ fn generate_scenario(
 
 /// Returns whether an assertion is specific to the protocol.
 fn is_protocol_property(result: &AssertionResult) -> bool {
-    result.class != AssertionClass::Metric && result.subject != "quiescent"
+    result.subject != "quiescent"
 }
 
 /// Returns one workload entry for each operation of the port.
@@ -247,19 +247,25 @@ struct ScenarioSkeleton<'a> {
 }
 
 impl ScenarioSkeleton<'_> {
-    /// Returns assertions for the protocol's guarantees, and for its message complexity if that is
-    /// known.
+    /// Returns assertions for the protocol's guarantees.
     fn assertions(&self) -> Vec<String> {
         let properties = self.entry.properties.clone().into_iter();
         // These links back off after faults, so they need a longer deadline.
         let deadline = match (self.entry.required_links, self.entry.info.template) {
             (
-                LinkGuarantee::Logged | LinkGuarantee::Fifo | LinkGuarantee::Authenticated,
+                LinkGuarantee::Reliable
+                | LinkGuarantee::Logged
+                | LinkGuarantee::Fifo
+                | LinkGuarantee::Authenticated,
                 Template::DEFAULT,
             ) => Template::LONG_DEADLINE.deadline,
             (_, template) => template.deadline,
         };
-        let guaranteed = properties.filter(|info| self.entry.guarantees(info.name));
+        // Other links retransmit to a crashed node forever.
+        let can_become_idle = self.entry.required_links == LinkGuarantee::FairLoss;
+        let guaranteed = properties
+            .filter(|info| self.entry.guarantees(info.name))
+            .filter(|info| can_become_idle || info.name != Quiescence::INFO.name);
         let assertion = |info: kernel::property::PropertyInfo| match info.kind {
             PropertyKind::Safety => format!("always {}", info.name),
             // Failure detectors need several timeouts.
@@ -268,10 +274,7 @@ impl ScenarioSkeleton<'_> {
             }
             PropertyKind::Liveness => format!("eventually {} within {deadline}", info.name),
         };
-        // Assert a message bound only if the protocol declares an exact message complexity.
-        let is_bounded = matches!(self.entry.info.messages, MessageComplexity::Exact(_));
-        let bound = is_bounded.then(|| "messages <= n*n".to_owned());
-        guaranteed.map(assertion).chain(bound).collect()
+        guaranteed.map(assertion).collect()
     }
 
     /// Decides whether to assert quiescence. A protocol that retransmits to a permanently crashed
@@ -331,8 +334,7 @@ impl ScenarioSkeleton<'_> {
             let result = self.results.iter().find(|candidate| candidate.text == assertion);
             match result.filter(|candidate| candidate.status != AssertionStatus::Held) {
                 None => expect.push_str(&format!("        \"{assertion}\",\n")),
-                Some(_) if assertion.contains("quiescent") || assertion.starts_with("messages") => {
-                }
+                Some(_) if assertion.contains("quiescent") => {}
                 Some(result) => expect
                     .push_str(&format!("        // \"{assertion}\",   // {}\n", result.detail)),
             }
@@ -351,10 +353,6 @@ impl ScenarioSkeleton<'_> {
                 &format!("protocol: {},", self.protocol),
                 "`stormglass list protocols -v` shows the parameters",
             ));
-        }
-        if self.entry.required_links == LinkGuarantee::Reliable {
-            let comment = "no loss, duplicates or acknowledgments";
-            text.push_str(&field("links: Assumed(Reliable),", comment));
         }
         match self.workload.as_slice() {
             [] => text.push_str(CRASH),
@@ -383,7 +381,7 @@ Scenario(
     name: "NAME",
     about: "A one-line summary of this scenario.",
     seed: 1,                                     // the same seed gives the same run on any machine
-NODES    network: (latency: Uniform(min: "1ms", max: "5ms")),   // also: loss: 0.1, unless the links are `Assumed`
+NODES    network: (latency: Uniform(min: "1ms", max: "5ms")),   // also: loss: 0.1
 "#;
 
 const NODES: &str = r#"    params: { "n": 5 },                          // override with -p n=7

@@ -42,7 +42,7 @@ fn replay_simulated(
     received: Trust,
     dir: &Path,
 ) -> Result<Exit, Error> {
-    if !report_fingerprint_match(out, dir, rerun_fingerprint(registry, received, dir)?.as_deref()) {
+    if !report_fingerprint_match(out, dir, &rerun_fingerprint(registry, received, dir)?) {
         out.print("DIFFERENT   the run may have been made by another build\n");
         return Ok(Exit::Nondeterminism);
     }

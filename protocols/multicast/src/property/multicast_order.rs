@@ -47,6 +47,9 @@ pub(super) struct MulticastOrder<P> {
     deliveries: u64,
     /// Whether any delivery had a predecessor that had to be delivered first.
     is_exercised: bool,
+    /// Whether a process may have delivered a multicast from before its join, which has no queue
+    /// entry to check it against.
+    has_unchecked_deliveries: bool,
 }
 
 impl<P: Payload> MulticastOrder<P> {
@@ -58,6 +61,7 @@ impl<P: Payload> MulticastOrder<P> {
             early_deliveries: BTreeMap::new(),
             deliveries: 0,
             is_exercised: false,
+            has_unchecked_deliveries: false,
         }
     }
 
@@ -82,7 +86,10 @@ impl<P: Payload> MulticastOrder<P> {
             Description::about(payload, format!("{delivery} from {} {problem}", origin.named()))
         };
         let (stream, causes) = match self.queues.deliver(node, origin, payload) {
-            QueuePosition::Unchecked => return None,
+            QueuePosition::Unchecked => {
+                self.has_unchecked_deliveries |= self.queues.has_skipped(node, origin);
+                return None;
+            }
             QueuePosition::OutOfOrder(missing, dependency) => {
                 if self.causal {
                     self.early_deliveries.entry(node).or_default().push(dependency);
@@ -139,7 +146,13 @@ impl<P: Payload> Property<Port<P>> for MulticastOrder<P> {
     }
 
     fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        order_held(self.deliveries, self.is_exercised)
+        let mut result = order_held(self.deliveries, self.is_exercised);
+        if self.has_unchecked_deliveries
+            && let CheckResult::Held(detail) | CheckResult::NotExercised(detail) = &mut result
+        {
+            detail.push_str("; multicasts from before a node joined are not checked at that node");
+        }
+        result
     }
 }
 
@@ -215,6 +228,25 @@ mod tests {
         harness.multicast(0, 2);
         harness.deliver_all(1, &[(0, 2)]);
         assert!(harness.deliver(1, 0, 1).is_err());
+    }
+
+    #[test]
+    fn result_states_when_deliveries_of_a_new_member_were_not_checked() {
+        for earlier in [&[][..], &[(0, 1)], &[(0, 2), (0, 1)]] {
+            for mut harness in [fifo(), causal()] {
+                let absence = Observation::Crashed(NodeId(2), CrashKind::Permanent);
+                assert_eq!(harness.observe(&absence), Ok(()));
+                harness.multicast(0, 1);
+                harness.multicast(0, 2);
+                harness.deliver_all(1, &[(0, 1), (0, 2)]);
+                assert_eq!(harness.observe(&Observation::Recovered(NodeId(2))), Ok(()));
+                harness.deliver_all(2, earlier);
+                let CheckResult::Held(detail) = harness.finish() else {
+                    panic!("node 1 should have exercised the property");
+                };
+                assert_eq!(detail.contains("not checked"), !earlier.is_empty(), "{detail}");
+            }
+        }
     }
 
     /// With one message per sender, every delivery order is FIFO.

@@ -147,6 +147,12 @@ impl<P: Payload> MulticastQueues<P> {
         self.queue(stream).map_or(0, |queue| queue.delivered[node.index()])
     }
 
+    /// Returns whether `node` joined after some multicast of `origin`.
+    pub(super) fn has_skipped(&self, node: NodeId, origin: NodeId) -> bool {
+        let mut queues = self.senders.get(&origin).into_iter().flatten();
+        queues.any(|queue| queue.skipped.contains_key(&node))
+    }
+
     /// Returns the streams of which `node` has delivered a message.
     pub(super) fn streams_delivered_by(&self, node: NodeId) -> impl Iterator<Item = Stream> {
         self.senders.iter().flat_map(move |(&origin, queues)| {

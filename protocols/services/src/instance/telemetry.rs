@@ -5,7 +5,7 @@ use kernel::canonical::Unhashed;
 use kernel::prelude::*;
 use rpc::CallOutcome;
 use rpc::caller::CompletedCall;
-use rpc::executor::Span;
+use rpc::executor::{ServerStatus, Span};
 
 use super::{Instance, send};
 use crate::message::{Control, Timer};
@@ -84,6 +84,7 @@ impl Instance {
         let now = fx.monotonic();
         self.interpreter.state.indications.drain(..).for_each(|it| fx.indicate(it));
         let mut is_busy = self.executor.workers.busy_threads > 0;
+        let failed_by_step = &mut self.interpreter.state.failed_by_step;
         for span in self.executor.spans.iter_mut().flat_map(|spans| spans.drain(..)) {
             is_busy = true;
             fx.indicate(match span {
@@ -97,9 +98,13 @@ impl Instance {
                     queue: timing.queue,
                     service: timing.service,
                     attempt: Unhashed(timing.attempt),
+                    failed_by_step: Unhashed(
+                        status == ServerStatus::Failed && failed_by_step.contains(&key),
+                    ),
                 }),
             });
         }
+        failed_by_step.clear();
         if is_busy {
             let previous = self.meter.peak;
             let workers = &self.executor.workers;

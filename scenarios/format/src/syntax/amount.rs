@@ -6,7 +6,7 @@ use kernel::random::detmath;
 use kernel::time::SimDuration;
 
 use super::rate::{RATE_UNITS, Rate};
-use super::units::{BYTE_UNITS, TIME_UNITS, format_size, read_bytes};
+use super::units::{BYTE_UNITS, DECIMAL_BYTE_UNITS, TIME_UNITS, format_size, read_bytes};
 
 /// The dimension of an [`Amount`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -143,8 +143,9 @@ pub(crate) fn describe_type((_, dimension): Quantity) -> &'static str {
 /// Returns all valid units, for the unknown-unit diagnostic.
 pub(crate) fn all_units() -> impl Iterator<Item = &'static str> {
     let sizes = BYTE_UNITS.iter().map(|(unit, _)| *unit);
+    let decimal_sizes = DECIMAL_BYTE_UNITS.iter().map(|(unit, _)| *unit);
     let rates = RATE_UNITS.iter().map(|(unit, _)| *unit);
-    TIME_UNITS.into_iter().chain(sizes).chain(rates)
+    TIME_UNITS.into_iter().chain(sizes).chain(decimal_sizes).chain(rates)
 }
 
 #[cfg(test)]

@@ -37,9 +37,9 @@ pub fn closest_match<'a>(
     }
     let lower = name.to_lowercase().replace("broadcast", "multicast");
     let mut best: Option<(usize, &str)> = None;
-    // Skip very long candidates. They cannot be similar to `name`, and the edit distance needs
-    // memory proportional to the product of the two lengths.
-    for candidate in candidates.into_iter().filter(|other| other.len() <= 4_096) {
+    // Skip much longer candidates. They cannot be similar to `name`, and the edit distance needs
+    // time and memory proportional to the product of the two lengths.
+    for candidate in candidates.into_iter().filter(|other| other.len() <= 2 * lower.len() + 2) {
         let other = candidate.to_lowercase();
         let distance = strsim::damerau_levenshtein(&lower, &other);
         // Allow one edit in a two-letter name, but none in a one-letter name. Without this rule,

@@ -79,6 +79,9 @@ impl<'s> Tokens<'s> {
     /// `r#"..."#`, `b"..."` or `'.'`.
     fn quoted_literal_len(&self) -> Option<usize> {
         let rest = self.rest();
+        if !matches!(rest.as_bytes(), [b'b' | b'r' | b'"' | b'\'', ..]) {
+            return None;
+        }
         let bare = rest.strip_prefix('b').unwrap_or(rest);
         let prefix = rest.len() - bare.len();
         if let Some(raw) = bare.strip_prefix('r') {

@@ -103,7 +103,7 @@ pub(crate) const BYTE_UNITS: [(&str, u32); 5] =
     [("TiB", 40), ("GiB", 30), ("MiB", 20), ("KiB", 10), ("B", 0)];
 
 /// The decimal size units, as in rates, each with its size in bytes.
-const DECIMAL_BYTE_UNITS: [(&str, u64); 3] =
+pub(crate) const DECIMAL_BYTE_UNITS: [(&str, u64); 3] =
     [("GB", 1_000_000_000), ("MB", 1_000_000), ("kB", 1_000)];
 
 /// Parses a size into bytes. Returns `None` unless the input is an integer with a unit.

@@ -155,7 +155,7 @@ pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
     let is_unchecked = verdict == Verdict::Inconclusive
         && panicked.is_none()
         && assertions.iter().all(AssertionResult::is_as_expected);
-    let is_evaluated = assertions.iter().flat_map(|it| it.parts.values()).all(|it| *it);
+    let is_satisfied = assertions.iter().flat_map(|it| it.parts.values()).all(|it| *it);
     let mut run = Run {
         verdict,
         objection: is_unchecked.then_some(Objection::UncheckedViolation),
@@ -180,8 +180,8 @@ pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
         explanation: None,
         divergence: None,
     };
-    if !is_evaluated {
-        run.object(Objection::UnevaluatedPart);
+    if !is_satisfied {
+        run.object(Objection::UnsatisfiedPart);
     }
     run
 }

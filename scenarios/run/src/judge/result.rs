@@ -53,9 +53,9 @@ pub enum Objection {
     /// No assertion checks a property in `expect_violation`.
     #[display("an expected violation was not checked")]
     UncheckedViolation,
-    /// A program has declared an assertion, but has not evaluated it.
-    #[display("a declared assertion was never evaluated")]
-    UnevaluatedPart,
+    /// A program has declared an assertion, but has not satisfied it.
+    #[display("a declared assertion was never satisfied")]
+    UnsatisfiedPart,
     /// The user stopped a run in real time.
     #[display("the run was interrupted")]
     Interrupted,
@@ -155,7 +155,7 @@ pub struct AssertionResult {
     pub violation: Option<Violation>,
     /// The outcomes of the obligations, if the assertion has any.
     pub obligations: Option<ObligationReport>,
-    /// The named parts of the property, each with whether the run has evaluated it.
+    /// The named parts of the property, each with whether the run has satisfied it.
     pub parts: BTreeMap<String, bool>,
     /// The event at which the checker reported the violation. `None` if the violation was only
     /// detected at the end of the run.

@@ -65,17 +65,40 @@ impl<'a> FaultPlanner<'a> {
 
     fn with_sampled_nodes(&self) -> FaultKind {
         let mut kind = self.fault.kind.clone();
+        if let FaultKind::Partition { groups } = &mut kind {
+            self.sample_groups(groups);
+        }
         let mut position = 0;
         kind.retain_nodes(&mut |_, set| {
             if set.is_random() {
-                let draws = || self.draws(Purpose::Selection, position);
-                let nodes = set.resolve(self.scenario.nodes, draws);
-                *set = NodeSet::List(nodes.into_iter().map(|it| it.0).collect());
+                *set = self.sample_nodes(set, position);
             }
             position += 1;
             true
         });
         kind
+    }
+
+    /// Samples each random group of a partition from the nodes that are in no other group.
+    fn sample_groups(&self, groups: &mut [NodeSet]) {
+        for index in 0..groups.len() {
+            let mut group = groups[index].clone();
+            let (NodeSet::Count { except, .. } | NodeSet::Fraction { except, .. }) = &mut group
+            else {
+                continue;
+            };
+            let assigned = groups.iter().filter(|it| !it.is_random());
+            except.extend(assigned.flat_map(|it| self.resolve(it)).map(|node| node.0));
+            except.sort();
+            except.dedup();
+            groups[index] = self.sample_nodes(&group, index as u64);
+        }
+    }
+
+    /// Samples the random set at a position among the node sets of the fault.
+    fn sample_nodes(&self, set: &NodeSet, position: u64) -> NodeSet {
+        let nodes = set.resolve(self.scenario.nodes, || self.draws(Purpose::Selection, position));
+        NodeSet::List(nodes.into_iter().map(|it| it.0).collect())
     }
 
     /// Returns the members of a set that faults can affect.

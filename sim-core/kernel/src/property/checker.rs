@@ -35,7 +35,7 @@ pub trait Property<P: Port>: Fork<P> {
     }
 
     /// Returns the named parts of the property, such as the assertions that a program declares, each
-    /// with whether this run has evaluated it. A search passes only if some run evaluates each part.
+    /// with whether this run has satisfied it. A search passes only if some run satisfies each part.
     fn parts(&self) -> BTreeMap<String, bool> {
         BTreeMap::new()
     }

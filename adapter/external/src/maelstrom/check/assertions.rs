@@ -6,8 +6,8 @@ use std::ops::Range;
 use kernel::id::NodeId;
 use kernel::port_spec::PropertySpec;
 use kernel::property::{
-    CheckResult, CrashKind, Description, Moment, Observation, Property, PropertyInfo, PropertyKind,
-    RunEnd, Violation,
+    CheckResult, Description, Moment, Observation, Property, PropertyInfo, PropertyKind, RunEnd,
+    Violation,
 };
 use kernel::summary::{node_list, pluralize};
 use kernel::text::intern;
@@ -35,7 +35,6 @@ pub fn property(self_driven: Range<u32>) -> PropertySpec<MaelstromPort> {
             asserting_nodes: BTreeSet::new(),
             last_exit: None,
             last_evidence: None,
-            last_crash: SimTime::ZERO,
         }
     })
 }
@@ -53,8 +52,6 @@ struct Checker {
     /// The last time at which an assertion held or an operation succeeded. The exit status is the
     /// assertion of a client that states no other.
     last_evidence: Option<SimTime>,
-    /// The time of the last permanent crash.
-    last_crash: SimTime,
 }
 
 impl Checker {
@@ -96,7 +93,7 @@ impl Checker {
             0 => String::new(),
             count => {
                 format!(
-                    "; {count} not reached, such as {}",
+                    "; {count} not satisfied, such as {}",
                     names[..count.min(LISTED_MAX)].join(", ")
                 )
             }
@@ -104,8 +101,8 @@ impl Checker {
     }
 
     /// Returns the result of a run that has no evidence after its last fault.
-    fn find_missing_evidence(&self, end: &RunEnd, unmet: &str) -> Option<CheckResult> {
-        let last_fault = self.history.stable_since(end.at).max(self.last_crash);
+    fn find_missing_evidence(&self, unmet: &str) -> Option<CheckResult> {
+        let last_fault = self.history.last_fault();
         if self.last_evidence.is_some_and(|it| it >= last_fault) {
             return None;
         }
@@ -133,12 +130,8 @@ impl Property<MaelstromPort> for Checker {
         if completed.is_some_and(|it| is_served(&self.history.calls[it])) {
             self.last_evidence = Some(moment.at);
         }
-        match *observation {
-            Observation::Indicated(node, Indication::Assertion(assertion)) => {
-                self.on_assertion(moment, node, assertion)?;
-            }
-            Observation::Crashed(_, CrashKind::Permanent) => self.last_crash = moment.at,
-            _ => (),
+        if let Observation::Indicated(node, Indication::Assertion(assertion)) = *observation {
+            self.on_assertion(moment, node, assertion)?;
         }
         Ok(())
     }
@@ -164,7 +157,7 @@ impl Property<MaelstromPort> for Checker {
             ));
         }
         let held = self.assertions.values().filter(|it| **it == AssertionStatus::Held).count();
-        self.find_missing_evidence(end, &unmet).unwrap_or_else(|| match held as u64 {
+        self.find_missing_evidence(&unmet).unwrap_or_else(|| match held as u64 {
             0 => CheckResult::Held(format!("no client failed{unmet}")),
             count => CheckResult::Held(format!("{} held{unmet}", pluralize(count, "assertion"))),
         })
@@ -172,6 +165,6 @@ impl Property<MaelstromPort> for Checker {
 
     fn parts(&self) -> BTreeMap<String, bool> {
         let assertions = self.assertions.iter();
-        assertions.map(|(name, it)| (name.clone(), *it != AssertionStatus::Declared)).collect()
+        assertions.map(|(name, it)| (name.clone(), *it == AssertionStatus::Held)).collect()
     }
 }

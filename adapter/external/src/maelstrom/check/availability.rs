@@ -28,8 +28,14 @@ fn by_client(history: &History, class: Class) -> BTreeMap<NodeId, Vec<&Call>> {
     clients
 }
 
+/// Returns whether any client's operation in a class has succeeded since the last fault.
+fn is_served_after_faults(history: &History, class: Class) -> bool {
+    let last_fault = history.last_fault();
+    history.completed().any(|it| class.includes(it) && is_served(it) && it.end().at >= last_fault)
+}
+
 /// Finds a client whose last two writes, or last two reads, have failed after the time `stable`.
-/// One can fail because of a stale connection.
+/// One can fail because of a stale connection, so it counts only if no client has succeeded.
 fn find_partial_outage(
     history: &History,
     stable: SimTime,
@@ -37,8 +43,9 @@ fn find_partial_outage(
 ) -> Option<(NodeId, Class)> {
     let has_failed = |call: &&Call| !is_served(call) && call.invoked.at >= stable;
     Class::ALL.into_iter().find_map(|class| {
+        let minimum = if is_served_after_faults(history, class) { 2 } else { 1 };
         by_client(history, class).into_iter().find_map(|(node, calls)| {
-            let is_down = calls.last_chunk::<2>()?.iter().all(has_failed);
+            let is_down = calls.into_iter().rev().take_while(has_failed).count() >= minimum;
             (is_down && is_checked(node)).then_some((node, class))
         })
     })
@@ -188,6 +195,21 @@ impl Availability {
         ledger.can_own(node) && !self.violated.contains_key(&node)
     }
 
+    /// Returns the result if every client is served. It states if the workload stopped its reads
+    /// or its writes before the last fault.
+    fn held(&self, clients: u64) -> CheckResult {
+        let is_untested = |class: &Class| {
+            self.history.completed().any(|it| class.includes(it))
+                && !is_served_after_faults(&self.history, *class)
+        };
+        match (CheckResult::held(clients, "client"), Class::ALL.into_iter().find(is_untested)) {
+            (CheckResult::Held(text), Some(class)) => {
+                CheckResult::Held(format!("{text}; {class}s were not tested after the last fault"))
+            }
+            (result, _) => result,
+        }
+    }
+
     fn on_completion(&mut self, ledger: &mut Ledger<Option<Outage>>, index: usize) {
         let call = &self.history.calls[index];
         let node = call.node;
@@ -262,7 +284,7 @@ impl Liveness<MaelstromPort> for Availability {
                 "the last {class} at {} failed, or preceded the end of a fault",
                 node.named()
             )),
-            None => CheckResult::held(clients.len() as u64, "client"),
+            None => self.held(clients.len() as u64),
         }
     }
 }

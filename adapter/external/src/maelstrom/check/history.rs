@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Display};
 
 use kernel::id::NodeId;
-use kernel::property::{CheckResult, Disruptions, FailurePattern, Moment, Observation, Violation};
+use kernel::property::{
+    CheckResult, CrashKind, Disruptions, FailurePattern, Moment, Observation, Violation,
+};
 use kernel::summary::pluralize;
 use kernel::time::SimTime;
 
@@ -92,6 +94,8 @@ pub struct History {
     pub failures: FailurePattern,
     /// The periods of the temporary faults.
     disruptions: Disruptions,
+    /// See [`History::last_fault`].
+    last_fault: SimTime,
     /// For each node, the indices of the operations of its current incarnation.
     incarnations: BTreeMap<NodeId, Vec<usize>>,
     /// The indices of the completed operations, in the order of their completions.
@@ -128,7 +132,13 @@ impl History {
                 self.completion_order.push(index);
                 return Some(index);
             }
-            Observation::Disrupted(until, _) => self.disruptions.add(moment.at, until),
+            Observation::Disrupted(until, _) => {
+                self.disruptions.add(moment.at, until);
+                self.last_fault = self.stable_since(moment.at);
+            }
+            Observation::Crashed(_, CrashKind::Permanent) => {
+                self.last_fault = self.last_fault.max(moment.at);
+            }
             Observation::Recovered(node) => _ = self.incarnations.remove(&node),
             _ => (),
         }
@@ -150,15 +160,46 @@ impl History {
         self.disruptions.stable_since(at)
     }
 
+    /// Returns the end of the last temporary fault or the time of the last permanent crash,
+    /// whichever is later.
+    pub const fn last_fault(&self) -> SimTime {
+        self.last_fault
+    }
+
     /// Returns whether no temporary fault was in effect during an operation.
     pub fn is_undisturbed(&self, call: &Call) -> bool {
         let [start, finish] = [call.invoked.at, call.end().at];
         self.disruptions.longest_wait(start, finish) == finish.since(start)
     }
 
-    /// Returns the result of a check of `count` operations that found no anomaly. It states how
-    /// many keys could have lost a write unnoticed.
+    /// Returns the result of a check of `count` operations that found no anomaly. If some keys
+    /// could have lost a write unnoticed, the result states that. It is inconclusive if the final
+    /// reads should have covered those keys.
     pub fn held(&self, count: u64, noun: &str) -> CheckResult {
+        let has_final_reads = self.calls.iter().any(|it| it.is_final);
+        if has_final_reads && !self.calls.iter().any(|it| it.is_final && it.reply().is_some()) {
+            return CheckResult::Pending(
+                "no final read succeeded, so the nodes may have lost their data".to_owned(),
+            );
+        }
+        let unread = self.count_unread_keys();
+        let keys = pluralize(unread, "key");
+        match CheckResult::held(count, noun) {
+            CheckResult::Held(_) if unread > 0 && has_final_reads => CheckResult::Pending(format!(
+                "the final reads missed {keys}, which may have lost a write; run them at every \
+                 client after the last write and the last fault, and give them enough time"
+            )),
+            CheckResult::Held(text) if unread > 0 => CheckResult::Held(format!(
+                "{text}; a lost write may go undetected on {keys} without a final read"
+            )),
+            result => result,
+        }
+    }
+
+    /// Counts the keys whose last acknowledged write no read has followed. A read counts
+    /// only after the last fault, which could otherwise still lose the write.
+    fn count_unread_keys(&self) -> u64 {
+        let last_fault = self.last_fault();
         let mut unread = BTreeMap::new();
         for call in self.completed().filter(|it| it.reply().is_some()) {
             let accesses = match &call.operation {
@@ -169,27 +210,16 @@ impl History {
                 Operation::Get(key) => vec![(*key, false)],
                 _ => Vec::new(),
             };
+            let is_evidence = call.invoked.at >= last_fault;
             for (key, is_write) in accesses {
                 if is_write {
                     unread.insert(key, call.end().event);
-                } else if unread.get(&key) < Some(&call.invoked.event) {
+                } else if is_evidence && unread.get(&key) < Some(&call.invoked.event) {
                     unread.remove(&key);
                 }
             }
         }
-        let mut final_reads = self.calls.iter().filter(|it| it.is_final).peekable();
-        if final_reads.peek().is_some() && final_reads.all(|it| it.reply().is_none()) {
-            return CheckResult::Pending(
-                "no final read succeeded, so the nodes may have lost their data".to_owned(),
-            );
-        }
-        match CheckResult::held(count, noun) {
-            CheckResult::Held(text) if !unread.is_empty() => CheckResult::Held(format!(
-                "{text}; a lost write may go undetected on {} without a final read",
-                pluralize(unread.len() as u64, "key")
-            )),
-            result => result,
-        }
+        unread.len() as u64
     }
 
     /// Like [`History::completed`], without the final reads.

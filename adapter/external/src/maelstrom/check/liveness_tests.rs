@@ -90,6 +90,35 @@ fn an_outage_needs_two_consecutive_failures_after_the_deadline() {
     check(&ended, &[(1, Fault::Crash(0, CrashKind::Temporary)), (15, Fault::Restart(0))], "held");
 }
 
+/// After a fault, each combination of four operations follows, at two clients.
+#[test]
+fn a_pass_needs_a_success_in_each_class_that_has_failed() {
+    let mut passes = 0;
+    for digits in 0..512_u32 {
+        let choices = [0, 2, 4, 6].map(|bit| (digits >> bit & 1 == 1, digits >> bit & 2 == 2));
+        let mut entries = vec![BROADCAST];
+        for (index, (is_write, succeeds)) in (0_u32..).zip(choices) {
+            let at = 20 + u64::from(index);
+            let mut entry = read(index % 2, (at, at), &[7]);
+            if is_write {
+                entry = (entry.0, entry.1, Operation::Broadcast(7), DONE);
+            }
+            if !succeeds {
+                entry.3 = ERROR;
+            }
+            entries.push(entry);
+        }
+        let fault = if digits < 256 { (2, Fault::Temporary(4)) } else { stop(2, 2) };
+        let run = Run { entries: &entries, faults: &[fault] };
+        if let (CheckResult::Held(text), _) = run.check("availability", Scope::All, END) {
+            passes += 1;
+            assert!(choices.iter().all(|it| choices.contains(&(it.0, true))), "{choices:?}");
+            assert_eq!(text.contains("writes were not tested"), choices.iter().all(|it| !it.0));
+        }
+    }
+    assert!(passes > 16, "{passes}");
+}
+
 #[test]
 fn a_message_is_unseen_only_if_all_nodes_keep_missing_it() {
     let poll = |node, at, records: &[(i64, i64)]| {

@@ -83,6 +83,7 @@ impl Describer<'_> {
         notes.extend(step.receipts.first().and_then(|it| self.describe_buffering(it, step.at)));
         if self.focus.labels.contains_key(&index) {
             notes.extend(step.receipts.first().and_then(|it| self.describe_transit(it)));
+            notes.extend(step.receipts.first().and_then(|it| self.describe_send_delay(it)));
         }
         if !changes.is_empty() {
             let fields = changes.iter().map(|(field, change)| format!("{field} {change}"));
@@ -170,6 +171,29 @@ impl Describer<'_> {
         let (arrival, _) = self.steps.messages[receipt.message?].arrival?;
         (arrival < now && !receipt.is_duplicate)
             .then(|| format!("its link has held this message since {}", millis(arrival)))
+    }
+
+    /// States a long wait at the sender, as for a full send window or because of backoff.
+    fn describe_send_delay(&self, receipt: &Receipt<'_>) -> Option<String> {
+        let message = &self.steps.messages[receipt.message?];
+        let (arrival, attempt) = message.arrival?;
+        if receipt.is_duplicate || !message.segments.is_empty() {
+            return None;
+        }
+        let sent = self.steps.all[message.step].at;
+        match *message.attempts.get(..attempt)? {
+            [first, ..] if first.since(sent) > arrival.since(first) => {
+                let wait = first.since(sent).rounded();
+                Some(format!("it waited {wait} at its sender before the first attempt"))
+            }
+            [first, second, .., previous, last]
+                if last.since(previous) > second.since(first).saturating_mul(2) =>
+            {
+                let [from, to] = [second.since(first), last.since(previous)].map(|it| it.rounded());
+                Some(format!("the time between attempts had grown from {from} to {to}"))
+            }
+            _ => None,
+        }
     }
 
     /// States the transit time of a message that arrived at the first attempt, if the network has

@@ -23,6 +23,8 @@ const STEPS_MAX: usize = 2_000;
 const BATCH_STEPS: usize = 256;
 /// Maximum length of a value in a change, in characters.
 const VALUE_CHARS_MAX: usize = 100;
+/// The number of characters that a shortened value keeps on each side of its first change.
+const CONTEXT_CHARS: usize = 20;
 /// Maximum nesting of a state. Deeper parts count as one value.
 const DEPTH_MAX: usize = 64;
 
@@ -214,7 +216,7 @@ impl Value {
             || (&self.name, self.bracket) != (&new.name, new.bracket)
             || self.bracket == Some('(') && self.items.len() > 1
         {
-            add(format!("{} → {}", cut(&self.show(true)), cut(&new.show(true))));
+            add(describe_replacement(&self.show(true), &new.show(true)));
         } else if has_same_keys && (is_sequence || self.bracket == Some('(')) {
             for (index, ((key, old), (_, new))) in pairs.enumerate() {
                 let path = match key {
@@ -255,13 +257,33 @@ impl Value {
     }
 }
 
-/// Splits a line at the first colon that is outside a string.
+/// Formats `OLD → NEW`. Omits the start of both values if it would hide their first difference.
+fn describe_replacement(old: &str, new: &str) -> String {
+    let common = old.chars().zip(new.chars()).take_while(|(a, b)| a == b).count();
+    let [old, new] = [old, new].map(|value| {
+        if common + CONTEXT_CHARS < VALUE_CHARS_MAX {
+            return cut(value);
+        }
+        let rest = String::from_iter(value.chars().skip(common - CONTEXT_CHARS));
+        format!("…{}", cut(&rest))
+    });
+    format!("{old} → {new}")
+}
+
+/// Splits a line at the first colon that is outside strings and brackets.
 fn split_key(line: &str) -> (Option<&str>, &str) {
     let mut is_quoted = false;
     let mut is_escaped = false;
+    let mut depth = 0_usize;
     for (index, c) in line.char_indices() {
-        if !is_quoted && line[index..].starts_with(": ") {
-            return (Some(&line[..index]), &line[index + 2..]);
+        match c {
+            _ if is_quoted => (),
+            '(' | '[' | '{' => depth += 1,
+            ')' | ']' | '}' => depth = depth.saturating_sub(1),
+            ':' if depth == 0 && line[index..].starts_with(": ") => {
+                return (Some(&line[..index]), &line[index + 2..]);
+            }
+            _ => (),
         }
         is_quoted ^= c == '"' && !is_escaped;
         is_escaped = c == '\\' && !is_escaped;
@@ -328,6 +350,16 @@ mod tests {
     }
 
     proptest! {
+        /// Hosted code can describe its state on one line.
+        #[test]
+        fn a_change_on_one_line_stays_visible(before in "[aé]{0,150}", after in "a{0,150}") {
+            let state = |term| [format!("State {{ a: {before:?}, term: {term}, b: {after:?} }}")];
+            let changes = compare(&state(1), &state(2));
+            let (field, change) = &changes[0];
+            prop_assert_eq!(field, "state");
+            prop_assert!(change.contains("term: 1") && change.contains("term: 2"), "{}", change);
+        }
+
         #[test]
         fn exactly_the_changed_fields_are_reported(old in states(), new in states()) {
             let changes = describe(&old, &new);
