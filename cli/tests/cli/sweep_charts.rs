@@ -6,7 +6,7 @@ use std::path::Path;
 
 use run::storage::run_directory::latest;
 use viz::results::{ChartSpec, Results, charts};
-use viz::{Body, Theme, Unit};
+use viz::{Body, Scale, Theme, Unit};
 
 use crate::common::{run_combined, run_successfully, temp_dir};
 
@@ -68,6 +68,7 @@ fn every_plotted_value_follows_from_the_csv_file() {
         let mut unplotted = samples.clone();
         for chart in &panels {
             let Body::Series(all) = &chart.body else { panic!("expected series") };
+            assert!(chart.y.scale == Scale::Linear || chart.x.scale == Scale::Log);
             for series in all {
                 let theory =
                     series.theory.as_ref().expect("every protocol should have a theoretical curve");
@@ -117,6 +118,26 @@ fn every_plotted_value_follows_from_the_csv_file() {
             );
         }
     }
+}
+
+/// A template has no faults and no concurrent requests, so an exact formula must match it.
+#[test]
+#[ignore = "slow: generates and sweeps a scenario for every protocol"]
+fn theory_matches_the_template_of_every_protocol() {
+    let directory = temp_dir();
+    let dir = directory.path();
+    let mut compared = 0;
+    for entry in stormglass::builtin_registry().entries() {
+        let name = entry.info.name;
+        run_successfully(dir, &["new", "scenario", name, "--protocol", name]);
+        let (printed, _) = run_combined(dir, &["sweep", &format!("{name}.ron"), "-s", "n=7"]);
+        if printed.contains("messages_per_request  theory") {
+            let row = table_row(&printed, &["7"]);
+            assert_eq!(row[2], row[3], "{printed}");
+            compared += 1;
+        }
+    }
+    assert!(compared >= 8, "{compared}");
 }
 
 #[test]

@@ -22,7 +22,8 @@ pub struct ChartArgs {
     /// others
     #[arg(long, value_name = "NAME")]
     pub by: Option<String>,
-    /// Use logarithmic axes [default for an axis whose values span a factor of ten]
+    /// Use logarithmic axes [default for an axis whose values span a factor of ten, and for `n` if
+    /// the y-axis is logarithmic]
     #[arg(long, group = "scales")]
     pub log: bool,
     /// Use a logarithmic x-axis and a linear y-axis
@@ -34,7 +35,7 @@ pub struct ChartArgs {
     /// Use linear axes
     #[arg(long, group = "scales")]
     pub linear: bool,
-    /// Fit a power law, and print its exponent
+    /// Fit a power law, and show its exponent in the chart
     #[arg(long)]
     pub fit: bool,
     /// Plot the cumulative distribution of the metric over seeds

@@ -57,7 +57,7 @@ pub(super) fn compare(
     };
     out.print(format_args!(
         "{}   {reason}; accept the new trace with `--update-snapshots`\n",
-        out.style(Style::Failure, "SNAPSHOT")
+        out.style(Style::Failure, "FAIL")
     ));
     if let Some(stored) = &stored {
         print_diff(out, stored, &actual);

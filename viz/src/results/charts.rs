@@ -200,6 +200,16 @@ impl<'a> Plot<'a> {
         Ok(points.into_iter().map(|(_, point)| point).collect())
     }
 
+    /// Returns the scales of a chart of means. Costs are polynomial in the number of nodes, so they
+    /// would seem to level off if only the y-axis were logarithmic.
+    fn default_scales(&self, xs: &[f64], ys: &[f64]) -> [Scale; 2] {
+        let is_size = matches!(self.x.label.as_str(), "n" | "nodes") && xs.iter().all(|x| *x > 0.0);
+        match Scale::for_values(ys) {
+            Scale::Log if is_size => [Scale::Log; 2],
+            y_scale => [Scale::for_values(xs), y_scale],
+        }
+    }
+
     fn means(&self) -> Result<Vec<Chart>, ResultsError> {
         let panels = self.sample()?;
         let series = panels.iter().flat_map(|(panel, _)| &panel.series);
@@ -207,15 +217,15 @@ impl<'a> Plot<'a> {
         let mut xs: Vec<f64> = points.iter().map(|point| point.x).collect();
         xs.sort_by(f64::total_cmp);
         xs.dedup();
-        let x_scale = self.spec.scales.map_or_else(|| Scale::for_values(&xs), |[x, _]| x);
-        let x_axis =
-            self.x.axis(x_scale).with_ticks(if self.x.is_parameter { xs } else { Vec::new() });
         let chart = |(panel, theory_labels): (Comparison, TheoryLabels)| {
             let points = panel.series.iter().flat_map(|(_, points)| points);
             let ys =
                 points.flat_map(|it| it.mean().map(|it| it.value).into_iter().chain(it.theory));
             let ys: Vec<f64> = ys.collect();
-            let y_scale = self.spec.scales.map_or_else(|| Scale::for_values(&ys), |[_, y]| y);
+            let [x_scale, y_scale] =
+                self.spec.scales.unwrap_or_else(|| self.default_scales(&xs, &ys));
+            let ticks = if self.x.is_parameter { xs.clone() } else { Vec::new() };
+            let x_axis = self.x.axis(x_scale).with_ticks(ticks);
             let y_axis = self.y.axis(y_scale);
             let is_log_log = [x_scale, y_scale] == [Scale::Log; 2];
             let all = panel.series.iter().zip(theory_labels);
@@ -235,7 +245,7 @@ impl<'a> Plot<'a> {
                 subtitle: if has_intervals { "; error bars: 95% CI of the mean" } else { "" }
                     .to_owned(),
                 notes,
-                ..Chart::from_series(&title, x_axis.clone(), y_axis, all)
+                ..Chart::from_series(&title, x_axis, y_axis, all)
             }
         };
         Ok(panels.into_iter().map(chart).collect())

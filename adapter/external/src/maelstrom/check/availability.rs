@@ -51,6 +51,20 @@ fn find_partial_outage(
     })
 }
 
+/// Finds a read or a write that has failed without a fault, and after which no client has succeeded
+/// in that class. A later fault does not excuse it.
+fn find_last_failure(
+    history: &History,
+    is_checked: impl Fn(NodeId) -> bool,
+) -> Option<(NodeId, Class)> {
+    Class::ALL.into_iter().find_map(|class| {
+        let calls = history.completed().rev().filter(|it| class.includes(it));
+        let mut failures = calls.take_while(|it| !is_served(it));
+        let call = failures.find(|it| history.is_undisturbed(it) && is_checked(it.node))?;
+        (!is_served_after_faults(history, class)).then_some((call.node, class))
+    })
+}
+
 /// Lists the successes, errors and timeouts of each client, those with the most failures first.
 /// Returns nothing if no operation has failed.
 pub fn describe_clients(history: &History) -> Option<String> {
@@ -279,7 +293,10 @@ impl Liveness<MaelstromPort> for Availability {
             |calls: &[&Call]| calls.last().is_some_and(|it| is_served(it) && it.end().at >= stable);
         let total = clients.iter().find(|(_, calls)| !is_recovered(calls));
         let total = total.map(|(node, _)| (*node, Class::Any));
-        match total.or_else(|| find_partial_outage(&self.history, stable, is_awaited)) {
+        let unserved = total
+            .or_else(|| find_partial_outage(&self.history, stable, is_awaited))
+            .or_else(|| find_last_failure(&self.history, is_awaited));
+        match unserved {
             Some((node, class)) => CheckResult::Pending(format!(
                 "the last {class} at {} failed, or preceded the end of a fault",
                 node.named()

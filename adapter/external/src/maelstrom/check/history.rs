@@ -186,8 +186,9 @@ impl History {
         let keys = pluralize(unread, "key");
         match CheckResult::held(count, noun) {
             CheckResult::Held(_) if unread > 0 && has_final_reads => CheckResult::Pending(format!(
-                "the final reads missed {keys}, which may have lost a write; run them at every \
-                 client after the last write and the last fault, and give them enough time"
+                "the final reads missed {keys}, which may have lost a write; they read each key \
+                 once, so start them at every client only after the last write and the last \
+                 fault, and allow enough time"
             )),
             CheckResult::Held(text) if unread > 0 => CheckResult::Held(format!(
                 "{text}; a lost write may go undetected on {keys} without a final read"

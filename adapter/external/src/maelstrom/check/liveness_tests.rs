@@ -117,6 +117,9 @@ fn a_pass_needs_a_success_in_each_class_that_has_failed() {
         }
     }
     assert!(passes > 16, "{passes}");
+    let rejected = (0, (6, 6), Operation::Broadcast(8), ERROR);
+    let entries = [BROADCAST, rejected, read(0, (9, 9), &[7])];
+    assert_verdict("availability", &entries, &[(7, Fault::Temporary(8))], "pending");
 }
 
 #[test]

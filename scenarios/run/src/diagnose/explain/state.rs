@@ -202,6 +202,31 @@ impl Value {
         }
     }
 
+    fn is_struct(&self) -> bool {
+        self.bracket == Some('{')
+            && !self.name.is_empty()
+            && self.items.iter().all(|(name, _)| name.is_some())
+    }
+
+    fn fields(&self) -> impl Iterator<Item = (&str, &Value)> {
+        self.items.iter().filter_map(|(name, value)| Some((name.as_deref()?, value)))
+    }
+
+    /// Compares two structs by the names of their fields. A Python object can gain and lose fields.
+    fn diff_fields(&self, new: &Value, path: &str, changes: &mut Vec<Change>) {
+        let mut old_fields = BTreeMap::from_iter(self.fields());
+        for (name, value) in new.fields() {
+            let path = field_path(path, name);
+            match old_fields.remove(name) {
+                Some(old) => old.diff(value, &path, changes),
+                None => changes.push((path, format!("becomes {}", cut(&value.show(true))))),
+            }
+        }
+        for name in old_fields.into_keys() {
+            changes.push((field_path(path, name), "is deleted".to_owned()));
+        }
+    }
+
     /// Adds the smallest parts that differ. `path` names this value.
     fn diff(&self, new: &Value, path: &str, changes: &mut Vec<Change>) {
         let mut add = |change: String| {
@@ -217,12 +242,13 @@ impl Value {
             || self.bracket == Some('(') && self.items.len() > 1
         {
             add(describe_replacement(&self.show(true), &new.show(true)));
+        } else if self.is_struct() && new.is_struct() {
+            self.diff_fields(new, path, changes);
         } else if has_same_keys && (is_sequence || self.bracket == Some('(')) {
             for (index, ((key, old), (_, new))) in pairs.enumerate() {
                 let path = match key {
                     Some(key) if self.name.is_empty() => format!("{path}[{key}]"),
-                    Some(field) if path.is_empty() => field.clone(),
-                    Some(field) => format!("{path}.{field}"),
+                    Some(field) => field_path(path, field),
                     None if self.bracket == Some('(') => path.to_owned(),
                     None => format!("{path}[{index}]"),
                 };
@@ -255,6 +281,10 @@ impl Value {
             add(if change.is_empty() { "is reordered".to_owned() } else { change });
         }
     }
+}
+
+fn field_path(parent: &str, field: &str) -> String {
+    if parent.is_empty() { field.to_owned() } else { format!("{parent}.{field}") }
 }
 
 /// Formats `OLD → NEW`. Omits the start of both values if it would hide their first difference.
@@ -336,6 +366,14 @@ mod tests {
             changes,
             ["term 0 → 1", "vote None → (2, \"x: {\")", "log drops \"a\"", "peers[(1, 2)] adds 4"]
         );
+    }
+
+    #[test]
+    fn a_new_field_does_not_affect_the_others() {
+        let state = |fields: &str| [format!("Node {{\n{}\n}}", fields.replace(", ", ",\n"))];
+        let changes = compare(&state("a: 0, b: 0, c: 0"), &state("b: 1, c: 0, d: 2"));
+        let changes = changes.iter().map(|(field, change)| format!("{field} {change}"));
+        assert_eq!(Vec::from_iter(changes), ["b 0 → 1", "d becomes 2", "a is deleted"]);
     }
 
     fn states() -> impl Strategy<Value = State> {
