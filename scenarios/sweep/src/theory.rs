@@ -98,10 +98,10 @@ fn param(scenario: &Scenario, name: &str) -> Option<Value> {
     }
 }
 
-/// Returns the formula and the value of the protocol's messages per request. An approximate cost
-/// applies if it is a formula. An exact cost applies if it is documented for the scenario's
-/// settings, the topology is a complete graph, and each workload entry requests the port's first
-/// operation at a single node to which that cost applies.
+/// Returns the formula and the value of the protocol's messages per request, if the workload has
+/// only the port's first operation. An approximate cost applies if it is a formula. An exact cost
+/// applies if it is documented for the scenario's settings, the topology is a complete graph, and
+/// each workload entry is at a single node to which that cost applies.
 pub(super) fn documented_cost(
     sources: &Sources,
     file: SourceId,
@@ -115,20 +115,22 @@ pub(super) fn documented_cost(
         let lookup = |name: &str| (name == "n").then(|| f64::from(scenario.nodes));
         Some((formula, evaluate_formula(formula, &lookup)?))
     };
+    // Other operations, such as the release of a lock, have other costs.
+    let operation = entry.operation_names().next()?;
+    if scenario.workload.iter().any(|it| it.operation_name != operation) {
+        return None;
+    }
     let costs = match entry.info.messages {
         _ if scenario.workload.is_empty() => return None,
         MessageComplexity::Approximate(text) => return evaluate(text),
         MessageComplexity::Exact(costs) => costs,
     };
-    // Other operations, such as the release of a lock, have other costs.
-    let operation = entry.operation_names().next()?;
     let has_documented_cost = |entry: &WorkloadEntry| {
-        entry.operation_name == operation
-            && matches!(
-                entry.node,
-                NodeSet::One(node)
-                    if scenario.protocol.instrumentation.coordinator != Some(NodeId(node))
-            )
+        matches!(
+            entry.node,
+            NodeSet::One(node)
+                if scenario.protocol.instrumentation.coordinator != Some(NodeId(node))
+        )
     };
     if scenario.topology != TopologySpec::Complete
         || !scenario.workload.iter().all(has_documented_cost)
