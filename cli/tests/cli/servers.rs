@@ -241,6 +241,8 @@ fn final_reads_pass_only_if_they_cover_every_written_key() {
         project.expect("run s.ron", code, &[text]);
     }
     project.expect("run s.ron --set faults.0.at=8s", 3, &["the final reads missed 2 keys"]);
+    let late_gst = "run s.ron --set timing=PartiallySynchronous(gst:6700ms,bound:5ms)";
+    project.expect(late_gst, 0, &["PASS"]);
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::fmt::{self, Display};
 
 use kernel::id::NodeId;
 use kernel::property::{
-    CheckResult, CrashKind, Disruptions, FailurePattern, Moment, Observation, Violation,
+    CheckResult, CrashKind, Delayer, Disruptions, FailurePattern, Moment, Observation, Violation,
 };
 use kernel::summary::pluralize;
 use kernel::time::SimTime;
@@ -96,6 +96,9 @@ pub struct History {
     disruptions: Disruptions,
     /// See [`History::last_fault`].
     last_fault: SimTime,
+    /// The last time at which an injected fault had an effect. Delays before the global
+    /// stabilization time do not count.
+    last_injection: SimTime,
     /// For each node, the indices of the operations of its current incarnation.
     incarnations: BTreeMap<NodeId, Vec<usize>>,
     /// The indices of the completed operations, in the order of their completions.
@@ -132,12 +135,18 @@ impl History {
                 self.completion_order.push(index);
                 return Some(index);
             }
-            Observation::Disrupted(until, _) => {
+            Observation::Disrupted(until, delayer) => {
+                if matches!(delayer, Delayer::Fault(_)) {
+                    self.last_injection = moment.at;
+                }
                 self.disruptions.add(moment.at, until);
                 self.last_fault = self.stable_since(moment.at);
             }
-            Observation::Crashed(_, CrashKind::Permanent) => {
-                self.last_fault = self.last_fault.max(moment.at);
+            Observation::Crashed(_, kind) => {
+                self.last_injection = moment.at;
+                if kind == CrashKind::Permanent {
+                    self.last_fault = self.last_fault.max(moment.at);
+                }
             }
             Observation::Recovered(node) => _ = self.incarnations.remove(&node),
             _ => (),
@@ -198,9 +207,9 @@ impl History {
     }
 
     /// Counts the keys whose last acknowledged write no read has followed. A read counts
-    /// only after the last fault, which could otherwise still lose the write.
+    /// only after the last fault, which could otherwise still lose the write. A final read need not
+    /// wait for the global stabilization time, which a search can put after the workload.
     fn count_unread_keys(&self) -> u64 {
-        let last_fault = self.last_fault();
         let mut unread = BTreeMap::new();
         for call in self.completed().filter(|it| it.reply().is_some()) {
             let accesses = match &call.operation {
@@ -211,7 +220,8 @@ impl History {
                 Operation::Get(key) => vec![(*key, false)],
                 _ => Vec::new(),
             };
-            let is_evidence = call.invoked.at >= last_fault;
+            let since = if call.is_final { self.last_injection } else { self.last_fault };
+            let is_evidence = call.invoked.at >= since;
             for (key, is_write) in accesses {
                 if is_write {
                     unread.insert(key, call.end().event);
