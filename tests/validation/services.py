@@ -184,8 +184,8 @@ async def haproxy(variant, health, directives, metrics, replicas=3):
         P50: latencies[math.ceil(0.5 * len(latencies)) - 1],
         P90: latencies[math.ceil(0.9 * len(latencies)) - 1],
     }
-    metrics = ["success_ratio", "attempts_per_call", "call_latency", "served(web.0)"]
-    arguments = sweep_arguments("haproxy", variant, HAPROXY, metrics)
+    columns = ["success_ratio", "attempts_per_call", "call_latency", "served(web.0)"]
+    arguments = sweep_arguments("haproxy", variant, HAPROXY, columns)
     return Result(title, {metric: measured[metric] for metric in metrics}, arguments)
 
 
