@@ -20,7 +20,7 @@ pub fn scenario_loader<'s>(
     ScenarioLoader { sources, path: "", trust: Trust::Received, registry }
 }
 
-fn scenario(text: &str) -> Scenario {
+pub fn scenario(text: &str) -> Scenario {
     let mut sources = Sources::new();
     let file = sources.add("", text);
     let parsed = read(&sources, file, &Overrides::default(), builtin_registry().entries());

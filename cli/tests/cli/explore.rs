@@ -54,6 +54,7 @@ fn only_a_deterministic_budget_passes() {
     for (limit, expected_code, reason) in [
         ("--memory 1MiB", 0, "SEARCHED   reached the budget of 1MiB"),
         ("--states 5000", 0, "has the most distinct values"),
+        ("--states 5000 --set links=Reliable", 0, "links add many states"),
         ("--states 5000 --prove", 3, "reached the budget"),
         ("--for 1ms", 3, "time limit"),
     ] {
