@@ -24,7 +24,7 @@ pub struct ChartSpec<'a> {
     /// vary, if there are few.
     pub by: Option<&'a str>,
     /// The scales of the two axes. Default: [`Scale::for_values`] for a chart of means, and
-    /// otherwise linear.
+    /// otherwise linear. If the default y-axis is logarithmic, so is an x-axis named `n` or `nodes`.
     pub scales: Option<[Scale; 2]>,
     /// Whether to fit a power law.
     pub fit: bool,

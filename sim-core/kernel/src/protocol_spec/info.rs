@@ -103,6 +103,9 @@ impl ProtocolInfo {
 }
 
 /// The message complexity of one operation, assuming no faults and no concurrent operations.
+///
+/// If the port has several operations, this is the cost of the first. A sweep omits the formula if
+/// its workload has any other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MessageComplexity {
     /// Exact costs on a complete graph that do not depend on message delays, one for each
