@@ -72,11 +72,11 @@ pub mod property {
     pub use kernel::overlay::Overlay;
     pub use kernel::port_spec::{Explainer, RequestSpan, ViolatedBound};
     pub use kernel::property::{
-        Adapted, CheckResult, Checker, Column, Context, CrashKind, Description, FailurePattern,
-        Ignored, Ledger, Liveness, MeasuredValue, Measurement, Metric, MetricKind, MetricUnit,
-        Moment, ObligationStatus, Observation, Operations, Property, PropertyInfo, PropertyKind,
-        RunEnd, Sample, Source, Unmet, Violation, ViolationKind, Windowing, always, eventually,
-        leads_to,
+        Adapted, Caveat, CheckResult, Checker, Column, Context, CrashKind, Description,
+        FailurePattern, Ignored, Ledger, Liveness, MeasuredValue, Measurement, Metric, MetricKind,
+        MetricUnit, Moment, ObligationStatus, Observation, Operations, Property, PropertyInfo,
+        PropertyKind, RunEnd, Sample, Source, Unmet, Violation, ViolationKind, Windowing, always,
+        eventually, leads_to,
     };
     pub use kernel::protocol_spec::{Label, LabeledGraph, LabeledValues, MetricLabels};
     pub use kernel::summary::{node_list, pluralize, summary};

@@ -243,6 +243,12 @@ fn final_reads_pass_only_if_they_cover_every_written_key() {
     project.expect("run s.ron --set faults.0.at=8s", 3, &["the final reads missed 2 keys"]);
     let late_gst = "run s.ron --set timing=PartiallySynchronous(gst:6700ms,bound:5ms)";
     project.expect(late_gst, 0, &["PASS"]);
+    project.expect("run s.ron --set faults.0.for=5s", 3, &["the final reads missed 2 keys"]);
+    let caveat = "some keys had no final read";
+    project.expect("run s.ron --set workload.3.do=Get(0)", 0, &[&format!("note: {caveat}")]);
+    let search = "check s.ron --set workload.3.do=Get(0) --seeds 2 --junit j.xml";
+    project.expect(search, 0, &[&format!("in 2 runs: {caveat}")]);
+    assert!(std::fs::read_to_string(project.path().join("j.xml")).unwrap().contains(caveat));
 }
 
 #[test]

@@ -127,6 +127,12 @@ impl SearchResult {
         }
     }
 
+    /// Returns a line for each caveat of the assertions that held, with its number of runs.
+    pub fn caveats(&self) -> impl Iterator<Item = String> {
+        let caveats = self.report.caveats.iter();
+        caveats.map(|(caveat, runs)| format!("in {}: {caveat}", pluralize(*runs, "run")))
+    }
+
     fn header(&self, front_end: &dyn FrontEnd) -> String {
         let report = &self.report;
         let seed = self.seed.map(|seed| format!("seed {seed}   ")).unwrap_or_default();
@@ -163,6 +169,7 @@ impl SearchResult {
             lines
                 .push(self.reached("never reached", |name, runs| (runs == 0).then(|| name.into())));
             lines.push(list("never fired", report.unfired_faults.iter().cloned(), ", "));
+            lines.extend(self.caveats());
             if report.runs > 1 && report.common_fingerprint.is_some() {
                 lines.push("the runs are identical: the seed made no difference".to_owned());
             }

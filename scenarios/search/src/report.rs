@@ -50,6 +50,9 @@ pub struct SearchReport {
     /// The assertions that programs have declared, each with whether some run has satisfied it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub parts: BTreeMap<String, bool>,
+    /// The gaps in the evidence for properties that held, each with its number of runs.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub caveats: BTreeMap<String, u64>,
     /// The number of runs that reached each fault family, message kind and mark.
     pub coverage: Coverage,
     /// The faults of the scenario that fired in no run.
@@ -130,6 +133,9 @@ impl SearchReport {
         }
         self.unreached_goals.retain(|it| !trial.reached_goals.contains(&it.assertion));
         self.add_parts(&trial.parts);
+        for caveat in &trial.caveats {
+            self.add_caveat(caveat.0, 1);
+        }
         self.coverage.add(&trial.reached);
         if self.runs == 1 {
             self.unfired_faults = trial.unfired_faults;
@@ -176,6 +182,9 @@ impl SearchReport {
             }
             self.unreached_goals.retain(|it| other.unreached_goals.contains(it));
             self.add_parts(&other.parts);
+            for (caveat, runs) in &other.caveats {
+                self.add_caveat(caveat, *runs);
+            }
             self.coverage.merge(&other.coverage);
             self.unfired_faults.retain(|it| other.unfired_faults.contains(it));
             for (failures, occurrences) in &other.failure_patterns {
@@ -213,6 +222,11 @@ impl SearchReport {
         for (name, is_satisfied) in parts {
             *self.parts.entry(name.clone()).or_default() |= is_satisfied;
         }
+    }
+
+    fn add_caveat(&mut self, caveat: &str, runs: u64) {
+        let total = self.caveats.entry(caveat.to_owned()).or_default();
+        *total = total.saturating_add(runs);
     }
 
     /// Returns the declared assertions that no run has satisfied.
@@ -328,6 +342,7 @@ impl FailureGroup {
 
 #[cfg(test)]
 mod tests {
+    use kernel::property::Caveat;
     use proptest::prelude::*;
 
     use super::*;
@@ -349,6 +364,7 @@ mod tests {
                     failures: failures.collect(),
                     events_to_failure: seed % 7,
                     inconclusive: (seed % 5 == 0).then(String::new),
+                    caveats: (seed % 3 == 0).then_some(Caveat("gap")).into_iter().collect(),
                     doubts: vec![Doubt {
                         subject: (seed % 2).to_string(),
                         kind: crate::DoubtKind::Undecided,

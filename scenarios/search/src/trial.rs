@@ -1,9 +1,10 @@
 //! The contribution of one run to a search: its failures, its doubts and the goals that it reached.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use engine::sim::StopReason;
 use format::{AssertionClass, Scenario};
+use kernel::property::Caveat;
 use kernel::time::{SimDuration, SimTime};
 use run::{AssertionResult, AssertionStatus, Run, RunOptions, format_instant};
 use serde::{Deserialize, Serialize};
@@ -47,6 +48,8 @@ pub struct Trial {
     pub reached_goals: Vec<String>,
     /// The named parts of the properties, each with whether this run has satisfied it.
     pub parts: BTreeMap<String, bool>,
+    /// The gaps in the evidence for the properties that held.
+    pub caveats: BTreeSet<Caveat>,
     /// The fault families, message kinds and marks of the run.
     pub reached: Reached,
     /// The IDs of the scenario's own faults that should have fired but did not, such as
@@ -111,6 +114,7 @@ impl Trial {
             events_to_failure: violations.map(|it| it.event).min().unwrap_or(run.metrics.events),
             reached_goals: goals.map(|it| it.text.clone()).collect(),
             parts: results.iter().flat_map(|it| it.parts.clone()).collect(),
+            caveats: results.iter().flat_map(|it| &it.caveats).copied().collect(),
             reached: Reached::new(search.scenario, scenario, run),
             unfired_faults: unfired.map(|it| it.id.clone()).collect(),
             ..Trial::default()

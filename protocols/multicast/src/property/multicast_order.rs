@@ -16,7 +16,7 @@ use alloc::vec::Vec;
 use kernel::id::NodeId;
 use kernel::port::Payload;
 use kernel::property::{
-    CheckResult, Description, Moment, Observation, Property, RunEnd, Violation,
+    Caveat, CheckResult, Description, Moment, Observation, Property, RunEnd, Violation,
 };
 use kernel::summary::summary;
 
@@ -146,13 +146,13 @@ impl<P: Payload> Property<Port<P>> for MulticastOrder<P> {
     }
 
     fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        let mut result = order_held(self.deliveries, self.is_exercised);
-        if self.has_unchecked_deliveries
-            && let CheckResult::Held(detail) | CheckResult::NotExercised(detail) = &mut result
-        {
-            detail.push_str("; multicasts from before a node joined are not checked at that node");
-        }
-        result
+        order_held(self.deliveries, self.is_exercised)
+    }
+
+    fn caveats(&self) -> Vec<Caveat> {
+        let caveat =
+            Caveat("the order of multicasts from before a node joined is not checked at that node");
+        Vec::from_iter(self.has_unchecked_deliveries.then_some(caveat))
     }
 }
 
@@ -241,10 +241,8 @@ mod tests {
                 harness.deliver_all(1, &[(0, 1), (0, 2)]);
                 assert_eq!(harness.observe(&Observation::Recovered(NodeId(2))), Ok(()));
                 harness.deliver_all(2, earlier);
-                let CheckResult::Held(detail) = harness.finish() else {
-                    panic!("node 1 should have exercised the property");
-                };
-                assert_eq!(detail.contains("not checked"), !earlier.is_empty(), "{detail}");
+                assert!(matches!(harness.finish(), CheckResult::Held(_)));
+                assert_eq!(harness.checker.caveats().is_empty(), earlier.is_empty());
             }
         }
     }

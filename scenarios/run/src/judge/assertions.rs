@@ -315,6 +315,9 @@ fn check_property(
             (AssertionStatus::Violated, timing)
         }
     };
+    if result.status == AssertionStatus::Held {
+        result.caveats.clone_from(&verdict.caveats);
+    }
     if verdict.is_continued && result.status != AssertionStatus::Pending {
         result.detail += "; decided after `stop.at`";
     }

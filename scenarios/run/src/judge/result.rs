@@ -6,7 +6,7 @@ use std::fmt;
 
 use engine::sim::StopReason;
 use format::{Assertion, AssertionClass, Scenario, SourceSpan, StopWhen};
-use kernel::property::{Moment, ObligationReport, Violation};
+use kernel::property::{Caveat, Moment, ObligationReport, Violation};
 use kernel::summary::pluralize;
 use kernel::time::{SimDuration, SimTime};
 use serde::{Deserialize, Serialize};
@@ -157,6 +157,8 @@ pub struct AssertionResult {
     pub obligations: Option<ObligationReport>,
     /// The named parts of the property, each with whether the run has satisfied it.
     pub parts: BTreeMap<String, bool>,
+    /// The gaps in the evidence, if the property held.
+    pub caveats: Vec<Caveat>,
     /// The event at which the checker reported the violation. `None` if the violation was only
     /// detected at the end of the run.
     pub detected_at: Option<Moment>,
@@ -222,6 +224,7 @@ pub(super) fn empty_result(assertion: &Assertion, subject: &str) -> AssertionRes
         violation: None,
         obligations: None,
         parts: BTreeMap::new(),
+        caveats: Vec::new(),
         detected_at: None,
         slowest: None,
         outlasts_run: false,

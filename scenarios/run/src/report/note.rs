@@ -1,5 +1,7 @@
 //! The warnings of a run, and the known limits that affected it.
 
+use std::collections::BTreeSet;
+
 use derive_more::Display;
 use engine::sim::{HeldMessage, LateTimer, StopReason};
 use format::{Scenario, StopWhen, format_size, format_size_rounded};
@@ -83,6 +85,9 @@ pub enum Note {
     /// A known limit of a model, at which it differs from real systems or from its guarantee.
     #[display("{description}")]
     ModelLimit { description: String },
+    /// A gap in the evidence for a property that held.
+    #[display("{description}")]
+    Caveat { description: String },
     #[display(
         "with `numbered: false`, checkers can only count equal payloads, so a duplicate can hide a \
          loss"
@@ -153,6 +158,7 @@ impl Note {
             | Note::LateTimer { excluded: None, .. }
             | Note::Fragmented { .. }
             | Note::ModelLimit { .. }
+            | Note::Caveat { .. }
             | Note::EqualPayloads
             | Note::StillActive { .. }
             | Note::NotReproducible
@@ -224,6 +230,8 @@ pub(super) fn collect(scenario: &Scenario, run: &Run) -> Vec<Note> {
         });
     }
     notes.extend(model_limits(scenario, run));
+    let caveats = BTreeSet::from_iter(run.assertions.iter().flat_map(|it| &it.caveats));
+    notes.extend(caveats.into_iter().map(|it| Note::Caveat { description: it.0.to_owned() }));
     if scenario.workload.iter().any(|it| it.repeats_payload) {
         notes.push(Note::EqualPayloads);
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use kernel::id::NodeId;
 use kernel::port::Port;
 use kernel::property::{
-    CheckResult, Measurement, Moment, ObligationReport, Property, RunEnd, Violation,
+    Caveat, CheckResult, Measurement, Moment, ObligationReport, Property, RunEnd, Violation,
 };
 use kernel::time::SimTime;
 use serde::{Deserialize, Serialize};
@@ -293,6 +293,8 @@ pub struct PropertyVerdict {
     pub obligations: Option<ObligationReport>,
     /// The result of [`Property::parts`].
     pub parts: BTreeMap<String, bool>,
+    /// The result of [`Property::caveats`].
+    pub caveats: Vec<Caveat>,
     /// Whether a longer run could decide the property, because it only waits for a deadline.
     pub is_open: bool,
     /// Whether the run had to continue after its stop time to decide the property.
@@ -308,6 +310,7 @@ impl PropertyVerdict {
             violated_at: None,
             obligations: None,
             parts: BTreeMap::new(),
+            caveats: Vec::new(),
             is_open: false,
             is_continued: false,
         }
@@ -326,7 +329,12 @@ impl PropertyVerdict {
     pub fn from_property<P: Port>(property: &mut dyn Property<P>, end: &RunEnd) -> PropertyVerdict {
         let verdict = PropertyVerdict::at_end(property.finish(end));
         let obligations = property.judge().map(|it| it.report().clone());
-        PropertyVerdict { obligations, parts: property.parts(), ..verdict }
+        PropertyVerdict {
+            obligations,
+            parts: property.parts(),
+            caveats: property.caveats(),
+            ..verdict
+        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! Reuses a checker written for one port on another port.
 
-use super::{CheckResult, Judge, Moment, Observation, Property, RunEnd, Violation};
+use super::{Caveat, CheckResult, Judge, Moment, Observation, Property, RunEnd, Violation};
 use crate::port::{Ind, Port, Req};
 use crate::time::SimDuration;
 use std::collections::BTreeMap;
@@ -77,6 +77,10 @@ impl<P: Port, Q: Port> Property<P> for Adapted<P, Q> {
 
     fn parts(&self) -> BTreeMap<String, bool> {
         self.property.parts()
+    }
+
+    fn caveats(&self) -> Vec<Caveat> {
+        self.property.caveats()
     }
 
     fn set_limit(&mut self, within: SimDuration) {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
 
-use super::{CheckResult, Judge, Moment, Observation, RunEnd, Violation};
+use super::{Caveat, CheckResult, Judge, Moment, Observation, RunEnd, Violation};
 use crate::port::Port;
 use crate::time::SimDuration;
 
@@ -38,6 +38,12 @@ pub trait Property<P: Port>: Fork<P> {
     /// with whether this run has satisfied it. A search passes only if some run satisfies each part.
     fn parts(&self) -> BTreeMap<String, bool> {
         BTreeMap::new()
+    }
+
+    /// Returns the gaps in the evidence for the last result of [`Property::finish`]. Reports list
+    /// them if the property held.
+    fn caveats(&self) -> Vec<Caveat> {
+        Vec::new()
     }
 
     /// Sets the time limit of a liveness property. Call it before the first observation.

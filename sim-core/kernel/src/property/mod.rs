@@ -105,7 +105,7 @@ pub use metric::{MeasuredValue, Measurement, Metric, MetricKind, MetricUnit, Win
 pub use observation::{CrashKind, Observation};
 pub use operations::{Column, Operations, Sample, Totals};
 pub use quiescence::Quiescence;
-pub use result::{CheckResult, Deadline, Description, Violation, ViolationKind, Wait};
+pub use result::{Caveat, CheckResult, Deadline, Description, Violation, ViolationKind, Wait};
 pub use run_end::RunEnd;
 pub use safety::{Context, always};
 pub use scope::{Scope, Scoped};

@@ -39,6 +39,11 @@ impl CheckResult {
     }
 }
 
+/// A gap in the evidence for a property that held, such as `writes were not tested after the last
+/// fault`. The text is constant, so that a search can count the runs that have the gap.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Caveat(pub &'static str);
+
 /// A violation of a property.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Violation {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 
 use super::node_set::NodeSet;
-use super::{Attribution, CheckResult, CrashKind, Ignored, Judge, Moment};
+use super::{Attribution, Caveat, CheckResult, CrashKind, Ignored, Judge, Moment};
 use super::{Observation, Property, RunEnd, Violation};
 use crate::id::NodeId;
 use crate::port::{Ind, Port};
@@ -180,6 +180,10 @@ impl<P: Port> Property<P> for Scoped<P> {
 
     fn parts(&self) -> BTreeMap<String, bool> {
         self.property.parts()
+    }
+
+    fn caveats(&self) -> Vec<Caveat> {
+        self.property.caveats()
     }
 
     fn set_limit(&mut self, within: SimDuration) {

@@ -6,14 +6,14 @@ use std::ops::Range;
 use kernel::id::NodeId;
 use kernel::port_spec::PropertySpec;
 use kernel::property::{
-    CheckResult, Description, Moment, Observation, Property, PropertyInfo, PropertyKind, RunEnd,
-    Violation,
+    Caveat, CheckResult, CrashKind, Description, Moment, Observation, Property, PropertyInfo,
+    PropertyKind, RunEnd, Violation,
 };
 use kernel::summary::{node_list, pluralize};
 use kernel::text::intern;
 use kernel::time::{SimTime, format_instant};
 
-use super::availability::{describe_clients, find_unrecovered};
+use super::availability::{describe_clients, find_unrecovered, last_failure_caveats};
 use super::history::History;
 use super::is_served;
 use crate::maelstrom::{Assertion, AssertionKind, AssertionStatus, Indication, MaelstromPort};
@@ -33,6 +33,7 @@ pub fn property(self_driven: Range<u32>) -> PropertySpec<MaelstromPort> {
             history: History::new(overlay.nodes()),
             assertions: BTreeMap::new(),
             asserting_nodes: BTreeSet::new(),
+            last_permanent_crash: SimTime::ZERO,
             last_exit: None,
             last_evidence: None,
         }
@@ -47,6 +48,7 @@ struct Checker {
     assertions: BTreeMap<String, AssertionStatus>,
     /// The nodes that have declared or evaluated an assertion.
     asserting_nodes: BTreeSet<NodeId>,
+    last_permanent_crash: SimTime,
     /// The last time at which a self-driving client finished.
     last_exit: Option<SimTime>,
     /// The last time at which an assertion held or an operation succeeded. The exit status is the
@@ -100,9 +102,10 @@ impl Checker {
         }
     }
 
-    /// Returns the result of a run that has no evidence after its last fault.
-    fn find_missing_evidence(&self, unmet: &str) -> Option<CheckResult> {
-        let last_fault = self.history.last_fault();
+    /// Returns the result of a run that has no evidence after its last fault. A series of faults
+    /// without an end does not count, because it outlasts every client.
+    fn find_missing_evidence(&self, end: &RunEnd, unmet: &str) -> Option<CheckResult> {
+        let last_fault = self.history.stable_since(end.at).max(self.last_permanent_crash);
         if self.last_evidence.is_some_and(|it| it >= last_fault) {
             return None;
         }
@@ -130,8 +133,12 @@ impl Property<MaelstromPort> for Checker {
         if completed.is_some_and(|it| is_served(&self.history.calls[it])) {
             self.last_evidence = Some(moment.at);
         }
-        if let Observation::Indicated(node, Indication::Assertion(assertion)) = *observation {
-            self.on_assertion(moment, node, assertion)?;
+        match *observation {
+            Observation::Indicated(node, Indication::Assertion(assertion)) => {
+                self.on_assertion(moment, node, assertion)?;
+            }
+            Observation::Crashed(_, CrashKind::Permanent) => self.last_permanent_crash = moment.at,
+            _ => (),
         }
         Ok(())
     }
@@ -157,10 +164,14 @@ impl Property<MaelstromPort> for Checker {
             ));
         }
         let held = self.assertions.values().filter(|it| **it == AssertionStatus::Held).count();
-        self.find_missing_evidence(&unmet).unwrap_or_else(|| match held as u64 {
+        self.find_missing_evidence(end, &unmet).unwrap_or_else(|| match held as u64 {
             0 => CheckResult::Held(format!("no client failed{unmet}")),
             count => CheckResult::Held(format!("{} held{unmet}", pluralize(count, "assertion"))),
         })
+    }
+
+    fn caveats(&self) -> Vec<Caveat> {
+        last_failure_caveats(&self.history, |node| self.history.is_running(node))
     }
 
     fn parts(&self) -> BTreeMap<String, bool> {

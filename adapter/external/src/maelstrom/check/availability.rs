@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kernel::id::NodeId;
 use kernel::property::{
-    CheckResult, Description, Eventually, Judge, Ledger, Liveness, Moment, Observation, Property,
-    RunEnd, Source, Unmet, Violation, eventually,
+    Caveat, CheckResult, Description, Eventually, Judge, Ledger, Liveness, Moment, Observation,
+    Property, RunEnd, Source, Unmet, Violation, eventually,
 };
 use kernel::summary::pluralize;
 use kernel::time::{SimTime, format_instant};
@@ -28,41 +28,43 @@ fn by_client(history: &History, class: Class) -> BTreeMap<NodeId, Vec<&Call>> {
     clients
 }
 
-/// Returns whether any client's operation in a class has succeeded since the last fault.
-fn is_served_after_faults(history: &History, class: Class) -> bool {
-    let last_fault = history.last_fault();
-    history.completed().any(|it| class.includes(it) && is_served(it) && it.end().at >= last_fault)
+/// Returns whether an operation in a class has started at or after `since`, and has succeeded.
+fn is_served_since(history: &History, class: Class, since: SimTime) -> bool {
+    history.completed().any(|it| class.includes(it) && is_served(it) && it.invoked.at >= since)
 }
 
-/// Finds a client whose last two writes, or last two reads, have failed after the time `stable`.
-/// One can fail because of a stale connection, so it counts only if no client has succeeded.
+/// Finds a client whose reads or writes end with failures for which `is_unexcused` holds. A stale
+/// connection can cause one failure, so one is tolerated if any client has succeeded in that class
+/// since the last fault and the time `stable`.
 fn find_partial_outage(
     history: &History,
     stable: SimTime,
-    is_checked: impl Fn(NodeId) -> bool,
+    is_unexcused: impl Fn(&Call) -> bool,
 ) -> Option<(NodeId, Class)> {
-    let has_failed = |call: &&Call| !is_served(call) && call.invoked.at >= stable;
+    let since = stable.max(history.last_fault());
     Class::ALL.into_iter().find_map(|class| {
-        let minimum = if is_served_after_faults(history, class) { 2 } else { 1 };
+        let tolerated = usize::from(is_served_since(history, class, since));
         by_client(history, class).into_iter().find_map(|(node, calls)| {
-            let is_down = calls.into_iter().rev().take_while(has_failed).count() >= minimum;
-            (is_down && is_checked(node)).then_some((node, class))
+            let failures = calls.into_iter().rev().take_while(|it| !is_served(it));
+            (failures.filter(|it| is_unexcused(it)).count() > tolerated).then_some((node, class))
         })
     })
 }
 
-/// Finds a read or a write that has failed without a fault, and after which no client has succeeded
-/// in that class. A later fault does not excuse it.
-fn find_last_failure(
-    history: &History,
-    is_checked: impl Fn(NodeId) -> bool,
-) -> Option<(NodeId, Class)> {
-    Class::ALL.into_iter().find_map(|class| {
-        let calls = history.completed().rev().filter(|it| class.includes(it));
-        let mut failures = calls.take_while(|it| !is_served(it));
-        let call = failures.find(|it| history.is_undisturbed(it) && is_checked(it.node))?;
-        (!is_served_after_faults(history, class)).then_some((call.node, class))
-    })
+/// Returns the caveats for clients whose last write or last read has failed, which a fault or a
+/// stale connection may excuse.
+pub fn last_failure_caveats(history: &History, is_checked: impl Fn(NodeId) -> bool) -> Vec<Caveat> {
+    let has_failed = |call: &&Call| !is_served(call) && is_checked(call.node);
+    let mut caveats = Vec::new();
+    for (class, text) in [
+        (Class::Write, "a client's last write failed, so writes may still be unavailable"),
+        (Class::Read, "a client's last read failed, so reads may still be unavailable"),
+    ] {
+        if by_client(history, class).values().filter_map(|calls| calls.last()).any(has_failed) {
+            caveats.push(Caveat(text));
+        }
+    }
+    caveats
 }
 
 /// Lists the successes, errors and timeouts of each client, those with the most failures first.
@@ -133,7 +135,7 @@ pub fn find_unrecovered(history: &History, end: &RunEnd) -> Option<(NodeId, Clas
         }
     };
     let total = (0..history.nodes).map(NodeId).find(is_unrecovered).map(|it| (it, Class::Any));
-    total.or_else(|| find_partial_outage(history, stable, |_| true))
+    total.or_else(|| find_partial_outage(history, stable, |it| it.invoked.at >= stable))
 }
 
 /// The checker of `availability`: every outage of a correct client ends by its deadline.
@@ -149,18 +151,18 @@ impl AvailabilityChecker {
         }))
     }
 
-    /// Finds an operation that is overdue and that no later one has overtaken. Only its timeout
-    /// would show that it has failed.
+    /// Finds a read or a write that is overdue, and that no later one of its kind has overtaken.
+    /// Only its timeout would show that it has failed.
     fn find_stuck(&self, end: &RunEnd) -> Option<&Call> {
         let (rule, ledger) = (self.0.rule(), self.0.ledger());
         let mut overtaking = BTreeSet::new();
         let mut oldest = None;
         for call in rule.history.calls.iter().rev() {
             if is_served(call) {
-                overtaking.insert(call.node);
+                overtaking.insert((call.node, call.is_write()));
             } else if call.completion.is_none()
                 && !call.is_final
-                && !overtaking.contains(&call.node)
+                && !overtaking.contains(&(call.node, call.is_write()))
                 && rule.is_awaited(ledger, call.node)
                 && ledger.is_overdue(call.invoked.at, end.at, call.node)
             {
@@ -193,6 +195,23 @@ impl Property<MaelstromPort> for AvailabilityChecker {
     fn judge(&mut self) -> Option<&mut Judge> {
         self.0.judge()
     }
+
+    fn caveats(&self) -> Vec<Caveat> {
+        let (rule, ledger) = (self.0.rule(), self.0.ledger());
+        let history = &rule.history;
+        let mut caveats = last_failure_caveats(history, |node| rule.is_awaited(ledger, node));
+        for (class, text) in [
+            (Class::Write, "the availability of writes was not shown after the last fault"),
+            (Class::Read, "the availability of reads was not shown after the last fault"),
+        ] {
+            if history.completed().any(|it| class.includes(it))
+                && !is_served_since(history, class, history.last_fault())
+            {
+                caveats.push(Caveat(text));
+            }
+        }
+        caveats
+    }
 }
 
 #[derive(Clone, Hash)]
@@ -207,21 +226,6 @@ impl Availability {
     /// Returns whether a pass requires the client to be served at the end of the run.
     fn is_awaited(&self, ledger: &Ledger<Option<Outage>>, node: NodeId) -> bool {
         ledger.can_own(node) && !self.violated.contains_key(&node)
-    }
-
-    /// Returns the result if every client is served. It states if the workload stopped its reads
-    /// or its writes before the last fault.
-    fn held(&self, clients: u64) -> CheckResult {
-        let is_untested = |class: &Class| {
-            self.history.completed().any(|it| class.includes(it))
-                && !is_served_after_faults(&self.history, *class)
-        };
-        match (CheckResult::held(clients, "client"), Class::ALL.into_iter().find(is_untested)) {
-            (CheckResult::Held(text), Some(class)) => {
-                CheckResult::Held(format!("{text}; {class}s were not tested after the last fault"))
-            }
-            (result, _) => result,
-        }
     }
 
     fn on_completion(&mut self, ledger: &mut Ledger<Option<Outage>>, index: usize) {
@@ -293,15 +297,15 @@ impl Liveness<MaelstromPort> for Availability {
             |calls: &[&Call]| calls.last().is_some_and(|it| is_served(it) && it.end().at >= stable);
         let total = clients.iter().find(|(_, calls)| !is_recovered(calls));
         let total = total.map(|(node, _)| (*node, Class::Any));
-        let unserved = total
-            .or_else(|| find_partial_outage(&self.history, stable, is_awaited))
-            .or_else(|| find_last_failure(&self.history, is_awaited));
-        match unserved {
+        // A later fault does not excuse a failure.
+        let is_unexcused = |call: &Call| is_awaited(call.node) && self.history.is_undisturbed(call);
+        match total.or_else(|| find_partial_outage(&self.history, stable, is_unexcused)) {
             Some((node, class)) => CheckResult::Pending(format!(
-                "the last {class} at {} failed, or preceded the end of a fault",
+                "the last {class} at {} failed, or preceded the end of a fault; later {class}s at \
+                 that client would decide this",
                 node.named()
             )),
-            None => self.held(clients.len() as u64),
+            None => CheckResult::held(clients.len() as u64, "client"),
         }
     }
 }

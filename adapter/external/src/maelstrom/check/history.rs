@@ -5,10 +5,10 @@ use std::fmt::{self, Display};
 
 use kernel::id::NodeId;
 use kernel::property::{
-    CheckResult, CrashKind, Delayer, Disruptions, FailurePattern, Moment, Observation, Violation,
+    Caveat, CheckResult, Delayer, Disruptions, FailurePattern, Moment, Observation, Violation,
 };
 use kernel::summary::pluralize;
-use kernel::time::SimTime;
+use kernel::time::{SimTime, format_instant};
 
 use crate::maelstrom::outcome::{KEY_DOES_NOT_EXIST, PRECONDITION_FAILED};
 use crate::maelstrom::{Indication, MaelstromPort, Operation, Outcome, Reply};
@@ -92,13 +92,10 @@ pub struct History {
     /// The number of nodes.
     pub nodes: u32,
     pub failures: FailurePattern,
-    /// The periods of the temporary faults.
+    /// The periods of the temporary faults, and the time before the network stabilizes.
     disruptions: Disruptions,
     /// See [`History::last_fault`].
     last_fault: SimTime,
-    /// The last time at which an injected fault had an effect. Delays before the global
-    /// stabilization time do not count.
-    last_injection: SimTime,
     /// For each node, the indices of the operations of its current incarnation.
     incarnations: BTreeMap<NodeId, Vec<usize>>,
     /// The indices of the completed operations, in the order of their completions.
@@ -136,19 +133,16 @@ impl History {
                 return Some(index);
             }
             Observation::Disrupted(until, delayer) => {
-                if matches!(delayer, Delayer::Fault(_)) {
-                    self.last_injection = moment.at;
-                }
                 self.disruptions.add(moment.at, until);
-                self.last_fault = self.stable_since(moment.at);
-            }
-            Observation::Crashed(_, kind) => {
-                self.last_injection = moment.at;
-                if kind == CrashKind::Permanent {
-                    self.last_fault = self.last_fault.max(moment.at);
+                if delayer != Delayer::UnstableNetwork {
+                    self.last_fault = self.last_fault.max(until);
                 }
             }
-            Observation::Recovered(node) => _ = self.incarnations.remove(&node),
+            Observation::Crashed(..) => self.last_fault = self.last_fault.max(moment.at),
+            Observation::Recovered(node) => {
+                self.last_fault = self.last_fault.max(moment.at);
+                self.incarnations.remove(&node);
+            }
             _ => (),
         }
         None
@@ -164,27 +158,26 @@ impl History {
         (0..self.nodes).all(|node| self.is_running(NodeId(node)))
     }
 
-    /// Returns the end of the latest temporary fault that has started by `at`.
+    /// Returns the end of the latest period that has started by `at` and extends deadlines.
     pub fn stable_since(&self, at: SimTime) -> SimTime {
         self.disruptions.stable_since(at)
     }
 
-    /// Returns the end of the last temporary fault or the time of the last permanent crash,
-    /// whichever is later.
+    /// Returns the time of the last crash, restart or end of a temporary fault. The time before the
+    /// network stabilizes is not a fault.
     pub const fn last_fault(&self) -> SimTime {
         self.last_fault
     }
 
     /// Returns whether no temporary fault was in effect during an operation.
     pub fn is_undisturbed(&self, call: &Call) -> bool {
-        let [start, finish] = [call.invoked.at, call.end().at];
-        self.disruptions.longest_wait(start, finish) == finish.since(start)
+        self.stable_since(call.end().at) <= call.invoked.at
     }
 
     /// Returns the result of a check of `count` operations that found no anomaly. If some keys
-    /// could have lost a write unnoticed, the result states that. It is inconclusive if the final
+    /// could have lost a write unnoticed, it adds a caveat. The result is inconclusive if the final
     /// reads should have covered those keys.
-    pub fn held(&self, count: u64, noun: &str) -> CheckResult {
+    pub fn held(&self, count: u64, noun: &str, caveats: &mut Vec<Caveat>) -> CheckResult {
         let has_final_reads = self.calls.iter().any(|it| it.is_final);
         if has_final_reads && !self.calls.iter().any(|it| it.is_final && it.reply().is_some()) {
             return CheckResult::Pending(
@@ -192,23 +185,27 @@ impl History {
             );
         }
         let unread = self.count_unread_keys();
+        if unread > 0 {
+            caveats.push(Caveat("some keys had no final read, so a lost write may go undetected"));
+        }
         let keys = pluralize(unread, "key");
+        let fault = match self.last_fault {
+            SimTime::ZERO => String::new(),
+            end => format!(" and the end of the faults at {}", format_instant(end)),
+        };
         match CheckResult::held(count, noun) {
             CheckResult::Held(_) if unread > 0 && has_final_reads => CheckResult::Pending(format!(
                 "the final reads missed {keys}, which may have lost a write; they read each key \
-                 once, so start them at every client only after the last write and the last \
-                 fault, and allow enough time"
-            )),
-            CheckResult::Held(text) if unread > 0 => CheckResult::Held(format!(
-                "{text}; a lost write may go undetected on {keys} without a final read"
+                 once, so start them at every client only after the last write{fault}, and allow \
+                 enough time"
             )),
             result => result,
         }
     }
 
-    /// Counts the keys whose last acknowledged write no read has followed. A read counts
-    /// only after the last fault, which could otherwise still lose the write. A final read need not
-    /// wait for the global stabilization time, which a search can put after the workload.
+    /// Counts the keys whose last acknowledged write no read has followed. A read counts only once
+    /// the last fault has ended, because a restart or a healed partition can still lose the write.
+    /// It need not wait for the global stabilization time, which a search can put after the workload.
     fn count_unread_keys(&self) -> u64 {
         let mut unread = BTreeMap::new();
         for call in self.completed().filter(|it| it.reply().is_some()) {
@@ -220,8 +217,7 @@ impl History {
                 Operation::Get(key) => vec![(*key, false)],
                 _ => Vec::new(),
             };
-            let since = if call.is_final { self.last_injection } else { self.last_fault };
-            let is_evidence = call.invoked.at >= since;
+            let is_evidence = call.invoked.at >= self.last_fault;
             for (key, is_write) in accesses {
                 if is_write {
                     unread.insert(key, call.end().event);

@@ -1,9 +1,9 @@
 //! The properties of the Kafka-style log. Offsets may be sparse, and a poll need not return recent
 //! messages.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use kernel::property::{CheckResult, RunEnd, Violation};
+use kernel::property::{Caveat, CheckResult, Violation};
 
 use super::history::{Call, History};
 use crate::maelstrom::{Operation, Reply};
@@ -34,7 +34,7 @@ fn records(source: &Call) -> Vec<Record<'_>> {
     }
 }
 
-pub fn unique_offsets(history: &History, _: &RunEnd) -> Result<CheckResult, Violation> {
+pub fn unique_offsets(history: &History, _: &mut Vec<Caveat>) -> Result<CheckResult, Violation> {
     let mut sends = BTreeMap::new();
     for call in history.calls.iter().filter(|call| !call.has_failed()) {
         if let Operation::Send(key, message) = call.operation
@@ -75,7 +75,10 @@ pub fn unique_offsets(history: &History, _: &RunEnd) -> Result<CheckResult, Viol
     Ok(CheckResult::held(by_offset.len() as u64, "message"))
 }
 
-pub fn no_lost_write(history: &History, _: &RunEnd) -> Result<CheckResult, Violation> {
+pub fn no_lost_write(
+    history: &History,
+    caveats: &mut Vec<Caveat>,
+) -> Result<CheckResult, Violation> {
     let mut known = BTreeMap::new();
     for record in history.completed().flat_map(records) {
         known.entry((record.key, record.offset)).or_insert(record);
@@ -124,6 +127,16 @@ pub fn no_lost_write(history: &History, _: &RunEnd) -> Result<CheckResult, Viola
         highest_polled.get(key).is_none_or(|highest| offset > highest)
     };
     let unpolled = known.keys().filter(is_unpolled).count();
+    let late_polls = history.completed().filter(|it| {
+        matches!(it.reply(), Some(Reply::Records(_))) && it.invoked.at >= history.last_fault()
+    });
+    let surviving = BTreeSet::from_iter(late_polls.flat_map(records).map(|it| (it.key, it.offset)));
+    if surviving.len() < known.len() {
+        caveats.push(Caveat(
+            "some messages were polled only before the last fault or not at all, so their loss would \
+             go undetected",
+        ));
+    }
     Ok(match CheckResult::held(count, "polled range") {
         CheckResult::Held(ranges) => CheckResult::Held(format!(
             "{ranges}; {unpolled} of {} messages were never polled",
@@ -133,7 +146,7 @@ pub fn no_lost_write(history: &History, _: &RunEnd) -> Result<CheckResult, Viola
     })
 }
 
-pub fn monotonic_offsets(history: &History, _: &RunEnd) -> Result<CheckResult, Violation> {
+pub fn monotonic_offsets(history: &History, _: &mut Vec<Caveat>) -> Result<CheckResult, Violation> {
     // For each node and key, the sends that raised the highest offset, in the order of their
     // completions.
     let mut highest_sends: BTreeMap<_, Vec<Record<'_>>> = BTreeMap::new();

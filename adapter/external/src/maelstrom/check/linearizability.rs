@@ -3,7 +3,7 @@ use std::collections::BTreeMap;
 
 use base::linearizability::SequentialSpec;
 use base::linearizability::{self as search, Response, STEPS, STEPS_PER_CALL, Verdict};
-use kernel::property::{CheckResult, RunEnd, Violation};
+use kernel::property::{Caveat, CheckResult, Violation};
 use kernel::summary::summary;
 use kernel::time::LocalTime;
 
@@ -41,7 +41,7 @@ impl SequentialSpec for Store {
     }
 }
 
-pub fn registers(history: &History, _: &RunEnd) -> Result<CheckResult, Violation> {
+pub fn registers(history: &History, caveats: &mut Vec<Caveat>) -> Result<CheckResult, Violation> {
     let mut by_key: BTreeMap<u64, Vec<&Call>> = BTreeMap::new();
     for call in &history.calls {
         if let Operation::Get(key) | Operation::Put(key, _) | Operation::Cas(key, ..) =
@@ -106,7 +106,7 @@ pub fn registers(history: &History, _: &RunEnd) -> Result<CheckResult, Violation
     }
     match violations.into_iter().min_by_key(|violation| violation.since.event) {
         Some(violation) => Err(violation),
-        None if is_complete => Ok(history.held(count, "operation")),
+        None if is_complete => Ok(history.held(count, "operation", caveats)),
         None => Ok(CheckResult::Pending(
             "too many operations overlap or timed out; use fewer clients".to_owned(),
         )),

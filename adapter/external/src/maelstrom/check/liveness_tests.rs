@@ -90,36 +90,53 @@ fn an_outage_needs_two_consecutive_failures_after_the_deadline() {
     check(&ended, &[(1, Fault::Crash(0, CrashKind::Temporary)), (15, Fault::Restart(0))], "held");
 }
 
-/// After a fault, each combination of four operations follows, at two clients.
+/// Compares the checker with the rule for a pass. Two clients run seven operations, which all end
+/// before any deadline, and one fault occurs at any time.
 #[test]
-fn a_pass_needs_a_success_in_each_class_that_has_failed() {
-    let mut passes = 0;
-    for digits in 0..512_u32 {
-        let choices = [0, 2, 4, 6].map(|bit| (digits >> bit & 1 == 1, digits >> bit & 2 == 2));
-        let mut entries = vec![BROADCAST];
-        for (index, (is_write, succeeds)) in (0_u32..).zip(choices) {
-            let at = 20 + u64::from(index);
-            let mut entry = read(index % 2, (at, at), &[7]);
-            if is_write {
+fn generated_passes_of_availability_match_the_rule() {
+    let mut counts = BTreeMap::<_, u32>::new();
+    for seed in 0..5_000 {
+        let mut random = Random(seed);
+        let start = random.below(7);
+        let until = start + random.below(3);
+        let (fault, period, last_fault) = match seed % 3 {
+            0 => ((start, Fault::Temporary(until)), start..until, until),
+            1 => ((0, Fault::Unstable(until)), 0..until, 0),
+            _ => (stop(start, 2), 0..0, start),
+        };
+        let entries = Vec::from_iter((0..7).map(|at| {
+            let mut entry = read(u32::from(random.below(2) == 0), (at, at), &[]);
+            if random.below(2) == 0 {
                 entry = (entry.0, entry.1, Operation::Broadcast(7), DONE);
             }
-            if !succeeds {
+            if random.below(3) == 0 {
                 entry.3 = ERROR;
             }
-            entries.push(entry);
-        }
-        let fault = if digits < 256 { (2, Fault::Temporary(4)) } else { stop(2, 2) };
+            entry
+        }));
+        let is_success_from = |it: &Entry, from| it.3 != ERROR && it.1.0 >= from;
+        let is_tested = |operation: &Operation, from| {
+            entries.iter().any(|it| it.2 == *operation && is_success_from(it, from))
+        };
+        let has_recovered = |(client, _, operation, _): &Entry| {
+            let own = Vec::from_iter(entries.iter().rev().filter(|it| it.0 == *client));
+            let failures =
+                own.iter().filter(|it| it.2 == *operation).take_while(|it| it.3 == ERROR);
+            let unexcused = failures.filter(|it| !period.contains(&it.1.0)).count();
+            let tolerated = usize::from(is_tested(operation, last_fault.max(period.end)));
+            is_success_from(own[0], period.end) && unexcused <= tolerated
+        };
+        let ends_with_failure = |(client, _, operation, _): &Entry| {
+            entries.iter().rfind(|it| it.0 == *client && it.2 == *operation).unwrap().3 == ERROR
+        };
+        let has_caveat =
+            entries.iter().any(|it| ends_with_failure(it) || !is_tested(&it.2, last_fault));
+        let expected = entries.iter().all(has_recovered).then_some(has_caveat);
         let run = Run { entries: &entries, faults: &[fault] };
-        if let (CheckResult::Held(text), _) = run.check("availability", Scope::All, END) {
-            passes += 1;
-            assert!(choices.iter().all(|it| choices.contains(&(it.0, true))), "{choices:?}");
-            assert_eq!(text.contains("writes were not tested"), choices.iter().all(|it| !it.0));
-        }
+        assert_eq!(run.pass("availability").map(|it| !it.is_empty()), expected, "{run:?}");
+        *counts.entry(expected).or_default() += 1;
     }
-    assert!(passes > 16, "{passes}");
-    let rejected = (0, (6, 6), Operation::Broadcast(8), ERROR);
-    let entries = [BROADCAST, rejected, read(0, (9, 9), &[7])];
-    assert_verdict("availability", &entries, &[(7, Fault::Temporary(8))], "pending");
+    assert!(counts.len() == 3 && counts.values().all(|it| *it >= 100), "{counts:?}");
 }
 
 #[test]
@@ -258,4 +275,35 @@ fn generated_stale_reads_match_the_rule() {
         counts[usize::from(expected)] += 1;
     }
     assert!(counts.iter().all(|it| *it >= 30), "{counts:?}");
+}
+
+#[test]
+fn a_read_does_not_hide_a_write_without_a_response() {
+    let hanging = (0, (2, 200), Operation::Broadcast(8), Outcome::TimedOut);
+    let with = |last| [BROADCAST, hanging.clone(), last];
+    assert_verdict("availability", &with(read(0, (9, 9), &[7])), &[], "pending");
+    assert_verdict("availability", &with((0, (9, 9), Operation::Broadcast(9), DONE)), &[], "held");
+}
+
+#[test]
+fn a_fault_does_not_hide_that_an_operation_never_succeeded() {
+    for (count, latency) in (1..8).flat_map(|it| [(it, 0), (it, 1)]) {
+        let failures = (0..count).map(|at| (1, (at, at + latency), Operation::Read, ERROR));
+        let entries = &Vec::from_iter(failures.chain([BROADCAST]));
+        let caveats = Run { entries, faults: &[(0, Fault::Temporary(20))] }.pass("valid_responses");
+        assert_eq!(caveats.map(|it| it.len()), (count < UNSERVED_MIN).then_some(1));
+    }
+}
+
+#[test]
+fn a_poll_covers_a_message_only_after_the_last_fault() {
+    let records = Reply::Records([(1, (0, vec![(5, 7)]))].into());
+    let entries = &[
+        (0, (0, 1), Operation::Send(1, 7), Outcome::Ok(Reply::Number(5))),
+        (0, (4, 6), Operation::Poll(1, 1), Outcome::Ok(records)),
+    ];
+    for end in 2..9 {
+        let caveats = Run { entries, faults: &[(2, Fault::Temporary(end))] }.pass("no_lost_write");
+        assert_eq!(caveats.unwrap().is_empty(), end <= 4);
+    }
 }

@@ -24,8 +24,8 @@ use kernel::canonical::digest;
 use kernel::id::NodeId;
 use kernel::port_spec::{MetricSpec, PropertySpec};
 use kernel::property::{
-    CheckResult, Measurement, Metric, Moment, Observation, Property, PropertyInfo, PropertyKind,
-    RunEnd, Violation, Windowing, eventually,
+    Caveat, CheckResult, Measurement, Metric, Moment, Observation, Property, PropertyInfo,
+    PropertyKind, RunEnd, Violation, Windowing, eventually,
 };
 use kernel::property::{Column, Operations, Sample};
 
@@ -39,8 +39,8 @@ pub use history::History;
 /// succeeded.
 const UNSERVED_MIN: u64 = 5;
 
-/// A check of a whole history.
-type Check = fn(&History, &RunEnd) -> Result<CheckResult, Violation>;
+/// A check of a whole history. It adds the gaps in its evidence to the list.
+type Check = fn(&History, &mut Vec<Caveat>) -> Result<CheckResult, Violation>;
 
 pub fn properties() -> Vec<PropertySpec<MaelstromPort>> {
     let spec = |(info, check): (PropertyInfo, Check)| {
@@ -121,7 +121,7 @@ fn safety_checks() -> Vec<(PropertyInfo, Check)> {
         (
             safety("read_uncommitted", "Transactions have no write cycles (Adya's G0).")
                 .cross_node(),
-            |history, _| transactions::check(history, Isolation::ReadUncommitted),
+            |history, caveats| transactions::check(history, Isolation::ReadUncommitted, caveats),
         ),
         (
             safety(
@@ -130,7 +130,7 @@ fn safety_checks() -> Vec<(PropertyInfo, Check)> {
                  flow (Adya's G1).",
             )
             .cross_node(),
-            |history, _| transactions::check(history, Isolation::ReadCommitted),
+            |history, caveats| transactions::check(history, Isolation::ReadCommitted, caveats),
         ),
         (
             safety(
@@ -138,12 +138,12 @@ fn safety_checks() -> Vec<(PropertyInfo, Check)> {
                 "Every dependency cycle of transactions has two adjacent anti-dependencies.",
             )
             .cross_node(),
-            |history, _| transactions::check(history, Isolation::Snapshot),
+            |history, caveats| transactions::check(history, Isolation::Snapshot, caveats),
         ),
         (
             safety("serializability", "Transactions have no dependency cycles (Adya's G2).")
                 .cross_node(),
-            |history, _| transactions::check(history, Isolation::Serializable),
+            |history, caveats| transactions::check(history, Isolation::Serializable, caveats),
         ),
         (
             safety(
@@ -152,7 +152,7 @@ fn safety_checks() -> Vec<(PropertyInfo, Check)> {
                  its response.",
             )
             .cross_node(),
-            |history, _| transactions::check(history, Isolation::StrictSerializable),
+            |history, caveats| transactions::check(history, Isolation::StrictSerializable, caveats),
         ),
     ]
 }
@@ -192,11 +192,17 @@ struct HistoryChecker {
     check: Check,
     /// The trace viewer requests a result after every event.
     cached_result: Option<CheckResult>,
+    caveats: Vec<Caveat>,
 }
 
 impl HistoryChecker {
     fn new(nodes: u32, check: Check) -> HistoryChecker {
-        HistoryChecker { history: History::new(nodes), check, cached_result: None }
+        HistoryChecker {
+            history: History::new(nodes),
+            check,
+            cached_result: None,
+            caveats: Vec::new(),
+        }
     }
 }
 
@@ -217,13 +223,19 @@ impl Property<MaelstromPort> for HistoryChecker {
         Ok(())
     }
 
-    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
         let cached = self.cached_result.take();
         let check = || {
-            let result = (self.check)(&self.history, end).unwrap_or_else(CheckResult::Violated);
+            self.caveats.clear();
+            let result = (self.check)(&self.history, &mut self.caveats)
+                .unwrap_or_else(CheckResult::Violated);
             availability::require_service(&self.history, result, |_| true)
         };
         self.cached_result.insert(cached.unwrap_or_else(check)).clone()
+    }
+
+    fn caveats(&self) -> Vec<Caveat> {
+        self.caveats.clone()
     }
 }
 
@@ -248,9 +260,8 @@ fn newly_faulty(
     }
 }
 
-fn valid_responses(history: &History, _: &RunEnd) -> Result<CheckResult, Violation> {
-    // For each kind of operation, the numbers of successes and of completions without a concurrent
-    // fault.
+fn valid_responses(history: &History, caveats: &mut Vec<Caveat>) -> Result<CheckResult, Violation> {
+    // For each kind of operation, the numbers of successes and of completions.
     let mut counts: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
     for call in history.completed() {
         if let Some(Outcome::Invalid(reason)) = call.outcome() {
@@ -264,14 +275,15 @@ fn valid_responses(history: &History, _: &RunEnd) -> Result<CheckResult, Violati
         }
         let (successes, completions) = counts.entry(digest(&call.operation).kind).or_default();
         *successes += u64::from(is_served(call));
-        *completions += u64::from(history.is_undisturbed(call));
+        *completions += 1;
     }
+    caveats.extend(availability::last_failure_caveats(history, |node| history.is_running(node)));
     // A node that rejects all writes has no anomalies either.
     let is_unserved = |(_, count): &(_, &(u64, u64))| count.0 == 0 && count.1 >= UNSERVED_MIN;
     Ok(match counts.iter().find(is_unserved) {
-        Some((name, (_, count))) => CheckResult::Pending(format!(
-            "no `{name}` succeeded, and {count} failed without a fault"
-        )),
+        Some((name, (_, count))) => {
+            CheckResult::Pending(format!("no `{name}` succeeded, and {count} failed"))
+        }
         None => match (
             CheckResult::held(counts.values().map(|count| count.0).sum(), "successful response"),
             availability::describe_clients(history),
@@ -282,7 +294,7 @@ fn valid_responses(history: &History, _: &RunEnd) -> Result<CheckResult, Violati
     })
 }
 
-fn total_availability(history: &History, _: &RunEnd) -> Result<CheckResult, Violation> {
+fn total_availability(history: &History, _: &mut Vec<Caveat>) -> Result<CheckResult, Violation> {
     match history.workload().find(|call| !is_served(call)) {
         Some(call) => Err(call.violation(format_args!(
             "ended with {}",
@@ -292,7 +304,7 @@ fn total_availability(history: &History, _: &RunEnd) -> Result<CheckResult, Viol
     }
 }
 
-fn unique_ids(history: &History, _: &RunEnd) -> Result<CheckResult, Violation> {
+fn unique_ids(history: &History, _: &mut Vec<Caveat>) -> Result<CheckResult, Violation> {
     let mut generated = BTreeMap::new();
     for call in history.workload() {
         if let Some(Reply::Id(id)) = call.reply()

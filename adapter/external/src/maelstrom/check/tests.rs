@@ -2,7 +2,7 @@
 
 use kernel::overlay::Overlay;
 use kernel::port_spec::PortSpec;
-use kernel::property::{CrashKind, ObligationReport, Scope, Scoped};
+use kernel::property::{CrashKind, Delayer, ObligationReport, Scope, Scoped};
 use kernel::time::{SimDuration, SimTime};
 
 use super::*;
@@ -13,7 +13,7 @@ pub(super) const DONE: Outcome = Outcome::Ok(Reply::Done);
 /// The time limit of the liveness properties, in seconds.
 pub(super) const LIMIT: u64 = 10;
 
-/// An operation at a node, with its start and end in seconds.
+/// An operation at a node, with its start and end in seconds. A `FinalRead` reads key 0.
 pub(super) type Entry = (u32, (u64, u64), Operation, Outcome);
 
 /// A fault, without its start.
@@ -21,6 +21,8 @@ pub(super) type Entry = (u32, (u64, u64), Operation, Outcome);
 pub(super) enum Fault {
     /// A temporary fault that lasts until this second.
     Temporary(u64),
+    /// The time until the global stabilization time, which is this second.
+    Unstable(u64),
     Crash(u32, CrashKind),
     Restart(u32),
 }
@@ -49,8 +51,9 @@ impl Run<'_> {
             };
             let Some(is_end) = is_end else {
                 observe(match self.faults[index].1 {
-                    Fault::Temporary(until) => {
-                        Observation::Disrupted(at(until), kernel::property::Delayer::Fault(0))
+                    Fault::Temporary(until) => Observation::Disrupted(at(until), Delayer::Fault(0)),
+                    Fault::Unstable(until) => {
+                        Observation::Disrupted(at(until), Delayer::UnstableNetwork)
                     }
                     Fault::Crash(node, kind) => Observation::Crashed(NodeId(node), kind),
                     Fault::Restart(node) => {
@@ -67,20 +70,34 @@ impl Run<'_> {
                 let request = Request { operation, number: 0, generator: Generator::DEFAULT };
                 observe(Observation::Requested(node, &request));
             } else if let Some(index) = started.iter().position(|it| *it == index) {
-                let completion = Completion { index, outcome, operation, is_final: false };
+                let is_final = operation == Operation::FinalRead;
+                let operation = if is_final { Operation::Get(0) } else { operation };
+                let completion = Completion { index, outcome, operation, is_final };
                 observe(Observation::Indicated(node, &Indication::Completion(completion)));
             }
         }
     }
 
-    /// Checks the history up to the second `end`.
-    pub fn check(self, property: &str, scope: Scope, end: u64) -> (CheckResult, ObligationReport) {
+    /// Returns a checker that has observed the history up to the second `end`.
+    fn checker(self, property: &str, scope: Scope, end: u64) -> impl Property<MaelstromPort> {
         let spec = properties().into_iter().find(|it| it.info.name == property).unwrap();
         let checker = (spec.checker)(&Overlay::complete(3));
         let mut checker =
             Scoped::new(checker, spec.info.attribution, scope, 3, MaelstromPort::is_result);
         checker.set_limit(SimDuration::from_secs(LIMIT));
         self.replay(end, |moment, observation| checker.observe(moment, observation).unwrap());
+        checker
+    }
+
+    /// Returns the caveats if the property holds.
+    pub fn pass(self, property: &str) -> Option<Vec<Caveat>> {
+        let mut checker = self.checker(property, Scope::All, 100);
+        matches!(checker.finish(&run_end(100)), CheckResult::Held(_)).then(|| checker.caveats())
+    }
+
+    /// Checks the history up to the second `end`.
+    pub fn check(self, property: &str, scope: Scope, end: u64) -> (CheckResult, ObligationReport) {
+        let mut checker = self.checker(property, scope, end);
         let result = checker.finish(&run_end(end));
         (result, checker.judge().map(|it| it.report().clone()).unwrap_or_default())
     }
@@ -117,7 +134,7 @@ fn verdict(property: &str, entries: &[Entry]) -> String {
     };
     let mut history = History::new(3);
     run.replay(100, |moment, observation| _ = history.observe(moment, observation));
-    abbreviate(check(&history, &run_end(100)).unwrap_or_else(CheckResult::Violated))
+    abbreviate(check(&history, &mut Vec::new()).unwrap_or_else(CheckResult::Violated))
 }
 
 #[track_caller]
@@ -334,6 +351,35 @@ fn each_anomaly_violates_its_level_and_the_stronger_ones() {
         for (level, property) in LEVELS.into_iter().enumerate() {
             let verdict = verdict(property, &history);
             assert_eq!(verdict == "held", level < weakest, "{name}, {property}: {verdict}");
+        }
+    }
+}
+
+/// Generates every order of a write, a read, and the start and end of a fault.
+#[test]
+fn a_read_covers_a_write_only_after_the_end_of_every_fault() {
+    let crash = |kind| Fault::Crash(2, kind);
+    for digits in 0..6_u64.pow(4) {
+        let [write, read, start, length] = [1, 6, 36, 216].map(|it| digits / it % 6);
+        let end = start + length;
+        let value = Outcome::Ok(Reply::Values(vec![(read > write).then_some(7)]));
+        for (faults, last_fault) in [
+            (&[(start, Fault::Temporary(end))][..], end),
+            (&[(start, crash(CrashKind::Permanent))], start),
+            (&[(start, crash(CrashKind::Temporary)), (end, Fault::Restart(2))], end),
+            (&[(0, Fault::Unstable(end))], 0),
+        ] {
+            let caveats = |operation| {
+                let put = (0, (write, write), Operation::Put(0, 7), DONE);
+                let entries = &[put, (1, (read, read), operation, value.clone())];
+                Run { entries, faults }.pass("linearizability").map(|it| it.len())
+            };
+            let is_covered = read > write && read >= last_fault;
+            assert_eq!(
+                [caveats(Operation::FinalRead), caveats(Operation::Get(0))],
+                if is_covered { [Some(0), Some(0)] } else { [None, Some(1)] },
+                "write at {write}, read at {read}, {faults:?}"
+            );
         }
     }
 }

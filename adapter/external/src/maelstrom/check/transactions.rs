@@ -1,7 +1,7 @@
 //! The isolation levels of the transactional workloads.
 
 use base::transactions::{self, Access, Datatype, Isolation, Outcome, Transaction, Verdict};
-use kernel::property::{CheckResult, Violation};
+use kernel::property::{Caveat, CheckResult, Violation};
 
 use super::history::{Call, History};
 use crate::maelstrom::{Operation, Reply};
@@ -38,23 +38,28 @@ pub fn datatype(history: &History) -> Datatype {
     }
 }
 
-pub fn check(history: &History, level: Isolation) -> Result<CheckResult, Violation> {
+pub fn check(
+    history: &History,
+    level: Isolation,
+    caveats: &mut Vec<Caveat>,
+) -> Result<CheckResult, Violation> {
     let (calls, all): (Vec<_>, Vec<_>) =
         history.calls.iter().filter_map(|it| Some((it, transaction(it)?))).unzip();
-    let held =
-        history.held(calls.iter().filter(|it| it.reply().is_some()).count() as u64, "transaction");
-    let anomaly = match (transactions::check(&all, datatype(history), level), held) {
-        (Verdict::Invalid(anomaly), _) => anomaly,
-        (Verdict::DuplicateWrite(index), _) => {
+    let committed = calls.iter().filter(|it| it.reply().is_some()).count();
+    let held = history.held(committed as u64, "transaction", caveats);
+    let anomaly = match transactions::check(&all, datatype(history), level) {
+        Verdict::Invalid(anomaly) => anomaly,
+        Verdict::DuplicateWrite(index) => {
             return Ok(CheckResult::Pending(format!(
                 "{} repeats an earlier write of the workload",
                 calls[index]
             )));
         }
-        (Verdict::NoKnownAnomaly, CheckResult::Held(count)) => {
-            return Ok(CheckResult::Held(format!("{count}; {}", Verdict::LIMIT)));
+        Verdict::NoKnownAnomaly => {
+            caveats.push(Caveat(Verdict::LIMIT));
+            return Ok(held);
         }
-        (_, held) => return Ok(held),
+        Verdict::Valid => return Ok(held),
     };
     let mut members = Vec::from_iter(anomaly.transactions.iter().map(|it| calls[*it]));
     let mut message = anomaly.describe(&|key| key.to_string());
