@@ -240,10 +240,11 @@ fn final_reads_pass_only_if_they_cover_every_written_key() {
         let text = if code == 3 { "the final reads missed 1 key" } else { "linearizability" };
         project.expect("run s.ron", code, &[text]);
     }
-    project.expect("run s.ron --set faults.0.at=8s", 3, &["the final reads missed 2 keys"]);
+    let early = "note: some final reads preceded the end of a fault";
+    project.expect("run s.ron --set faults.0.for=4s", 0, &[early]);
+    project.expect("run s.ron --set faults.0.at=8s", 3, &[early, "no client was active"]);
     let late_gst = "run s.ron --set timing=PartiallySynchronous(gst:6700ms,bound:5ms)";
-    project.expect(late_gst, 0, &["PASS"]);
-    project.expect("run s.ron --set faults.0.for=5s", 3, &["the final reads missed 2 keys"]);
+    assert!(!project.expect(late_gst, 0, &["PASS"]).contains(early));
     let caveat = "some keys had no final read";
     project.expect("run s.ron --set workload.3.do=Get(0)", 0, &[&format!("note: {caveat}")]);
     let search = "check s.ron --set workload.3.do=Get(0) --seeds 2 --junit j.xml";

@@ -54,13 +54,16 @@ fn find_partial_outage(
 /// Returns the caveats for clients whose last write or last read has failed, which a fault or a
 /// stale connection may excuse.
 pub fn last_failure_caveats(history: &History, is_checked: impl Fn(NodeId) -> bool) -> Vec<Caveat> {
-    let has_failed = |call: &&Call| !is_served(call) && is_checked(call.node);
+    let has_failed = |call: &Call| !is_served(call) && is_checked(call.node);
     let mut caveats = Vec::new();
     for (class, text) in [
         (Class::Write, "a client's last write failed, so writes may still be unavailable"),
         (Class::Read, "a client's last read failed, so reads may still be unavailable"),
     ] {
-        if by_client(history, class).values().filter_map(|calls| calls.last()).any(has_failed) {
+        // An operation that times out can complete after later ones.
+        let clients = by_client(history, class).into_values();
+        let mut last = clients.filter_map(|calls| calls.into_iter().max_by_key(|it| it.invoked));
+        if last.any(has_failed) {
             caveats.push(Caveat(text));
         }
     }
@@ -152,17 +155,21 @@ impl AvailabilityChecker {
     }
 
     /// Finds a read or a write that is overdue, and that no later one of its kind has overtaken.
-    /// Only its timeout would show that it has failed.
+    /// Only its timeout would show that it has failed. A crash cancels the timeout, so any success
+    /// overtakes an operation from before a restart.
     fn find_stuck(&self, end: &RunEnd) -> Option<&Call> {
         let (rule, ledger) = (self.0.rule(), self.0.ledger());
         let mut overtaking = BTreeSet::new();
         let mut oldest = None;
-        for call in rule.history.calls.iter().rev() {
+        for (index, call) in rule.history.calls.iter().enumerate().rev() {
+            let has_success = |is_write| overtaking.contains(&(call.node, is_write));
+            let is_overtaken = has_success(call.is_write())
+                || rule.history.precedes_restart(index) && has_success(!call.is_write());
             if is_served(call) {
                 overtaking.insert((call.node, call.is_write()));
             } else if call.completion.is_none()
                 && !call.is_final
-                && !overtaking.contains(&(call.node, call.is_write()))
+                && !is_overtaken
                 && rule.is_awaited(ledger, call.node)
                 && ledger.is_overdue(call.invoked.at, end.at, call.node)
             {

@@ -8,7 +8,7 @@ use kernel::property::{
     Caveat, CheckResult, Delayer, Disruptions, FailurePattern, Moment, Observation, Violation,
 };
 use kernel::summary::pluralize;
-use kernel::time::{SimTime, format_instant};
+use kernel::time::SimTime;
 
 use crate::maelstrom::outcome::{KEY_DOES_NOT_EXIST, PRECONDITION_FAILED};
 use crate::maelstrom::{Indication, MaelstromPort, Operation, Outcome, Reply};
@@ -148,6 +148,12 @@ impl History {
         None
     }
 
+    /// Returns whether the node of the operation with this index has restarted since the invocation.
+    pub fn precedes_restart(&self, index: usize) -> bool {
+        let current = self.incarnations.get(&self.calls[index].node);
+        current.and_then(|it| it.first()).is_none_or(|first| index < *first)
+    }
+
     /// Returns whether a node is correct and up.
     pub fn is_running(&self, node: NodeId) -> bool {
         self.failures.is_correct(node) && self.failures.is_up(node)
@@ -175,8 +181,8 @@ impl History {
     }
 
     /// Returns the result of a check of `count` operations that found no anomaly. If some keys
-    /// could have lost a write unnoticed, it adds a caveat. The result is inconclusive if the final
-    /// reads should have covered those keys.
+    /// could have lost a write unnoticed, it adds a caveat. The result is inconclusive if the
+    /// workload has final reads, and they have missed such a key.
     pub fn held(&self, count: u64, noun: &str, caveats: &mut Vec<Caveat>) -> CheckResult {
         let has_final_reads = self.calls.iter().any(|it| it.is_final);
         if has_final_reads && !self.calls.iter().any(|it| it.is_final && it.reply().is_some()) {
@@ -184,29 +190,30 @@ impl History {
                 "no final read succeeded, so the nodes may have lost their data".to_owned(),
             );
         }
-        let unread = self.count_unread_keys();
-        if unread > 0 {
+        // Until the last fault has ended, a restart or a healed partition can still lose a write.
+        let follows_faults = |call: &Call| call.invoked.at >= self.last_fault;
+        // A search injects faults at any time, so a fault after the final reads is only a caveat.
+        let missed = self.count_unread_keys(|it| it.is_final || follows_faults(it));
+        if missed > 0 {
             caveats.push(Caveat("some keys had no final read, so a lost write may go undetected"));
+        } else if self.count_unread_keys(follows_faults) > 0 {
+            caveats.push(Caveat(
+                "some final reads preceded the end of a fault, so a lost write may go undetected",
+            ));
         }
-        let keys = pluralize(unread, "key");
-        let fault = match self.last_fault {
-            SimTime::ZERO => String::new(),
-            end => format!(" and the end of the faults at {}", format_instant(end)),
-        };
         match CheckResult::held(count, noun) {
-            CheckResult::Held(_) if unread > 0 && has_final_reads => CheckResult::Pending(format!(
-                "the final reads missed {keys}, which may have lost a write; they read each key \
-                 once, so start them at every client only after the last write{fault}, and allow \
-                 enough time"
+            CheckResult::Held(_) if missed > 0 && has_final_reads => CheckResult::Pending(format!(
+                "the final reads missed {}, which may have lost a write; they read each key once, \
+                 so start them at every client only after the last write and the last fault, and \
+                 allow enough time",
+                pluralize(missed, "key")
             )),
             result => result,
         }
     }
 
-    /// Counts the keys whose last acknowledged write no read has followed. A read counts only once
-    /// the last fault has ended, because a restart or a healed partition can still lose the write.
-    /// It need not wait for the global stabilization time, which a search can put after the workload.
-    fn count_unread_keys(&self) -> u64 {
+    /// Counts the keys whose last acknowledged write precedes no read for which `is_evidence` holds.
+    fn count_unread_keys(&self, is_evidence: impl Fn(&Call) -> bool) -> u64 {
         let mut unread = BTreeMap::new();
         for call in self.completed().filter(|it| it.reply().is_some()) {
             let accesses = match &call.operation {
@@ -217,11 +224,10 @@ impl History {
                 Operation::Get(key) => vec![(*key, false)],
                 _ => Vec::new(),
             };
-            let is_evidence = call.invoked.at >= self.last_fault;
             for (key, is_write) in accesses {
                 if is_write {
                     unread.insert(key, call.end().event);
-                } else if is_evidence && unread.get(&key) < Some(&call.invoked.event) {
+                } else if is_evidence(call) && unread.get(&key) < Some(&call.invoked.event) {
                     unread.remove(&key);
                 }
             }

@@ -283,6 +283,14 @@ fn a_read_does_not_hide_a_write_without_a_response() {
     let with = |last| [BROADCAST, hanging.clone(), last];
     assert_verdict("availability", &with(read(0, (9, 9), &[7])), &[], "pending");
     assert_verdict("availability", &with((0, (9, 9), Operation::Broadcast(9), DONE)), &[], "held");
+    let restart = [(3, Fault::Crash(0, CrashKind::Temporary)), (4, Fault::Restart(0))];
+    assert_verdict("availability", &with(read(0, (9, 9), &[7])), &restart, "held");
+}
+
+#[test]
+fn a_late_timeout_is_not_the_last_operation() {
+    let entries = &[(0, (0, 9), Operation::Read, Outcome::TimedOut), read(0, (2, 3), &[])];
+    assert_eq!(Run { entries, faults: &[] }.pass("valid_responses"), Some(Vec::new()));
 }
 
 #[test]

@@ -374,10 +374,10 @@ fn a_read_covers_a_write_only_after_the_end_of_every_fault() {
                 let entries = &[put, (1, (read, read), operation, value.clone())];
                 Run { entries, faults }.pass("linearizability").map(|it| it.len())
             };
-            let is_covered = read > write && read >= last_fault;
+            let expected = usize::from(read <= write || read < last_fault);
             assert_eq!(
                 [caveats(Operation::FinalRead), caveats(Operation::Get(0))],
-                if is_covered { [Some(0), Some(0)] } else { [None, Some(1)] },
+                [(read > write).then_some(expected), Some(expected)],
                 "write at {write}, read at {read}, {faults:?}"
             );
         }
