@@ -158,7 +158,8 @@ impl AvailabilityChecker {
     /// Only its timeout would show that it has failed. A crash cancels the timeout, so any success
     /// overtakes an operation from before a restart.
     fn find_stuck(&self, end: &RunEnd) -> Option<&Call> {
-        let (rule, ledger) = (self.0.rule(), self.0.ledger());
+        let rule = self.0.rule();
+        let ledger = self.0.ledger();
         let mut overtaking = BTreeSet::new();
         let mut oldest = None;
         for (index, call) in rule.history.calls.iter().enumerate().rev() {
@@ -204,7 +205,8 @@ impl Property<MaelstromPort> for AvailabilityChecker {
     }
 
     fn caveats(&self) -> Vec<Caveat> {
-        let (rule, ledger) = (self.0.rule(), self.0.ledger());
+        let rule = self.0.rule();
+        let ledger = self.0.ledger();
         let history = &rule.history;
         let mut caveats = last_failure_caveats(history, |node| rule.is_awaited(ledger, node));
         for (class, text) in [
