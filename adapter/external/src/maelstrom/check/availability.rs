@@ -60,10 +60,14 @@ pub fn last_failure_caveats(history: &History, is_checked: impl Fn(NodeId) -> bo
         (Class::Write, "a client's last write failed, so writes may still be unavailable"),
         (Class::Read, "a client's last read failed, so reads may still be unavailable"),
     ] {
-        // An operation that times out can complete after later ones.
-        let clients = by_client(history, class).into_values();
-        let mut last = clients.filter_map(|calls| calls.into_iter().max_by_key(|it| it.invoked));
-        if last.any(has_failed) {
+        // This is the order of invocations, because a timeout can follow later successes.
+        let mut last = BTreeMap::new();
+        for call in history.calls.iter().filter(|it| class.includes(it)) {
+            if call.completion.is_some() || call.is_discarded {
+                last.insert(call.node, call);
+            }
+        }
+        if last.into_values().any(has_failed) {
             caveats.push(Caveat(text));
         }
     }
@@ -156,16 +160,16 @@ impl AvailabilityChecker {
 
     /// Finds a read or a write that is overdue, and that no later one of its kind has overtaken.
     /// Only its timeout would show that it has failed. A crash cancels the timeout, so any success
-    /// overtakes an operation from before a restart.
+    /// overtakes an operation that a crash discarded.
     fn find_stuck(&self, end: &RunEnd) -> Option<&Call> {
         let rule = self.0.rule();
         let ledger = self.0.ledger();
         let mut overtaking = BTreeSet::new();
         let mut oldest = None;
-        for (index, call) in rule.history.calls.iter().enumerate().rev() {
+        for call in rule.history.calls.iter().rev() {
             let has_success = |is_write| overtaking.contains(&(call.node, is_write));
-            let is_overtaken = has_success(call.is_write())
-                || rule.history.precedes_restart(index) && has_success(!call.is_write());
+            let is_overtaken =
+                has_success(call.is_write()) || call.is_discarded && has_success(!call.is_write());
             if is_served(call) {
                 overtaking.insert((call.node, call.is_write()));
             } else if call.completion.is_none()
@@ -213,7 +217,7 @@ impl Property<MaelstromPort> for AvailabilityChecker {
             (Class::Write, "the availability of writes was not shown after the last fault"),
             (Class::Read, "the availability of reads was not shown after the last fault"),
         ] {
-            if history.completed().any(|it| class.includes(it))
+            if history.calls.iter().any(|it| !it.is_final && class.includes(it))
                 && !is_served_since(history, class, history.last_fault())
             {
                 caveats.push(Caveat(text));

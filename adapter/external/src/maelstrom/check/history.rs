@@ -23,6 +23,8 @@ pub struct Call {
     pub is_final: bool,
     pub invoked: Moment,
     pub completion: Option<(Moment, Outcome)>,
+    /// Whether the node crashed before the operation completed.
+    pub is_discarded: bool,
 }
 
 impl Call {
@@ -119,8 +121,14 @@ impl History {
                 self.incarnations.entry(node).or_default().push(self.calls.len());
                 let operation = request.operation.clone();
                 let is_final = operation == Operation::FinalRead;
-                let invoked = moment;
-                self.calls.push(Call { node, operation, is_final, invoked, completion: None });
+                self.calls.push(Call {
+                    node,
+                    operation,
+                    is_final,
+                    invoked: moment,
+                    completion: None,
+                    is_discarded: false,
+                });
             }
             Observation::Indicated(node, Indication::Completion(completion)) => {
                 let index = *self.incarnations.get(&node)?.get(completion.index)?;
@@ -138,7 +146,13 @@ impl History {
                     self.last_fault = self.last_fault.max(until);
                 }
             }
-            Observation::Crashed(..) => self.last_fault = self.last_fault.max(moment.at),
+            Observation::Crashed(node, _) => {
+                self.last_fault = self.last_fault.max(moment.at);
+                for index in self.incarnations.get(&node).into_iter().flatten() {
+                    let call = &mut self.calls[*index];
+                    call.is_discarded = call.completion.is_none();
+                }
+            }
             Observation::Recovered(node) => {
                 self.last_fault = self.last_fault.max(moment.at);
                 self.incarnations.remove(&node);
@@ -146,12 +160,6 @@ impl History {
             _ => (),
         }
         None
-    }
-
-    /// Returns whether the node of the operation with this index has restarted since the invocation.
-    pub fn precedes_restart(&self, index: usize) -> bool {
-        let current = self.incarnations.get(&self.calls[index].node);
-        current.and_then(|it| it.first()).is_none_or(|first| index < *first)
     }
 
     /// Returns whether a node is correct and up.

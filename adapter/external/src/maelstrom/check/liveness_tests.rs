@@ -283,8 +283,12 @@ fn a_read_does_not_hide_a_write_without_a_response() {
     let with = |last| [BROADCAST, hanging.clone(), last];
     assert_verdict("availability", &with(read(0, (9, 9), &[7])), &[], "pending");
     assert_verdict("availability", &with((0, (9, 9), Operation::Broadcast(9), DONE)), &[], "held");
-    let restart = [(3, Fault::Crash(0, CrashKind::Temporary)), (4, Fault::Restart(0))];
-    assert_verdict("availability", &with(read(0, (9, 9), &[7])), &restart, "held");
+    // A crash discards the write. Only another client's write shows that writes are available.
+    let faults = &[(3, Fault::Crash(0, CrashKind::Temporary)), (4, Fault::Restart(0))];
+    let entries =
+        [hanging.clone(), read(0, (9, 9), &[]), (1, (9, 9), Operation::Broadcast(9), DONE)];
+    let caveats = |entries| Run { entries, faults }.pass("availability").map(|it| it.len());
+    assert_eq!([caveats(&entries[..2]), caveats(&entries)], [Some(2), Some(1)]);
 }
 
 #[test]

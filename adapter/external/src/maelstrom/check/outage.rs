@@ -26,7 +26,7 @@ pub enum Class {
 impl Class {
     pub const ALL: [Class; 3] = [Class::Any, Class::Write, Class::Read];
 
-    /// Returns whether a completed operation is in this class. A conflict is in none, because it is
+    /// Returns whether an operation is in this class. A conflict is in none, because it is
     /// neither service nor an outage.
     pub fn includes(self, call: &Call) -> bool {
         call.outcome() != Some(&Outcome::Failed(TXN_CONFLICT))
