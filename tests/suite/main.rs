@@ -28,6 +28,7 @@ mod counts;
 mod draws;
 mod editor;
 mod edits;
+mod environment_links;
 mod event_loop;
 mod examples;
 mod exhaustive;

@@ -69,7 +69,7 @@ fn trace_bytes_are_platform_independent() {
     hasher.write_bytes(&bytes);
     assert_eq!(
         (run.fingerprint, bytes.len(), hasher.finish()),
-        (0x813f_3e66_2dd9_3205, 7_020, 0xb8b5_2a7a_8678_2cca),
+        (0x8bc4_e576_1a91_5d1a, 4_896, 0x68e0_bad1_1db6_410f),
     );
 }
 

@@ -170,9 +170,7 @@ fn cost_excludes_the_sends_that_a_crash_prevents() {
                 r#"links: {links}, faults: [Crash(node: {node}, when: AfterSends({sends}))], stop: (at: "50ms")"#
             );
             let printed = sweep(temp_dir().path(), &multicast(&fields), &[]);
-            // A relay first acknowledges the message that it received.
-            let acks = u32::from(node != 0 && !links.starts_with("Assumed"));
-            assert_eq!(table_row(&printed, &["6"])[2], (25 + sends - acks).to_string(), "{fields}");
+            assert_eq!(table_row(&printed, &["6"])[2], (25 + sends).to_string(), "{fields}");
         }
     }
 }

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
-use engine::trace::{TraceEvent, TraceEventKind, TraceSink, ValueInfo};
+use engine::trace::{CountedSend, TraceEvent, TraceEventKind, TraceSink, ValueInfo};
 use format::editor::{Change, edit};
 use format::{DelayedMessage, FaultKind, MessageSelector, Scenario};
 use kernel::id::NodeId;
-use kernel::time::SimDuration;
+use kernel::time::{SimDuration, SimTime};
 use run::{RunOptions, evaluate_into};
 use serde::Deserialize;
 
@@ -72,7 +72,7 @@ impl Backend<'_> {
             None => apply(&["faults"], Change::Append(fault)),
         };
         let delay = |send, by: SimDuration| -> Outcome<_> {
-            let (message, _) = find_send(&before, send)?;
+            let message = find_send(&before, send)?.message;
             let earlier = &before.network.delayed_messages;
             let index = earlier.iter().rposition(|it| it.message == message);
             let extra_delay = index.map_or(by, |it| earlier[it].extra_delay.saturating_add(by));
@@ -88,8 +88,13 @@ impl Backend<'_> {
                 add_fault(format!("Crash(node: {node}, at: {})", time(at_ns)))
             }
             Action::CrashAfter { send } => {
-                let (message, sends) = find_send(&before, send)?;
-                add_fault(format!("Crash(node: {}, when: AfterSends({sends}))", message.from))
+                let FoundSend { message, at, sends } = find_send(&before, send)?;
+                let trigger = match sends {
+                    Some(sends) => format!("when: AfterSends({sends})"),
+                    // A fault precedes the other events of its instant.
+                    None => format!("at: {}", time(at.as_nanos() + 1)),
+                };
+                add_fault(format!("Crash(node: {}, {trigger})", message.from))
             }
             Action::Cut { nodes: [a, b], at_ns } => {
                 add_fault(format!("Partition(groups: [[{a}], [{b}]], at: {})", time(at_ns)))
@@ -118,19 +123,24 @@ impl Backend<'_> {
     }
 }
 
-/// Returns the message of a send event, and the number of messages that its node has sent up to and
-/// including it.
-fn find_send(scenario: &Scenario, event: u64) -> Outcome<(MessageSelector, u64)> {
+/// A send event of a run.
+struct FoundSend {
+    message: MessageSelector,
+    at: SimTime,
+    /// The number of the protocol's messages that the node has sent, including this one. `None` for
+    /// a link's own frame, such as an acknowledgment.
+    sends: Option<u64>,
+}
+
+fn find_send(scenario: &Scenario, event: u64) -> Outcome<FoundSend> {
     let mut counter = SendCounter { event, ..SendCounter::default() };
     evaluate_into(
         scenario,
         RunOptions { record_all: true, record_types: true, ..RunOptions::default() },
         &mut counter,
     );
-    let message = counter.found.ok_or("this event sends no message to another node")?;
-    let own = counter.counts.iter().filter(|((from, ..), _)| from.0 == message.from);
-    let sends = own.map(|(_, count)| count).sum();
-    Ok((message, sends))
+    let (message, at) = counter.found.ok_or("this event sends no message to another node")?;
+    Ok(FoundSend { message, at, sends: counter.sends_at_event })
 }
 
 /// Counts messages by sender, receiver and kind, up to one event.
@@ -138,13 +148,24 @@ fn find_send(scenario: &Scenario, event: u64) -> Outcome<(MessageSelector, u64)>
 struct SendCounter {
     event: u64,
     counts: BTreeMap<(NodeId, NodeId, String), u64>,
-    found: Option<MessageSelector>,
+    found: Option<(MessageSelector, SimTime)>,
+    /// The number of the protocol's messages that each node has sent.
+    sends: BTreeMap<NodeId, u64>,
+    sends_at_event: Option<u64>,
     values: Vec<ValueInfo>,
 }
 
 impl TraceSink for SendCounter {
     fn describe(&mut self, values: &[ValueInfo]) {
         values.clone_into(&mut self.values);
+    }
+
+    fn count_send(&mut self, send: CountedSend) {
+        let sends = self.sends.entry(send.node).or_default();
+        *sends += 1;
+        if send.event == self.event {
+            self.sends_at_event.get_or_insert(*sends);
+        }
     }
 
     fn write_chunk(&mut self, events: &[TraceEvent], _: &[String]) -> ControlFlow<()> {
@@ -158,12 +179,9 @@ impl TraceSink for SendCounter {
                 let kind = self.values[text.0 as usize].message_kind().to_owned();
                 let count = self.counts.entry((event.node, to, kind.clone())).or_default();
                 *count += 1;
-                self.found = (event.id == self.event).then_some(MessageSelector {
-                    from: event.node.0,
-                    to: to.0,
-                    kind,
-                    number: *count,
-                });
+                let message =
+                    MessageSelector { from: event.node.0, to: to.0, kind, number: *count };
+                self.found = (event.id == self.event).then_some((message, event.at));
             }
         }
         ControlFlow::Continue(())

@@ -51,7 +51,7 @@ const MAX_OUT_OF_ORDER: usize = 1024;
 const MAX_RECENT: usize = 64;
 
 /// Mark: a duplicate had a higher TTL than all earlier copies and was forwarded again.
-const FORWARDED_AGAIN: &str = "flood_higher_ttl";
+pub(super) const FORWARDED_AGAIN: &str = "flood_higher_ttl";
 
 /// Mark: a copy arrived with a TTL of 0, which no correct node sends.
 const ZERO_TTL: &str = "flood_ttl_expired";

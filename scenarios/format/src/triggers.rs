@@ -105,12 +105,12 @@ options! {
         noun: "condition",
         example_template: "faults: [Crash(node: 0, when: ..)]",
     }
-    /// After the node has sent a given number of messages to other nodes
+    /// After the node's protocol has sent a given number of messages to other nodes
     "AfterSends(2)" => |f| {
         let doc = "Number of messages sent, counting each receiver separately";
         TriggerEvent::AfterSends(f.field("count", integer(0..=u64::MAX), doc))
     },
-    /// After the node has received a given number of messages from other nodes
+    /// After the node's protocol has received a given number of messages from other nodes
     "AfterReceipts(3)" => |f| {
         let doc = "Number of messages received";
         TriggerEvent::AfterReceipts(f.field("count", integer(0..=u64::MAX), doc))
@@ -127,7 +127,7 @@ options! {
     },
     /// After a given number of the node's effects have been executed
     "AfterEffects(4)" => |f| {
-        let doc = "Number of effects of any kind";
+        let doc = "Number of effects of any kind, including those of the links";
         TriggerEvent::AfterEffects(f.field("count", integer(0..=u64::MAX), doc))
     },
     /// After the node has emitted a mark a given number of times

@@ -123,7 +123,9 @@ fn has_remote_target(fault: &Fault) -> bool {
         Trigger::AfterSends(node, _)
         | Trigger::AfterWrites(node, _)
         | Trigger::AfterEffects(node, _) => Some(*node),
-        Trigger::AfterReceives { node, .. } | Trigger::OnMark { node, .. } => *node,
+        Trigger::AfterReceives { node, .. }
+        | Trigger::AfterFrames { node, .. }
+        | Trigger::OnMark { node, .. } => *node,
     };
     trigger_node.is_none()
         || matches!(fault.effect, FaultEffect::Partition(_))

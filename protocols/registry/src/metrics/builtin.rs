@@ -70,6 +70,8 @@ pub struct BuiltinMetric {
     pub windowing: Windowing,
     /// Whether the value can be negative.
     pub is_signed: bool,
+    /// Whether the value includes the retransmissions of the links.
+    pub counts_retransmissions: bool,
     /// A function that returns the metric's value for one message kind. `None` if the metric is not
     /// a sum over messages.
     pub extract_for_kind: Option<fn(MessageCount) -> u64>,
@@ -88,16 +90,26 @@ const fn builtin_metric(
         unit: MetricUnit::Number,
         windowing: Windowing::Delta,
         is_signed: false,
+        counts_retransmissions: false,
         extract_for_kind: None,
         description,
     }
+}
+
+/// Defines a metric that includes the traffic of the links.
+const fn traffic_metric(
+    name: &'static str,
+    extract: MetricExtractor,
+    description: &'static str,
+) -> BuiltinMetric {
+    BuiltinMetric { counts_retransmissions: true, ..builtin_metric(name, extract, description) }
 }
 
 /// The metrics available in every run, in display order.
 pub const BUILTIN_METRICS: &[BuiltinMetric] = &[
     BuiltinMetric {
         extract_for_kind: Some(|copies| copies.to_others),
-        ..builtin_metric(
+        ..traffic_metric(
             "messages",
             |run| Some(run.counters.messages.into()),
             "messages sent to other nodes, one per receiver, excluding network duplicates",
@@ -105,7 +117,7 @@ pub const BUILTIN_METRICS: &[BuiltinMetric] = &[
     },
     BuiltinMetric {
         extract_for_kind: Some(|copies| copies.with_self),
-        ..builtin_metric(
+        ..traffic_metric(
             "messages_with_self",
             |run| Some(run.counters.messages_with_self.into()),
             "messages sent, including those that nodes sent to themselves",
@@ -130,7 +142,7 @@ pub const BUILTIN_METRICS: &[BuiltinMetric] = &[
     BuiltinMetric {
         windowing: Windowing::WholeRun,
         is_signed: true,
-        ..builtin_metric(
+        ..traffic_metric(
             LINK_OVERHEAD,
             |run| {
                 let messages =
@@ -159,39 +171,39 @@ pub const BUILTIN_METRICS: &[BuiltinMetric] = &[
     },
     BuiltinMetric {
         unit: MetricUnit::Size,
-        ..builtin_metric(
+        ..traffic_metric(
             "bytes",
             |run| Some(run.counters.bytes.into()),
             "bytes sent to other nodes, in the canonical encoding",
         )
     },
-    builtin_metric(
+    traffic_metric(
         "frames",
         |run| Some(run.counters.frames.into()),
         "frames transmitted: one per multicast on a bus, otherwise one per message",
     ),
-    builtin_metric(
+    traffic_metric(
         "received",
         |run| Some(run.counters.received.into()),
         "messages received from other nodes, including network duplicates",
     ),
-    builtin_metric("lost", |run| Some(run.counters.lost.into()), "messages dropped by random loss"),
-    builtin_metric(
+    traffic_metric("lost", |run| Some(run.counters.lost.into()), "messages dropped by random loss"),
+    traffic_metric(
         "duplicated",
         |run| Some(run.counters.duplicated.into()),
         "duplicates created by the network",
     ),
-    builtin_metric(
+    traffic_metric(
         "corrupted",
         |run| Some(run.counters.corrupted.into()),
         "messages dropped because they were corrupted in transit",
     ),
-    builtin_metric(
+    traffic_metric(
         "overflowed",
         |run| Some(run.counters.overflowed.into()),
         "messages dropped because the channel's queue was full",
     ),
-    builtin_metric(
+    traffic_metric(
         "partitioned",
         |run| Some(run.counters.partitioned.into()),
         "messages dropped by a partition",
@@ -201,7 +213,7 @@ pub const BUILTIN_METRICS: &[BuiltinMetric] = &[
         |run| Some(run.counters.held.into()),
         "messages held until a partition healed",
     ),
-    builtin_metric(
+    traffic_metric(
         "omitted",
         |run| Some(run.counters.omitted.into()),
         "messages dropped by send or receive omission faults",
@@ -211,7 +223,7 @@ pub const BUILTIN_METRICS: &[BuiltinMetric] = &[
         |run| Some(run.counters.forgeries_rejected.into()),
         "forged messages rejected by an encrypted or assumed authenticated link",
     ),
-    builtin_metric(
+    traffic_metric(
         "no_channel",
         |run| Some(run.counters.no_channel.into()),
         "messages that were not sent, because the receiver is not a neighbor",
@@ -231,14 +243,14 @@ pub const BUILTIN_METRICS: &[BuiltinMetric] = &[
         |run| Some(run.counters.from_crashed.into()),
         "messages that were lost because their sender crashed",
     ),
-    builtin_metric(
+    traffic_metric(
         "to_crashed",
         |run| Some(run.counters.to_crashed.into()),
         "messages that arrived at a crashed node",
     ),
     BuiltinMetric {
         windowing: Windowing::LastValue,
-        ..builtin_metric(
+        ..traffic_metric(
             "in_flight",
             |run| Some(run.in_flight.into()),
             "messages in flight, including those held by a partition",
@@ -264,7 +276,7 @@ pub const BUILTIN_METRICS: &[BuiltinMetric] = &[
         |run| Some(run.counters.indications.into()),
         "indications at the top-level port: deliveries, decisions, suspicions and call progress",
     ),
-    builtin_metric(
+    traffic_metric(
         "traffic_per_node",
         |run| {
             let copies = run.counters.kinds.get("Data").to_others;
@@ -272,7 +284,7 @@ pub const BUILTIN_METRICS: &[BuiltinMetric] = &[
         },
         "mean number of payload (Data) messages that a node sent to other nodes",
     ),
-    builtin_metric("events", |run| Some(run.events.into()), "events, as numbered in the trace"),
+    traffic_metric("events", |run| Some(run.events.into()), "events, as numbered in the trace"),
     BuiltinMetric {
         unit: MetricUnit::Time,
         windowing: Windowing::WholeRun,

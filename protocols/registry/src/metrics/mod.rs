@@ -118,3 +118,10 @@ pub fn split_label(name: &str) -> (&str, Option<&str>) {
         None => (name, None),
     }
 }
+
+/// Returns whether the retransmissions of the links can change the metric `name`.
+#[must_use]
+pub fn counts_retransmissions(name: &str) -> bool {
+    BUILTIN_METRICS.iter().any(|it| it.name == name && it.counts_retransmissions)
+        || matches!(counted_mark(name), Some("link_retransmitted" | "tcp_retransmitted"))
+}

@@ -51,6 +51,8 @@ pub struct Run {
     pub assertions: Vec<AssertionResult>,
     /// The reason why the run ended.
     pub stop_reason: StopReason,
+    /// Whether the run ended idle while links were retransmitting to unreachable peers.
+    pub has_stalled_links: bool,
     /// The network faults, followed by the scenario's faults in order.
     pub faults: Vec<FaultReport>,
     /// Set if more nodes were faulty than the protocol tolerates, unless the scenario expects a
@@ -161,6 +163,7 @@ pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
         objection: is_unchecked.then_some(Objection::UncheckedViolation),
         assertions,
         stop_reason: outcome.stop_reason,
+        has_stalled_links: outcome.has_stalled_links,
         faults: plan::fault_reports(scenario, &outcome.faults),
         too_many_faulty: tolerance
             .and_then(|it| too_many_faulty(scenario, it, &faulty_nodes, most_recovering)),

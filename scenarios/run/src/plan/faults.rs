@@ -363,6 +363,9 @@ impl<'a> FaultPlanner<'a> {
                 TriggerEvent::AfterReceipts(count) => {
                     sim::Trigger::AfterReceives { node, kind: None, count }
                 }
+                TriggerEvent::AfterRecv { kind, count } if self.means_frames(&kind) => {
+                    sim::Trigger::AfterFrames { node, kind, count }
+                }
                 TriggerEvent::AfterRecv { kind, count } => {
                     sim::Trigger::AfterReceives { node, kind: Some(kind), count }
                 }
@@ -371,6 +374,13 @@ impl<'a> FaultPlanner<'a> {
                 TriggerEvent::Mark { name, count } => sim::Trigger::OnMark { node, name, count },
             },
         }
+    }
+
+    /// Returns whether a kind in a trigger means the frames of the links. If the protocol also has
+    /// that kind, such as `Ack`, it means the protocol's message.
+    fn means_frames(&self, kind: &str) -> bool {
+        let own_kinds = || self.scenario.protocol.entry.own_message_kinds();
+        registry::is_frame_kind(kind) && own_kinds().is_some_and(|it| !it.contains(&kind))
     }
 
     /// Samples a clock error for `node` from `-width..=width`.

@@ -9,6 +9,7 @@ use kernel::id::NodeId;
 use kernel::summary::pluralize;
 use kernel::time::SimDuration;
 use registry::marks;
+use registry::metrics::counts_retransmissions;
 use serde::{Deserialize, Serialize, Serializer};
 
 use crate::explanation::instant;
@@ -94,6 +95,11 @@ pub enum Note {
     )]
     EqualPayloads,
     #[display(
+        "`{metric}` is counted until the protocol is idle; the links would retransmit to \
+         unreachable nodes forever"
+    )]
+    EndlessRetransmission { metric: String },
+    #[display(
         "the system was still active at {} (stop.at); add `when: Never` to `stop` if that is \
          intended",
         SimDuration::from_nanos(*stop_ns)
@@ -160,6 +166,7 @@ impl Note {
             | Note::ModelLimit { .. }
             | Note::Caveat { .. }
             | Note::EqualPayloads
+            | Note::EndlessRetransmission { .. }
             | Note::StillActive { .. }
             | Note::NotReproducible
             | Note::NotAppliedOverUdp { .. }
@@ -354,6 +361,11 @@ fn stop_note(scenario: &Scenario, run: &Run) -> Option<Note> {
             limit_bytes: stop.memory,
         }),
         StopReason::Panicked => run.later_error.clone().map(|message| Note::LaterError { message }),
+        StopReason::Quiescent if run.has_stalled_links => {
+            let mut names = scenario.used_metrics().map(|it| it.metric.name);
+            let metric = names.find(|it| counts_retransmissions(it))?.to_owned();
+            Some(Note::EndlessRetransmission { metric })
+        }
         StopReason::Time | StopReason::Quiescent => None,
     }
 }

@@ -173,8 +173,9 @@ impl AnyEngine<'_> {
         idle_since: Option<SimTime>,
     ) -> RunEnd {
         let complete = matches!(stop_reason, StopReason::Quiescent | StopReason::Time);
-        let is_inactive = self.cluster.occupied_slots() == self.timers.tombstones()
-            && self.net.copies_in_flight() == 0
+        let has_no_traffic = self.cluster.occupied_slots() == self.timers.tombstones()
+            && self.net.copies_in_flight() == 0;
+        let is_inactive = (has_no_traffic || self.has_only_futile_traffic())
             && self.processes.pending_inputs() == 0;
         let last_activity =
             self.idle_period.since(self.scheduler.now(), self.event_log.last_event());
@@ -217,6 +218,8 @@ impl AnyEngine<'_> {
             marks: self.event_log.marks().clone(),
             faults: self.event_log.faults().to_vec(),
             verdicts: self.cluster.finish(&end),
+            has_stalled_links: stop_reason == StopReason::Quiescent
+                && self.timers.has_only_link_timers(),
             in_flight: self.net.copies_in_flight(),
             gauges: self.read_gauges(end.at),
             samples: self.event_log.take_samples(),

@@ -17,7 +17,7 @@ use crate::trace::Trace;
 /// The reason that a run stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum StopReason {
-    /// No messages, timers or other events were pending.
+    /// No messages, timers or other events were pending, apart from futile retransmissions.
     Quiescent,
     /// The virtual time limit was reached.
     Time,
@@ -413,6 +413,9 @@ pub struct SimOutcome {
     pub faults: Vec<FaultCount>,
     /// Verdicts on the properties, in the order in which they were added.
     pub verdicts: Vec<PropertyVerdict>,
+    /// Whether the run ended idle while links were retransmitting to peers that they can never
+    /// reach.
+    pub has_stalled_links: bool,
     /// Number of message copies still in flight.
     pub in_flight: u64,
     /// Gauge statistics since the last [`MetricsSnapshot`].

@@ -28,12 +28,12 @@ pub use first_difference::first_difference;
 pub use record::{
     DropReason, FaultName, RequestOrigin, StringId, Trace, TraceEvent, TraceEventKind, ValueInfo,
 };
-pub use recorder::{EVENTS_PER_CHUNK, Recorder, TraceSink};
+pub use recorder::{CountedSend, EVENTS_PER_CHUNK, Recorder, TraceSink};
 pub use state_diff::StateDiff;
 
 /// The version of the simulation model. Within one version, a scenario and a seed produce the same
 /// trace on every platform.
-pub const MODEL_VERSION: u32 = 10;
+pub const MODEL_VERSION: u32 = 11;
 
 /// Formats a fingerprint as four groups of four hexadecimal digits.
 #[must_use]

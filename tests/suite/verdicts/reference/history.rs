@@ -130,7 +130,7 @@ impl History {
         moment.at <= self.stop && !self.faults.is_byzantine(node, moment)
     }
 
-    /// Returns whether a message, a timer or a request is certainly pending at `stop.at`.
+    /// Returns whether a message is certainly in flight to a running node at `stop.at`.
     pub fn is_active_at_stop(&self) -> bool {
         let events = &self.trace.events;
         let (before, after) =
@@ -139,7 +139,8 @@ impl History {
         let is_undisturbed = |it: &&TraceEvent| {
             !matches!(it.kind, TraceEventKind::FaultEnd(_) | TraceEventKind::Recover(_))
         };
-        after.iter().take_while(is_undisturbed).any(|it| is_early(it.cause))
+        let is_receipt = |it: &&TraceEvent| matches!(it.kind, TraceEventKind::Recv { .. });
+        after.iter().take_while(is_undisturbed).filter(is_receipt).any(|it| is_early(it.cause))
     }
 
     pub fn correct_nodes(&self, moment: Moment) -> impl Iterator<Item = NodeId> {

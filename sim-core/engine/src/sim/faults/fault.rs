@@ -86,6 +86,15 @@ pub enum Trigger {
         /// Number of messages.
         count: u64,
     },
+    /// After a node has handled a number of its link's own frames, such as acknowledgments.
+    AfterFrames {
+        /// The receiver, or `None` to count at all nodes.
+        node: Option<NodeId>,
+        /// The kind of the frames.
+        kind: String,
+        /// The number of frames.
+        count: u64,
+    },
     /// Fires as soon as the node has completed the given number of durable writes, before the node
     /// executes its next effect.
     AfterWrites(NodeId, u64),

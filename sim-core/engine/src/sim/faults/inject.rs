@@ -79,6 +79,7 @@ impl AnyEngine<'_> {
         if let Some(repetition) = &mut self.faults.definitions[index as usize].schedule.repetition {
             repetition.until = Some(at);
         }
+        self.net.clear_futility();
         self.schedule_fault_phase(ScheduledEvent::FaultEnd(index), SimTime::ZERO.after(at));
     }
 }

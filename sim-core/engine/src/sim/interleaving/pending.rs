@@ -117,6 +117,7 @@ impl AnyEngine<'_> {
     /// Ends all faults, and removes and returns all queued events.
     pub(crate) fn take_over(&mut self) -> Vec<PendingEvent> {
         self.faults.end_all();
+        self.net.clear_futility();
         self.flush_network();
         let clock = self.scheduler.now();
         let mut pending = Pending { clock, requests_left: MAX_REQUESTS, ..Pending::default() };

@@ -44,6 +44,18 @@ impl Transfers {
             latest_frames: BTreeMap::new(),
         }
     }
+
+    /// Returns the slot of the message that a departure or a packet belongs to, unless that message
+    /// has been dropped.
+    pub(super) fn message_of(&self, event: ScheduledEvent) -> Option<u32> {
+        let transfer = self.all.get(match event {
+            ScheduledEvent::Departure(id) => id,
+            ScheduledEvent::Packet(slot) => self.packets.get(slot).transfer,
+            _ => return None,
+        });
+        let is_dropped = matches!(transfer.stage, Stage::Discarded | Stage::Abandoned);
+        (!is_dropped).then_some(transfer.copy.slot)
+    }
 }
 
 /// One copy of a message on a path with queues.

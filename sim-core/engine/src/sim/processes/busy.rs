@@ -76,8 +76,12 @@ impl AnyEngine<'_> {
     /// Dispatches a delayed input.
     fn dispatch_input(&mut self, node: NodeId, input: PendingInput) {
         match input {
-            PendingInput::Event(ScheduledEvent::Timer(slot)) => self.fire_timer(node, slot),
-            PendingInput::Event(message) => self.arrive(node, message),
+            PendingInput::Event(event) => {
+                self.tracking_activity(node, event, self.scheduler.now(), |engine| match event {
+                    ScheduledEvent::Timer(slot) => engine.fire_timer(node, slot),
+                    message => engine.arrive(node, message),
+                });
+            }
             PendingInput::Job(slot, n) => self.issue_job_request(node, slot, n),
             PendingInput::Request(slot, hash) => self.deliver_request(node, slot, hash),
         }

@@ -1,0 +1,192 @@
+//! The links below a protocol are part of its environment. See `docs/models.md`.
+
+use builtin::builtin_registry;
+use engine::sim::StopReason;
+use format::{Overrides, Sources, read};
+use rand::seq::IndexedRandom;
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+use run::report::{Note, RunReport};
+use run::testing::parse;
+use run::{Run, Verdict};
+
+use crate::golden::run_unexplained;
+
+const MULTICAST: &str = r#"node: 0, do: Multicast("m")"#;
+const PROTOCOLS: [&str; 4] =
+    ["BestEffortMulticast", "EagerMulticast", "UniformMajorityAck", "IsisMulticast"];
+
+fn simulate(fields: &str) -> Run {
+    run_unexplained(&parse(builtin_registry(), &format!(r#"(name: "a", trace: Off, {fields})"#)))
+}
+
+#[track_caller]
+fn assert_passes(fields: &str) {
+    let run = simulate(fields);
+    let details = Vec::from_iter(run.assertions.iter().map(|it| &it.detail));
+    assert_eq!(run.verdict, Verdict::Pass, "{fields}\n{details:?}");
+}
+
+fn notes(fields: &str) -> Vec<Note> {
+    let mut sources = Sources::new();
+    let file = sources.add("a.ron", format!(r#"(name: "a", {fields})"#));
+    let result = read(&sources, file, &Overrides::default(), builtin_registry().entries());
+    let scenario = result.scenario.expect("the scenario should be valid");
+    RunReport::new(&sources, &scenario, &run_unexplained(&scenario)).notes
+}
+
+fn pick<T: Clone>(rng: &mut ChaCha8Rng, options: &[T]) -> T {
+    options.choose(rng).expect("there should be an option").clone()
+}
+
+/// Assumed links have no frames, so they are the reference.
+fn triggers_count_the_messages_of_the_protocol(cases: u64) {
+    for seed in 0..cases {
+        let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+        let size = pick(rng, &["", r#"size: "4000B","#]);
+        let fields = format!(
+            r#"nodes: 4, protocol: {}, faults: [Crash(node: {}, when: {}({}))],
+            workload: [(every: 50ms, count: 2, node: [0, 1], {size} do: Multicast("m"))]"#,
+            pick(rng, &PROTOCOLS),
+            rng.random_range(0..4),
+            pick(rng, &["AfterSends", "AfterReceipts"]),
+            rng.random_range(0..9),
+        );
+        let behavior = |links| {
+            let run = simulate(&format!("{fields}, links: {links}"));
+            (run.faults[0].first.map(|it| it.at), run.metrics.counters.sends, run.stop_reason)
+        };
+        let links = pick(rng, &["Reliable", "Fifo", "Logged", "Authenticated"]);
+        assert_eq!(behavior(links), behavior("Assumed(Reliable)"), "{links}, {fields}");
+    }
+}
+
+in_both_tiers!(triggers_count_the_messages_of_the_protocol, 40, 2_000);
+
+#[test]
+fn a_kind_means_frames_only_if_the_protocol_lacks_it() {
+    let crash_time = |protocol| {
+        let run = simulate(&format!(
+            r#"nodes: 3, protocol: {protocol}, workload: [(at: 0s, {MULTICAST})],
+            faults: [Crash(node: 0, when: AfterRecv("Ack", 3))]"#
+        ));
+        run.faults[0].first.map(|it| it.at.as_nanos() / 1_000_000)
+    };
+    // Each of the two phases of ISIS yields two acks of the links.
+    assert_eq!(crash_time("IsisMulticast"), Some(4));
+    // This protocol receives two acks of its own, in addition to those of the links.
+    assert_eq!(crash_time("LamportMulticast"), None);
+}
+
+fn random_fault(rng: &mut ChaCha8Rng, node: u32) -> String {
+    let at = rng.random_range(0..600);
+    let starts = [
+        "at: 0s".to_owned(),
+        format!("at: {at}ms"),
+        format!("when: AfterSends({})", rng.random_range(0..6)),
+        format!("when: AfterReceipts({})", rng.random_range(1..5)),
+        format!("when: AfterEffects({})", rng.random_range(1..60)),
+        format!(r#"when: Mark("link_retransmitted", {})"#, rng.random_range(1..9)),
+    ];
+    let start = pick(rng, &starts);
+    let end = pick(rng, &["", "", ", for: 900ms"]);
+    match rng.random_range(0..9) {
+        0 => format!("Isolate(node: {node}, at: {at}ms{end})"),
+        1 => format!("OneWay(from: {node}, to: {}, at: 5ms{end})", (node + 1) % 4),
+        2 => format!("Pause(node: {node}, {start}, for: 700ms)"),
+        3 => format!("Leave(node: {node}, at: 3ms), Join(node: {node}, at: 900ms)"),
+        4 => format!(
+            "Omission(node: {node}, send: 1, receive: {}, {start}{end})",
+            pick(rng, &[0, 1])
+        ),
+        _ => format!("Crash(node: {node}, {start}{end})"),
+    }
+}
+
+/// The reference is the same run with `when: Never`, which simulates every retransmission.
+fn the_protocol_does_nothing_after_an_idle_end(cases: u64) {
+    let mut stalled = 0;
+    for seed in 0..cases {
+        let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+        let first = rng.random_range(0..4);
+        let nodes = (first..first + rng.random_range(1..4)).map(|it| it % 4);
+        let mut faults = Vec::from_iter(nodes.map(|node| random_fault(rng, node))).join(", ");
+        if rng.random() {
+            faults += &format!(", Crash(node: {}, at: 2ms)", (first + 3) % 4);
+        }
+        let fields = format!(
+            r#"seed: {seed}, nodes: 4, protocol: {}, links: {}, {} faults: [{faults}],
+            network: (latency: Uniform(1ms, {}ms), loss: {}, duplicate: {}, {}),
+            workload: [(at: 1ms, every: 300ms, count: 2, {} {MULTICAST})]"#,
+            pick(rng, &PROTOCOLS),
+            pick(rng, &["Reliable", "Fifo", "Logged", "Tcp", "Reliable(congestion: true)"]),
+            pick(rng, &["", "", "topology: Ring, routing: Flooding,"]),
+            pick(rng, &[3, 80, 500]),
+            pick(rng, &[0.0, 0.2]),
+            pick(rng, &[0.0, 0.2]),
+            pick(rng, &["", "", r#"uplink: "1Mbit/s""#, r#"downlink: "1Mbit/s""#]),
+            pick(rng, &["", "", r#"size: "4000B","#]),
+        );
+        let idle = simulate(&format!("{fields}, stop: (at: 8s)"));
+        assert!(idle.panicked.is_none(), "{fields}");
+        if idle.has_stalled_links {
+            stalled += 1;
+            let behavior = |run: Run| {
+                let counters = run.metrics.counters;
+                (counters.sends, counters.indications, counters.recoveries, run.crashed)
+            };
+            let endless = simulate(&format!("{fields}, stop: (at: 16s, when: Never)"));
+            assert_eq!(behavior(idle), behavior(endless), "{fields}");
+        }
+    }
+    assert!(4 * stalled > cases, "only {stalled} runs ended with stalled links");
+}
+
+in_both_tiers!(the_protocol_does_nothing_after_an_idle_end, 40, 3_000);
+
+#[test]
+fn retransmission_to_an_unreachable_node_is_not_activity() {
+    let crash = "Crash(node: 2, at: 0s)";
+    for (settings, fault) in [
+        ("", crash),
+        ("", "Isolate(2, at: 0s)"),
+        ("", "Omission(node: 2, receive: 1)"),
+        ("links: Tcp,", crash),
+        ("topology: Ring, routing: Flooding,", crash),
+        (r#"network: (latency: 300ms, uplink: "1Mbit/s", downlink: "1Mbit/s"),"#, crash),
+        ("stop: (at: 9s, when: Never),", crash),
+    ] {
+        // A later fault without an effect keeps the links running.
+        for later in ["", "Isolate(1, at: 8s, for: 1ns)"] {
+            assert_passes(&format!(
+                r#"nodes: 4, protocol: EagerMulticast, {settings} faults: [{fault}, {later}],
+                workload: [(at: 1ms, {MULTICAST})],
+                expect: ["eventually quiescent within 2s", "deliveries == 3"]"#
+            ));
+        }
+    }
+}
+
+#[test]
+fn a_node_that_starts_after_the_stop_time_is_not_gone() {
+    for fault in ["Crash(node: 2, at: 0s, for: 20s)", "Join(node: 2, at: 20s)"] {
+        let run = simulate(&format!(
+            "nodes: 3, protocol: EagerMulticast, workload: [(at: 1ms, {MULTICAST})],
+            faults: [{fault}], stop: (at: 2s)"
+        ));
+        assert_eq!(run.stop_reason, StopReason::Time, "{fault}");
+    }
+}
+
+#[test]
+fn a_count_that_omits_endless_retransmissions_gets_a_note() {
+    let notes_on = |metric| {
+        notes(&format!(
+            r#"nodes: 3, protocol: EagerMulticast, workload: [(at: 1ms, {MULTICAST})],
+            faults: [Crash(node: 2, at: 0s)], expect: ["{metric} <= 10"]"#
+        ))
+    };
+    let note = Note::EndlessRetransmission { metric: "messages".to_owned() };
+    assert_eq!(notes_on("messages"), [note]);
+    assert_eq!(notes_on("sends"), []);
+}
