@@ -190,3 +190,113 @@ fn a_count_that_omits_endless_retransmissions_gets_a_note() {
     assert_eq!(notes_on("messages"), [note]);
     assert_eq!(notes_on("sends"), []);
 }
+
+/// Returns the longest delivery latency of the multicasts that start at `since` or later, in
+/// milliseconds.
+fn slowest_delivery(fields: &str, since: u64) -> f64 {
+    let text = format!(
+        r#"(name: "a", protocol: BestEffortMulticast, {fields}, stop: (at: 600s),
+        expect: ["max(delivery_latency) after {since}ms < 600s"])"#
+    );
+    let scenario = parse(builtin_registry(), &text);
+    let metric = scenario.used_metrics().next().expect("the scenario should have a bound");
+    let measured = run_unexplained(&scenario).measure(&scenario, metric);
+    assert_eq!(measured.omitted, 0, "{text}");
+    measured.value.expect("a message should be delivered").to_f64() / 1e6
+}
+
+/// The time to recover depends neither on the length of an outage nor on earlier pauses.
+fn links_recover_promptly(cases: u64) {
+    for seed in 0..cases {
+        let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+        let mut faults = String::new();
+        let mut workload = String::new();
+        let mut at = 0;
+        for _ in 0..rng.random_range(0..4) {
+            let length = rng.random_range(250..6_000);
+            let count = rng.random_range(1..12);
+            let every = rng.random_range(1..length / count);
+            // The sender is paused after its message has left, and before the ack arrives.
+            faults +=
+                &format!("Pause(node: {}, at: {at}500us, for: {length}ms),", pick(rng, &[0, 1]));
+            workload += &format!("(at: {at}ms, every: {every}ms, count: {count}, {MULTICAST}),");
+            at += length + rng.random_range(50..3_000);
+        }
+        let outage: u32 = rng.random_range(30..30_000);
+        let fields = format!(
+            "seed: {seed}, nodes: 2, links: {}, network: (latency: Uniform(1ms, 5ms)),
+            workload: [{workload} (at: {at}ms, every: 1ms, count: {}, {MULTICAST})],
+            faults: [{faults} Isolate(1, at: {at}ms, for: {outage}ms)]",
+            pick(rng, &["Reliable", "Fifo", "Logged", "Authenticated"]),
+            rng.random_range(1..30),
+        );
+        let wait = slowest_delivery(&fields, at) - f64::from(outage);
+        assert!(wait <= 250.0, "{wait}ms: {fields}");
+    }
+}
+
+in_both_tiers!(links_recover_promptly, 60, 3_000);
+
+/// From ten segments, slow start sends the 270 segments in five round trips, even if the first ack
+/// is later than the initial timeout.
+#[test]
+fn a_spurious_timeout_does_not_end_slow_start() {
+    for latency in [20, 90, 100, 101, 150, 400, 1_500] {
+        let fields = format!(
+            r#"nodes: 2, network: (latency: {latency}ms),
+            workload: [(at: 0s, size: "300000B", {MULTICAST})]"#
+        );
+        assert_eq!(slowest_delivery(&fields, 0), f64::from(9 * latency), "{fields}");
+    }
+}
+
+#[test]
+fn a_long_round_trip_is_learned() {
+    for latency in [101, 150, 400, 3_000] {
+        for every in [30, 700, 9_000] {
+            assert_passes(&format!(
+                r#"nodes: 2, protocol: BestEffortMulticast, network: (latency: {latency}ms),
+                workload: [(every: {every}ms, until: 30s, {MULTICAST})],
+                expect: ["count(link_retransmitted) after {}ms == 0"]"#,
+                4 * latency + 200
+            ));
+        }
+    }
+}
+
+#[test]
+fn a_transfer_does_not_fill_its_uplink_queue() {
+    for at in [500, 1_000, 1_500] {
+        assert_passes(&format!(
+            r#"nodes: 3, protocol: ReliableLink, network: (latency: 20ms, uplink: "2Mbit/s"),
+            workload: [
+                (at: 0s, node: 0, size: "500000B", do: Send(1, "file")),
+                (at: {at}ms, node: 0, do: Send(2, "ping")),
+            ],
+            expect: ["node 2 outputs 'ping' within {}ms", "virtual_time <= 2300ms"]"#,
+            at + 100
+        ));
+    }
+}
+
+#[test]
+fn a_silent_peer_gets_four_messages_per_timeout() {
+    assert_passes(&format!(
+        r#"nodes: 2, protocol: BestEffortMulticast, faults: [Crash(node: 1, at: 0s)],
+        workload: [(every: 1ms, count: 100, {MULTICAST})], stop: (at: 3s, when: Never),
+        expect: ["messages after 1s == 4 * 10"]"#
+    ));
+}
+
+#[test]
+fn only_spurious_retransmissions_get_a_note() {
+    let notes_on = |network| {
+        notes(&format!(
+            "nodes: 5, protocol: EagerMulticast, network: ({network}),
+            workload: [(at: 0s, {MULTICAST})]"
+        ))
+    };
+    let spurious = Note::SpuriousRetransmissions { retransmissions: 20, messages: 80 };
+    assert_eq!(notes_on("latency: 120ms"), [spurious]);
+    assert_eq!(notes_on("latency: 90ms, loss: 0.4, duplicate: 0.4"), []);
+}

@@ -432,8 +432,7 @@ fn sizes_without_an_effect_are_rejected() {
     }
 }
 
-/// Karn's algorithm bounds the spurious retransmissions by the doublings until the first
-/// acknowledgment, for each message that is sent until then.
+/// Spurious retransmissions end within a few round trips.
 #[test]
 fn the_timeout_adapts_to_a_long_or_growing_round_trip() {
     for seconds in [1, 2, 5, 12] {
@@ -441,14 +440,17 @@ fn the_timeout_adapts_to_a_long_or_growing_round_trip() {
             format!(r#"network: (latency: "{seconds}s")"#),
             format!(r#"faults: [Degrade(delay: "{seconds}s", at: "20s")]"#),
         ] {
-            let run = simulate(&format!(
-                r#"nodes: 2, protocol: ReliableLink, {delay}, stop: (at: "200s"),
-                workload: [(every: "1s", count: 100, node: 0, do: Send(1, "m"))]"#
-            ));
-            // The timeout doubles from 10 ms at most 12 times, and each later message is
-            // retransmitted about once.
-            let retransmissions = run.metrics.counters.messages / 2 - 100;
-            assert!(retransmissions <= 12 + 2 * 2 * seconds, "{delay}: {retransmissions}");
+            let [shorter, longer] = [60, 100].map(|count| {
+                let run = simulate(&format!(
+                    r#"nodes: 2, protocol: ReliableLink, {delay}, stop: (at: "200s"),
+                    workload: [(every: "1s", count: {count}, node: 0, do: Send(1, "m"))]"#
+                ));
+                run.metrics.counters.messages / 2 - count
+            });
+            assert_eq!(shorter, longer, "{delay}");
+            // A silent peer gets up to four probes every 200 ms.
+            let probes_per_round_trip = 2 * seconds * 4 * 5;
+            assert!(longer <= 3 * probes_per_round_trip, "{delay}: {longer}");
         }
     }
 }

@@ -181,17 +181,17 @@ fn attempts_and_drops_agree_with_the_frames() {
 
 #[test]
 fn a_late_delivery_states_the_wait_in_its_link() {
-    for (count, faults, expected) in [
+    for (count, fields, expected) in [
         (
             1,
-            "Isolate(node: 1, at: 0s, until: 20s)",
+            "links: Reliable(attempts: 20), faults: [Isolate(node: 1, at: 0s, until: 20s)],",
             "the time between attempts had grown from 200ms",
         ),
         // Message 1025 exceeds the send window at 2.024 ms, and the first ack arrives at 11 ms.
         (1_025, "", "it waited 8976us at its sender"),
     ] {
         let text = format!(
-            r#"(name: "late", nodes: 2, protocol: BestEffortMulticast, faults: [{faults}],
+            r#"(name: "late", nodes: 2, protocol: BestEffortMulticast, {fields}
             network: (latency: Fixed(5ms)), stop: (at: 90s),
             workload: [(at: 1ms, every: 1us, count: {count}, node: 0, do: Multicast("a"))],
             expect: ["eventually validity within 12ms"])"#

@@ -69,7 +69,7 @@ fn trace_bytes_are_platform_independent() {
     hasher.write_bytes(&bytes);
     assert_eq!(
         (run.fingerprint, bytes.len(), hasher.finish()),
-        (0x8bc4_e576_1a91_5d1a, 4_896, 0x68e0_bad1_1db6_410f),
+        (0x2cd5_67f7_0d8d_1f38, 4_839, 0xced1_a903_9168_7117),
     );
 }
 

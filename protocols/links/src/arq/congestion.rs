@@ -7,7 +7,8 @@
 //! Retransmitting only because acks are slow increases queueing delay, and can cause congestion
 //! collapse. While acks keep arriving, the sender therefore retransmits a message only if a later
 //! message has been acknowledged. After a retransmission timeout, the window restarts at one
-//! message.
+//! message. If the next ack is for a transmission from before the timeout, the timeout was spurious
+//! and is undone. As in QUIC (RFC 9002, section 6.2), a late ack thus never reduces the window.
 
 use kernel::time::{LocalTime, SimDuration};
 
@@ -43,6 +44,17 @@ pub(super) struct CongestionState {
     /// The time of the last window reduction. Losses of messages sent before then do not reduce the
     /// window again.
     recovery_start: Option<LocalTime>,
+    /// The first timeout since the last ack.
+    timeout: Option<Timeout>,
+}
+
+/// A retransmission timeout, and the state that it has replaced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+struct Timeout {
+    at: LocalTime,
+    cwnd: u32,
+    ssthresh: u32,
+    recovery_start: Option<LocalTime>,
 }
 
 impl CongestionState {
@@ -54,6 +66,7 @@ impl CongestionState {
             acked: 0,
             latest_acked_sent_at: None,
             recovery_start: None,
+            timeout: None,
         }
     }
 
@@ -68,11 +81,11 @@ impl CongestionState {
     }
 
     /// Handles an ack for a message that was last transmitted at `sent_at`. The window grows only
-    /// if it was full, because an underused window gives no information about the network's
-    /// capacity (RFC 7661).
-    pub(super) fn on_ack(&mut self, sent_at: LocalTime, was_full: bool) {
+    /// if it has limited the sender, because an underused window gives no information about the
+    /// network's capacity (RFC 9002, section 7.8).
+    pub(super) fn on_ack(&mut self, sent_at: LocalTime, was_limiting: bool) {
         self.latest_acked_sent_at = self.latest_acked_sent_at.max(Some(sent_at));
-        if !was_full {
+        if !was_limiting {
             return;
         }
         self.acked += 1;
@@ -103,11 +116,32 @@ impl CongestionState {
     }
 
     /// Handles a retransmission timeout by returning to slow start with the smallest window.
+    /// Further timeouts without an ack keep the threshold (RFC 5681, section 3.1).
     pub(super) fn on_timeout(&mut self, now: LocalTime) {
+        let CongestionState { cwnd, ssthresh, recovery_start, .. } = *self;
+        let first = self.timeout.get_or_insert(Timeout { at: now, cwnd, ssthresh, recovery_start });
+        self.ssthresh = (first.cwnd / 2).max(2);
         self.recovery_start = Some(now);
-        self.ssthresh = (self.cwnd / 2).max(2);
         self.cwnd = self.min_cwnd;
         self.acked = 0;
+    }
+
+    /// Returns whether no ack has followed the last timeout.
+    pub(super) const fn has_timed_out(&self) -> bool {
+        self.timeout.is_some()
+    }
+
+    /// Ends a series of timeouts with an ack for a transmission at `sent_at`, if that time is known.
+    /// Returns whether the timeouts were spurious, in which case they are undone.
+    pub(super) fn end_timeouts(&mut self, sent_at: Option<LocalTime>) -> bool {
+        let is_spurious = |it: &Timeout| sent_at.is_some_and(|sent_at| sent_at < it.at);
+        let Some(timeout) = self.timeout.take().filter(is_spurious) else {
+            return false;
+        };
+        self.cwnd = timeout.cwnd;
+        self.ssthresh = timeout.ssthresh;
+        self.recovery_start = timeout.recovery_start;
+        true
     }
 }
 

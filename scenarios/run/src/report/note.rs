@@ -95,6 +95,12 @@ pub enum Note {
     )]
     EqualPayloads,
     #[display(
+        "at least {retransmissions} of the {messages} messages are spurious retransmissions, because \
+         acknowledgments took longer than the links' timeout; `sends` counts only the protocol's \
+         messages"
+    )]
+    SpuriousRetransmissions { retransmissions: u64, messages: u64 },
+    #[display(
         "`{metric}` is counted until the protocol is idle; the links would retransmit to \
          unreachable nodes forever"
     )]
@@ -166,6 +172,7 @@ impl Note {
             | Note::ModelLimit { .. }
             | Note::Caveat { .. }
             | Note::EqualPayloads
+            | Note::SpuriousRetransmissions { .. }
             | Note::EndlessRetransmission { .. }
             | Note::StillActive { .. }
             | Note::NotReproducible
@@ -226,6 +233,7 @@ pub(super) fn collect(scenario: &Scenario, run: &Run) -> Vec<Note> {
     if counters.fragmented > 0 && counters.lost > 0 {
         notes.push(Note::Fragmented { messages: counters.fragmented });
     }
+    notes.extend(spurious_retransmissions(run));
     if let Some(client) = run.blocked_client
         && asserted.next().is_some()
     {
@@ -278,6 +286,22 @@ fn fault_notes(scenario: &Scenario, run: &Run) -> Vec<Note> {
         });
     }
     notes
+}
+
+/// Spurious retransmissions get a note if they are at least one in this many messages. Their
+/// acknowledgments double that share.
+const NOTABLE_ONE_IN: u64 = 10;
+
+/// Counts the retransmissions that no dropped message explains.
+fn spurious_retransmissions(run: &Run) -> Option<Note> {
+    let counters = &run.metrics.counters;
+    let messages = counters.messages;
+    let count = |mark| Some(run.metrics.marks.get(mark)?.count);
+    let not_received = (messages + counters.duplicated).saturating_sub(counters.received);
+    let unexplained = count("link_retransmitted")?.saturating_sub(not_received);
+    let retransmissions = unexplained.min(count("link_duplicate_dropped")?);
+    (retransmissions * NOTABLE_ONE_IN >= messages)
+        .then_some(Note::SpuriousRetransmissions { retransmissions, messages })
 }
 
 fn skipped_steps(scenario: &Scenario, run: &Run) -> Option<Note> {
