@@ -82,6 +82,10 @@ macro_rules! any {
                 match self { $(AnyTime::$kind(time) => time.to_text(nodes)),+ }
             }
 
+            fn as_vector(&self) -> Option<&VectorTime> {
+                match self { $(AnyTime::$kind(time) => time.as_vector()),+ }
+            }
+
             fn causal_cmp(&self, other: &AnyTime) -> Option<Ordering> {
                 match (self, other) {
                     $((AnyTime::$kind(one), AnyTime::$kind(two)) => one.causal_cmp(two),)+

@@ -70,6 +70,11 @@ pub trait Timestamp: Payload {
     /// * `None`: the events are concurrent.
     fn causal_cmp(&self, other: &Self) -> Option<Ordering>;
 
+    /// Returns the vector by which [`Timestamp::causal_cmp`] compares, if it uses one.
+    fn as_vector(&self) -> Option<&VectorTime> {
+        None
+    }
+
     /// Formats the timestamp as textbooks do, for a system of this many nodes.
     fn to_text(&self, _nodes: u32) -> alloc::string::String {
         alloc::string::ToString::to_string(self)

@@ -105,6 +105,10 @@ impl Clock for MatrixClock {
 }
 
 impl Timestamp for MatrixTime {
+    fn as_vector(&self) -> Option<&VectorTime> {
+        self.own_row()
+    }
+
     fn causal_cmp(&self, other: &MatrixTime) -> Option<Ordering> {
         self.own_row()?.compare(other.own_row()?)
     }

@@ -145,6 +145,10 @@ impl Timestamp for VectorTime {
         alloc::format!("({})", entries.join(", "))
     }
 
+    fn as_vector(&self) -> Option<&VectorTime> {
+        Some(self)
+    }
+
     fn causal_cmp(&self, other: &VectorTime) -> Option<Ordering> {
         self.compare(other)
     }

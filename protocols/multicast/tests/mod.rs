@@ -2,6 +2,7 @@
 
 mod byzantine;
 mod byzantine_multicast;
+mod clock_condition;
 mod clocks;
 mod mutants;
 mod order;
