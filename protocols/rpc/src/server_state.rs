@@ -11,12 +11,13 @@
 //! record. The server then responds to a late retry with
 //! [`CallResult::Expired`](super::message::CallResult::Expired) and never executes the call again.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 
 use base::MAX_COUNT;
 use kernel::prelude::*;
+use kernel::property::Ignored;
 use macros::payload;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 
 use super::policy::EXECUTION_PROPERTIES;
 use crate::{EffectNumber, Executed, IdempotencyKey, Service};
@@ -113,7 +114,7 @@ pub struct ServerState<S: Service> {
     effect_count: u64,
     /// The most recent state change.
     last_executed: Option<Executed<S::Request, S::Reply>>,
-    clients: BTreeMap<NodeId, Session<S::Reply>>,
+    sessions: Sessions<S::Reply>,
 }
 
 // A derived implementation would add an unnecessary `S: Default` bound.
@@ -123,10 +124,23 @@ impl<S: Service> Default for ServerState<S> {
             state: S::State::default(),
             effect_count: 0,
             last_executed: None,
-            clients: BTreeMap::new(),
+            sessions: Sessions::from(BTreeMap::new()),
         }
     }
 }
+
+/// The completion records of all clients.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Deserialize)]
+#[serde(from = "BTreeMap<NodeId, Session<R>>")]
+struct Sessions<R> {
+    clients: BTreeMap<NodeId, Session<R>>,
+    /// The execution time, the client and the key of each record. It is sorted, because a wall
+    /// clock can go back.
+    expiry_queue: Ignored<BTreeSet<(LocalTime, NodeId, RecordKey)>>,
+}
+
+/// The sequence number and the subcall number of a call.
+type RecordKey = (u32, u32);
 
 /// The completion records of one client.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -135,8 +149,7 @@ struct Session<R> {
     incarnation: u32,
     /// The client's watermark. Records with lower sequence numbers are discarded.
     watermark: u32,
-    /// Completion records, keyed by the call's sequence number and subcall number.
-    records: BTreeMap<(u32, u32), CompletionRecord<R>>,
+    records: BTreeMap<RecordKey, CompletionRecord<R>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -160,7 +173,7 @@ impl<S: Service> ServerState<S> {
     /// Looks up whether the call with the idempotency key `key` has been executed.
     #[must_use]
     pub fn status(&self, key: &IdempotencyKey, cutoff: &ExpiryCutoff) -> CallStatus<S::Reply> {
-        let Some(session) = self.clients.get(&key.client) else {
+        let Some(session) = self.sessions.clients.get(&key.client) else {
             return CallStatus::New;
         };
         if key.incarnation != session.incarnation {
@@ -183,9 +196,8 @@ impl<S: Service> ServerState<S> {
     /// Discards a client's records with sequence numbers below `watermark`, because the client has
     /// received those replies.
     pub fn acknowledge(&mut self, key: &IdempotencyKey, watermark: u32) {
-        let session = self.session(key);
-        if key.incarnation == session.incarnation {
-            session.raise_watermark(watermark);
+        if self.sessions.open(key).is_some() {
+            self.sessions.raise_watermark(key.client, watermark);
         }
     }
 
@@ -200,14 +212,8 @@ impl<S: Service> ServerState<S> {
         self.effect_count += 1;
         self.collect_garbage(&commit);
         if commit.store_reply {
-            let key = &commit.key;
-            let executed_at = commit.executed_at;
-            let reply = reply.clone();
-            let session = self.session(key);
-            if key.incarnation == session.incarnation {
-                let record = CompletionRecord { reply, executed_at };
-                session.records.insert((key.seq, key.subcall), record);
-            }
+            let record = CompletionRecord { reply: reply.clone(), executed_at: commit.executed_at };
+            self.sessions.insert(&commit.key, record);
         }
         let executed = Executed {
             key: commit.key,
@@ -244,55 +250,91 @@ impl<S: Service> ServerState<S> {
     /// Returns the total number of completion records.
     #[must_use]
     pub fn record_count(&self) -> usize {
-        let records = self.clients.values().map(|session| session.records.len());
-        records.sum()
+        self.sessions.expiry_queue.len()
     }
 
     /// Returns the number of completion records of one client.
     #[must_use]
     pub fn client_record_count(&self, client: NodeId) -> usize {
-        let session = self.clients.get(&client);
+        let session = self.sessions.clients.get(&client);
         session.map_or(0, |session| session.records.len())
-    }
-
-    /// Returns a client's session. A newer incarnation of the client starts a new session.
-    fn session(&mut self, key: &IdempotencyKey) -> &mut Session<S::Reply> {
-        let session = self.clients.entry(key.client).or_insert_with(Session::new);
-        if key.incarnation > session.incarnation {
-            *session = Session::new();
-            session.incarnation = key.incarnation;
-        }
-        session
     }
 
     /// Discards acknowledged and expired records.
     fn collect_garbage(&mut self, commit: &CommitRecord<S::Request>) {
         self.acknowledge(&commit.key, commit.first_incomplete);
-        for session in self.clients.values_mut() {
-            let mut last_expired = None;
-            session.records.retain(|(number, _), record| {
-                let is_expired = record.executed_at < commit.cutoff.keep_since;
-                last_expired = if is_expired { Some(*number) } else { last_expired };
-                !is_expired
-            });
-            if let (Some(number), true) = (last_expired, commit.cutoff.report_expired) {
-                session.raise_watermark(number.saturating_add(1));
+        self.sessions.expire(commit.cutoff);
+    }
+}
+
+impl<R> Sessions<R> {
+    /// Returns the session of a call, unless a newer incarnation of its client has replaced it.
+    fn open(&mut self, key: &IdempotencyKey) -> Option<&mut Session<R>> {
+        let new =
+            || Session { incarnation: key.incarnation, watermark: 0, records: BTreeMap::new() };
+        let session = self.clients.entry(key.client).or_insert_with(new);
+        if key.incarnation > session.incarnation {
+            for (call, record) in core::mem::replace(session, new()).records {
+                self.expiry_queue.remove(&(record.executed_at, key.client, call));
+            }
+        }
+        (key.incarnation == session.incarnation).then_some(session)
+    }
+
+    fn insert(&mut self, key: &IdempotencyKey, record: CompletionRecord<R>) {
+        let Some(session) = self.open(key) else { return };
+        let call = (key.seq, key.subcall);
+        let executed_at = record.executed_at;
+        if let Some(replaced) = session.records.insert(call, record) {
+            self.expiry_queue.remove(&(replaced.executed_at, key.client, call));
+        }
+        self.expiry_queue.insert((executed_at, key.client, call));
+    }
+
+    /// Raises a client's watermark and discards the records below it.
+    fn raise_watermark(&mut self, client: NodeId, watermark: u32) {
+        if let Some(session) = self.clients.get_mut(&client)
+            && watermark > session.watermark
+        {
+            session.watermark = watermark;
+            while let Some(oldest) =
+                session.records.first_entry().filter(|it| it.key().0 < watermark)
+            {
+                let (call, record) = oldest.remove_entry();
+                self.expiry_queue.remove(&(record.executed_at, client, call));
+            }
+        }
+    }
+
+    fn expire(&mut self, cutoff: ExpiryCutoff) {
+        while let Some(&(executed_at, client, call)) = self.expiry_queue.first()
+            && executed_at < cutoff.keep_since
+        {
+            self.expiry_queue.pop_first();
+            if let Some(session) = self.clients.get_mut(&client) {
+                session.records.remove(&call);
+            }
+            if cutoff.report_expired {
+                self.raise_watermark(client, call.0.saturating_add(1));
             }
         }
     }
 }
 
-impl<R> Session<R> {
-    const fn new() -> Self {
-        Session { incarnation: 0, watermark: 0, records: BTreeMap::new() }
-    }
-
-    /// Raises the watermark and discards the records below it.
-    fn raise_watermark(&mut self, watermark: u32) {
-        if watermark > self.watermark {
-            self.watermark = watermark;
-            self.records = self.records.split_off(&(watermark, 0));
+impl<R> From<BTreeMap<NodeId, Session<R>>> for Sessions<R> {
+    fn from(clients: BTreeMap<NodeId, Session<R>>) -> Self {
+        let mut queue = BTreeSet::new();
+        for (client, session) in &clients {
+            queue.extend(session.records.iter().map(|(call, it)| (it.executed_at, *client, *call)));
         }
+        Sessions { clients, expiry_queue: Ignored(queue) }
+    }
+}
+
+/// Omits the queue, which follows from the records.
+impl<R: Serialize> Serialize for Sessions<R> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.clients.serialize(serializer)
     }
 }
 
@@ -317,6 +359,37 @@ impl Idempotency {
         match self {
             Idempotency::Off => None,
             Idempotency::Keys(retention) => Some(retention),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use kernel::wire;
+    use proptest::prelude::{prop_assert, prop_assert_eq, proptest};
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn the_expiry_queue_lists_exactly_the_records(
+            calls in proptest::collection::vec((0..3_u32, 0..2_u32, 0..9_u32, 0..20_i64), 0..40),
+            report_expired: bool,
+        ) {
+            let mut sessions = Sessions::<u8>::from(BTreeMap::new());
+            for (client, incarnation, seq, time) in calls {
+                let key = IdempotencyKey { client: NodeId(client), incarnation, seq, subcall: 0 };
+                let executed_at = LocalTime::from_nanos(time);
+                let keep_since = LocalTime::from_nanos(time - 12);
+                sessions.raise_watermark(key.client, seq / 2);
+                sessions.expire(ExpiryCutoff { keep_since, report_expired });
+                sessions.insert(&key, CompletionRecord { reply: 0, executed_at });
+
+                let decoded: Sessions<u8> =
+                    wire::decode(&wire::encode(&sessions)).expect("the encoding should be valid");
+                prop_assert_eq!(&*decoded.expiry_queue, &*sessions.expiry_queue);
+                prop_assert!(decoded.expiry_queue.iter().all(|it| it.0 >= keep_since));
+            }
         }
     }
 }
