@@ -3,7 +3,6 @@
 use std::ffi::c_int;
 use std::io;
 use std::ops::ControlFlow;
-use std::process::exit;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock, Once};
 use std::thread;
@@ -25,13 +24,12 @@ static SIGNAL_RECEIVED: LazyLock<StopFlag> = LazyLock::new(Arc::default);
 static SIGTERM_RECEIVED: LazyLock<Arc<AtomicBool>> = LazyLock::new(Arc::default);
 static STOP_REQUESTED: AtomicBool = AtomicBool::new(false);
 
-/// Installs the Ctrl-C handler for simulations, which lets the current run finish. If
-/// `exit_immediately` is true, the first Ctrl-C exits.
-pub fn install_handler(exit_immediately: bool) {
+/// Installs the Ctrl-C handler for simulations, which lets a command report its results so far.
+pub fn install_handler() {
     INSTALL_ONCE.call_once(|| {
         // Without a handler, Ctrl-C keeps its default behavior.
         if register(SIGINT).is_ok() {
-            thread::spawn(move || wait_for_signal(exit_immediately));
+            thread::spawn(wait_for_signal);
         }
     });
 }
@@ -64,16 +62,12 @@ pub fn requested_exit() -> Option<Exit> {
     }
 }
 
-fn wait_for_signal(exit_immediately: bool) {
+fn wait_for_signal() {
     while !SIGNAL_RECEIVED.load(Ordering::Relaxed) {
         thread::park_timeout(POLL_INTERVAL);
     }
     let out = Console::new(ColorChoice::Never, false);
-    if exit_immediately {
-        out.eprintln("interrupted");
-        exit(Exit::Interrupted.code());
-    }
-    out.eprintln("interrupted: finishing this run; press Ctrl-C again to abort");
+    out.eprintln("interrupted: collecting the results so far; press Ctrl-C again to abort");
     STOP_REQUESTED.store(true, Ordering::Relaxed);
 }
 

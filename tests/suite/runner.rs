@@ -368,7 +368,8 @@ fn budget_makes_statistics_inconclusive() {
         ("mean(delivery_latency) <= 1ms", Verdict::Inconclusive),
     ] {
         let run = run_with_slow_node(&format!(
-            "{ONE_MULTICAST}, stop: (at: \"20ms\"), expect: [\"{assertion}\"]"
+            r#"workload: [(at: 1ms, every: 1s, count: 2, node: 0, do: Multicast("m"))],
+            stop: (at: 20ms), expect: ["{assertion}"]"#
         ));
         assert_eq!(run.verdict, verdict, "{assertion}: {}", run.assertions[0].detail);
     }

@@ -26,7 +26,7 @@ pub struct Take;
 pub struct Ticket(u32);
 
 const METRICS: &[Metric] =
-    &[Metric::durations("wait", "time from a ticket request to the response")];
+    &[Metric::durations("wait", "time from a ticket request to the response").of_results()];
 
 /// The values of `do` in a workload.
 #[derive(Settings)]

@@ -100,18 +100,19 @@ fn power_law_fit_reports_confidence_interval() {
     let mut runs = "point,seed,variant,n,k,verdict,messages\n".to_owned();
     let measured = [(4, 82), (8, 222), (16, 652), (32, 1775), (64, 5222)];
     for (point, (n, messages)) in measured.into_iter().enumerate() {
-        runs += &format!("{point},7,,{n},{point},pass,{messages}\n");
+        runs += &format!("{point},7,,{n},{point},pass,{}\n", messages - 1);
+        runs += &format!("{point},8,,{n},{point},pass,{}\n", messages + 1);
     }
     let results = Results::parse(SWEEP, &runs).expect("the sweep is valid");
     let chart = &charts(&[results], &ChartSpec { fit: true, ..ChartSpec::default() })
         .expect("the columns exist")[0];
     // An independent computation gives the factor 10.09098 and the exponent 1.49849, with a
-    // confidence interval of 1.46134 to 1.53563.
+    // confidence interval of 1.44726 to 1.54972.
     assert_eq!(
         chart.notes,
         [
             "Varied together with n: k.",
-            "Fit: 10·n^1.50, exponent 1.46 to 1.54 (95 %); form: none; the closest is n·log n (12% \
+            "Fit: 10·n^1.50, exponent 1.45 to 1.55 (95 %); form: none; the closest is n·log n (12% \
              error)."
         ]
     );

@@ -6,8 +6,8 @@ use std::marker::PhantomData;
 use kernel::either::Either;
 use kernel::overlay::Overlay;
 use kernel::port_spec::{
-    Correlate, Correlation, Explainer, MetricSpec, PayloadScope, PortSpec, PropertySpec,
-    ViolatedBound,
+    Boundary, BoundaryOf, Correlate, Correlation, Explainer, MetricSpec, PayloadScope, PortSpec,
+    PropertySpec, ViolatedBound,
 };
 use kernel::prelude::*;
 use kernel::property::{Adapted, Metric, Moment, Observation, Property};
@@ -173,6 +173,14 @@ impl<P: PortSpec> PortSpec for Extended<P> {
             (Observation::Requested(_, Either::Left(_)), None) => Some(Correlation::Unsupported),
             (_, correlate) => correlate?(&observation.project(left, left)?),
         });
+
+    const BOUNDARY: Option<BoundaryOf<Self>> = match P::BOUNDARY {
+        Some(_) => Some(|observation| match observation {
+            Observation::Requested(_, Either::Right(_)) => Some(Boundary::Start),
+            _ => P::BOUNDARY?(&observation.project(left, left)?),
+        }),
+        None => None,
+    };
 
     fn request(operation: P::Operation) -> Self::Request {
         Either::Left(P::request(operation))

@@ -174,7 +174,7 @@ fn spawn_run(directory: &Path, parameter: &str) -> Child {
     run.expect("the command should start")
 }
 
-/// A non-interactive run must stop without a second Ctrl-C.
+/// A non-interactive run must stop without a second Ctrl-C, and report its results so far.
 #[test]
 #[cfg(unix)]
 #[expect(clippy::disallowed_methods, reason = "the test waits for another process")]
@@ -189,9 +189,9 @@ fn single_interrupt_stops_a_non_interactive_run() {
     let id = Pid::from_child(&run);
     kill_process(id, Signal::INT).expect("the process should still be running");
     let output = run.wait_with_output().expect("waiting for the process should succeed");
-    let stderr = String::from_utf8_lossy(&output.stderr);
-    assert_eq!((output.status.code(), &*stderr), (Some(130), "interrupted\n"));
-    assert_eq!(output.stdout, b"");
+    let report = String::from_utf8_lossy(&output.stdout);
+    assert_eq!(output.status.code(), Some(130));
+    assert!(report.contains("was interrupted") && report.contains("INCONCLUSIVE"), "{report}");
 }
 
 /// The processes write identical output and do not interfere with each other.

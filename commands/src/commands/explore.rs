@@ -140,7 +140,7 @@ pub fn explore(
     if planned.is_empty() {
         return Err(files::nothing_to_check(&[file]));
     }
-    interrupt::install_handler(false);
+    interrupt::install_handler();
     let time_limit = args.time_limit.map(|limit| Duration::from_nanos(limit.as_nanos()));
     let deadline = time_limit.and_then(|limit| Instant::now().checked_add(limit));
     let mut exit = Exit::Success;

@@ -5,12 +5,14 @@ pub(crate) mod minimize;
 pub(crate) mod observer;
 mod snapshot;
 
+use std::borrow::Cow;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use engine::sim::StopReason;
 use format::{Scenario, Sources, TraceLevel as Level, format_size};
 use kernel::property::MetricUnit;
 use kernel::protocol_spec::Terminal;
@@ -95,7 +97,12 @@ impl RunnerArgs {
 
 /// Returns the simulator options that the arguments select.
 pub fn run_options(args: &RunnerArgs) -> RunOptions {
-    RunOptions { check_determinism: args.twice, strict: args.strict, ..RunOptions::default() }
+    RunOptions {
+        check_determinism: args.twice,
+        strict: args.strict,
+        is_interrupted: Some(interrupt::is_requested),
+        ..RunOptions::default()
+    }
 }
 
 /// Runs the scenarios, prints their reports and saves their run directories. `overrides` appear in
@@ -117,6 +124,7 @@ pub fn run_all(
     for planned_run in planned {
         progress.set_message(&planned_run.scenario.name);
         let finished = run_one(out, args, overrides, sources, planned_run);
+        let is_interrupted = finished.report.notes.contains(&Note::Interrupted);
         let mut case = TestCase::of_run(&finished.report, &planned_run.file);
         progress.suspend(|| {
             if !args.json {
@@ -126,6 +134,9 @@ pub fn run_all(
             }
             exit =
                 exit.worst(report_saving(out, &finished.saved, &finished.report, args.trace_limit));
+            if is_interrupted {
+                return;
+            }
             if let Some(dir) = &planned_run.bundle_dir {
                 report_fingerprint_match(out, dir, &finished.report.fingerprint);
             }
@@ -142,13 +153,14 @@ pub fn run_all(
         if verdict == Verdict::Nondeterministic {
             break;
         }
-        // An interrupt during the last run skips no runs, so it is not reported.
-        if interrupt::is_requested() && counts.total() < planned.len() {
-            out.eprintln(format_args!(
-                "interrupted: {} of {} runs were done",
-                counts.total(),
-                planned.len()
-            ));
+        let done = counts.total() - usize::from(is_interrupted);
+        if interrupt::is_requested() && done < planned.len() {
+            if planned.len() > 1 {
+                out.eprintln(format_args!(
+                    "interrupted: {done} of {} runs were done",
+                    planned.len()
+                ));
+            }
             exit = Exit::Interrupted;
             break;
         }
@@ -190,6 +202,12 @@ fn run_one(
     let options = RunOptions { terminal: args.terminal.clone(), ..run_options(args) };
     let (mut run, trace) = run_with_trace(scenario, options, args);
     let wall_time = start_time.elapsed();
+    let mut scenario = Cow::Borrowed(scenario);
+    if run.stop_reason == StopReason::Interrupted {
+        // The saved scenario must repeat the saved run.
+        scenario.to_mut().stop.events = run.metrics.events;
+    }
+    let scenario = &*scenario;
     let describe = |run: &Run| {
         let mut report = RunReport::new(sources, scenario, run);
         report.is_minimized = planned.is_saved_failure();

@@ -6,7 +6,8 @@ use alloc::vec::Vec;
 
 use base::property_table::{build_property_specs, is_guaranteed};
 use kernel::port::Payload;
-use kernel::port_spec::{MetricSpec, PortSpec, PropertySpec};
+use kernel::port_spec::{Boundary, BoundaryOf, MetricSpec, PortSpec, PropertySpec};
+use kernel::property::Observation;
 use kernel::settings::Variation;
 use kernel::text::Text;
 
@@ -51,6 +52,11 @@ impl PortSpec for Consensus<Text, Uniform> {
 
     const SAMPLE_OPERATIONS: &'static [Variation] = &[Variation::of(&[r#"Propose("extra {n}")"#])];
 
+    const BOUNDARY: Option<BoundaryOf<Self>> = Some(|observation| match observation {
+        Observation::Requested(..) => Some(Boundary::StartShared),
+        _ => None,
+    });
+
     fn request(Operation::Propose { value }: Operation) -> Self::Request {
         Propose(value)
     }
@@ -73,6 +79,11 @@ impl PortSpec for Consensus<Bit, Randomized> {
 
     const SAMPLE_OPERATIONS: &'static [Variation] =
         &[Variation::of(&["Propose(Zero)", "Propose(One)"])];
+
+    const BOUNDARY: Option<BoundaryOf<Self>> = Some(|observation| match observation {
+        Observation::Requested(..) => Some(Boundary::StartShared),
+        _ => None,
+    });
 
     fn request(BinaryOperation::Propose { value }: BinaryOperation) -> Self::Request {
         Propose(value)

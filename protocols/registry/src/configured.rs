@@ -7,7 +7,7 @@ use std::sync::Arc;
 use engine::sim::{AnyEngine, PropertyVerdict};
 use kernel::id::NodeId;
 use kernel::port::Req;
-use kernel::port_spec::{Correlation, PortSpec};
+use kernel::port_spec::{Boundary, Correlation, PortSpec};
 use kernel::property::Measurement;
 use kernel::property::{Observation, RunEnd};
 use kernel::protocol_spec::{
@@ -178,6 +178,8 @@ pub trait AnySpec: Any + fmt::Debug + Send + Sync {
     fn last_payload(&mut self) -> Option<&mut Text>;
     /// Returns whether a client can wait for the response to the last parsed operation.
     fn has_response(&self) -> bool;
+    /// Returns whether the parsed request at this position can start an operation.
+    fn can_start_operation(&self, index: usize) -> bool;
     /// Returns the encoding of the first request of a job.
     fn encode_request(&self, job: &ScheduledJob) -> Vec<u8>;
     /// Returns the operations that a search may add to the workload.
@@ -245,6 +247,12 @@ impl<R: RunnableSpec> AnySpec for TypedSpec<R> {
         last.is_some_and(|(correlate, request)| {
             correlate(&Observation::Requested(NodeId(0), request)) != Some(Correlation::Unsupported)
         })
+    }
+
+    fn can_start_operation(&self, index: usize) -> bool {
+        // No request names this node.
+        let request = Observation::Requested(NodeId(u32::MAX), &self.requests[index]);
+        R::Port::BOUNDARY.is_none_or(|it| !matches!(it(&request), None | Some(Boundary::End)))
     }
 
     fn encode_request(&self, job: &ScheduledJob) -> Vec<u8> {

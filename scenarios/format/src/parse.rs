@@ -1,7 +1,7 @@
 //! Parses the top level of a scenario.
 
 use kernel::time::SimDuration;
-use registry::{ConfiguredProtocol, RegistryEntry};
+use registry::{ConfiguredProtocol, NodeKind, RegistryEntry};
 
 use super::checks::{
     check_edge_bandwidths, check_lossy_faults, check_message_kinds, check_mtu,
@@ -91,9 +91,7 @@ pub(super) fn parse_scenario(
         ),
         // The settings of a black box describe a whole deployment, which is too long for a
         // headline.
-        Some(ron)
-            if protocol.as_ref().is_some_and(|it| it.nodes == registry::NodeKind::BlackBox) =>
-        {
+        Some(ron) if protocol.as_ref().is_some_and(|it| it.nodes == NodeKind::BlackBox) => {
             (ron.to_line(), protocol_name.to_owned())
         }
         Some(ron) => (ron.to_line(), ron.to_brief_line()),
@@ -133,7 +131,8 @@ pub(super) fn parse_scenario(
     warn_unchecked_violations(f, &violations, &expect);
     let stop_span = f.span_of("stop");
     let doc = "Stop conditions. The run ends as soon as one is met.";
-    let stop = f.field("stop", structure(parse_stop_conditions), doc);
+    let node_kind = protocol.as_ref().map_or(NodeKind::Native, |it| it.nodes);
+    let stop = f.field("stop", structure(|f| parse_stop_conditions(f, node_kind)), doc);
     let traces = TRACE_LEVELS.choice().or(TraceLevel::Messages);
     let trace = f.field("trace", traces, "Level of detail of the trace");
     let sweep = parse_sweep(f, vocabulary.as_ref());
@@ -332,16 +331,36 @@ fn warn_unchecked_violations(
     }
 }
 
-fn parse_stop_conditions(f: &mut Fields<'_>) -> StopConditions {
+/// Returns the default number of events in a run, and after an unexpected violation. Slower nodes
+/// get fewer.
+const fn default_event_limits(nodes: NodeKind) -> (u64, Option<u64>) {
+    match nodes {
+        NodeKind::Native | NodeKind::Hosted => (10_000_000, Some(50_000)),
+        NodeKind::Interpreted => (1_000_000, Some(5_000)),
+        NodeKind::Program => (2_000_000, Some(20_000)),
+        // The cost of these runs depends on their duration, and hardly on their events.
+        NodeKind::BlackBox | NodeKind::RealTime => (10_000_000, None),
+    }
+}
+
+fn parse_stop_conditions(f: &mut Fields<'_>, nodes: NodeKind) -> StopConditions {
     let at = time().or(SimDuration::from_secs(60));
     let when = STOP_CONDITIONS.choice().or(StopWhen::Quiescent);
     let doc = "Condition for stopping early. A run is quiescent when no messages, timers or \
         scheduled events are pending.";
-    let events = integer(1..=u64::MAX).or(10_000_000);
+    let at = f.field("at", at, "Maximum simulated time");
+    let when = f.field("when", when, doc);
+    let doc = "Maximum number of events. Default: 10 million, 1 million for Python or 2 million for \
+        programs, and few after an unexpected violation.";
+    let (events, events_after_violation) = match f.optional("events", integer(1..=u64::MAX), doc) {
+        Some(events) => (events, None),
+        None => default_event_limits(nodes),
+    };
     StopConditions {
-        at: f.field("at", at, "Maximum simulated time"),
-        when: f.field("when", when, doc),
-        events: f.field("events", events, "Maximum number of events"),
+        at,
+        when,
+        events,
+        events_after_violation,
         memory: f.field("memory", size().or(4 << 30), "Maximum memory use"),
     }
 }

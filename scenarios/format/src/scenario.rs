@@ -337,8 +337,17 @@ pub struct StopConditions {
     pub when: StopWhen,
     /// The maximum number of events.
     pub events: u64,
+    /// The maximum number of events after an unexpected violation. `None` if the file sets `events`.
+    pub events_after_violation: Option<u64>,
     /// The memory limit in bytes.
     pub memory: u64,
+}
+
+impl StopConditions {
+    /// Lets the run continue after a violation, because all its events or metrics are needed.
+    pub const fn keep_running(&mut self) {
+        self.events_after_violation = None;
+    }
 }
 
 /// A condition that ends a run before its time limit.

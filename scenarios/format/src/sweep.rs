@@ -104,19 +104,18 @@ impl SweepAxis {
     }
 }
 
-/// The seeds for the runs at each point.
+/// The seeds of the runs, which are the same at every point (common random numbers).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SweepSeeds {
-    /// The number of runs. Their seeds are derived from the scenario's seed and the values of the
-    /// point.
-    Derived(u32),
-    /// An explicit list of seeds, used at every point.
+    /// The number of runs. Their seeds count up from the scenario's seed.
+    Count(u32),
+    /// An explicit list of seeds.
     Explicit(Vec<u64>),
 }
 
 impl Default for SweepSeeds {
     fn default() -> SweepSeeds {
-        SweepSeeds::Derived(1)
+        SweepSeeds::Count(1)
     }
 }
 
@@ -125,7 +124,7 @@ impl SweepSeeds {
     #[must_use]
     pub fn count(&self) -> u32 {
         match self {
-            SweepSeeds::Derived(count) => *count,
+            SweepSeeds::Count(count) => *count,
             SweepSeeds::Explicit(seeds) => u32::try_from(seeds.len()).unwrap_or(u32::MAX),
         }
     }
@@ -342,7 +341,7 @@ fn parse_seeds(f: &mut Fields<'_>) -> SweepSeeds {
         }
         _ => {
             let count = at.read_integer(raw, &(1..=SEEDS_MAX))?;
-            u32::try_from(count).ok().map(SweepSeeds::Derived)
+            u32::try_from(count).ok().map(SweepSeeds::Count)
         }
     });
     let doc = "Number of runs per point, or explicit seeds such as `100..=119`";

@@ -46,7 +46,9 @@ impl Scenario {
             if self.stop.at != parsed.stop.at {
                 stop.set("at", to_quoted_ron(&self.stop.at));
             }
-            if self.stop.events != parsed.stop.events {
+            if self.stop.events != parsed.stop.events
+                || self.stop.events_after_violation != parsed.stop.events_after_violation
+            {
                 stop.set("events", to_unquoted_ron(&self.stop.events));
             }
         }

@@ -150,6 +150,7 @@ pub(super) fn merge_parts(
         verdicts,
         crashed_nodes: crashed_at_end(&observed),
         outages: Vec::new(),
+        has_workload_ended: parts.iter().all(|it| it.outcome.has_workload_ended),
         has_stalled_links: parts.iter().any(|it| it.outcome.has_stalled_links),
         in_flight: 0,
         gauges: last.gauges,

@@ -21,8 +21,7 @@ pub fn excerpt(scenario: &Scenario, center: SimTime, length: usize) -> Playback 
         WindowSink { center, length, window: VecDeque::new(), outline: Vec::new(), last: None };
     let recording = RecordingOptions { details: true, is_typed: false, limit: usize::MAX };
     let probes = Probes { trace: Some((recording, Some(&mut sink))), ..Probes::default() };
-    let fingerprint =
-        execute(scenario, &Variation::default().unchecked(), probes).outcome.fingerprint;
+    let fingerprint = execute(scenario, &Variation::replay(scenario), probes).outcome.fingerprint;
     let window = [sink.window.front(), sink.window.back()]
         .map(|it| it.map_or(center, |(event, _)| event.at));
     let mut trace = Trace { faults: plan::fault_names(scenario), ..Trace::default() };

@@ -27,7 +27,7 @@ pub fn record_history(scenario: &Scenario) -> (Vec<RecordedObservation>, RunEnd)
 pub fn jepsen_history(scenario: &Scenario) -> Result<(u64, Vec<String>), &'static str> {
     const UNSUPPORTED: &str =
         "a Jepsen history requires register or transaction operations, and this run has none";
-    observe(scenario, &Variation::default().unchecked(), |observations| {
+    observe(scenario, &Variation::replay(scenario), |observations| {
         let mut writer = (scenario.protocol.entry.jepsen_history)().ok_or(UNSUPPORTED)?;
         observations.for_each(|it| writer.observe(&it));
         let (fingerprint, _) =

@@ -32,7 +32,7 @@ mod uncertainty;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
-use engine::sim::SimOutcome;
+use engine::sim::{SimOutcome, StopReason};
 use engine::trace::{Trace, TraceSink};
 use format::{Scenario, TraceLevel as Level};
 use kernel::protocol_spec::Terminal;
@@ -48,7 +48,7 @@ pub use diagnose::{diagnose, locate_divergence};
 pub use distributed::{DistributedRun, PartRun};
 pub use excerpt::excerpt;
 pub use execute::cluster::keys_from_seed;
-pub use execute::cluster::{may_duplicate, property_assertions};
+pub use execute::cluster::may_duplicate;
 pub use execute::{
     CheckSelection, FaultSelection, LiveRun, Unexplored, Variation, Weakening, explore_engine,
 };
@@ -63,6 +63,7 @@ pub use judge::{
 pub use judge::{Measured, MetricEstimate, decide};
 pub use kernel::time::format_instant;
 pub use limitations::real_time_limitations;
+pub use plan::property_assertions;
 use plan::stable_fault_names;
 pub use plan::{FaultReport, PartitionLayout, fault_names, partition_layouts};
 pub use plan::{job_streams, percentile, with_sampled_nodes};
@@ -70,6 +71,7 @@ pub use playback::{Playback, StatusChange, inspect, playback};
 pub use profile::CheckerProfile;
 pub use registry::engine_builder::{EncodedObservation, Keys, RecordedObservation, SharedHistory};
 pub use shard::Shard;
+pub use steps::RepeatedStep;
 
 /// Options for running a scenario. None of them affects the events of the run.
 #[derive(Clone, Debug, Default)]
@@ -94,6 +96,8 @@ pub struct RunOptions {
     /// Shows the prints of third-party code, and lets it start a debugger. It applies only to the
     /// first execution.
     pub terminal: Option<Arc<dyn Terminal>>,
+    /// A function that the run polls. Once it returns true, the run ends with its results so far.
+    pub is_interrupted: Option<fn() -> bool>,
 }
 
 /// Runs a scenario, evaluates its assertions and explains any violations.
@@ -156,6 +160,8 @@ impl RunOptions {
             trace,
             time_series: self.time_series,
             terminal: self.terminal.clone(),
+            finds_repeated_step: true,
+            is_interrupted: self.is_interrupted,
             ..Probes::default()
         };
         let execution = execute(scenario, &variation, probes);
@@ -191,6 +197,7 @@ impl RunOptions {
         if self.check_determinism
             && Policy::of(scenario).can_repeat
             && run.hosting_error().is_none()
+            && run.stop_reason != StopReason::Interrupted
         {
             run.divergence = diagnose::find_divergence(scenario, recording, &run);
         }
@@ -257,6 +264,7 @@ impl Replications {
         let recording = options.recording(scenario, false);
         let probes = Probes {
             time_series: options.time_series,
+            is_interrupted: options.is_interrupted,
             checker_activity: options
                 .profile
                 .as_ref()

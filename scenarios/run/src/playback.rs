@@ -16,11 +16,12 @@ use kernel::protocol::StateSummary;
 use kernel::time::{Moment, SimTime};
 use registry::engine_builder::{EncodedObservation, RecordedObservation};
 
-use super::execute::cluster::{RecordingOptions, property_assertions};
+use super::execute::cluster::RecordingOptions;
 use super::execute::{
     CheckSelection, FULL_RECORDING, Inspector, Probes, TimeSeries, Variation, drive, execute,
 };
 use super::judge::AssertionStatus;
+use super::plan::property_assertions;
 use crate::policy::Policy;
 use crate::steps::Steps;
 
@@ -162,13 +163,11 @@ impl<'a> Capture<'a> {
     /// Executes the scenario with this probe, and returns the trace if one is recorded.
     pub(super) fn run(&mut self, recording: Option<RecordingOptions>) -> Option<Trace> {
         let scenario = self.scenario;
-        let mut properties = Vec::new();
-        if self.has_states {
-            properties.extend(property_assertions(scenario));
-        }
-        let checks = CheckSelection::only(
-            properties.into_iter().map(|(index, ..)| scenario.expect[index].kind.subject()),
-        );
+        let checks = if self.has_states {
+            CheckSelection::only(property_assertions(scenario).map(|(_, name, _)| name))
+        } else {
+            Variation::replay(scenario).checks
+        };
         let trace = recording.map(|it| (it, None));
         let probes = Probes {
             trace,

@@ -134,7 +134,9 @@ fn for_each_line(scenario: &Scenario, mut visit: impl FnMut(SimTime, &str) + Sen
         visit: &mut visit,
     };
     let options = RunOptions { no_recording_limit: true, ..RunOptions::default() };
-    evaluate_into(scenario, options, &mut sink)
+    let mut scenario = scenario.clone();
+    scenario.stop.keep_running();
+    evaluate_into(&scenario, options, &mut sink)
 }
 
 struct LineSink<'a> {

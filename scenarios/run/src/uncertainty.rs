@@ -9,8 +9,9 @@ use registry::engine_builder::{EncodedObservation, RecordedObservation};
 use registry::metrics::{MetricKind, is_builtin, split_label};
 
 use super::distributed::{DistributedRun, merge_parts};
-use super::execute::cluster::{checks_and_metrics, property_assertions};
+use super::execute::cluster::checks_and_metrics;
 use super::judge::{self, AssertionResult, AssertionStatus, Doubt, Run, Verdict};
+use super::plan::property_assertions;
 
 /// The offset that is tried if the uncertainty has no bound.
 const UNBOUNDED: SimDuration = SimDuration::from_secs(365 * 24 * 3_600);

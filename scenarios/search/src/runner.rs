@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
+use engine::sim::StopReason;
 use format::{
     Assertion, AssertionKind, AssertionOrigin, FaultFamily, RonValue, Scenario, TraceLevel,
 };
 use registry::LinkGuarantee;
 use run::pool::run_in_order;
-use run::{CheckSelection, Replications, Run, RunOptions};
+use run::{CheckSelection, Replications, Run, RunOptions, property_assertions};
 
 use super::chaos::Chaos;
 use super::failure::Failure;
@@ -92,7 +93,8 @@ impl Search<'_> {
             let mut last: BTreeMap<(Checks, bool), Replications> = BTreeMap::new();
             let mut combination: Option<Combination> = None;
             move |index: u64| {
-                progress().is_continue().then(|| {
+                let mut is_discarded = false;
+                let trial = progress().is_continue().then(|| {
                     let seed = seed_at(index);
                     let is_current = |it: &Combination| it.number == seed / RUNS_PER_COMBINATION;
                     let number = |it: &Option<Combination>| it.as_ref().map(|it| it.number);
@@ -111,8 +113,11 @@ impl Search<'_> {
                     let run = search.run_within_fault_model(&mut replications, options);
                     let trial = Trial::new(&search, replications.scenario(), &run, options, checks);
                     last.insert((checks, is_walk), replications);
+                    is_discarded =
+                        run.stop_reason == StopReason::Interrupted && trial.failures.is_empty();
                     Some(trial)
-                })
+                });
+                trial.filter(|_| !is_discarded)
             }
         };
         run_in_order(count, jobs, worker, |trial| match trial {
@@ -218,7 +223,14 @@ impl Search<'_> {
             let mut parsed = scenario.expect.iter();
             assertions.retain(|_| parsed.next().is_some_and(|it| is_safety(&scenario, it)));
         }
-        self.loader.read(&tree)
+        let mut result = self.loader.read(&tree)?;
+        // The event limit of a search is not an explicit `stop.events`. However, an assertion that
+        // the search skips must not end the run.
+        if property_assertions(&scenario).all(|(index, ..)| search.checks(&scenario.expect[index]))
+        {
+            result.stop = scenario.stop;
+        }
+        Some(result)
     }
 
     /// Returns the scenario of a failed run, with only those sampled settings that the failure
@@ -228,7 +240,16 @@ impl Search<'_> {
         let still_fails = |scenario: &Scenario| {
             fails_for_same_reason(scenario, &run_without_explanations(scenario, false), failure)
         };
-        let failed = self.scenario(seed)?;
+        let mut failed = self.scenario(seed)?;
+        // A file with random faults states its event limit, which must end the run at the same event.
+        if self.chaos.is_some()
+            && failed.stop.events_after_violation.is_some_and(|it| it < failed.stop.events)
+        {
+            let run = run_without_explanations(&failed, false);
+            if run.stop_reason == StopReason::Violation {
+                failed.stop.events = run.metrics.events;
+            }
+        }
         Some(settings::reset_unneeded(self.loader, self.scenario, failed, still_fails))
     }
 
@@ -323,9 +344,11 @@ impl Search<'_> {
             // A walk has no syntax.
             let interleaving = next.scenario().interleaving.clone();
             let links = next.scenario().links;
+            let stop = next.scenario().stop;
             next = new(self.loader.read(&next.scenario().tree())?);
             next.scenario_mut().interleaving = interleaving;
             next.scenario_mut().links = links;
+            next.scenario_mut().stop = stop;
         }
         next.scenario_mut().trace = TraceLevel::Off;
         Some(next)

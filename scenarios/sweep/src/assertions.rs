@@ -9,7 +9,7 @@ use format::{
 use kernel::property::MetricUnit;
 use kernel::summary::pluralize;
 use run::decide;
-use stats::{ComplexityRanking, Mean, PowerLaw, exact_formula};
+use stats::{ComplexityRanking, Mean, PowerLaw, SeededPoint, exact_formula, exponent_interval};
 
 use super::columns::{Column, EstimateNames, UNBOUNDED, UNFINISHED};
 use super::plan::SweepDescription;
@@ -307,7 +307,7 @@ impl Evaluator<'_> {
         param: &str,
         limits: [&str; 2],
     ) -> SweepAssertionResult {
-        let mut series: Vec<(String, Vec<(f64, f64)>)> = Vec::new();
+        let mut series: Vec<(String, Vec<SeededPoint>)> = Vec::new();
         let mut skipped = 0;
         for point in points {
             let Some(x) = point.param(param).and_then(|value| value.as_number()) else {
@@ -322,10 +322,13 @@ impl Evaluator<'_> {
                 skipped += 1;
                 continue;
             }
+            let rows = point.rows.iter();
+            let runs =
+                rows.filter_map(|it| it.get("seed").zip(it.number(&self.column.name))).collect();
             let name = self.series_name(point, param);
             match series.iter_mut().find(|(known, _)| *known == name) {
-                Some((_, series)) => series.push((x, y)),
-                None => series.push((name, vec![(x, y)])),
+                Some((_, series)) => series.push((x, runs)),
+                None => series.push((name, vec![(x, runs)])),
             }
         }
         // Bounds that use parameters are evaluated at the first point.
@@ -341,7 +344,7 @@ impl Evaluator<'_> {
     /// is the slope of a log-log fit.
     fn check_exponents(
         &self,
-        series: Vec<(String, Vec<(f64, f64)>)>,
+        series: Vec<(String, Vec<SeededPoint>)>,
         param: &str,
         skipped: usize,
         [low, high]: [f64; 2],
@@ -349,7 +352,8 @@ impl Evaluator<'_> {
         let mut fits = Vec::new();
         let mut worst: Option<(f64, f64, String)> = None;
         let mut violated = false;
-        for (name, series) in series {
+        for (name, runs) in series {
+            let series = means(&runs);
             let Some(fit) = PowerLaw::fit(&series) else {
                 continue;
             };
@@ -358,7 +362,7 @@ impl Evaluator<'_> {
             let exponent = degree.unwrap_or(fit.exponent);
             let excess = (low - exponent).max(exponent - high);
             violated |= excess > 0.0;
-            fits.extend(describe_fit(&name, &self.column.name, param, &series));
+            fits.extend(describe_fit(&name, &self.column.name, param, &runs));
             if worst.as_ref().is_none_or(|(max_excess, ..)| excess > *max_excess) {
                 worst = Some((excess, exponent, name));
             }
@@ -400,8 +404,9 @@ pub fn describe_fit(
     series: &str,
     metric: &str,
     param: &str,
-    points: &[(f64, f64)],
+    runs: &[SeededPoint],
 ) -> Option<String> {
+    let points = &means(runs);
     let power_law = PowerLaw::fit(points)?;
     let series = if series.is_empty() { String::new() } else { format!("{series}   ") };
     let count = points.len();
@@ -411,8 +416,9 @@ pub fn describe_fit(
     let power = power_law.is_good_fit().then(|| {
         let factor = power_law.factor;
         let exponent = power_law.exponent;
-        let error = power_law.std_error.unwrap_or_default();
-        format!("{factor:.3} {param}^{exponent:.3} ± {error:.3}")
+        let interval =
+            exponent_interval(runs).map(|(low, high)| format!(" (95% CI {low:.3} to {high:.3})"));
+        format!("{factor:.3} {param}^{exponent:.3}{}", interval.unwrap_or_default())
     });
     let form = ComplexityRanking::fit(points).and_then(|forms| forms.describe_if_unique(param));
     let fits: Vec<String> = power.into_iter().chain(form).collect();
@@ -423,6 +429,14 @@ pub fn describe_fit(
         [] => format!("{series}{metric}: no power law in {param} or common growth function fits"),
         fits => format!("{series}{metric} ~ {}   {count} points", fits.join(", or ")),
     })
+}
+
+fn means(points: &[SeededPoint]) -> Vec<(f64, f64)> {
+    let mean = |(x, runs): &SeededPoint| {
+        let values = Vec::from_iter(runs.iter().map(|(_, value)| *value));
+        Some((*x, Mean::from_samples(&values)?.value))
+    };
+    points.iter().filter_map(mean).collect()
 }
 
 /// Formats a metric value for display, with durations in milliseconds.
@@ -568,18 +582,19 @@ mod tests {
 
     #[test]
     fn only_good_fits_are_reported() {
+        let point = |x, y| (x, vec![("1".to_owned(), y)]);
         let describe = |cost: fn(f64) -> f64| {
-            let points = [4.0, 8.0, 16.0, 32.0, 64.0, 128.0].map(|n| (n, cost(n)));
+            let points = [4.0, 8.0, 16.0, 32.0, 64.0, 128.0].map(|n| point(n, cost(n)));
             describe_fit("", "messages", "n", &points)
                 .expect("six points should be enough for a fit")
         };
         assert_eq!(describe(|n| n * (n - 1.0)), "messages = n(n-1), at all 6 points");
-        assert_eq!(describe(|n| n * n.sqrt()), "messages ~ 1.000 n^1.500 ± 0.000   6 points");
+        assert_eq!(describe(|n| n * n.sqrt()), "messages ~ 1.000 n^1.500   6 points");
         assert_eq!(
             describe(|n| n * n + 40.0 * n),
             "messages: no power law in n or common growth function fits"
         );
-        let two = describe_fit("k=1", "messages", "n", &[(4.0, 9.0), (8.0, 13.0)]);
+        let two = describe_fit("k=1", "messages", "n", &[point(4.0, 9.0), point(8.0, 13.0)]);
         assert_eq!(two.as_deref(), Some("k=1   messages: too few points for a fit"));
     }
 

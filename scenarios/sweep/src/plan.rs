@@ -342,7 +342,7 @@ impl Plan {
                 for replicate in 0..self.description.seeds {
                     let seed = match &base.sweep.seeds {
                         SweepSeeds::Explicit(seeds) => seeds[replicate as usize],
-                        SweepSeeds::Derived(_) => derive_seed(base.seed, values, replicate),
+                        SweepSeeds::Count(_) => scenario.seed.wrapping_add(replicate.into()),
                     };
                     let id = run_id(identity, seed);
                     hash.write_word(id);
@@ -467,6 +467,7 @@ impl Plan {
             metrics.extend(expr.filter(|it| !metrics.contains(it)));
         }
         scenario.measure = metrics;
+        scenario.stop.keep_running();
     }
 
     /// Returns the theoretical predictions for the metrics of a run.
@@ -526,19 +527,4 @@ fn run_id(identity: StableHasher, seed: u64) -> u64 {
     hasher.write_word(seed);
     hasher.write_word(u64::from(MODEL_VERSION));
     hasher.finish()
-}
-
-/// Derives the seed of a run. The seed does not depend on the variant, so variants are compared on
-/// common random numbers. The seed has 53 bits, so an `f64` represents it exactly.
-fn derive_seed(base_seed: u64, point: &[(String, String)], replicate: u32) -> u64 {
-    let mut hasher = StableHasher::default();
-    hasher.write_word(base_seed);
-    for (name, value) in point {
-        hasher.write_bytes(name.as_bytes());
-        hasher.write_bytes(value.as_bytes());
-    }
-    hasher.write_word(u64::from(replicate));
-    // Mix once more to decorrelate consecutive replicates.
-    hasher.write_word(0);
-    hasher.finish() >> 11
 }

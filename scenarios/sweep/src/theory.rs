@@ -115,13 +115,13 @@ pub(super) fn documented_cost(
         let lookup = |name: &str| (name == "n").then(|| f64::from(scenario.nodes));
         Some((formula, evaluate_formula(formula, &lookup)?))
     };
-    // Other operations, such as the release of a lock, have other costs.
+    // Other operations have other costs.
     let operation = entry.operation_names().next()?;
-    if scenario.workload.iter().any(|it| it.operation_name != operation) {
+    if operations(scenario).any(|it| it.operation_name != operation) {
         return None;
     }
     let costs = match entry.info.messages {
-        _ if scenario.workload.is_empty() => return None,
+        _ if operations(scenario).next().is_none() => return None,
         MessageComplexity::Approximate(text) => return evaluate(text),
         MessageComplexity::Exact(costs) => costs,
     };
@@ -132,8 +132,7 @@ pub(super) fn documented_cost(
                 if scenario.protocol.instrumentation.coordinator != Some(NodeId(node))
         )
     };
-    if scenario.topology != TopologySpec::Complete
-        || !scenario.workload.iter().all(has_documented_cost)
+    if scenario.topology != TopologySpec::Complete || !operations(scenario).all(has_documented_cost)
     {
         return None;
     }
@@ -153,6 +152,11 @@ pub(super) fn documented_cost(
     evaluate(cost.to_others)
 }
 
+/// Returns the workload entries that start operations, unlike the release of a lock.
+fn operations(scenario: &Scenario) -> impl Iterator<Item = &WorkloadEntry> {
+    scenario.workload.iter().filter(|it| scenario.protocol.spec.can_start_operation(it.operation))
+}
+
 /// Returns the formula and the value of a run's message count, given the cost of one request.
 /// Returns `None` if the links add messages or a workload entry has several requests.
 fn total_messages(scenario: &Scenario, formula: &str, value: f64) -> Option<(String, f64)> {
@@ -163,10 +167,10 @@ fn total_messages(scenario: &Scenario, formula: &str, value: f64) -> Option<(Str
         matches!(entry.schedule, RequestSchedule::Once { .. })
             && matches!(entry.node, NodeSet::One(_))
     };
-    if !has_no_overhead || !scenario.workload.iter().all(is_single) {
+    if !has_no_overhead || !operations(scenario).all(is_single) {
         return None;
     }
-    let requests = u32::try_from(scenario.workload.len()).ok()?;
+    let requests = u32::try_from(operations(scenario).count()).ok()?;
     let total = match requests {
         1 => formula.to_owned(),
         _ if is_product(formula) => format!("{requests}*{formula}"),

@@ -43,6 +43,11 @@ pub trait PortSpec: Port<Request: Send + Sync> {
     /// it.
     const CORRELATE: Option<Correlate<Self>> = None;
 
+    /// The function that tells which requests start an operation, for `messages_per_request`. It
+    /// returns `None` for a request that does not, such as the release of a lock. By default, every
+    /// request starts one.
+    const BOUNDARY: Option<BoundaryOf<Self>> = None;
+
     /// The requests among which the workload makes each [`PortSpec::payload`] unique.
     const PAYLOAD_SCOPE: PayloadScope = PayloadScope::Cluster;
 
@@ -161,6 +166,22 @@ pub enum Correlation {
     Finished(u64),
     /// No single indication completes this request, so a client cannot wait for it.
     Unsupported,
+}
+
+/// A function that returns whether a request or an indication starts or ends an operation.
+pub type BoundaryOf<P> = fn(&Observation<'_, P>) -> Option<Boundary>;
+
+/// The start or the end of an operation whose cost is counted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Boundary {
+    /// The request starts an operation.
+    Start,
+    /// The request starts an operation, but is ignored while the node has one open.
+    StartUnlessOpen,
+    /// The node's open operation ends. A crash also ends it.
+    End,
+    /// All such requests belong to one operation, like the proposals of a consensus instance.
+    StartShared,
 }
 
 type SpanOf<P> = fn(&<P as Port>::Indication) -> Option<RequestSpan>;

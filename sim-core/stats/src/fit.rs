@@ -8,7 +8,6 @@ use std::fmt;
 
 use kernel::random::detmath::{exp, ln};
 
-use crate::samples::{CONFIDENCE, t_critical_value};
 use crate::to_f64;
 
 /// A power law `y = factor · x^exponent`, fitted by linear regression of `ln y` on `ln x`.
@@ -16,8 +15,6 @@ use crate::to_f64;
 pub struct PowerLaw {
     /// The slope on log-log axes.
     pub exponent: f64,
-    /// The standard error of the exponent. `None` if there are only two points.
-    pub std_error: Option<f64>,
     /// The value at `x = 1`.
     pub factor: f64,
     /// The fraction of the variance of `ln y` that the fit explains.
@@ -58,7 +55,6 @@ impl PowerLaw {
         };
         Some(PowerLaw {
             exponent: line.slope,
-            std_error: line.slope_error(),
             factor: exp(line.intercept),
             r_squared: line.r_squared,
             error: (line.residual_squares / to_f64(logs.len())).sqrt(),
@@ -75,20 +71,6 @@ impl PowerLaw {
     #[must_use]
     pub fn is_good_fit(&self) -> bool {
         self.points > 2 && self.error <= GOOD_FIT_ERROR_MAX && !self.slope_drifts
-    }
-
-    /// Returns the residual degrees of freedom: the number of points minus the two fitted
-    /// parameters.
-    #[must_use]
-    pub fn degrees_of_freedom(&self) -> usize {
-        self.points - 2
-    }
-
-    /// Returns the 95% confidence interval of the exponent, based on Student's t-distribution.
-    #[must_use]
-    pub fn interval(&self) -> Option<(f64, f64)> {
-        let margin = self.std_error? * t_critical_value(self.degrees_of_freedom(), CONFIDENCE);
-        Some((self.exponent - margin, self.exponent + margin))
     }
 
     /// Evaluates the fitted curve at a positive `x`.
@@ -296,7 +278,6 @@ struct Regression {
     residual_squares: f64,
     /// The sum of squared deviations of `x` from its mean.
     x_squares: f64,
-    points: usize,
 }
 
 impl Regression {
@@ -320,14 +301,7 @@ impl Regression {
             r_squared: if total > 0.0 { 1.0 - residual_squares / total } else { 1.0 },
             residual_squares,
             x_squares,
-            points: points.len(),
         })
-    }
-
-    fn slope_error(&self) -> Option<f64> {
-        let degrees_of_freedom =
-            self.points.checked_sub(2).filter(|degrees_of_freedom| *degrees_of_freedom > 0)?;
-        Some((self.residual_squares / to_f64(degrees_of_freedom) / self.x_squares).sqrt())
     }
 }
 
@@ -437,7 +411,7 @@ mod tests {
         let cube: Vec<(f64, f64)> = SIZES.iter().map(|n| (*n, 0.5 * n * n * n)).collect();
         let power_law = PowerLaw::fit(&cube).expect("the points should be usable");
         assert!((power_law.exponent - 3.0).abs() < 1e-12 && (power_law.factor - 0.5).abs() < 1e-12);
-        assert!(power_law.std_error.is_some_and(|error| error < 1e-12) && !power_law.slope_drifts);
+        assert!(!power_law.slope_drifts);
         assert!((power_law.evaluate(10.0) - 500.0).abs() < 1e-9);
     }
 
@@ -474,7 +448,7 @@ mod tests {
     /// The expected values are from `scipy.stats.linregress` (SciPy 1.17) on the logarithms of the
     /// first points.
     #[test]
-    fn slope_and_interval_agree_with_scipy() {
+    fn slope_agrees_with_scipy() {
         let points = [
             (8.0, 25.1),
             (16.0, 61.7),
@@ -485,13 +459,12 @@ mod tests {
             (512.0, 4790.8),
         ];
         for (size, expected) in [
-            (3, [1.3726379537, 0.9990043851, 0.8220409313, 1.9232349761]),
-            (5, [1.3012570554, 0.9989682858, 1.2244205841, 1.3780935267]),
-            (7, [1.2571559370, 0.9988997009, 1.2091903223, 1.3051215517]),
+            (3, [1.3726379537, 0.9990043851]),
+            (5, [1.3012570554, 0.9989682858]),
+            (7, [1.2571559370, 0.9988997009]),
         ] {
             let fit = PowerLaw::fit(&points[..size]).expect("the points should be usable");
-            let (low, high) = fit.interval().expect("three points should be enough");
-            let actual = [fit.exponent, fit.r_squared, low, high];
+            let actual = [fit.exponent, fit.r_squared];
             for (actual, expected) in actual.into_iter().zip(expected) {
                 assert!((actual - expected).abs() < 1e-9, "{actual} != {expected}");
             }
@@ -507,6 +480,6 @@ mod tests {
         }
         let two = PowerLaw::fit(&[(1.0, 1.0), (2.0, 4.0), (4.0, 0.0)])
             .expect("two points should be enough for a fit");
-        assert_eq!((two.std_error, two.skipped, two.half_exponents), (None, 1, None));
+        assert_eq!((two.skipped, two.half_exponents), (1, None));
     }
 }

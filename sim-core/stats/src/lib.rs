@@ -14,10 +14,12 @@
 
 mod fit;
 mod formula;
+mod jackknife;
 mod samples;
 
 pub use fit::{ComplexityClass, ComplexityFit, ComplexityRanking, PowerLaw};
 pub use formula::{Formula, exact_formula};
+pub use jackknife::{SeededPoint, exponent_interval};
 pub use samples::{Mean, percentile, t_critical_value};
 
 #[expect(clippy::cast_precision_loss, reason = "sample counts are far below 2^53")]

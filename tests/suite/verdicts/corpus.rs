@@ -62,6 +62,7 @@ impl Sample {
     /// Runs a scenario. Returns `None` if the protocol panics, as it may outside its fault model.
     pub fn new(file: PathBuf, mut scenario: Scenario) -> Option<Sample> {
         scenario.stop.events = scenario.stop.events.min(MAX_EVENTS);
+        scenario.stop.keep_running();
         let run = evaluate(&scenario, RunOptions { record: true, ..RunOptions::default() });
         run.panicked.is_none().then_some(Sample { file, scenario, run })
     }

@@ -234,10 +234,10 @@ impl<'a> Plot<'a> {
                 .collect();
             let mut notes = panel.notes;
             if self.spec.fit {
-                notes.extend(
-                    all.iter_mut()
-                        .filter_map(|it| curves::add_fit(it, &self.x.label, &self.y.unit)),
-                );
+                for (series, (_, points)) in all.iter_mut().zip(&panel.series) {
+                    let runs = Vec::from_iter(points.iter().map(|it| (it.x, it.values.clone())));
+                    notes.extend(curves::add_fit(series, &runs, &self.x.label, &self.y.unit));
+                }
             }
             let has_intervals = all.iter().flat_map(|it| &it.points).any(Point::has_interval);
             let title = title(&format!("{} vs. {}", y_axis.label, x_axis.label), &panel.panel);

@@ -1,14 +1,19 @@
 //! Fitted curves and interpolation of theoretical curves.
 
 use kernel::random::detmath::{exp, ln};
-use stats::{ComplexityRanking, PowerLaw, exact_formula};
+use stats::{ComplexityRanking, PowerLaw, SeededPoint, exact_formula, exponent_interval};
 
 use crate::chart::{Curve, Series, Unit};
 use crate::number::{NumberFormat, format_significant, format_two_decimals};
 
 /// Fits a power law in the parameter `x` to a series. Returns a note that describes the fit and its
 /// confidence interval.
-pub(super) fn add_fit(series: &mut Series, x: &str, unit: &Unit) -> Option<String> {
+pub(super) fn add_fit(
+    series: &mut Series,
+    runs: &[SeededPoint],
+    x: &str,
+    unit: &Unit,
+) -> Option<String> {
     let points: Vec<(f64, f64)> = series.points.iter().map(|point| (point.x, point.y)).collect();
     let power_law = PowerLaw::fit(&points)?;
     let (name_prefix, fit_prefix) = match series.name.as_str() {
@@ -54,7 +59,7 @@ pub(super) fn add_fit(series: &mut Series, x: &str, unit: &Unit) -> Option<Strin
         label: label.clone(),
         points: xs.into_iter().map(|x| (x, power_law.evaluate(x))).collect(),
     });
-    let confidence = power_law.interval().map(|(low, high)| {
+    let confidence = exponent_interval(runs).map(|(low, high)| {
         let low = format_two_decimals(low);
         let high = format_two_decimals(high);
         format!(", exponent {low} to {high} (95 %)")

@@ -67,7 +67,7 @@ pub fn check(
         }
         out.eprintln(format_args!("random seed: --seed {}", seed.value));
     }
-    interrupt::install_handler(false);
+    interrupt::install_handler();
     let checks = Vec::from_iter(planned.iter().enumerate().map(|(index, planned_run)| {
         let has_faults = args.faults().settings(&planned_run.scenario).is_some();
         let mut arguments = SearchArguments::new(planned_run, &args.overriding);
@@ -163,6 +163,7 @@ impl ScenarioCheck<'_> {
         plan.max_inconclusive = args.max_inconclusive;
         plan.jobs = args.jobs.unwrap_or(plan.jobs);
         plan.options.check_determinism = args.check_determinism;
+        plan.options.is_interrupted = Some(interrupt::is_requested);
         Ok(plan)
     }
 

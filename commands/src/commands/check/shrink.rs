@@ -34,7 +34,7 @@ pub(super) fn shrink(
              --shrink`"
         )));
     }
-    interrupt::install_handler(false);
+    interrupt::install_handler();
     let runs = args.runs.as_path();
     let (_, path) =
         run_directory::read(runs, name, run_directory::RESOLVED).map_err(Error::read)?;

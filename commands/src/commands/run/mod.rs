@@ -82,6 +82,9 @@ pub fn run(
     for text in &args.measure {
         measure(&mut planned, text)?;
     }
+    if !args.measure.is_empty() || args.runner.snapshot || args.runner.update_snapshots {
+        planned.iter_mut().for_each(|it| it.scenario.stop.keep_running());
+    }
     let runner = RunnerArgs {
         is_typed_run: args.seeds.is_none() && matches!(&planned[..], [only] if only.file != "-"),
         terminal: Some(Arc::new(StandardStreams)),
@@ -89,7 +92,7 @@ pub fn run(
     };
     // Hash the executable now, because it may be replaced during the runs.
     build_id(out);
-    interrupt::install_handler(!out.is_terminal());
+    interrupt::install_handler();
     if let Some(seeds) = &args.seeds {
         if planned.iter().any(|planned_run| planned_run.scenario.chaos().is_some()) {
             out.note("note: only `stormglass check` injects faults for `Chaos`");

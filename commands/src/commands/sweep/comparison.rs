@@ -1,7 +1,7 @@
 //! The tables that compare the sweeps of several scenarios.
 //!
-//! A run's seed depends only on its point and replicate, so all scenarios get the same seeds.
-//! Differences are computed between runs with the same seed (common random numbers).
+//! All scenarios get the same seeds, and differences are computed between runs with the same seed
+//! (common random numbers).
 
 use std::collections::BTreeMap;
 use std::iter::once;
@@ -54,9 +54,8 @@ pub fn format_comparison(comparison: &Comparison) -> String {
     // The coefficients of a fit are in base units, which are readable only for counts.
     if [x_unit, unit] == [&Unit::None; 2] {
         for (name, points) in series.iter() {
-            let means: Vec<(f64, f64)> =
-                points.iter().filter_map(|it| Some((it.x, it.mean()?.value))).collect();
-            text.extend(describe_fit(name, y, x, &means).map(|fit| format_fit(&fit)));
+            let runs = Vec::from_iter(points.iter().map(|it| (it.x, it.values.clone())));
+            text.extend(describe_fit(name, y, x, &runs).map(|fit| format_fit(&fit)));
         }
     }
     text.extend(notes.iter().map(|note| format!("  {note}\n")));

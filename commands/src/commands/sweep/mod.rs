@@ -446,7 +446,7 @@ impl<'a> Sweep<'a> {
         shard_file: &mut ShardFile,
         pending_indices: &[usize],
     ) -> Result<Vec<RunRow>, Error> {
-        interrupt::install_handler(false);
+        interrupt::install_handler();
         let jobs = self.args.jobs.unwrap_or_else(|| {
             std::thread::available_parallelism().map_or(1, std::num::NonZero::get)
         });

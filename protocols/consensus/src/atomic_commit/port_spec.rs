@@ -5,7 +5,8 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use base::property_table::build_property_specs;
-use kernel::port_spec::{MetricSpec, PortSpec, PropertySpec};
+use kernel::port_spec::{Boundary, BoundaryOf, MetricSpec, PortSpec, PropertySpec};
+use kernel::property::Observation;
 use kernel::settings::Variation;
 
 use crate::Propose;
@@ -30,6 +31,11 @@ impl PortSpec for AtomicCommit {
 
     const SAMPLE_OPERATIONS: &'static [Variation] =
         &[Variation::of(&["Propose(Commit)", "Propose(Abort)"])];
+
+    const BOUNDARY: Option<BoundaryOf<Self>> = Some(|observation| match observation {
+        Observation::Requested(..) => Some(Boundary::StartShared),
+        _ => None,
+    });
 
     fn request(Operation::Propose { outcome }: Operation) -> Self::Request {
         Propose(outcome)

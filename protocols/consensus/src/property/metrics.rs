@@ -38,6 +38,7 @@ impl ConsensusMetrics {
     /// The metrics that this observer reports.
     pub const METRICS: &'static [Metric] =
         &[Metric::durations("decision_time", "time from the first proposal until a node decides")
+            .of_results()
             .with_operation("decision")];
 
     /// Creates an observer for `nodes` processes, which must all decide.
@@ -101,6 +102,9 @@ impl<V: Payload, P: Port<Request = Propose<V>, Indication = Decide<V>>> Property
             for node in self.owners.difference(&self.decided) {
                 match self.abandoned_at(*node) {
                     Some(moment) if moment.at <= start => (),
+                    Some(moment) if self.failures.faulty_since(*node).is_none() => {
+                        times.record(start, moment, [Sample::Orphaned]);
+                    }
                     Some(moment) => times.record(start, moment, [Sample::Abandoned]),
                     None => open.push(start),
                 }

@@ -7,7 +7,9 @@ use alloc::vec::Vec;
 use base::property_table::build_property_specs;
 use kernel::canonical::digest;
 use kernel::id::NodeId;
-use kernel::port_spec::{Correlate, Correlation, MetricSpec, PortSpec, PropertySpec};
+use kernel::port_spec::{
+    Boundary, BoundaryOf, Correlate, Correlation, MetricSpec, PortSpec, PropertySpec,
+};
 use kernel::property::Observation;
 use kernel::settings::Variation;
 use kernel::text::Text;
@@ -61,6 +63,12 @@ impl PortSpec for ReplicatedLog<Text> {
             Some(Correlation::Finished(digest(command).hash))
         }
 
+        _ => None,
+    });
+
+    const BOUNDARY: Option<BoundaryOf<Self>> = Some(|observation| match observation {
+        Observation::Requested(_, LogRequest::Compact { .. }) => None,
+        Observation::Requested(..) => Some(Boundary::Start),
         _ => None,
     });
 

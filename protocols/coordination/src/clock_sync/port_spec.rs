@@ -5,7 +5,8 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use base::property_table::build_property_specs;
-use kernel::port_spec::{MetricSpec, PortSpec, PropertySpec};
+use kernel::port_spec::{Boundary, BoundaryOf, MetricSpec, PortSpec, PropertySpec};
+use kernel::property::Observation;
 use kernel::settings::Variation;
 
 use crate::clock_sync::property::{ASSERTABLE, ClockSyncMetrics, checker};
@@ -22,6 +23,12 @@ impl PortSpec for ClockSync {
     type Operation = Operation;
 
     const SAMPLE_OPERATIONS: &'static [Variation] = &[Variation::of(&["Synchronize"])];
+
+    const BOUNDARY: Option<BoundaryOf<Self>> = Some(|observation| match observation {
+        Observation::Requested(..) => Some(Boundary::StartUnlessOpen),
+        Observation::Indicated(..) => Some(Boundary::End),
+        _ => None,
+    });
 
     fn request(Operation::Synchronize: Operation) -> Self::Request {
         Synchronize

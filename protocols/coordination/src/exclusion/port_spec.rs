@@ -5,11 +5,12 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use base::property_table::build_property_specs;
-use kernel::port_spec::{MetricSpec, PortSpec, PropertySpec};
+use kernel::port_spec::{Boundary, BoundaryOf, MetricSpec, PortSpec, PropertySpec};
+use kernel::property::Observation;
 use kernel::settings::Variation;
 
 use crate::exclusion::property::{ASSERTABLE, ExclusionMetrics, checker};
-use crate::exclusion::{Exclusion, ExclusionRequest};
+use crate::exclusion::{Exclusion, ExclusionIndication, ExclusionRequest};
 
 /// A workload operation.
 #[derive(macros::Settings)]
@@ -25,6 +26,12 @@ impl PortSpec for Exclusion {
 
     const SAMPLE_OPERATIONS: &'static [Variation] = &[Variation::of(&["Enter", "Exit"])];
 
+    const BOUNDARY: Option<BoundaryOf<Self>> = Some(|observation| match observation {
+        Observation::Requested(_, ExclusionRequest::Enter) => Some(Boundary::StartUnlessOpen),
+        Observation::Indicated(_, ExclusionIndication::Exited) => Some(Boundary::End),
+        _ => None,
+    });
+
     fn request(operation: Operation) -> Self::Request {
         match operation {
             Operation::Enter => ExclusionRequest::Enter,
@@ -33,7 +40,7 @@ impl PortSpec for Exclusion {
     }
 
     fn is_result(indication: &Self::Indication) -> bool {
-        *indication == super::port::ExclusionIndication::Entered
+        *indication == ExclusionIndication::Entered
     }
 
     fn properties() -> Vec<PropertySpec<Self>> {

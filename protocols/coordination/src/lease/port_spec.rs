@@ -3,11 +3,12 @@
 use alloc::vec::Vec;
 
 use base::property_table::build_property_specs;
-use kernel::port_spec::{PortSpec, PropertySpec};
+use kernel::port_spec::{Boundary, BoundaryOf, PortSpec, PropertySpec};
+use kernel::property::Observation;
 use kernel::settings::Variation;
 
 use crate::lease::property::{ASSERTABLE, checker};
-use crate::lease::{Lease, Request};
+use crate::lease::{Indication, Lease, Request};
 
 /// A workload operation.
 #[derive(macros::Settings)]
@@ -23,6 +24,14 @@ impl PortSpec for Lease {
 
     const SAMPLE_OPERATIONS: &'static [Variation] = &[Variation::of(&["Acquire", "Release"])];
 
+    const BOUNDARY: Option<BoundaryOf<Self>> = Some(|observation| match observation {
+        Observation::Requested(_, Request::Acquire) => Some(Boundary::StartUnlessOpen),
+        Observation::Indicated(_, Indication::Expired | Indication::Released) => {
+            Some(Boundary::End)
+        }
+        _ => None,
+    });
+
     fn request(operation: Operation) -> Self::Request {
         match operation {
             Operation::Acquire => Request::Acquire,
@@ -31,7 +40,7 @@ impl PortSpec for Lease {
     }
 
     fn is_result(indication: &Self::Indication) -> bool {
-        *indication == super::port::Indication::Acquired
+        *indication == Indication::Acquired
     }
 
     fn properties() -> Vec<PropertySpec<Self>> {

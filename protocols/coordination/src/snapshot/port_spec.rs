@@ -4,7 +4,8 @@ use alloc::vec::Vec;
 
 use base::property_table::build_property_specs;
 use kernel::id::NodeId;
-use kernel::port_spec::{PortSpec, PropertySpec};
+use kernel::port_spec::{Boundary, BoundaryOf, PortSpec, PropertySpec};
+use kernel::property::Observation;
 use kernel::settings::Variation;
 
 use crate::snapshot::property::{ASSERTABLE, checker};
@@ -31,6 +32,12 @@ impl PortSpec for Snapshot {
 
     const SAMPLE_OPERATIONS: &'static [Variation] =
         &[Variation::of(&["Transfer({node}, 7)", "Snapshot"])];
+
+    const BOUNDARY: Option<BoundaryOf<Self>> = Some(|observation| match observation {
+        Observation::Requested(node, SnapshotRequest::Transfer { to, .. }) if node == to => None,
+        Observation::Requested(..) => Some(Boundary::Start),
+        _ => None,
+    });
 
     fn request(operation: Operation) -> Self::Request {
         match operation {

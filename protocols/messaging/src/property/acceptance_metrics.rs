@@ -34,6 +34,7 @@ impl AcceptanceMetrics {
             "accept_latency",
             "time from publishing a message until its producer receives the confirmation",
         )
+        .of_results()
         .with_operation("message"),
         Metric::per_second("accepted_per_second", "confirmed messages per second of virtual time"),
         Metric::durations(

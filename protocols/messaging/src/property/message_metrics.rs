@@ -34,6 +34,7 @@ impl MessageMetrics {
             "end_to_end_latency",
             "time from publishing a message until it is processed",
         )
+        .of_results()
         .with_operation("message"),
         Metric::number(
             "effects",
@@ -43,11 +44,13 @@ impl MessageMetrics {
         Metric::number(
             "deliveries_per_message",
             "mean number of attempts per processed or dead-lettered message",
-        ),
+        )
+        .of_results(),
         Metric::fraction(
             "dead_letter_ratio",
             "fraction of the processed or dead-lettered messages that were dead-lettered",
-        ),
+        )
+        .of_results(),
     ];
 }
 

@@ -6,7 +6,8 @@ use alloc::vec::Vec;
 use base::property_table::build_property_specs;
 use clocks::AnyTime;
 use kernel::id::NodeId;
-use kernel::port_spec::{PayloadScope, PortSpec, PropertySpec};
+use kernel::port_spec::{Boundary, BoundaryOf, PayloadScope, PortSpec, PropertySpec};
+use kernel::property::Observation;
 use kernel::settings::Variation;
 use kernel::text::Text;
 use serde::Serialize;
@@ -82,6 +83,12 @@ impl PortSpec for Clocked<Text, AnyTime, BestEffort> {
         };
         Fields { payload, origin, timestamp }
     }
+
+    const BOUNDARY: Option<BoundaryOf<Self>> = Some(|observation| match observation {
+        Observation::Requested(_, Request::Local(_)) => None,
+        Observation::Requested(..) => Some(Boundary::Start),
+        _ => None,
+    });
 
     fn request(operation: Operation) -> Self::Request {
         match operation {

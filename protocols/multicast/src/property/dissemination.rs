@@ -49,12 +49,14 @@ impl<P: Payload> Dissemination<P> {
         Metric::fraction(
             "delivery_ratio",
             "fraction of the expected deliveries (each message at each correct node) that happened",
-        ),
+        )
+        .of_results(),
         Metric::fraction(
             "residue",
             "fraction of the expected deliveries that never happened: the nodes that are still \
              susceptible",
-        ),
+        )
+        .of_results(),
         Metric::fraction(
             "atomicity",
             "1 if every correct node delivered every message, otherwise 0; its mean over runs is \

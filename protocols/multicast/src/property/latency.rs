@@ -36,6 +36,7 @@ impl<P: Payload> DeliveryLatency<P> {
         "delivery_latency",
         "time from a multicast to its delivery at each other correct node",
     )
+    .of_results()
     .with_operation("delivery")];
 
     /// Creates an observer for a group of `nodes` processes.
@@ -70,13 +71,13 @@ impl<P: Payload> DeliveryLatency<P> {
         Some(last)
     }
 
-    /// Returns the start of each missing delivery of a message, and the moment at which it was
-    /// abandoned, if it was.
+    /// Returns the receiver and the start of each missing delivery of a message, and the moment at
+    /// which it was abandoned, if it was.
     fn missing_deliveries(
         &self,
         origin: NodeId,
         record: &MessageRecord,
-    ) -> impl Iterator<Item = (Moment, Option<Moment>)> {
+    ) -> impl Iterator<Item = (NodeId, Moment, Option<Moment>)> {
         let failures = &self.table.failures;
         let multicasts = (0..).map_while(|index| Some((index, record.multicast(index)?)));
         multicasts.flat_map(move |(index, start)| {
@@ -88,9 +89,10 @@ impl<P: Payload> DeliveryLatency<P> {
             let is_waiting =
                 move |node: &NodeId| *node != origin && record.delivery_count(*node) <= index;
             let receivers = (0..self.table.nodes).map(NodeId).filter(is_waiting);
-            let ends = receivers
-                .map(move |it| self.faulty_since(it, start).into_iter().chain(orphaned).min());
-            ends.filter(move |end| end.is_none_or(|end| end > start)).map(move |end| (start, end))
+            receivers.filter_map(move |node| {
+                let end = self.faulty_since(node, start).into_iter().chain(orphaned).min();
+                end.is_none_or(|end| end > start).then_some((node, start, end))
+            })
         })
     }
 }
@@ -143,9 +145,12 @@ impl<P: Payload, G: Guarantee> Property<MulticastPort<P, G>> for DeliveryLatency
         let mut latencies = self.latencies.clone();
         let mut open = Vec::new();
         for ((origin, _), record) in &self.table.records {
-            for (start, abandoned) in self.missing_deliveries(*origin, record) {
+            for (node, start, abandoned) in self.missing_deliveries(*origin, record) {
+                let can_count = self.faulty_since(node, start).is_none()
+                    && !self.table.failures.is_byzantine(*origin);
+                let sample = if can_count { Sample::Orphaned } else { Sample::Abandoned };
                 match abandoned {
-                    Some(moment) => latencies.record(start.at, moment, [Sample::Abandoned]),
+                    Some(moment) => latencies.record(start.at, moment, [sample]),
                     None => open.push(start.at),
                 }
             }

@@ -33,6 +33,8 @@ impl Background {
 pub struct EngineTotals<'a> {
     /// The engine's counters.
     pub counters: &'a Counters,
+    /// Number of requests that started an operation.
+    pub operations: u64,
     /// Latency of the last delivery in message delays, if it was computed.
     pub steps: Option<u32>,
     /// The messages that the protocol sends without its workload, if they are known.
@@ -134,9 +136,9 @@ pub const BUILTIN_METRICS: &[BuiltinMetric] = &[
         is_signed: true,
         ..builtin_metric(
             MESSAGES_PER_REQUEST,
-            |run| MetricValue::ratio(run.workload_sends()?, run.counters.requests),
-            "message complexity: the protocol's messages per request, without link overhead and \
-             background traffic ((`sends` - `background_sends`) / `requests`)",
+            |run| MetricValue::ratio(run.workload_sends()?, run.operations),
+            "message complexity: the protocol's messages (`sends` - `background_sends`) per \
+             request that starts an operation",
         )
     },
     BuiltinMetric {
@@ -147,7 +149,7 @@ pub const BUILTIN_METRICS: &[BuiltinMetric] = &[
             |run| {
                 let messages =
                     i128::from(run.counters.messages) - i128::from(run.background?.messages);
-                MetricValue::ratio(messages - run.workload_sends()?, run.counters.requests)
+                MetricValue::ratio(messages - run.workload_sends()?, run.operations)
             },
             "messages per request that the links add: acknowledgments, retransmissions and \
              forwarding; negative if the links combine messages",

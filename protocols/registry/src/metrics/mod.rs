@@ -1,6 +1,7 @@
 //! The names and descriptions of metrics.
 
 mod builtin;
+mod started_operations;
 mod value;
 
 use kernel::property::{self, Metric, MetricUnit, Windowing};
@@ -9,6 +10,8 @@ pub use builtin::{
     BACKGROUND_SENDS, BUILTIN_METRICS, Background, BuiltinMetric, EngineTotals, LINK_OVERHEAD,
     MESSAGES_PER_REQUEST,
 };
+pub use started_operations::STARTED_OPERATIONS;
+pub(crate) use started_operations::StartedOperations;
 pub use value::MetricValue;
 
 /// Metadata for a metric.

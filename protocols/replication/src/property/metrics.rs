@@ -25,7 +25,8 @@ impl<V> RegisterMetrics<V> {
     pub const METRICS: &'static [Metric] = &[Metric::fraction(
         "stale_ratio",
         "fraction of the reads that returned an overwritten value",
-    )];
+    )
+    .of_results()];
 
     /// Creates a collector for any number of processes.
     #[must_use]

@@ -29,9 +29,11 @@ impl CallMetrics {
         Metric::number(
             "attempts_per_call",
             "mean number of attempts per completed call, including retries and hedged requests",
-        ),
+        )
+        .of_results(),
         Metric::number("executions_per_call", "mean number of executions per started call"),
         Metric::fraction("success_ratio", "fraction of the completed calls that succeeded")
+            .of_results()
             .with_breakdown(&super::Availability::FAILURES),
         Metric::per_second("throughput", "successful calls per second of virtual time"),
     ];

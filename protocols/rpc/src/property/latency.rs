@@ -26,6 +26,7 @@ impl Latency {
         "call_latency",
         "time from the start of a call until it succeeds, including retries",
     )
+    .of_results()
     .with_operation("call")];
 }
 

@@ -186,7 +186,7 @@ fn minimal_scenario_uses_defaults() {
     faults: [],
     expect: [],
     expect_violation: [],
-    stop: (at: "1min", when: Quiescent, events: 10000000, memory: "4GiB"),
+    stop: (at: "1min", when: Quiescent, memory: "4GiB"),
     trace: Messages,
 )
 "#

@@ -6,6 +6,7 @@ mod trials;
 
 pub use explain::most_varied_field;
 
+use engine::sim::StopReason;
 use engine::trace::{Trace, TraceEvent, text};
 use format::Scenario;
 
@@ -21,7 +22,8 @@ pub(super) use trials::trial;
 /// Explains the panic or the first violation of a run. This may show that the scenario is
 /// nondeterministic.
 pub fn diagnose(scenario: &Scenario, run: &mut Run) {
-    if run.divergence.is_none() && run.hosting_error().is_none() {
+    let is_interrupted = run.stop_reason == StopReason::Interrupted;
+    if run.divergence.is_none() && run.hosting_error().is_none() && !is_interrupted {
         explain(scenario, run, Policy::of(scenario).can_repeat);
     }
     if run.divergence.as_ref().is_some_and(|it| it.lines == [None, None]) {
@@ -46,7 +48,7 @@ pub(super) fn find_divergence(
 ) -> Option<RunDivergence> {
     let mut probes = recording.map(Probes::recording).unwrap_or_default();
     probes.calls_every_handler = true;
-    let second = execute(scenario, &Variation::default().unchecked(), probes).outcome;
+    let second = execute(scenario, &first.repetition(), probes).outcome;
     if (second.fingerprint, second.events) == (first.fingerprint, first.metrics.events) {
         return None;
     }

@@ -4,18 +4,17 @@ use std::rc::Rc;
 
 use engine::sim::{AnyEngine, StepAction};
 use engine::trace::{Recorder, TraceSink};
-use format::{AssertionKind, Probability, Routing, Scenario, confidentiality};
+use format::{AssertionKind, Probability, Routing, Scenario};
 use kernel::id::NodeId;
 use kernel::property::{Metric, MetricKind};
 use kernel::protocol_spec::HostContext;
-use kernel::time::SimDuration;
 use links::{Keyring, LinkConfig, Ttl};
 use registry::engine_builder::{
     Experiment, Keys, Links, MonitorConfig, NodeScope, RequestedProperty,
 };
-use registry::metrics::MEMORY;
+use registry::metrics::{MEMORY, STARTED_OPERATIONS};
 
-use crate::plan::{self, LatencyMode, PlannedFaults};
+use crate::plan::{self, LatencyMode, PlannedFaults, property_assertions};
 
 /// Returns the cryptographic keys of a simulation, derived from the seed.
 #[must_use]
@@ -131,36 +130,10 @@ pub(crate) fn checks_and_metrics(scenario: &Scenario) -> MonitorConfig {
         samples: requested.iter().any(|metric| metric.kind == MetricKind::Samples),
         memory: scenario.uses_metric(MEMORY.name),
         properties: properties.collect(),
-        metrics: requested.iter().map(|metric| metric.name).collect(),
+        metrics: requested.iter().map(|metric| metric.name).chain([STARTED_OPERATIONS]).collect(),
         overlay: scenario.protocol_overlay(),
         period: scenario.protocol.instrumentation.round_duration,
     }
-}
-
-/// Returns the assertions that need a property checker during the run, as (index, property name,
-/// deadline).
-pub fn property_assertions(
-    scenario: &Scenario,
-) -> impl Iterator<Item = (usize, &str, SimDuration)> {
-    let properties = scenario.protocol.entry.properties.clone();
-    let is_property = move |name: &str| properties.iter().any(|info| info.name == name);
-    let requested =
-        scenario.expect.iter().enumerate().filter(|(_, assertion)| assertion.is_enabled());
-    requested.filter_map(move |(index, assertion)| match &assertion.kind {
-        AssertionKind::Always { property } if confidentiality::is_named(scenario, property) => None,
-        AssertionKind::Always { property } => Some((index, property.as_str(), SimDuration::ZERO)),
-        AssertionKind::Eventually { property, within } => Some((index, property.as_str(), *within)),
-        AssertionKind::Outputs(expected) => {
-            Some((index, assertion.kind.subject(), expected.within.unwrap_or(SimDuration::MAX)))
-        }
-        // A `sometimes` goal is either a mark or a property that must be exercised.
-        AssertionKind::Sometimes { goal } if is_property(goal) => {
-            Some((index, goal.as_str(), SimDuration::MAX))
-        }
-        AssertionKind::Sometimes { .. }
-        | AssertionKind::Metric { .. }
-        | AssertionKind::Recovery { .. } => None,
-    })
 }
 
 /// Returns the link and routing layers between the protocol and the network.

@@ -5,7 +5,7 @@
 
 use engine::sim::{AnyEngine, PropertyVerdict, SimOutcome};
 use format::Scenario;
-use kernel::property::CheckResult;
+use kernel::property::{CheckResult, Totals};
 use kernel::time::{SimDuration, SimTime};
 
 use super::{Variation, catch_panic};
@@ -62,7 +62,13 @@ pub(super) fn continue_run(
             }
         };
         tables = split_tables(measurements).1;
-        tables.iter_mut().for_each(|(_, windows)| windows.retain(|it| it.0 < after_stop));
+        for (name, windows) in &mut tables {
+            let later = windows.split_off(windows.partition_point(|it| it.0 < after_stop));
+            // A client can queue a request, whose operation then starts after the stop time.
+            if scenario.uses_metric(name) && later.iter().any(|it| it.1 != Totals::default()) {
+                outcome.has_workload_ended = false;
+            }
+        }
         wait = wait.saturating_mul(2);
         can_continue = is_running;
     }

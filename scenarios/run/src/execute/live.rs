@@ -62,6 +62,7 @@ impl LiveRun {
                 build_engine(scenario, &Variation::default().unchecked(), |experiment| {
                     experiment.history = Some(history.clone());
                     experiment.host.terminal = terminal;
+                    experiment.setup.violation_limit = None;
                     // The driver can still wake an idle system.
                     stops_when_quiescent =
                         std::mem::take(&mut experiment.setup.limits.stop_when_quiescent);

@@ -22,6 +22,7 @@ use engine::sim::{
     AnyEngine, Bounds, Exploration, ExplorationProgress, ExploreError, InstanceConfig, SimOutcome,
     StopReason,
 };
+use engine::trace::Recorder;
 use format::{Scenario, TriggerSpec};
 use kernel::id::NodeId;
 use kernel::interposer::SystemInputs;
@@ -35,6 +36,7 @@ use registry::metrics::{BACKGROUND_SENDS, Background, LINK_OVERHEAD, MESSAGES_PE
 use super::plan::{self, LatencyMode};
 use crate::metrics::{Metrics, Tables, final_measurements, split_tables};
 use crate::policy::Policy;
+use crate::steps::{RepeatedStep, Steps};
 use cluster::{
     RecordingOptions, RecordingTarget, build_cluster, enable_recording, keys_from_seed,
     may_duplicate,
@@ -82,6 +84,10 @@ pub(super) struct Probes<'s> {
     pub(super) terminal: Option<Arc<dyn Terminal>>,
     /// Keeps third-party code from reusing the results of earlier executions.
     pub(super) calls_every_handler: bool,
+    /// Examines the steps that would follow an event limit.
+    pub(super) finds_repeated_step: bool,
+    /// See [`RunOptions::is_interrupted`](crate::RunOptions::is_interrupted).
+    pub(super) is_interrupted: Option<fn() -> bool>,
 }
 
 /// A probe that examines the engine between steps.
@@ -104,10 +110,11 @@ impl Probes<'_> {
 
 /// The facts of one execution, before any assertion is evaluated.
 pub(super) struct Execution {
-    /// The verdicts in the outcome are in the order of [`cluster::property_assertions`].
+    /// The verdicts in the outcome are in the order of [`plan::property_assertions`].
     pub(super) outcome: SimOutcome,
     pub(super) time_series: TimeSeries,
     pub(super) panicked: Option<ProtocolPanic>,
+    pub(super) repeated_step: Option<RepeatedStep>,
 }
 
 impl Execution {
@@ -127,8 +134,8 @@ impl Execution {
                 .filter(|it| it.sends == 0)
         });
         let time_series = MetricSampler::from_real_time(std::mem::take(&mut outcome.real_time))
-            .finish(scenario, metrics, split_tables(final_measurements(&outcome)).1);
-        Execution { outcome, time_series, panicked }
+            .finish(scenario, &outcome, metrics, split_tables(final_measurements(&outcome)).1);
+        Execution { outcome, time_series, panicked, repeated_step: None }
     }
 }
 
@@ -253,7 +260,7 @@ pub enum Unexplored {
 }
 
 /// Simulates a scenario up to the event `from`, and explores it from there. The results are in the
-/// order of [`cluster::property_assertions`].
+/// order of [`plan::property_assertions`].
 pub fn explore_engine(
     scenario: &Scenario,
     from: u64,
@@ -269,6 +276,7 @@ pub fn explore_engine(
     }
     let mut engine = build_engine(scenario, &Variation::default(), |experiment| {
         experiment.setup.limits.horizon = SimDuration::ZERO;
+        experiment.setup.violation_limit = None;
         experiment.host.compares_attributes = compares_attributes;
         let monitors = &mut experiment.monitor_config;
         monitors.metrics.clear();
@@ -402,6 +410,7 @@ struct Simulation {
     tables: Tables,
     is_reusable: bool,
     is_out_of_memory: bool,
+    repeated_step: Option<RepeatedStep>,
     panicked: Option<ProtocolPanic>,
 }
 
@@ -417,6 +426,9 @@ fn simulate<'s>(
     }
     if let Some(slot) = probes.checker_activity {
         engine.publish_checker_activity(slot);
+    }
+    if let Some(is_interrupted) = probes.is_interrupted {
+        engine.stop_on_interrupt(is_interrupted);
     }
     let mut sampler = MetricSampler::new(scenario, probes.time_series);
     let result = catch_panic(engine, |engine| {
@@ -441,29 +453,56 @@ fn simulate<'s>(
         Err(panic) => (Some(panic), engine.outcome_after_panic()),
     };
     let result = continuation::continue_run(engine, scenario, variation, &mut outcome);
-    let is_reusable = panicked.is_none() && result.is_ok();
+    let is_reusable = panicked.is_none() && result.is_ok() && !probes.finds_repeated_step;
+    let is_out_of_memory = engine.is_out_of_memory();
+    let repeated_step =
+        if probes.finds_repeated_step { repeated_step(engine, scenario, &outcome) } else { None };
     Simulation {
         outcome,
         sampler,
         tables: result.unwrap_or_else(|tables| tables),
         is_reusable,
-        is_out_of_memory: engine.is_out_of_memory(),
+        is_out_of_memory,
+        repeated_step,
         panicked,
     }
 }
 
+/// Returns the most frequent step after an event limit. The trace of the run has only its start.
+fn repeated_step(
+    engine: &mut AnyEngine<'_>,
+    scenario: &Scenario,
+    outcome: &SimOutcome,
+) -> Option<RepeatedStep> {
+    const EVENTS_MIN: u64 = 200;
+    const EVENTS_MAX: u64 = 20_000;
+    let events = (outcome.events / 10).min(EVENTS_MAX);
+    if outcome.stop_reason != StopReason::Events || events < EVENTS_MIN {
+        return None;
+    }
+    let recorder = Recorder::new(true, RECORDED_MAX).typed(true);
+    let trace = catch_panic(engine, |it| it.record_beyond_limit(recorder, events)).ok()??;
+    Steps::new(scenario, &trace).most_repeated()
+}
+
 impl Simulation {
     fn measure(self, scenario: &Scenario, variation: &Variation) -> Execution {
-        let Simulation { outcome, sampler, tables, panicked, .. } = self;
+        let Simulation { outcome, sampler, tables, panicked, repeated_step, .. } = self;
         let mut metrics =
             Metrics::from_outcome(&outcome, scenario.nodes, None, scenario.port_metrics());
         metrics.is_memory_limited |= self.is_out_of_memory;
         metrics.steps = communication_steps(scenario, variation, &outcome, &mut metrics);
-        metrics.background =
-            metrics.background.or_else(|| background_traffic(scenario, variation, &mut metrics));
-        let time_series = sampler.finish(scenario, metrics, tables);
-        Execution { outcome, time_series, panicked }
+        if metrics.background.is_none() && !has_stopped_early(&outcome) {
+            metrics.background = background_traffic(scenario, variation, &mut metrics);
+        }
+        let time_series = sampler.finish(scenario, &outcome, metrics, tables);
+        Execution { outcome, time_series, panicked, repeated_step }
     }
+}
+
+/// Returns whether a second execution, which has no checkers, could be far longer than this one.
+const fn has_stopped_early(outcome: &SimOutcome) -> bool {
+    matches!(outcome.stop_reason, StopReason::Violation | StopReason::Interrupted)
 }
 
 /// Returns the messages that are sent without its workload, if a selected check needs it.
@@ -506,7 +545,8 @@ fn communication_steps(
         scenario.uses_metric(name) && variation.checks.includes(name) && metrics.get(name).is_none()
     };
     let is_affordable = outcome.counters.messages <= STEPS_MESSAGES_MAX
-        && outcome.stop_reason != StopReason::Panicked;
+        && outcome.stop_reason != StopReason::Panicked
+        && !has_stopped_early(outcome);
     if !is_affordable || !["steps", "rounds"].into_iter().any(is_missing) {
         return None;
     }

@@ -7,7 +7,9 @@
 
 use std::collections::BTreeSet;
 
-use engine::sim::{AnyEngine, MetricsSnapshot, RealTimeMetrics, merge_gauges, merge_samples};
+use engine::sim::{
+    AnyEngine, MetricsSnapshot, RealTimeMetrics, SimOutcome, merge_gauges, merge_samples,
+};
 use format::{AssertionKind, Scenario, TimeWindow};
 use kernel::time::{SimDuration, SimTime};
 use registry::metrics::MEMORY;
@@ -145,7 +147,13 @@ impl MetricSampler {
     }
 
     /// Builds the time series from the snapshots, the final metrics of the run and its operations.
-    pub(super) fn finish(self, scenario: &Scenario, end: Metrics, tables: Tables) -> TimeSeries {
+    pub(super) fn finish(
+        self,
+        scenario: &Scenario,
+        outcome: &SimOutcome,
+        end: Metrics,
+        tables: Tables,
+    ) -> TimeSeries {
         let metrics = |reading: MetricsSnapshot| {
             let at = reading.at;
             (at, Metrics::from_snapshot(reading, scenario.nodes, end.port_metrics.clone()))
@@ -154,7 +162,14 @@ impl MetricSampler {
             Vec::from_iter(self.snapshots.into_iter().map(|it| metrics(it.reading)));
         let idle_snapshots = Vec::from_iter(self.idle_snapshots.into_iter().map(metrics));
         snapshots.push((SimTime::from_nanos(end.virtual_time_ns), end));
-        TimeSeries { snapshots, idle_snapshots, tables, is_real_time: self.is_real_time }
+        let has_all_operations = outcome.has_workload_ended && !outcome.stop_reason.is_cut_short();
+        TimeSeries {
+            snapshots,
+            idle_snapshots,
+            tables,
+            has_all_operations,
+            is_real_time: self.is_real_time,
+        }
     }
 }
 
@@ -204,6 +219,8 @@ pub struct TimeSeries {
     idle_snapshots: Vec<(SimTime, Metrics)>,
     /// The operations that started during the run.
     tables: Tables,
+    /// Whether the run was not cut short, and a longer one would start no further operation.
+    has_all_operations: bool,
     /// Whether the run was in real time, in which no timer fires exactly at a snapshot.
     pub(crate) is_real_time: bool,
 }
@@ -213,6 +230,17 @@ impl TimeSeries {
     #[must_use]
     pub fn end(&self) -> SimTime {
         self.snapshots.last().map_or(SimTime::ZERO, |it| it.0)
+    }
+
+    /// Returns whether a metric depends only on results, and all of them are known.
+    pub(crate) fn is_final(&self, scenario: &Scenario, metric: &str) -> bool {
+        let mut declared = scenario.protocol.entry.metrics.iter();
+        let Some((_, windows)) = self.tables.iter().find(|it| it.0 == metric) else {
+            return false;
+        };
+        self.has_all_operations
+            && declared.any(|it| it.name == metric && it.depends_only_on_results)
+            && windows.iter().all(|(_, totals)| totals.open == 0 && totals.orphaned == 0)
     }
 
     /// Returns the metrics of the whole run.

@@ -8,7 +8,7 @@ use kernel::random::Probability;
 use registry::engine_builder::{Experiment, NodeScope};
 
 use super::weakening::Weakening;
-use crate::plan::{LatencyMode, channels};
+use crate::plan::{LatencyMode, channels, decisive_checkers};
 
 /// The differences between an execution and its scenario. The default has none.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -69,6 +69,16 @@ impl CheckSelection {
 }
 
 impl Variation {
+    /// Returns the cheapest variation that has the events of the scenario. It keeps the checks that
+    /// can end the run.
+    pub(crate) fn replay(scenario: &Scenario) -> Variation {
+        let checks = match scenario.stop.events_after_violation {
+            Some(_) => CheckSelection::only(decisive_checkers(scenario).map(|(_, name)| name)),
+            None => CheckSelection::NONE,
+        };
+        Variation { checks, ..Variation::default() }
+    }
+
     /// Returns this variation without checks.
     pub(crate) fn unchecked(&self) -> Variation {
         Variation { checks: CheckSelection::NONE, ..self.clone() }

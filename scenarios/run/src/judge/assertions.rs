@@ -13,8 +13,8 @@ use super::bound::{Bound, compare, format_duration, nanos};
 use super::obligations;
 use super::result::{AssertionResult, AssertionStatus, Truncation, Verdict, empty_result};
 use crate::execute::TimeSeries;
-use crate::execute::cluster::property_assertions;
 use crate::plan::FaultWording;
+use crate::plan::property_assertions;
 
 /// Evaluates the assertions in order. Skips assertions whose `where` condition is false.
 pub(super) fn evaluate(

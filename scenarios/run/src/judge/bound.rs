@@ -105,6 +105,7 @@ impl WindowMetrics {
         }
         // Cutting the run short does not affect a window that has already ended.
         let truncation = match (Truncation::detect(scenario, stop_reason), until) {
+            _ if time_series.is_final(scenario, expr.metric.name) => None,
             (_, Some(at)) if at <= end => None,
             (_, Some(_)) if stop_reason == StopReason::Time => Some(Doubt::WindowAfterStop),
             (truncation, _) => truncation.map(|_| Doubt::Truncated),
@@ -250,7 +251,7 @@ impl Bound<'_> {
             Some(Doubt::Truncated) => (
                 AssertionStatus::Pending,
                 format!(
-                    "{measured} so far, expected {operator} {bound}; the system was still active"
+                    "{measured} so far, expected {operator} {bound}; a longer run could change it"
                 ),
             ),
             Some(doubt @ Doubt::Rounding) => {

@@ -17,10 +17,11 @@ use kernel::id::NodeId;
 use kernel::property::Moment;
 use kernel::protocol_spec::FaultTolerance;
 
-use super::execute::{Execution, ProtocolPanic, TimeSeries};
+use super::execute::{Execution, ProtocolPanic, TimeSeries, Variation};
 use super::plan::{self, FaultReport};
 use crate::explanation::Explanation;
 use crate::metrics::Metrics;
+use crate::steps::RepeatedStep;
 
 pub(super) use assertions::verdict;
 pub(super) use bound::nanos;
@@ -53,6 +54,8 @@ pub struct Run {
     pub stop_reason: StopReason,
     /// Whether the run ended idle while links were retransmitting to unreachable peers.
     pub has_stalled_links: bool,
+    /// The most frequent step at the end of a run that reached an event limit.
+    pub repeated_step: Option<RepeatedStep>,
     /// The network faults, followed by the scenario's faults in order.
     pub faults: Vec<FaultReport>,
     /// Set if more nodes were faulty than the protocol tolerates, unless the scenario expects a
@@ -112,6 +115,12 @@ impl Run {
         self.faults.iter().any(FaultReport::is_vacuous).then_some(Objection::UnfiredFault)
     }
 
+    /// Returns the variation that repeats the events of this run without its checks.
+    pub(crate) fn repetition(&self) -> Variation {
+        let max_events = (self.stop_reason == StopReason::Violation).then_some(self.metrics.events);
+        Variation { max_events, ..Variation::default().unchecked() }
+    }
+
     /// Makes a passing run inconclusive.
     pub fn object(&mut self, objection: Objection) {
         if self.verdict == Verdict::Pass {
@@ -130,7 +139,7 @@ impl Run {
 /// Evaluates the assertions of a scenario. A run in which the protocol panicked has no results.
 /// Neither has a run that ended with an error, unless a violation came first.
 pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
-    let Execution { outcome, time_series, mut panicked, .. } = execution;
+    let Execution { outcome, time_series, mut panicked, repeated_step } = execution;
     if let Some(panic) = panicked.as_mut().filter(|it| it.is_failure_after_fault) {
         panic.is_hosting_error = outcome.faults.iter().all(|it| it.fired == 0);
     }
@@ -163,6 +172,7 @@ pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
         objection: is_unchecked.then_some(Objection::UncheckedViolation),
         assertions,
         stop_reason: outcome.stop_reason,
+        repeated_step,
         has_stalled_links: outcome.has_stalled_links,
         faults: plan::fault_reports(scenario, &outcome.faults),
         too_many_faulty: tolerance
@@ -183,6 +193,9 @@ pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
         explanation: None,
         divergence: None,
     };
+    if run.stop_reason == StopReason::Interrupted {
+        run.object(Objection::Interrupted);
+    }
     if !is_satisfied {
         run.object(Objection::UnsatisfiedPart);
     }

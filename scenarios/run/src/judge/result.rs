@@ -56,7 +56,7 @@ pub enum Objection {
     /// A program has declared an assertion, but has not satisfied it.
     #[display("a declared assertion was never satisfied")]
     UnsatisfiedPart,
-    /// The user stopped a run in real time.
+    /// The user stopped the run.
     #[display("the run was interrupted")]
     Interrupted,
 }
@@ -241,7 +241,7 @@ pub(super) enum Truncation {
     /// The run reached the scenario's stop time before it became idle, so counts could still grow.
     /// Anything that had not happened by then is treated as never happening.
     StopTime,
-    /// The run hit an event or memory limit at an arbitrary point. Only results that can no longer
+    /// A limit or an interrupt ended the run at an arbitrary point. Only results that can no longer
     /// change are decided.
     ResourceLimit,
 }
@@ -249,7 +249,10 @@ pub(super) enum Truncation {
 impl Truncation {
     pub(super) fn detect(scenario: &Scenario, stop_reason: StopReason) -> Option<Truncation> {
         match stop_reason {
-            StopReason::Events | StopReason::Memory => Some(Truncation::ResourceLimit),
+            StopReason::Events
+            | StopReason::Memory
+            | StopReason::Violation
+            | StopReason::Interrupted => Some(Truncation::ResourceLimit),
             StopReason::Time if scenario.stop.when == StopWhen::Quiescent => {
                 Some(Truncation::StopTime)
             }

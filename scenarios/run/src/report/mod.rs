@@ -389,6 +389,8 @@ const fn stop_reason_keyword(reason: StopReason) -> &'static str {
         StopReason::Time => "time",
         StopReason::Events => "events",
         StopReason::Memory => "memory",
+        StopReason::Violation => "violation",
+        StopReason::Interrupted => "interrupt",
         StopReason::Panicked => "panic",
     }
 }

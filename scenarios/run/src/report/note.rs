@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use derive_more::Display;
 use engine::sim::{HeldMessage, LateTimer, StopReason};
-use format::{Scenario, StopWhen, format_size, format_size_rounded};
+use format::{MetricExpr, Scenario, StopWhen, format_size, format_size_rounded};
 use kernel::id::NodeId;
 use kernel::summary::pluralize;
 use kernel::time::SimDuration;
@@ -13,7 +13,7 @@ use registry::metrics::counts_retransmissions;
 use serde::{Deserialize, Serialize, Serializer};
 
 use crate::explanation::instant;
-use crate::{Run, TooManyFaulty};
+use crate::{AssertionStatus, RepeatedStep, Run, TooManyFaulty};
 
 /// A fact that qualifies the result of a run. Times are in nanoseconds, and sizes in bytes.
 #[derive(Clone, Debug, Display, PartialEq, Serialize, Deserialize)]
@@ -111,8 +111,18 @@ pub enum Note {
         SimDuration::from_nanos(*stop_ns)
     )]
     StillActive { stop_ns: u64 },
-    #[display("the limit of {events} events was reached (raise it with `--set stop.events=..`)")]
-    EventLimit { events: u64 },
+    #[display(
+        "the limit of {events} events was reached (raise it with `--set stop.events=..`){}",
+        repeated_step.as_ref().map(|it| format!("; {it}")).unwrap_or_default()
+    )]
+    EventLimit { events: u64, repeated_step: Option<RepeatedStep> },
+    #[display(
+        "the run was stopped {events} events after the first violation (continue it with \
+         `--set stop.events=..`)"
+    )]
+    StoppedAfterViolation { events: u64 },
+    #[display("the run was interrupted, so these are its results so far")]
+    Interrupted,
     #[display(
         "{}; the memory limit is {} (raise it with `--set stop.memory=..`)",
         describe_memory(*nodes, *state_bytes, *limit_bytes),
@@ -175,6 +185,7 @@ impl Note {
             | Note::SpuriousRetransmissions { .. }
             | Note::EndlessRetransmission { .. }
             | Note::StillActive { .. }
+            | Note::StoppedAfterViolation { .. }
             | Note::NotReproducible
             | Note::NotAppliedOverUdp { .. }
             | Note::Lifecycle { .. } => Level::Note,
@@ -376,9 +387,19 @@ fn stop_note(scenario: &Scenario, run: &Run) -> Option<Note> {
             if stop.when == StopWhen::Quiescent
                 && run.metrics.virtual_time_ns >= stop.at.as_nanos() =>
         {
-            Some(Note::StillActive { stop_ns: stop.at.as_nanos() })
+            let is_undecided =
+                run.assertions.iter().any(|it| it.status == AssertionStatus::Pending);
+            let is_final = |it: &MetricExpr| run.time_series.is_final(scenario, it.metric.name);
+            let affects_result = is_undecided || !scenario.measure.iter().all(is_final);
+            affects_result.then_some(Note::StillActive { stop_ns: stop.at.as_nanos() })
         }
-        StopReason::Events => Some(Note::EventLimit { events: stop.events }),
+        StopReason::Events => {
+            Some(Note::EventLimit { events: stop.events, repeated_step: run.repeated_step.clone() })
+        }
+        StopReason::Violation => {
+            Some(Note::StoppedAfterViolation { events: stop.events_after_violation? })
+        }
+        StopReason::Interrupted => Some(Note::Interrupted),
         StopReason::Memory => Some(Note::MemoryLimit {
             nodes: scenario.nodes,
             state_bytes: run.state_bytes,

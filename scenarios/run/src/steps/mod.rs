@@ -5,6 +5,7 @@
 //! retransmission is another attempt of the original message. See [`LinkEvent`].
 
 mod builder;
+mod repetition;
 
 use std::collections::BTreeSet;
 
@@ -16,6 +17,8 @@ use kernel::env::Twin;
 use kernel::id::NodeId;
 use kernel::summary::first_word;
 use kernel::time::SimTime;
+
+pub use repetition::RepeatedStep;
 
 /// The steps and the messages of a run. Both are identified by their positions.
 pub(crate) struct Steps<'a> {

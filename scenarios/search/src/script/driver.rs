@@ -52,8 +52,9 @@ pub fn search(
         let mut trial = Trial::new(&runs, &recording.scenario, &run, &plan.options, Checks::All);
         match recording.result {
             Err(_) => trial.failures.insert(0, Failure::new("test", FailureKind::Test)),
-            // Only the plain run has checkers, which count toward the memory limit.
-            Ok(_) if run.panicked.is_some() || run.stop_reason == StopReason::Memory => (),
+            // Only the plain run has checkers, which use memory and can end the run.
+            Ok(_) if matches!(run.stop_reason, StopReason::Memory | StopReason::Violation) => (),
+            Ok(_) if run.panicked.is_some() => (),
             Ok(fingerprint) if fingerprint == run.fingerprint => (),
             Ok(_) => trial.failures = vec![Failure::nondeterminism()],
         }

@@ -98,6 +98,11 @@ impl<P: Port> Checkers<P> {
         BYTES_PER_HASHED_BYTE * size
     }
 
+    pub(super) fn violating_event(&self, checker: usize) -> Option<u64> {
+        let (moment, _) = self.entries.get(checker)?.violation.as_ref()?;
+        Some(moment.event)
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }

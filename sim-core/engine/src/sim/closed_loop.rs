@@ -197,6 +197,15 @@ impl AnyEngine<'_> {
         }
     }
 
+    /// Returns whether a client would issue another request after a response or a restart.
+    pub(super) fn can_clients_continue(&self) -> bool {
+        let now = self.scheduler.now().as_nanos();
+        self.closed_loops.groups.iter().any(|(&(node, job), clients)| {
+            !self.is_gone(node)
+                && self.workload.after_think_time(job, node, clients.cycles, now).is_some()
+        })
+    }
+
     /// Schedules the next request of one client, unless its job has ended.
     fn think(&mut self, node: NodeId, job: u32, previous: Option<SimTime>) {
         if let Some(clients) = self.closed_loops.groups.get_mut(&(node, job)) {

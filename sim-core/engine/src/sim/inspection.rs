@@ -220,6 +220,9 @@ impl AnyEngine<'_> {
             verdicts: self.cluster.finish(&end),
             has_stalled_links: stop_reason == StopReason::Quiescent
                 && self.timers.has_only_link_timers(),
+            has_workload_ended: !self.scheduler.has_requests()
+                && !self.processes.has_waiting_requests()
+                && !self.can_clients_continue(),
             in_flight: self.net.copies_in_flight(),
             gauges: self.read_gauges(end.at),
             samples: self.event_log.take_samples(),

@@ -25,6 +25,11 @@ pub enum StopReason {
     Events,
     /// Messages in flight and node states exceeded the memory limit.
     Memory,
+    /// The run had used the events that it gets after a violation. See
+    /// [`ViolationLimit`](super::ViolationLimit).
+    Violation,
+    /// The user interrupted the run.
+    Interrupted,
     /// The protocol panicked.
     Panicked,
 }
@@ -416,6 +421,8 @@ pub struct SimOutcome {
     /// Whether the run ended idle while links were retransmitting to peers that they can never
     /// reach.
     pub has_stalled_links: bool,
+    /// Whether the nodes have received every request that a longer run would issue.
+    pub has_workload_ended: bool,
     /// Number of message copies still in flight.
     pub in_flight: u64,
     /// Gauge statistics since the last [`MetricsSnapshot`].

@@ -30,6 +30,10 @@ pub struct Metric {
     pub completions: Option<&'static str>,
     /// The singular name of the measured operations in reports, such as `call`.
     pub operation: &'static str,
+    /// Whether the metric depends only on the results of the workload's
+    /// [`Operations`](super::Operations). It is then final once the workload has ended and none is
+    /// open, even if the protocol never becomes idle.
+    pub depends_only_on_results: bool,
 }
 
 impl Metric {
@@ -82,6 +86,7 @@ impl Metric {
             breakdown: &[],
             completions: None,
             operation: "operation",
+            depends_only_on_results: false,
         }
     }
 
@@ -101,6 +106,12 @@ impl Metric {
     #[must_use]
     pub const fn with_operation(self, operation: &'static str) -> Metric {
         Metric { operation, ..self }
+    }
+
+    /// Sets [`Metric::depends_only_on_results`].
+    #[must_use]
+    pub const fn of_results(self) -> Metric {
+        Metric { depends_only_on_results: true, ..self }
     }
 
     /// Returns a copy with a different unit.

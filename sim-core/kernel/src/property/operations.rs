@@ -55,6 +55,8 @@ pub enum Sample {
     Failed,
     /// Like [`Sample::Failed`], but the operation ended because a node that it needs became faulty.
     Abandoned,
+    /// Like [`Sample::Abandoned`], but a message in flight could still complete the operation.
+    Orphaned,
     /// The time from the start of the operation to its end.
     Elapsed,
     /// The duration of a part of the operation.
@@ -109,6 +111,8 @@ pub struct Totals {
     pub provisional: Option<bool>,
     /// The ages of the operations at the time when their clients crashed.
     pub abandoned: Histogram,
+    /// The number of abandoned operations that could still get a result.
+    pub orphaned: u64,
 }
 
 impl Totals {
@@ -123,6 +127,7 @@ impl Totals {
             lost: it.lost.merged(&sum.lost),
             provisional: sum.provisional.or(it.provisional),
             abandoned: it.abandoned.merged(&sum.abandoned),
+            orphaned: sum.orphaned + it.orphaned,
         })
     }
 
@@ -147,6 +152,10 @@ impl Totals {
             Sample::None => (),
             Sample::Failed => self.failed.add(start.min(end.at), end),
             Sample::Abandoned => self.abandoned.add(start.min(end.at), end),
+            Sample::Orphaned => {
+                self.abandoned.add(start.min(end.at), end);
+                self.orphaned += 1;
+            }
             Sample::Elapsed => self.durations.add(start.min(end.at), end),
             Sample::Duration(duration) => {
                 // A histogram records intervals, and a node with a fast clock can measure more than

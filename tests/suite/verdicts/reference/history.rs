@@ -130,19 +130,6 @@ impl History {
         moment.at <= self.stop && !self.faults.is_byzantine(node, moment)
     }
 
-    /// Returns whether a message is certainly in flight to a running node at `stop.at`.
-    pub fn is_active_at_stop(&self) -> bool {
-        let events = &self.trace.events;
-        let (before, after) =
-            events.split_at(events.partition_point(|it| it.at.as_nanos() <= self.stop));
-        let is_early = |id| before.last().is_some_and(|it| (1..=it.id).contains(&id));
-        let is_undisturbed = |it: &&TraceEvent| {
-            !matches!(it.kind, TraceEventKind::FaultEnd(_) | TraceEventKind::Recover(_))
-        };
-        let is_receipt = |it: &&TraceEvent| matches!(it.kind, TraceEventKind::Recv { .. });
-        after.iter().take_while(is_undisturbed).filter(is_receipt).any(|it| is_early(it.cause))
-    }
-
     pub fn correct_nodes(&self, moment: Moment) -> impl Iterator<Item = NodeId> {
         self.nodes.iter().copied().filter(move |node| self.faults.is_correct(*node, moment))
     }

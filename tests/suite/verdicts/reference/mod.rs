@@ -40,7 +40,7 @@ impl Outcome {
 pub enum Abstention {
     /// The outcome depends on a first effect that the trace does not show.
     HiddenEffect,
-    /// The trace does not show whether only faults were pending at `stop.at`.
+    /// The trace does not show whether a request or a late result was still possible at `stop.at`.
     HiddenActivity,
     /// A property of the whole system has violations inside and outside the scope.
     EndOfCheck,
@@ -163,7 +163,7 @@ impl Evidence {
         let is_cut_short = history.awaits_idleness && history.idle_since > history.stop;
         if is_cut_short && otherwise.allowed.contains(&Outcome::Holds) {
             otherwise.allowed.insert(Outcome::Inconclusive);
-            if history.is_active_at_stop() {
+            if operations.iter().any(|it| it.start > history.stop) {
                 otherwise.allowed.remove(&Outcome::Holds);
             } else {
                 otherwise.abstention = Some(Abstention::HiddenActivity);

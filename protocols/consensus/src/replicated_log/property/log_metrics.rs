@@ -41,6 +41,7 @@ impl<C> LogMetrics<C> {
             "commit_latency",
             "time from submitting a command until a node commits it",
         )
+        .of_results()
         .with_operation("command"),
         Metric::number("terms", "the last term that had a leader")
             .with_windowing(Windowing::LastValue),

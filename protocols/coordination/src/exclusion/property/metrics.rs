@@ -22,12 +22,10 @@ pub struct ExclusionMetrics {
 }
 
 impl ExclusionMetrics {
-    /// The metrics of mutual exclusion. This observer does not see messages, so the runtime counts
-    /// them for `messages_per_entry`.
+    /// The metrics of mutual exclusion.
     pub const METRICS: &'static [Metric] = &[
         Metric::number("entries", "number of entries into the critical section"),
-        Metric::number("messages_per_entry", "messages to other nodes per entry"),
-        Metric::durations("waiting_time", "time from a request until the entry"),
+        Metric::durations("waiting_time", "time from a request until the entry").of_results(),
         Metric::durations(
             "synchronization_delay",
             "time from an exit until the next entry, if a node was waiting",

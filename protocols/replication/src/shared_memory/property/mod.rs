@@ -59,7 +59,8 @@ pub struct AccessLatency(Operations<NodeId>);
 impl AccessLatency {
     /// The metrics of shared memory.
     pub const METRICS: &'static [Metric] =
-        &[Metric::durations("access_latency", "time from a memory access until its completion")];
+        &[Metric::durations("access_latency", "time from a memory access until its completion")
+            .of_results()];
 }
 
 impl Property<SharedMemory> for AccessLatency {

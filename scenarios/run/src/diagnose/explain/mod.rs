@@ -170,7 +170,7 @@ impl Explainer<'_> {
         let limit = usize::try_from(wanted.min(free)).unwrap_or(RECORDED_MAX);
         let options = RecordingOptions { details: true, is_typed: true, limit };
         let variation = match self.target {
-            Target::Assertion(_) => Variation::default().unchecked(),
+            Target::Assertion(_) => self.run.repetition(),
             // The panic may come from a checker.
             Target::Panic => Variation::default(),
         };

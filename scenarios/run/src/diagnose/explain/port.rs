@@ -16,7 +16,7 @@ pub(super) fn explain(scenario: &Scenario, index: usize) -> Vec<String> {
     if explainer().is_none() {
         return Vec::new();
     }
-    let explanation = observe(scenario, &Variation::default().unchecked(), |observations| {
+    let explanation = observe(scenario, &Variation::replay(scenario), |observations| {
         let mut explainer = explainer()?;
         observations.for_each(|it| explainer.observe(&it));
         explainer.finish(&|node| node.named().to_string())

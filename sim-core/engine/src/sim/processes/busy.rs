@@ -36,6 +36,17 @@ pub(crate) enum PendingInput {
     Request(u32, u64),
 }
 
+impl super::Processes {
+    /// Returns whether a busy node has a request that its protocol has not received yet.
+    pub(crate) fn has_waiting_requests(&self) -> bool {
+        let is_request = |input: &PendingInput| !matches!(input, PendingInput::Event(_));
+        self.fault_state.values().any(|state| {
+            state.backlog.iter().any(is_request)
+                || matches!(&state.work, Work::Handling(input, _) if is_request(input))
+        })
+    }
+}
+
 impl AnyEngine<'_> {
     /// Queues an input if the node is busy, and otherwise starts processing it.
     pub(crate) fn enqueue_or_process(&mut self, node: NodeId, input: PendingInput) {

@@ -1,0 +1,82 @@
+//! Ends a run soon after a violation or an interrupt, so that a runaway protocol gets a prompt
+//! verdict.
+
+use super::engine::AnyEngine;
+use super::outcome::StopReason;
+use crate::trace::{Recorder, Trace};
+
+/// The number of events between two polls, which are too expensive for every event.
+const POLL_EVENTS: u64 = 256;
+
+/// The limit on the length of a simulation after a violation.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ViolationLimit {
+    /// The properties and invariants whose violation counts, by the order in which they were added.
+    pub checkers: Vec<usize>,
+    /// The number of events after the first violation. A limit below 256 can be exceeded.
+    pub events: u64,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct EarlyStop {
+    /// The limit, until a violation has set `last_event`.
+    limit: Option<ViolationLimit>,
+    last_event: u64,
+    is_interrupted: Option<fn() -> bool>,
+    /// The event after which the event loop must call [`AnyEngine::poll_early_stop`].
+    pub(super) next_poll: u64,
+}
+
+impl EarlyStop {
+    pub(super) const fn new(limit: Option<ViolationLimit>) -> EarlyStop {
+        EarlyStop { limit, last_event: u64::MAX, is_interrupted: None, next_poll: POLL_EVENTS }
+    }
+}
+
+impl<'s> AnyEngine<'s> {
+    /// Ends this run soon after `is_interrupted` returns true.
+    pub fn stop_on_interrupt(&mut self, is_interrupted: fn() -> bool) {
+        self.early_stop.is_interrupted = Some(is_interrupted);
+    }
+
+    /// Records the next `events` events of a run that a limit has ended, and that has returned its
+    /// outcome.
+    ///
+    /// # Panics
+    /// Panics if the protocol panics.
+    pub fn record_beyond_limit(&mut self, recorder: Recorder<'s>, events: u64) -> Option<Trace> {
+        self.early_stop.last_event = u64::MAX;
+        self.continue_after_stop(self.event_log.last_event().saturating_add(events));
+        self.record(recorder);
+        self.run_to(u64::MAX);
+        self.event_log.end_recording()
+    }
+
+    #[cold]
+    pub(super) fn poll_early_stop(&mut self) -> Option<StopReason> {
+        self.apply_violation_limit();
+        let event = self.event_log.last_event();
+        let stop = &mut self.early_stop;
+        stop.next_poll = stop.last_event.min(event + POLL_EVENTS);
+        if event >= stop.last_event {
+            return Some(StopReason::Violation);
+        }
+        stop.is_interrupted?().then_some(StopReason::Interrupted)
+    }
+
+    /// Applies the limit for the last time, because a violation in a continuation is no part of the
+    /// run.
+    pub(super) fn stop_watching_violations(&mut self) {
+        self.apply_violation_limit();
+        self.early_stop.limit = None;
+    }
+
+    fn apply_violation_limit(&mut self) {
+        let Some(limit) = &self.early_stop.limit else { return };
+        let violations = limit.checkers.iter().filter_map(|it| self.cluster.violating_event(*it));
+        if let Some(first) = violations.min() {
+            self.early_stop.last_event = first.saturating_add(limit.events);
+            self.early_stop.limit = None;
+        }
+    }
+}
