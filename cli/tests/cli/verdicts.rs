@@ -111,7 +111,10 @@ fn a_bundle_cannot_read_files_outside_itself() {
 #[test]
 fn a_search_that_checks_too_little_does_not_pass() {
     let directory = temp_dir();
-    let mostly_idle = "check best-effort --seeds 40 --chaos crashes";
+    let mostly_idle =
+        "check crash-the-sender --seeds 40 --set faults=[Crash(node:Random(1),at:0s)]";
+    let rarely_active = "check crash-the-sender --seeds 300 --chaos delays -p n=20 \
+        --set faults=[Crash(node:Random(19),at:0s)]";
     for (command, code, fragment) in [
         ("check eager --seeds 3", 0, "PASS   no failure in 3 runs (weak evidence)"),
         ("check eager --seeds 1 --shard 2/2", 3, "no run was executed"),
@@ -119,6 +122,8 @@ fn a_search_that_checks_too_little_does_not_pass() {
         ("run eager --set expect=[]", 0, "no assertions: nothing was checked"),
         (&format!("{mostly_idle} --max-inconclusive 0"), 3, "which is more than 0%"),
         (&format!("{mostly_idle} --max-inconclusive 99"), 0, "PASS"),
+        ("check best-effort --seeds 40 --chaos crashes --max-inconclusive 0", 0, "PASS"),
+        (rarely_active, 3, "less than 10% of the runs exercised"),
     ] {
         let text = assert_command(&directory, command, code, fragment);
         assert!(code == 0 || !text.contains("PASS"), "{text}");

@@ -23,6 +23,8 @@ pub struct SearchReport {
     pub failed_runs: u64,
     /// Number of runs that had no failure, but did not decide some assertion.
     pub inconclusive_runs: u64,
+    /// Number of the inconclusive runs that decided every assertion that they exercised.
+    pub unexercised_runs: u64,
     /// Number of runs that were skipped because their scenarios are invalid.
     pub skipped_runs: u64,
     /// The lowest number of a skipped run.
@@ -120,6 +122,8 @@ impl SearchReport {
             && trial.failures.is_empty()
         {
             self.inconclusive_runs += 1;
+            let is_unexercised = trial.doubts.iter().all(|it| it.kind == DoubtKind::NotExercised);
+            self.unexercised_runs += u64::from(is_unexercised && !trial.has_hosting_error);
             if trial.has_hosting_error {
                 keep_lowest(&mut self.first_hosting_error, (run, reason.clone()));
             }
@@ -155,6 +159,16 @@ impl SearchReport {
         self.runs.saturating_sub(self.safety_runs)
     }
 
+    /// Returns an assertion that less than a tenth of the full runs exercised, if there is one.
+    pub(super) fn rarely_exercised(&self) -> Option<&str> {
+        let is_rare = |(doubt, it): &&(Doubt, Occurrences)| {
+            let exercising = self.full_runs().saturating_sub(it.runs);
+            doubt.kind == DoubtKind::NotExercised
+                && exercising.saturating_mul(10) < self.full_runs()
+        };
+        self.doubts.iter().find(is_rare).map(|(doubt, _)| doubt.subject.as_str())
+    }
+
     /// Adds a run whose scenario is invalid.
     pub(super) fn skip(&mut self, run: u64) {
         self.skipped_runs += 1;
@@ -172,6 +186,7 @@ impl SearchReport {
             self.runs = self.runs.saturating_add(other.runs);
             self.safety_runs = self.safety_runs.saturating_add(other.safety_runs);
             self.inconclusive_runs = self.inconclusive_runs.saturating_add(other.inconclusive_runs);
+            self.unexercised_runs = self.unexercised_runs.saturating_add(other.unexercised_runs);
             self.first_inconclusive = lowest(&self.first_inconclusive, &other.first_inconclusive);
             self.first_hosting_error =
                 lowest(&self.first_hosting_error, &other.first_hosting_error);

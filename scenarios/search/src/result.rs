@@ -209,6 +209,9 @@ pub enum InconclusiveReason {
     /// More than this percentage of the runs were inconclusive.
     #[display("more than {_0}% of the runs were inconclusive")]
     TooManyInconclusive(u64),
+    /// Random faults left this assertion unexercised in almost all runs.
+    #[display("less than 10% of the runs exercised `{_0}`")]
+    RarelyExercised(String),
     /// No run reached this goal.
     #[display("no run {} `{}`", _0.verb(), _0.assertion)]
     UnreachedGoal(Goal),
@@ -282,6 +285,8 @@ impl SearchResult {
     fn inconclusive_reason(&self) -> Option<InconclusiveReason> {
         let report = &self.report;
         let unchecked = self.known_failures.iter().filter(|it| it.status != KnownStatus::Passes);
+        // A random fault can leave nothing to check, for example by crashing the only sender.
+        let excused_runs = if self.varied == Varied::Seed { 0 } else { report.unexercised_runs };
         Some(if let Some(gap) = &self.gap {
             InconclusiveReason::Incomplete(gap.clone())
         } else if let (Varied::Seed, Some(run)) = (self.varied, report.first_skipped_run) {
@@ -302,10 +307,14 @@ impl SearchResult {
             InconclusiveReason::OnlySafetyRuns
         } else if report.inconclusive_runs == report.full_runs() {
             InconclusiveReason::AllInconclusive
-        } else if report.inconclusive_runs.saturating_mul(100)
+        } else if report.inconclusive_runs.saturating_sub(excused_runs).saturating_mul(100)
             > self.max_inconclusive.saturating_mul(report.full_runs())
         {
             InconclusiveReason::TooManyInconclusive(self.max_inconclusive)
+        } else if let Some(assertion) = report.rarely_exercised()
+            && excused_runs > 0
+        {
+            InconclusiveReason::RarelyExercised(assertion.to_owned())
         } else {
             InconclusiveReason::UnreachedGoal(report.unreached_goals.first()?.clone())
         })
@@ -319,9 +328,9 @@ impl SearchResult {
             InconclusiveReason::InvalidRun(run) => return Some((run, None)),
             InconclusiveReason::HostingError(_) => &self.report.first_hosting_error,
             InconclusiveReason::Suspect(_) => &self.report.first_suspect,
-            InconclusiveReason::AllInconclusive | InconclusiveReason::TooManyInconclusive(_) => {
-                &self.report.first_inconclusive
-            }
+            InconclusiveReason::AllInconclusive
+            | InconclusiveReason::TooManyInconclusive(_)
+            | InconclusiveReason::RarelyExercised(_) => &self.report.first_inconclusive,
             _ => return None,
         };
         first.as_ref().map(|(run, detail)| (*run, Some(detail.as_str())))

@@ -30,7 +30,8 @@ pub struct CheckArgs {
     /// Time budget for the whole command, instead of a number of runs: `--for 60s`
     #[arg(long = "for", value_name = "TIME", value_parser = parse_duration, conflicts_with = "seeds")]
     pub long: Option<SimDuration>,
-    /// Exit with code 3 if more than this percentage of the runs are inconclusive
+    /// Exit with code 3 if more than this percentage of the runs are inconclusive. With random
+    /// faults, a run with nothing to check does not count
     #[arg(long, value_name = "PERCENT", default_value_t = SearchPlan::MAX_INCONCLUSIVE, value_parser = clap::value_parser!(u64).range(0..=100))]
     pub max_inconclusive: u64,
     /// Stop each search at the first failure
