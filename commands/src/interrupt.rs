@@ -67,7 +67,7 @@ fn wait_for_signal() {
         thread::park_timeout(POLL_INTERVAL);
     }
     let out = Console::new(ColorChoice::Never, false);
-    out.eprintln("interrupted: collecting the results so far; press Ctrl-C again to abort");
+    out.eprintln("interrupted: finishing the current work; press Ctrl-C again to abort");
     STOP_REQUESTED.store(true, Ordering::Relaxed);
 }
 

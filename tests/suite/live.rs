@@ -42,6 +42,13 @@ pub(crate) fn run_parts(scenario: &Scenario, parts: Vec<InstanceConfig>) -> SimO
                 }
             }
         }
+        for (owner, nodes) in node_sets.iter().enumerate() {
+            for node in nodes {
+                if parts[owner].is_unreachable(*node) {
+                    parts.iter_mut().for_each(|part| part.declare_gone(*node));
+                }
+            }
+        }
         if stop_when_quiescent && parts.iter().all(|part| part.is_quiescent()) {
             break StopReason::Quiescent;
         }

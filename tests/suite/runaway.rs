@@ -67,3 +67,16 @@ fn an_interrupted_run_keeps_its_violations_and_never_passes() {
     scenario.expect.clear();
     assert_eq!(run(&scenario, options).verdict, Verdict::Inconclusive);
 }
+
+#[test]
+fn a_missed_deadline_also_ends_the_run() {
+    let text = r#"(name: "a", nodes: 2, protocol: StubbornLink, links: Stubborn(every: 1ms),
+        workload: [(at: 1ms, node: 0, do: Send(1, "a"))], faults: [Isolate(node: 1, at: 0s)],
+        expect: ["eventually reliable_delivery within 1s"], trace: Off)"#;
+    let scenario = parse(builtin_registry(), text);
+    let [plain, sampled] = [false, true].map(|time_series| {
+        evaluate(&scenario, RunOptions { time_series, ..RunOptions::default() })
+    });
+    assert_eq!((plain.verdict, plain.stop_reason), (Verdict::Fail, StopReason::Violation));
+    assert_eq!(plain.fingerprint, sampled.fingerprint);
+}

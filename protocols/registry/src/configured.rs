@@ -178,8 +178,8 @@ pub trait AnySpec: Any + fmt::Debug + Send + Sync {
     fn last_payload(&mut self) -> Option<&mut Text>;
     /// Returns whether a client can wait for the response to the last parsed operation.
     fn has_response(&self) -> bool;
-    /// Returns whether the parsed request at this position can start an operation.
-    fn can_start_operation(&self, index: usize) -> bool;
+    /// Returns the way in which the parsed request at this position starts an operation, if it does.
+    fn operation_start(&self, index: usize) -> Option<Boundary>;
     /// Returns the encoding of the first request of a job.
     fn encode_request(&self, job: &ScheduledJob) -> Vec<u8>;
     /// Returns the operations that a search may add to the workload.
@@ -249,10 +249,11 @@ impl<R: RunnableSpec> AnySpec for TypedSpec<R> {
         })
     }
 
-    fn can_start_operation(&self, index: usize) -> bool {
+    fn operation_start(&self, index: usize) -> Option<Boundary> {
         // No request names this node.
         let request = Observation::Requested(NodeId(u32::MAX), &self.requests[index]);
-        R::Port::BOUNDARY.is_none_or(|it| !matches!(it(&request), None | Some(Boundary::End)))
+        let boundary = R::Port::BOUNDARY.map_or(Some(Boundary::Start), |it| it(&request));
+        boundary.filter(|it| *it != Boundary::End)
     }
 
     fn encode_request(&self, job: &ScheduledJob) -> Vec<u8> {

@@ -73,13 +73,15 @@ impl Search<'_> {
         let costs = Policy::of(self.scenario).costs;
         let mut work = 0_u64;
         let mut runs = 0;
-        let mut runaways = 0;
-        let limit = self.scenario.stop.events_after_violation.unwrap_or(u64::MAX);
+        let mut failed_runs = 0;
+        let mut has_runaway = false;
         let samples = SearchSeeds::unsharded(1, costs.samples);
         self.run(&samples, 1, &|| ControlFlow::Continue(()), &mut |trial| {
             runs += 1;
-            let later_events = trial.events.saturating_sub(trial.events_to_failure);
-            runaways += u64::from(!trial.failures.is_empty() && later_events >= limit);
+            if !trial.failures.is_empty() {
+                failed_runs += 1;
+                has_runaway |= trial.is_cut_short;
+            }
             work = work.saturating_add(costs.of_run(self.scenario, trial.events, trial.duration));
             // The estimate must not use much of the budget.
             if work > costs.budget / 20 {
@@ -89,7 +91,7 @@ impl Search<'_> {
             }
         });
         // Further runs would mostly repeat the same expensive failure.
-        if 2 * runaways > runs {
+        if has_runaway && 2 * failed_runs > runs {
             return SearchSeeds::unsharded(1, RUNS_MIN);
         }
         let count = (costs.budget * runs / work.max(1)).clamp(RUNS_MIN, RUNS_MAX);

@@ -153,7 +153,11 @@ impl Driver<'_> {
         let number = self.plan.seeds.seed(0);
         let mut scenario = runs.scenario(self.plan.seed_of(number))?;
         scenario.trace = TraceLevel::Off;
-        let options = RunOptions { check_determinism: true, ..RunOptions::default() };
+        let options = RunOptions {
+            check_determinism: true,
+            is_interrupted: self.plan.options.is_interrupted,
+            ..RunOptions::default()
+        };
         let run = evaluate(&scenario, options);
         (run.verdict == Verdict::Nondeterministic)
             .then(|| (number, Trial::nondeterministic(&scenario, &run)))

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::path::Path;
 
+use engine::sim::StopReason;
 use engine::trace::TraceEventKind;
 use format::{NodeSet, RonValue, Scenario, TraceLevel as Level, TriggerSpec, name_fault_targets};
 use kernel::canonical::StableHasher;
@@ -139,6 +140,7 @@ pub fn shrink(
         let limit = (2 * run.metrics.events + 1_000).min(scenario.stop.events);
         stop.set("events", RonValue::Leaf(limit.to_string()));
     }
+    let is_runaway = first.as_ref().is_some_and(|it| it.stop_reason.is_cut_short());
     if let Some(run) = first {
         shrinker.constraints = Constraints::new(scenario, &run, failure);
     }
@@ -163,7 +165,7 @@ pub fn shrink(
         shrinker.reduce(&mut tree);
     }
     tree = shrinker.without_seed(&tree).unwrap_or(tree);
-    tree = shrinker.with_full_duration(scenario, &tree, duration).unwrap_or(tree);
+    tree = shrinker.with_full_duration(scenario, &tree, duration, is_runaway).unwrap_or(tree);
     tree.set("trace", RonValue::Default(Box::new(RonValue::Leaf("Messages".to_owned()))));
     shrinker.show_implicated_settings(&mut tree);
     tree = loader.without_params(tree);
@@ -492,18 +494,21 @@ impl Shrinker<'_> {
     }
 
     /// Restores the limits of the `original` scenario. A run that stopped at its violation would
-    /// leave a corrected protocol no time to decide the assertion.
+    /// leave a corrected protocol no time to decide the assertion. A runaway execution keeps its
+    /// event limit, unless its violation ends it.
     fn with_full_duration(
         &mut self,
         original: &Scenario,
         tree: &RonValue,
         mut duration: Option<SimDuration>,
+        is_runaway: bool,
     ) -> Option<RonValue> {
         // A deadline counts from the end of the faults, for which a search extends the run.
         let own = duration.take_if(|_| !self.failure.is_liveness());
         let duration = own.unwrap_or(original.stop.at);
         let mut scenario = self.loader.read(tree)?;
         let end = scenario.stop.at;
+        let event_limit = scenario.stop.events;
         let mut tree = tree.clone();
         let stop = tree.field_mut("stop")?;
         stop.remove("events");
@@ -516,8 +521,13 @@ impl Shrinker<'_> {
             tree.field_mut("stop")?.set("at", RonValue::text(&at.to_string()));
         }
         scenario = self.loader.read(&tree)?;
-        let run = run_without_explanations(&scenario, false);
-        self.failure.occurs_in(&run).then(|| scenario.tree())
+        let mut limited = scenario.clone();
+        if is_runaway {
+            limited.stop.events = event_limit;
+        }
+        let run = run_without_explanations(&limited, false);
+        let result = if run.stop_reason == StopReason::Events { limited } else { scenario };
+        self.failure.occurs_in(&run).then(|| result.tree())
     }
 
     /// Makes the draws of each entry independent of the edits that follow. Faults get the nodes and

@@ -39,6 +39,8 @@ pub struct Trial {
     pub inconclusive: Option<String>,
     /// All reasons why the run was inconclusive, except for a hosting error.
     pub doubts: Vec<Doubt>,
+    /// Whether a limit on events or memory ended the run.
+    pub is_cut_short: bool,
     /// Whether third-party code could not run to the end, for example because it hangs.
     pub has_hosting_error: bool,
     /// Whether the protocol's implied property is undecided, for example because a cluster has not
@@ -108,6 +110,7 @@ impl Trial {
             seed: scenario.seed,
             fingerprint: run.fingerprint,
             events: run.metrics.events,
+            is_cut_short: run.stop_reason.is_cut_short(),
             duration: SimDuration::from_nanos(run.metrics.virtual_time_ns),
             checks_only_safety: checks == Checks::Safety,
             failures: Failure::from_results(run, results.iter().copied()),

@@ -7,6 +7,7 @@ use format::{
     Sweep, Value, WorkloadEntry, evaluate_formula, evaluate_threshold, read,
 };
 use kernel::id::NodeId;
+use kernel::port_spec::Boundary;
 use kernel::protocol_spec::MessageComplexity;
 use registry::metrics::MESSAGES_PER_REQUEST;
 use registry::{LinkGuarantee, RegistryEntry};
@@ -154,11 +155,14 @@ pub(super) fn documented_cost(
 
 /// Returns the workload entries that start operations, unlike the release of a lock.
 fn operations(scenario: &Scenario) -> impl Iterator<Item = &WorkloadEntry> {
-    scenario.workload.iter().filter(|it| scenario.protocol.spec.can_start_operation(it.operation))
+    scenario
+        .workload
+        .iter()
+        .filter(|it| scenario.protocol.spec.operation_start(it.operation).is_some())
 }
 
 /// Returns the formula and the value of a run's message count, given the cost of one request.
-/// Returns `None` if the links add messages or a workload entry has several requests.
+/// Returns `None` if the links add messages, or the entries are not one operation each.
 fn total_messages(scenario: &Scenario, formula: &str, value: f64) -> Option<(String, f64)> {
     let links = &scenario.links;
     let has_no_overhead =
@@ -171,6 +175,12 @@ fn total_messages(scenario: &Scenario, formula: &str, value: f64) -> Option<(Str
         return None;
     }
     let requests = u32::try_from(operations(scenario).count()).ok()?;
+    let always_starts = |entry: &WorkloadEntry| {
+        scenario.protocol.spec.operation_start(entry.operation) == Some(Boundary::Start)
+    };
+    if requests > 1 && !operations(scenario).all(always_starts) {
+        return None;
+    }
     let total = match requests {
         1 => formula.to_owned(),
         _ if is_product(formula) => format!("{requests}*{formula}"),

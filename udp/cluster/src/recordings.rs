@@ -316,7 +316,9 @@ fn combine_ends(ends: &[Option<RecordedEnd>]) -> RecordedEnd {
     let known: Vec<RecordedEnd> = ends.iter().flatten().copied().collect();
     let has_reason =
         |reason: StopReason| known.iter().any(|(stop_reason, _)| *stop_reason == reason);
-    for worst in [StopReason::Panicked, StopReason::Memory, StopReason::Events] {
+    for worst in
+        [StopReason::Panicked, StopReason::Memory, StopReason::Events, StopReason::Violation]
+    {
         if has_reason(worst) {
             return (worst, None);
         }

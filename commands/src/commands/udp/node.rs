@@ -198,6 +198,7 @@ fn run_standalone(
     Ok(match (interrupt::requested_exit(), outcome.loop_outcome.stop_reason) {
         (Some(exit), _) => exit,
         (None, StopReason::Panicked) => Exit::Panicked,
+        (None, StopReason::Violation) => Exit::Violated,
         (None, StopReason::Events | StopReason::Memory) => Exit::Inconclusive,
         (None, _) => Exit::Success,
     })

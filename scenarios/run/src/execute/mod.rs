@@ -238,6 +238,10 @@ pub fn real_time_engine(
     // The keys of the link layer need not be secret, because the transport authenticates the sender
     // of every message.
     let mut engine = build_engine(scenario, &Variation::default(), |experiment| {
+        // The checkers of a part see only its own nodes, so their violations mean nothing.
+        if instance.local_nodes.len() < scenario.nodes as usize {
+            experiment.setup.violation_limit = None;
+        }
         experiment.instance = Some(instance);
         experiment.history = history;
         experiment.setup.limits.horizon = SimDuration::ZERO;
@@ -454,7 +458,10 @@ fn simulate<'s>(
     };
     let result = continuation::continue_run(engine, scenario, variation, &mut outcome);
     let is_reusable = panicked.is_none() && result.is_ok() && !probes.finds_repeated_step;
-    let is_out_of_memory = engine.is_out_of_memory();
+    let is_out_of_memory = engine.stop_reason() == Some(StopReason::Memory);
+    if engine.stop_reason() == Some(StopReason::Interrupted) {
+        outcome.stop_reason = StopReason::Interrupted;
+    }
     let repeated_step =
         if probes.finds_repeated_step { repeated_step(engine, scenario, &outcome) } else { None };
     Simulation {

@@ -162,7 +162,9 @@ impl MetricSampler {
             Vec::from_iter(self.snapshots.into_iter().map(|it| metrics(it.reading)));
         let idle_snapshots = Vec::from_iter(self.idle_snapshots.into_iter().map(metrics));
         snapshots.push((SimTime::from_nanos(end.virtual_time_ns), end));
-        let has_all_operations = outcome.has_workload_ended && !outcome.stop_reason.is_cut_short();
+        let has_all_operations = outcome.has_workload_ended
+            && !outcome.stop_reason.is_cut_short()
+            && !scenario.protocol.instrumentation.starts_own_operations;
         TimeSeries {
             snapshots,
             idle_snapshots,

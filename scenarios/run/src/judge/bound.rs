@@ -197,6 +197,12 @@ impl Bound<'_> {
         let bound = (self.comparison, self.limit_value());
         let estimate = Estimate::new(&metrics, self.expr, Some(bound), truncation);
         let mut result = self.compare(&estimate);
+        if result.status == AssertionStatus::NotExercised
+            && truncation.is_some()
+            && outcome.stop_reason.is_cut_short()
+        {
+            result.detail = format!("no value, because {}", Doubt::Truncated);
+        }
         if result.is_violation() {
             self.locate_violation(&mut result, &metrics, estimate.latency.as_ref(), outcome);
         }

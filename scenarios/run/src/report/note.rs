@@ -117,7 +117,7 @@ pub enum Note {
     )]
     EventLimit { events: u64, repeated_step: Option<RepeatedStep> },
     #[display(
-        "the run was stopped {events} events after the first violation (continue it with \
+        "the run was stopped {events} events after a violation was found (continue it with \
          `--set stop.events=..`)"
     )]
     StoppedAfterViolation { events: u64 },

@@ -103,6 +103,17 @@ impl<P: Port> Checkers<P> {
         Some(moment.event)
     }
 
+    pub(super) fn has_missed_deadline(&mut self, checker: usize, end: &RunEnd) -> bool {
+        let Some(Check::Property { property, .. }) =
+            self.entries.get_mut(checker).map(|it| &mut it.check)
+        else {
+            return false;
+        };
+        // Only a ledger guarantees that no later event can undo the violation.
+        property.judge().is_some()
+            && matches!(property.fork().finish(end), CheckResult::Violated(_))
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }

@@ -277,6 +277,15 @@ impl AnyEngine<'_> {
         self.real_time.as_ref().is_none_or(|real_time| real_time.is_local(node))
     }
 
+    /// Returns whether all nodes of this real-time instance are
+    /// [unreachable](AnyEngine::is_unreachable).
+    #[must_use]
+    pub fn is_instance_unreachable(&self) -> bool {
+        self.real_time.as_ref().is_some_and(|real_time| {
+            real_time.instance.local_nodes.iter().all(|node| self.is_unreachable(*node))
+        })
+    }
+
     /// Returns an error unless `node` is in the cluster and runs in this instance.
     pub(super) fn ensure_local(&self, node: NodeId) -> Result<(), InputError> {
         if node.index() < self.processes.len() && self.is_local(node) {
@@ -413,7 +422,7 @@ impl AnyEngine<'_> {
             real_time.catch_up_time.get_or_insert(until);
         }
         for _ in 0..MAX_EVENTS_PER_ADVANCE {
-            if let Some(reason) = self.exceeded_limit() {
+            if let Some(reason) = self.exceeded_limit().or_else(|| self.poll_early_stop()) {
                 return Some(reason);
             }
             match self.scheduler.next_at() {

@@ -20,6 +20,9 @@ pub struct Instrumentation {
     pub fault_settings: Vec<String>,
     /// Whether the links are the protocol under test. Explanations then show their frames.
     pub tests_links: bool,
+    /// Whether nodes start operations without a request, so that the end of the workload makes no
+    /// metric final.
+    pub starts_own_operations: bool,
     /// Whether the protocol uses TLS. Only the handshake is modeled.
     pub has_tls: bool,
 }
