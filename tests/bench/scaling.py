@@ -56,6 +56,10 @@ SCENARIOS = {
     ("BestEffortMulticast", "nodes"): f"protocol: BestEffortMulticast, links: Reliable, {MULTICAST}",
     ("PushGossip", "nodes"): f"protocol: PushGossip(fanout: 3), {MULTICAST}",
     ("RetryRpc", "nodes"): 'protocol: RetryRpc, nodes: "n", workload: [(at: "1ms", node: All, do: Call(Read))]',
+    ("RetryRpc", "clients that write"): 'protocol: RetryRpc, nodes: "n", workload: [(at: "1ms", node: All, do: Call(Add(1)))]',
+    # A multicast is seven events, so the largest run checks 112,000.
+    ("ClockedMulticast", "vector clocks"): 'protocol: ClockedMulticast(clock: Vector), nodes: 6, '
+    'workload: [(every: 1ms, count: "ceil(n / 2)", node: [0, 1], do: Multicast("x"))], expect: ["always characterizes_causality"]',
 }
 
 
@@ -69,7 +73,7 @@ def pattern_options(scenario, pattern, operations):
     """Returns the options that repeat the scenario's first operation, or `None` if the protocol has no operations."""
     period_us, is_isolated = PATTERNS[pattern]
     length_us = operations * period_us
-    job = re.search(r"node: (\w+|\[.*?\]), do: .*?\)?(?=\)[,\]])", scenario.read_text())
+    job = re.search(r"node: (\w+|\[.*?\]), do: (?!Subscribe).*?\)?(?=\)[,\]])", scenario.read_text())
     if not job and pattern != "length":
         return None
     # A message without subscribers would cost nothing.

@@ -11,7 +11,7 @@ use run::{AssertionStatus, Run, Verdict};
 use crate::golden::run_unexplained;
 
 /// A protocol, an operation and its metrics.
-const SYSTEMS: [(&str, &str, &[&str]); 12] = [
+const SYSTEMS: [(&str, &str, &[&str]); 13] = [
     ("Raft", r#"Append("a")"#, &["mean(commit_latency)", "mean(election_time)"]),
     ("Paxos", r#"Propose("a")"#, &["mean(decision_time)"]),
     ("LazyMulticast", r#"Multicast("a")"#, &["mean(delivery_latency)", "delivery_ratio"]),
@@ -23,6 +23,11 @@ const SYSTEMS: [(&str, &str, &[&str]); 12] = [
     ("PartitionedLog", "Publish", &["mean(accept_latency)", "mean(end_to_end_latency)"]),
     ("Queue", "Publish", &["deliveries_per_message", "mean(end_to_end_latency)"]),
     ("Queue(publishing: Outbox)", "Change", &["mean(accept_latency)", "mean(end_to_end_latency)"]),
+    (
+        r#"Queue(queues: [(name: "a", emits: (key: "b")), (name: "b")])"#,
+        r#"Publish(key: "a", delay: 400ms)"#,
+        &["mean(accept_latency)"],
+    ),
     ("QuorumRegister", "Read", &["stale_ratio"]),
 ];
 

@@ -77,7 +77,7 @@ fn json_contains_documented_fields() {
         assert_eq!(run["faults"][0]["fired"], 1);
         assert_eq!(run["fingerprint"].as_str().map(str::len), Some(19));
     }
-    assert_eq!(runs[0]["metrics"]["messages"], 18);
+    assert_eq!(runs[0]["metrics"]["sends"], 18);
     let agreement = &runs[1]["properties"][0];
     assert_eq!((&agreement["name"], &agreement["number"]), (&"agreement".into(), &"RB4".into()));
     assert_eq!(

@@ -183,3 +183,18 @@ fn messages_that_a_crash_has_lost_stay_lost() {
     let (text, exit) = run(&["explore", "--from", "latest#8"]);
     assert_eq!(exit, Some(1), "{text}");
 }
+
+#[test]
+fn default_links_are_assumed_unless_they_must_handle_a_fault() {
+    let (report, code) =
+        explore("crash-the-sender -p n=3 --set protocol=EagerMulticast --crashes 1");
+    assert!(
+        code == Some(0) && report.contains("PROVEN") && report.contains("was assumed"),
+        "{report}"
+    );
+    assert_eq!(explore("crash-the-sender -p n=3 --crashes 1").1, Some(1));
+    for options in ["--losses 1", "--set links=Reliable"] {
+        let (report, _) = explore(&format!("crash-the-sender -p n=2 {options}"));
+        assert!(report.contains("explored") && !report.contains("was assumed"), "{report}");
+    }
+}

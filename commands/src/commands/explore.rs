@@ -230,8 +230,17 @@ pub fn explore_and_report(
         format_header(out, scenario, options.from, options.bounds, &explored.exploration);
     text.push_str(&format_assertions(out, &explored));
     text.push_str(&format_verdict(out, &explored, &stop_reason));
-    let has_link_layer =
-        !scenario.links.is_assumed() && scenario.links.guarantee() != LinkGuarantee::FairLoss;
+    let assumes_links = options.assumes_links(scenario);
+    if assumes_links {
+        let note = format!(
+            "note: the links' guarantee was assumed; `--set links={}` also explores their frames",
+            scenario.links.guarantee().name()
+        );
+        text += &wrap("  ", &note, "        ");
+    }
+    let has_link_layer = !assumes_links
+        && !scenario.links.is_assumed()
+        && scenario.links.guarantee() != LinkGuarantee::FairLoss;
     if has_link_layer && !explored.exploration.sampled_states.is_empty() {
         let note = "note: the acknowledgments and timers of the links add many states; \
             `links: Assumed(..)` explores the protocol without them";

@@ -212,6 +212,7 @@ impl ProtocolSpec for LazyPushSettings {
         messages: MessageComplexity::Approximate("n-1 payloads, fanout ids per node, n-1 requests"),
         source: "Leitao et al. 2007",
         layers: &["LazyPush"],
+        template: Template::LONG_DEADLINE,
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, Probabilistic>;

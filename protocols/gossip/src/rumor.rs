@@ -307,6 +307,7 @@ impl ProtocolSpec for RumorMongeringSettings {
         // A node stops spreading a rumor only after feedback from its peers. Crashed peers send no
         // feedback, so the gossip may never stop.
         fault_free_only: &["quiescent"],
+        template: Template::LONG_DEADLINE,
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, Probabilistic>;

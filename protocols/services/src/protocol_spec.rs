@@ -114,6 +114,7 @@ impl ProtocolSpec for ServicesSettings {
         template: Template {
             parameters: r#"services: {"hello": (on: {"get": [Cpu("1ms")]})}"#,
             deadline: "20s",
+            ..Template::DEFAULT
         },
         ..ProtocolInfo::DEFAULT
     };

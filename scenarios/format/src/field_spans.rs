@@ -7,6 +7,8 @@ use crate::syntax::source_span::SourceSpan;
 pub struct FieldSpans {
     /// The location of `protocol` or of its override.
     pub protocol: Option<SourceSpan>,
+    /// The location of `links`.
+    pub links: Option<SourceSpan>,
     /// The location of `network.loss`.
     pub loss: Option<SourceSpan>,
     /// The location of `network.duplicate`.

@@ -97,6 +97,7 @@ pub(super) fn parse_scenario(
         Some(ron) => (ron.to_line(), ron.to_brief_line()),
         None => Default::default(),
     };
+    spans.links = f.span_if_present("links");
     let links = parse_links(f, protocol.as_ref(), &network, &spans);
     let workload = parse_workload(f, protocol.as_mut(), shorthand.is_some());
     let stated_fault_model = parse_fault_model(f);

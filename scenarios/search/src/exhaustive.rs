@@ -18,6 +18,7 @@ use run::{Run, Unexplored, Verdict, explore_engine, may_duplicate, property_asse
 use super::ScenarioLoader;
 use super::failure::Failure;
 use super::policy::Policy;
+use super::reseed::{assumable_guarantee, assuming_links};
 use super::shrink::{MinimizedScenario, run_without_explanations};
 
 /// The number of timer firings unless the user sets a bound.
@@ -43,6 +44,17 @@ pub struct ExploreOptions {
 }
 
 impl ExploreOptions {
+    /// Returns whether the guarantee of the scenario's default links replaces their acknowledgments
+    /// and timers. It does so only if the bounds allow no fault that the links must handle.
+    #[must_use]
+    pub fn assumes_links(&self, scenario: &Scenario) -> bool {
+        let Bounds { restarts, losses, duplicates, .. } = self.bounds;
+        scenario.spans.links.is_none()
+            && assumable_guarantee(scenario).is_some()
+            && self.from == 0
+            && [restarts, losses, duplicates] == [0; 3]
+    }
+
     /// Returns the options with the default budget of the scenario's nodes.
     #[must_use]
     pub fn new(scenario: &Scenario, bounds: Bounds) -> ExploreOptions {
@@ -178,7 +190,8 @@ pub fn explore(
     let policy = Policy::of(scenario);
     let span = scenario.spans.protocol.expect("a scenario should have a protocol");
     check_support(scenario, span, from, bounds)?;
-    let mut tree = scenario.tree();
+    let assumed = if options.assumes_links(scenario) { assuming_links(scenario) } else { None };
+    let mut tree = assumed.unwrap_or_else(|| scenario.tree());
     if let Some(stop) = tree.field_mut("stop") {
         stop.set("when", RonValue::Default(Box::new(RonValue::Leaf("Quiescent".to_owned()))));
     }

@@ -31,6 +31,9 @@ const STORMS_PERCENT: u64 = 40;
 /// only failures of nodes. Neither has any other crashes then.
 const CRASHING_PERCENT: u64 = 60;
 
+/// The percentage of the timed runs that also have a long partition, if their other faults are short.
+const LONG_OUTAGE_PERCENT: u64 = 10;
+
 /// Maximum number of nodes that are assigned a priority.
 const PRIORITIZED_NODES_MAX: u32 = 5;
 
@@ -72,6 +75,12 @@ impl Chaos {
         };
         if may_be_partial && !self.workload_sizes.is_empty() && kind.percent(RESIZED_PERCENT) {
             perturbation.workload_size = Some(*kind.choose(&self.workload_sizes));
+        } else if let Some(longest) = self.longest_outage
+            && self.families.contains(&FaultFamily::Partitions)
+            && kind.percent(LONG_OUTAGE_PERCENT)
+        {
+            let nanos = kind.log_uniform(self.extended_horizon.as_nanos(), longest.as_nanos());
+            perturbation.faults.push(self.partition(&[], &mut kind).lasting(round_duration(nanos)));
         }
         perturbation
     }

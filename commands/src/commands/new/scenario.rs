@@ -187,13 +187,17 @@ fn is_protocol_property(result: &AssertionResult) -> bool {
     result.subject != "quiescent"
 }
 
-/// Returns one workload entry for each operation of the port.
+/// Returns the workload of the protocol's template, or one entry for each operation of the port.
 fn workload_entries(
     reference: &Reference,
     entry: &RegistryEntry,
     schedule: &str,
     node: &str,
 ) -> Vec<String> {
+    let declared = entry.info.template.workload;
+    if !declared.is_empty() {
+        return declared.iter().map(ToString::to_string).collect();
+    }
     let path = format!("scenario.protocol.{}.do", entry.info.name);
     let operations = reference.get(&path).map_or(&[][..], |doc| &doc.options);
     let workload_entry = |(index, operation): (usize, &String)| {
@@ -250,7 +254,7 @@ impl ScenarioSkeleton<'_> {
     /// Returns assertions for the protocol's guarantees.
     fn assertions(&self) -> Vec<String> {
         let properties = self.entry.properties.clone().into_iter();
-        // These links back off after faults, so they need a longer deadline.
+        // Under heavy loss, these links need many timeouts, and so a longer deadline.
         let deadline = match (self.entry.required_links, self.entry.info.template) {
             (
                 LinkGuarantee::Reliable
@@ -261,11 +265,7 @@ impl ScenarioSkeleton<'_> {
             ) => Template::LONG_DEADLINE.deadline,
             (_, template) => template.deadline,
         };
-        // Other links retransmit to a crashed node forever.
-        let can_become_idle = self.entry.required_links == LinkGuarantee::FairLoss;
-        let guaranteed = properties
-            .filter(|info| self.entry.guarantees(info.name))
-            .filter(|info| can_become_idle || info.name != Quiescence::INFO.name);
+        let guaranteed = properties.filter(|info| self.entry.guarantees(info.name));
         let assertion = |info: kernel::property::PropertyInfo| match info.kind {
             PropertyKind::Safety => format!("always {}", info.name),
             // Failure detectors need several timeouts.
@@ -366,10 +366,7 @@ impl ScenarioSkeleton<'_> {
         }
         text.push_str(&format!("    expect: [\n{expect}    ],\n"));
         if self.never_quiescent {
-            text.push_str(&field(
-                "stop: (at: \"15s\", when: Never),",
-                "the protocol never becomes idle",
-            ));
+            text.push_str(&field("stop: (at: \"15s\"),", "the protocol never becomes idle"));
         }
         text.push_str(")\n");
         text
@@ -393,9 +390,9 @@ const NO_CRASH: &str = "    faults: [],\n";
 /// The faults that a template can suggest, each with its effect.
 const SUGGESTED_FAULTS: [(&str, &str); 5] = [
     ("Crash(node: 0, when: AfterSends(2))", "crashes after its second send"),
-    ("Crash(node: 0, at: \"2ms\")", "crashes 1 ms after the first request"),
-    ("Crash(node: 4, at: \"2ms\")", "crashes 1 ms after the first request"),
-    ("Crash(node: 2, at: \"2ms\")", "crashes 1 ms after the first request"),
+    ("Crash(node: 0, at: \"2ms\")", "crashes, and does not restart"),
+    ("Crash(node: 4, at: \"2ms\")", "crashes, and does not restart"),
+    ("Crash(node: 2, at: \"2ms\")", "crashes, and does not restart"),
     ("Partition(groups: [[0, 1], [2, 3, 4]], at: \"1ms\", for: \"100ms\")", "heals after 100 ms"),
 ];
 

@@ -341,7 +341,10 @@ impl ProtocolSpec for ThreePhaseCommitSettings {
         layers: &["ThreePhaseCommit"],
         fault_free_only: &["abort_validity", "uniform_agreement"],
         // Termination can take several consecutive timeouts, one per unresponsive node.
-        template: Template::LONG_DEADLINE,
+        template: Template {
+            workload: &[r#"(at: "1ms", node: All, do: Propose(Commit))"#],
+            ..Template::LONG_DEADLINE
+        },
         ..ProtocolInfo::DEFAULT
     };
     type Port = AtomicCommit;

@@ -322,6 +322,12 @@ impl ProtocolSpec for TwoPhaseCommitSettings {
         layers: &["TwoPhaseCommit"],
         fault_model: FaultModel::CrashRecovery,
         fault_free_only: &["abort_validity"],
+        template: Template {
+            workload: &[r#"(at: "1ms", node: All, do: Propose(Commit))"#],
+            ..Template::LONG_DEADLINE
+        },
+        // The participants block while the coordinator is down.
+        not_guaranteed: &["termination"],
         ..ProtocolInfo::DEFAULT
     };
     type Port = AtomicCommit;

@@ -37,6 +37,12 @@ impl ProtocolSpec for PbftSettings {
         source: "Castro, Liskov 1999",
         layers: &["Pbft"],
         fault_model: FaultModel::Byzantine,
+        template: Template {
+            workload: &[r#"(at: "1ms", node: 0, do: Append("hello"))"#],
+            ..Template::LONG_DEADLINE
+        },
+        // A replica that a Byzantine node has left behind can request view changes forever.
+        not_guaranteed: &["quiescent"],
         ..ProtocolInfo::DEFAULT
     };
     type Port = ReplicatedLog<Text>;

@@ -40,7 +40,10 @@ impl ProtocolSpec for RaftSettings {
         layers: &["Raft"],
         fault_model: FaultModel::CrashRecovery,
         warning_marks: &["change_postponed", "membership_changed"],
-        template: Template::LONG_DEADLINE,
+        template: Template {
+            workload: &[r#"(at: "1s", every: "30ms", count: 10, node: 0, do: Append("hello"))"#],
+            ..Template::LONG_DEADLINE
+        },
         ..ProtocolInfo::DEFAULT
     };
     type Port = ReplicatedLog<Text>;

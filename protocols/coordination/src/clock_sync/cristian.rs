@@ -155,6 +155,7 @@ impl ProtocolSpec for CristianSettings {
         source: "Cristian 1989",
         layers: &["Cristian"],
         fault_model: FaultModel::CrashRecovery,
+        template: Template::LONG_DEADLINE,
         ..ProtocolInfo::DEFAULT
     };
     type Port = ClockSync;

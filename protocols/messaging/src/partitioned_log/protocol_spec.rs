@@ -31,6 +31,8 @@ impl ProtocolSpec for PartitionedLogSettings {
         source: "Kreps, Narkhede, Rao 2011",
         layers: &["Producer, Broker or Member"],
         fault_model: FaultModel::CrashRecovery,
+        // A message that a producer sent before its restart can arrive after a newer one.
+        not_guaranteed: &["key_order"],
         limit_marks: &["member_replaced"],
         warning_marks: &["poll_overdue", "offset_reset_to_latest", "offset_missing"],
         warning_settings: &[
@@ -48,7 +50,7 @@ impl ProtocolSpec for PartitionedLogSettings {
         ],
         template: Template {
             parameters: "commit: WithResult, in_flight: 1, session: \"3s\"",
-            deadline: "10s",
+            ..Template::LONG_DEADLINE
         },
         ..ProtocolInfo::DEFAULT
     };

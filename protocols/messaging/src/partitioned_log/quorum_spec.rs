@@ -39,6 +39,8 @@ impl ProtocolSpec for QuorumLogSettings {
         source: "Ongaro 2014; Redpanda",
         layers: &["Client or Broker", "Raft beside IdentityLink"],
         fault_model: FaultModel::CrashRecovery,
+        // A message that a producer sent before its restart can arrive after a newer one.
+        not_guaranteed: &["key_order"],
         limit_marks: &["member_replaced"],
         warning_marks: &["poll_overdue", "offset_reset_to_latest", "offset_missing"],
         warning_settings: &[

@@ -61,7 +61,14 @@ impl ProtocolSpec for TopicsSettings {
         metrics: &[Metric::gauge("depth", "unacknowledged events, counted once per subscriber")],
         // A lost message is retransmitted only after a timeout, so the template needs a long
         // deadline.
-        template: Template { parameters: "qos: ExactlyOnce", ..Template::LONG_DEADLINE },
+        template: Template {
+            parameters: "qos: ExactlyOnce",
+            workload: &[
+                r#"(at: "1ms", node: 2, do: Subscribe("hello"))"#,
+                r#"(at: "501ms", every: "1s", count: 3, node: 1, do: Publish("hello"))"#,
+            ],
+            ..Template::LONG_DEADLINE
+        },
         ..ProtocolInfo::DEFAULT
     };
     type Port = PubSubCluster;

@@ -166,7 +166,7 @@ impl ProtocolSpec for QueueSettings {
         // After a visibility timeout, a consumer may still hold a message that the broker no longer
         // counts.
         fault_free_only: &["bounded_buffer"],
-        not_guaranteed: &["partition_order", "every_record_replayed", "exact_counts"],
+        not_guaranteed: &["key_order", "partition_order", "every_record_replayed", "exact_counts"],
         warning_marks: &["visibility_timeout", "heartbeat_missed", "failover", "dead_letter_cycle"],
         warning_settings: &[("visibility_timeout", "visibility")],
         metrics: &[
@@ -187,7 +187,7 @@ impl ProtocolSpec for QueueSettings {
         ],
         template: Template {
             parameters: "order: ByKey, in_flight: 1, visibility: \"1s\", inbox: true",
-            deadline: "10s",
+            ..Template::LONG_DEADLINE
         },
         ..ProtocolInfo::DEFAULT
     };
@@ -201,6 +201,13 @@ impl ProtocolSpec for QueueSettings {
             return;
         };
         check_names(operation, request, self.queues.routes.as_ref());
+    }
+
+    fn instrumentation(&self) -> Instrumentation {
+        Instrumentation {
+            starts_own_operations: self.queues.has_events(),
+            ..Instrumentation::default()
+        }
     }
 
     fn sample_operations(&self, _: &[Req<Self::Port>]) -> Option<&'static [Variation]> {

@@ -189,14 +189,17 @@ pub struct Template {
     pub parameters: &'static str,
     /// The deadline for liveness assertions, in scenario syntax.
     pub deadline: &'static str,
+    /// The workload entries in scenario syntax. Empty if one request of each kind is a typical
+    /// workload.
+    pub workload: &'static [&'static str],
 }
 
 impl Template {
     /// Default parameters and a deadline of one second.
-    pub const DEFAULT: Template = Template { parameters: "", deadline: "1s" };
+    pub const DEFAULT: Template = Template { parameters: "", deadline: "1s", workload: &[] };
 
     /// Default parameters and a deadline of ten seconds, for protocols that wait for timeouts.
-    pub const LONG_DEADLINE: Template = Template { parameters: "", deadline: "10s" };
+    pub const LONG_DEADLINE: Template = Template { deadline: "10s", ..Template::DEFAULT };
 }
 
 /// A top-level scenario field that selects a protocol and sets its only parameter, which has the

@@ -72,6 +72,8 @@ impl ProtocolSpec for InSyncReplicasSettings {
         source: "Wang et al. 2015; Apache Kafka",
         layers: &["Client, Broker or Controller"],
         fault_model: FaultModel::CrashRecovery,
+        // A message that a producer sent before its restart can arrive after a newer one.
+        not_guaranteed: &["key_order"],
         limit_marks: &["member_replaced"],
         warning_marks: &[
             "poll_overdue",
