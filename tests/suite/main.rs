@@ -80,3 +80,4 @@ mod typed_values;
 mod unfinished;
 mod verdicts;
 mod windows;
+mod workflows;

@@ -1,0 +1,23 @@
+//! Law 1: a correct protocol passes `run`, `check --chaos` and a sweep of the nodes. No command is
+//! inconclusive as a whole.
+
+use super::project::FILE;
+use super::{Outcome, Tier, check_law};
+
+fn holds(tier: Tier) {
+    check_law(tier, |input, project| {
+        let seeds = match tier {
+            Tier::Regular => "20",
+            Tier::Slow if input.edits.is_empty() => "1000",
+            Tier::Slow => "100",
+        };
+        project.pass(&["run", FILE])?;
+        project.pass(&["check", FILE, "--chaos", "--seeds", seeds])?;
+        if input.has_nodes() {
+            project.pass(&["sweep", FILE, "-s", "n=5,7,10"])?;
+        }
+        Ok(Outcome::Held)
+    });
+}
+
+in_both_tiers!(holds, super::Tier::Regular, super::Tier::Slow);

@@ -1,0 +1,284 @@
+//! Generates the inputs of the laws: templates with up to two ordinary edits.
+
+use std::fmt;
+use std::sync::LazyLock;
+
+use builtin::builtin_registry;
+use format::editor::{Change, edit, source_of};
+use format::{FaultKind, Scenario};
+use kernel::property::MetricUnit;
+use kernel::time::SimDuration;
+use rand::seq::IndexedRandom;
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+use registry::RegistryEntry;
+use run::testing::parse;
+
+use super::project::{FILE, Project};
+
+/// The number of protocols whose templates the regular tier samples.
+const SAMPLED_PROTOCOLS: usize = 8;
+/// The number of pairs of edits per template.
+const PAIRS: usize = 2;
+/// The number of random choices after which an edit counts as impossible for a template.
+const ATTEMPTS: usize = 6;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Tier {
+    /// A sample of the templates, unchanged and with pairs of edits.
+    Regular,
+    /// All templates, also with each single edit.
+    Slow,
+}
+
+impl Tier {
+    /// Returns the inputs, which are generated once for all laws.
+    pub fn inputs(self) -> &'static [Input] {
+        static REGULAR: LazyLock<Vec<Input>> = LazyLock::new(|| generate(Tier::Regular));
+        static SLOW: LazyLock<Vec<Input>> = LazyLock::new(|| generate(Tier::Slow));
+        match self {
+            Tier::Regular => &REGULAR,
+            Tier::Slow => &SLOW,
+        }
+    }
+}
+
+/// A change that any user might make to a template.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Edit {
+    MoreNodes,
+    SecondSender,
+    MoreRequests,
+    Latency,
+    Loss,
+    Crash,
+    Outage,
+    Bound,
+}
+
+const EDITS: [Edit; 8] = [
+    Edit::MoreNodes,
+    Edit::SecondSender,
+    Edit::MoreRequests,
+    Edit::Latency,
+    Edit::Loss,
+    Edit::Crash,
+    Edit::Outage,
+    Edit::Bound,
+];
+
+/// The scenario of a correct protocol.
+#[derive(Clone)]
+pub struct Input {
+    origin: &'static str,
+    /// The protocol. For a Python class, it is the built-in one with the same algorithm.
+    pub entry: &'static RegistryEntry,
+    pub edits: Vec<Edit>,
+    text: String,
+    python: Option<String>,
+}
+
+impl Input {
+    /// Creates a directory with the files of the input.
+    pub fn project(&self) -> Project {
+        let project = Project::new();
+        project.write(FILE, &self.text);
+        if let Some(code) = &self.python {
+            project.write("node.py", code);
+        }
+        project
+    }
+
+    /// Returns whether the user chooses the number of nodes, which a service graph implies.
+    pub fn has_nodes(&self) -> bool {
+        self.source(&["nodes"]).is_some()
+    }
+
+    /// Returns whether the template or an edit crashes a node.
+    pub fn has_crash(&self) -> bool {
+        let mut faults = (0..).map_while(|index: u32| self.source(&["faults", &index.to_string()]));
+        faults.any(|it| it.starts_with("Crash"))
+    }
+
+    /// Returns the option that sets the number of nodes.
+    pub fn nodes_option(&self, nodes: u32) -> String {
+        match self.source(&["params"]) {
+            Some(_) => format!("-pn={nodes}"),
+            None => format!("--set=nodes={nodes}"),
+        }
+    }
+
+    fn source(&self, path: &[&str]) -> Option<String> {
+        source_of(&self.text, None, path)
+    }
+
+    /// Applies an edit with random values. Returns `None` if none are found that suit the protocol.
+    fn edited(&self, kind: Edit, rng: &mut ChaCha8Rng) -> Option<Input> {
+        (0..ATTEMPTS).find_map(|_| {
+            let text = self.edited_text(kind, rng)?;
+            let edits = [&self.edits[..], &[kind]].concat();
+            Some(Input { text, edits, ..self.clone() }).filter(|it| it.is_ordinary(kind))
+        })
+    }
+
+    fn edited_text(&self, kind: Edit, rng: &mut ChaCha8Rng) -> Option<String> {
+        let set = |path: &[&str], value| edit(&self.text, None, path, &Change::Set(value));
+        let append = |list, item| edit(&self.text, None, &[list], &Change::Append(item));
+        let first_request = |field| self.source(&["workload", "0", field]);
+        let node = rng.random_range(0..5);
+        let at = rng.random_range(1..20);
+        match kind {
+            Edit::MoreNodes => {
+                let nodes = rng.random_range(6..10);
+                match self.source(&["params"]) {
+                    Some(_) => set(&["params"], format!("{{ \"n\": {nodes} }}")),
+                    None => set(&["nodes"], nodes.to_string()),
+                }
+            }
+            Edit::SecondSender => {
+                let operation = first_request("do")?;
+                append("workload", format!("(at: {at}ms, node: {node}, do: {operation})"))
+            }
+            Edit::MoreRequests => {
+                let request =
+                    format!("node: {}, do: {}", first_request("node")?, first_request("do")?);
+                let every = [1, 20, 300].choose(rng)?;
+                append("workload", format!("(at: {at}ms, every: {every}ms, count: 8, {request})"))
+            }
+            Edit::Latency => {
+                set(&["network", "latency"], format!("{}ms", [20, 60, 100, 150].choose(rng)?))
+            }
+            Edit::Loss => set(&["network", "loss"], [0.01, 0.05, 0.1].choose(rng)?.to_string()),
+            Edit::Crash => {
+                let count = rng.random_range(1..4);
+                let triggers = [
+                    format!("at: {at}ms"),
+                    format!("when: AfterSends({count})"),
+                    format!("when: AfterReceipts({count})"),
+                ];
+                append("faults", format!("Crash(node: {node}, {})", triggers.choose(rng)?))
+            }
+            Edit::Outage => {
+                let fault = ["Isolate", "Pause"].choose(rng)?;
+                let length = [50, 700, 3_500].choose(rng)?;
+                append("faults", format!("{fault}(node: {node}, at: 0s, for: {length}ms)"))
+            }
+            Edit::Bound => {
+                let mut latencies =
+                    self.entry.metrics.iter().filter(|it| it.unit == MetricUnit::Time);
+                let latency = latencies.find(|it| it.depends_only_on_results)?;
+                append("expect", format!("\"mean({}) <= 30s\"", latency.name))
+            }
+        }
+    }
+
+    /// Returns whether the scenario is valid after an edit, and the protocol's guarantees still
+    /// apply to it.
+    fn is_ordinary(&self, edit: Edit) -> bool {
+        let Ok(report) = self.project().report(&[]) else {
+            return false;
+        };
+        let mut notes = report["notes"].as_array().into_iter().flatten();
+        if notes.any(|it| it["kind"] == "outside_model" || it["kind"] == "too_many_faulty") {
+            return false;
+        }
+        // The Python template has no timers, and keeps its guarantees under faults.
+        if self.python.is_some() {
+            return true;
+        }
+        let scenario = parse(builtin_registry(), &self.text);
+        let mut asserted = scenario.expect.iter().map(|it| it.kind.subject());
+        let allows_faults = !asserted.any(|it| self.entry.info.fault_free_only.contains(&it));
+        let is_asynchronous = scenario.timing_assumption().is_none();
+        // A detector is accurate only if the links are eventually timely, unlike lossy ones.
+        let is_detector = scenario.workload.is_empty();
+        match edit {
+            Edit::Latency => is_asynchronous && !has_short_timeout(&scenario),
+            Edit::Loss => allows_faults && is_asynchronous && !is_detector,
+            Edit::Crash => allows_faults && !crashes_only_client(&scenario),
+            Edit::Outage => allows_faults,
+            Edit::MoreNodes | Edit::SecondSender | Edit::MoreRequests | Edit::Bound => true,
+        }
+    }
+}
+
+/// Returns whether the protocol's `timeout` expires within a round trip, which is a bug.
+fn has_short_timeout(scenario: &Scenario) -> bool {
+    let latency = scenario.network.latency.sampler().expect("the latency should be valid");
+    let timeout = source_of(&scenario.resolved_text(), None, &["protocol", "timeout"]);
+    let timeout = timeout.and_then(|it| it.trim_matches('"').parse::<SimDuration>().ok());
+    timeout.is_some_and(|it| it <= latency.upper_bound().saturating_mul(2))
+}
+
+/// Returns whether the last fault crashes the only node with some kind of request. The run may then
+/// have nothing to check, and is rightly inconclusive.
+fn crashes_only_client(scenario: &Scenario) -> bool {
+    let Some(FaultKind::Crash { node, .. }) = scenario.faults.last().map(|it| &it.kind) else {
+        return false;
+    };
+    scenario.workload.iter().any(|entry| {
+        let mut similar =
+            scenario.workload.iter().filter(|it| it.operation_name == entry.operation_name);
+        similar.all(|it| it.node == *node)
+    })
+}
+
+impl fmt::Display for Input {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} with {:?}", self.origin, self.edits)
+    }
+}
+
+fn generate(tier: Tier) -> Vec<Input> {
+    let mut inputs = Vec::new();
+    for template in templates(tier) {
+        // The inputs of one template do not depend on the others.
+        let rng = &mut ChaCha8Rng::seed_from_u64(kernel::canonical::digest(template.origin).hash);
+        for _ in 0..PAIRS {
+            let mut pair = EDITS.sample(rng, 2);
+            inputs.extend(pair.try_fold(template.clone(), |input, it| input.edited(*it, rng)));
+        }
+        if tier == Tier::Slow {
+            inputs.extend(EDITS.into_iter().filter_map(|it| template.edited(it, rng)));
+        }
+        inputs.push(template);
+    }
+    inputs
+}
+
+fn templates(tier: Tier) -> Vec<Input> {
+    let entries = builtin_registry().entries();
+    let eager = entries.iter().find(|it| it.info.name == "EagerMulticast");
+    let readme = Input {
+        origin: "the README's example",
+        entry: eager.expect("the protocol should exist"),
+        edits: Vec::new(),
+        text: include_str!("../../../examples/hello.ron").replace("BestEffort", "Eager"),
+        python: None,
+    };
+    let count = if tier == Tier::Regular { SAMPLED_PROTOCOLS } else { entries.len() };
+    let mut templates = Vec::new();
+    for entry in entries.sample(&mut ChaCha8Rng::seed_from_u64(0), count) {
+        let origin = entry.info.name;
+        let text = create(&["new", "scenario", FILE, "--protocol", origin]).read(FILE);
+        templates.push(Input { origin, entry, text, ..readme.clone() });
+    }
+    #[cfg(unix)]
+    if super::prerequisites::has_python() {
+        let project = create(&["new", "node", "mine"]);
+        templates.push(Input {
+            origin: "the Python template",
+            text: project.read("mine/mine.ron"),
+            python: Some(project.read("mine/node.py")),
+            ..readme.clone()
+        });
+    }
+    templates.push(readme);
+    templates
+}
+
+fn create(command: &[&str]) -> Project {
+    let mut project = Project::new();
+    project.pass(command).expect("the template should be created");
+    project
+}
