@@ -21,11 +21,11 @@ struct Event {
     past: BTreeSet<usize>,
 }
 
-/// Builds a history from the node, the source and the mistake of each event. An event is a receipt
-/// if its source is an earlier send. Most numbers select no mistake.
+/// Builds a history from the node, the source and the clock bug of each event. An event is a receipt
+/// if its source is an earlier send. Most numbers select no bug.
 fn history(choices: &[(u32, usize, u32)]) -> Vec<Event> {
     let mut events: Vec<Event> = Vec::new();
-    for (payload, &(node, source, mistake)) in (0..).zip(choices) {
+    for (payload, &(node, source, bug)) in (0..).zip(choices) {
         let node = NodeId(node);
         let source = source % (events.len() + 1);
         let sent = events.get(source).and_then(|it| match &it.indication {
@@ -38,14 +38,14 @@ fn history(choices: &[(u32, usize, u32)]) -> Vec<Event> {
         for cause in previous.into_iter().chain(sent.as_ref().map(|_| source)) {
             past.insert(cause);
             past.extend(&events[cause].past);
-            if mistake != 4 {
+            if bug != 4 {
                 timestamp.merge(&events[cause].timestamp);
             }
         }
-        if mistake < 4 {
-            timestamp.increment(NodeId(mistake));
+        if bug < 4 {
+            timestamp.increment(NodeId(bug));
         }
-        if mistake != 5 {
+        if bug != 5 {
             timestamp.increment(node);
         }
         let indication = match sent {

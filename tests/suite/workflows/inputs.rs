@@ -43,7 +43,7 @@ impl Tier {
     }
 }
 
-/// A change that any user might make to a template.
+/// A change that any user might make to a template. [`Input::is_ordinary`] has the exceptions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Edit {
     MoreNodes,

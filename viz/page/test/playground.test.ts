@@ -94,7 +94,7 @@ testBoth("plays, steps, and shows the roles and the state of nodes", async (tab)
 });
 
 testBoth("each action is an edit that can be reproduced, shared and undone", async (tab) => {
-  await visit(tab, link(STARTER.replace("Assumed(Reliable)", "Reliable")));
+  await visit(tab, link(STARTER));
   const actions = Object.entries({
     "#drop": /late: \["0->\d .*lost"\]/, "#delay": /late: .*0ms/, "#request": /Multicast.*Multicast/, "#crash": /Crash\(node: 0/, "#cut": /Partition/,
   });
@@ -120,6 +120,8 @@ testBoth("the first screen is calm, and one of its messages can be dropped", asy
   await tab.setViewportSize({ width: 1366, height: 657 });
   await rerun(tab, () => tab.reload());
   assert.ok(await tab.isVisible("#write"));
+  // A drop must replace assumed links, which lose nothing.
+  await rerun(tab, () => type(tab, STARTER.replace("workload:", "links: Assumed(Reliable), workload:")));
   await tab.click(".line.send .description:has-text('n1')");
   await click(tab, "#drop");
   assert.match(await textOf(tab), /links: Reliable[^]*lost|lost[^]*links: Reliable/);

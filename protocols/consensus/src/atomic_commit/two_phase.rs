@@ -326,13 +326,16 @@ impl ProtocolSpec for TwoPhaseCommitSettings {
             workload: &[r#"(at: "1ms", node: All, do: Propose(Commit))"#],
             ..Template::LONG_DEADLINE
         },
-        // The participants block while the coordinator is down.
-        not_guaranteed: &["termination"],
         ..ProtocolInfo::DEFAULT
     };
     type Port = AtomicCommit;
     type Message = TwoPhaseMessage;
     type Links = FairLoss;
+
+    fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
+        FaultAssumptions::default()
+            .exclude(FaultFamily::Crashes, "two-phase commit blocks until its coordinator restarts")
+    }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
         TwoPhaseCommit::new(self)

@@ -41,8 +41,8 @@ impl ProtocolSpec for PbftSettings {
             workload: &[r#"(at: "1ms", node: 0, do: Append("hello"))"#],
             ..Template::LONG_DEADLINE
         },
-        // A replica that a Byzantine node has left behind can request view changes forever.
-        not_guaranteed: &["quiescent"],
+        // A replica that a Byzantine node has left behind may never catch up.
+        not_guaranteed: &["log_convergence", "quiescent"],
         ..ProtocolInfo::DEFAULT
     };
     type Port = ReplicatedLog<Text>;

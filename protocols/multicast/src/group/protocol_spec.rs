@@ -43,7 +43,7 @@ impl ProtocolSpec for ProcessGroupSettings {
         messages: MessageComplexity::Approximate("1 per receiver, +2 with a coordinator"),
         source: "Garcia-Molina 1982; Chang and Roberts 1979",
         layers: &["ProcessGroup"],
-        not_guaranteed: &["group_order", "single_receiver"],
+        not_guaranteed: &["group_delivery", "group_order", "single_receiver"],
         warning_marks: &["coordinator_suspected"],
         warning_settings: &[("coordinator_suspected", "timeout")],
         template: Template { parameters: "election: Bully", ..Template::LONG_DEADLINE },
