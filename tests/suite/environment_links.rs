@@ -300,3 +300,15 @@ fn only_spurious_retransmissions_get_a_note() {
     assert_eq!(notes_on("latency: 120ms"), [spurious]);
     assert_eq!(notes_on("latency: 90ms, loss: 0.4, duplicate: 0.4"), []);
 }
+
+#[test]
+fn skipped_requests_and_waiting_for_a_trigger_are_not_activity() {
+    let skipped = r#"(every: 300ms, count: 9, node: 2, do: Multicast("s"))"#;
+    let triggered = r#"Isolate(node: 1, when: Mark("link_retransmitted", 20), for: 200ms)"#;
+    for (request, fault) in [(skipped, ""), ("", triggered)] {
+        assert_passes(&format!(
+            r#"nodes: 3, protocol: BestEffortMulticast, workload: [(at: 1ms, {MULTICAST}), {request}],
+            faults: [Crash(node: 2, at: 0s), {fault}], expect: ["eventually quiescent within 1s"]"#
+        ));
+    }
+}

@@ -31,7 +31,7 @@ const STORMS_PERCENT: u64 = 40;
 /// only failures of nodes. Neither has any other crashes then.
 const CRASHING_PERCENT: u64 = 60;
 
-/// The percentage of the timed runs that also have a long partition, if their other faults are short.
+/// The percentage of the timed runs with short faults that also get a long partition.
 const LONG_OUTAGE_PERCENT: u64 = 10;
 
 /// Maximum number of nodes that are assigned a priority.

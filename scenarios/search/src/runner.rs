@@ -117,7 +117,7 @@ impl Search<'_> {
                         run.stop_reason == StopReason::Interrupted && trial.failures.is_empty();
                     Some(trial)
                 });
-                trial.filter(|_| !is_discarded)
+                if is_discarded { None } else { trial }
             }
         };
         run_in_order(count, jobs, worker, |trial| match trial {

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use builtin::builtin_registry;
 use format::editor::{Change, edit, source_of};
-use format::{FaultKind, Scenario};
+use format::{FaultKind, FaultSpec, Scenario};
 use kernel::property::MetricUnit;
 use kernel::time::SimDuration;
 use rand::seq::IndexedRandom;
@@ -92,6 +92,11 @@ impl Input {
     /// Returns whether the user chooses the number of nodes, which a service graph implies.
     pub fn has_nodes(&self) -> bool {
         self.source(&["nodes"]).is_some()
+    }
+
+    /// Returns whether the protocol is a failure detector, which takes no requests.
+    pub fn is_detector(&self) -> bool {
+        self.source(&["workload"]).is_none()
     }
 
     /// Returns whether the template or an edit crashes a node.
@@ -190,13 +195,14 @@ impl Input {
         let mut asserted = scenario.expect.iter().map(|it| it.kind.subject());
         let allows_faults = !asserted.any(|it| self.entry.info.fault_free_only.contains(&it));
         let is_asynchronous = scenario.timing_assumption().is_none();
-        // A detector is accurate only if the links are eventually timely, unlike lossy ones.
-        let is_detector = scenario.workload.is_empty();
+        let is_fatal = |fault: &FaultSpec| crashes_only_client(&scenario, fault);
         match edit {
             Edit::Latency => is_asynchronous && !has_short_timeout(&scenario),
-            Edit::Loss => allows_faults && is_asynchronous && !is_detector,
-            Edit::Crash => allows_faults && !crashes_only_client(&scenario),
-            Edit::Outage => allows_faults,
+            // A detector is accurate only if the links are eventually timely, unlike lossy ones.
+            Edit::Loss => allows_faults && is_asynchronous && !self.is_detector(),
+            Edit::Crash => allows_faults && !scenario.faults.last().is_some_and(is_fatal),
+            // A client that crashes does not retransmit what the outage has dropped.
+            Edit::Outage => allows_faults && !scenario.faults.iter().any(is_fatal),
             Edit::MoreNodes | Edit::SecondSender | Edit::MoreRequests | Edit::Bound => true,
         }
     }
@@ -210,10 +216,10 @@ fn has_short_timeout(scenario: &Scenario) -> bool {
     timeout.is_some_and(|it| it <= latency.upper_bound().saturating_mul(2))
 }
 
-/// Returns whether the last fault crashes the only node with some kind of request. The run may then
+/// Returns whether a fault crashes the only node with some kind of request. The run may then
 /// have nothing to check, and is rightly inconclusive.
-fn crashes_only_client(scenario: &Scenario) -> bool {
-    let Some(FaultKind::Crash { node, .. }) = scenario.faults.last().map(|it| &it.kind) else {
+fn crashes_only_client(scenario: &Scenario, fault: &FaultSpec) -> bool {
+    let FaultKind::Crash { node, .. } = &fault.kind else {
         return false;
     };
     scenario.workload.iter().any(|entry| {

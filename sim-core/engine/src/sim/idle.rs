@@ -3,8 +3,8 @@
 
 use kernel::time::SimTime;
 
-/// The latest period in which the only events were canceled timers, futile retransmissions and
-/// faults that affected no node.
+/// The latest period in which the only events were canceled timers, futile retransmissions, skipped
+/// requests and faults that affected no node.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct IdlePeriod {
     since: SimTime,
