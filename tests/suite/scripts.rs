@@ -154,7 +154,7 @@ fn a_recording_repeats_the_scripted_run(seeds: u64) {
                 record(loader, &scenario, None, script).expect("the recording should be valid");
             let text = recording.scenario.resolved_text();
             let plain = evaluate(&parse(registry, &text), RunOptions::default());
-            assert_eq!(recording.result, Ok(plain.fingerprint), "{text}");
+            assert!(recording.is_repeated_by(&plain), "{text}");
         }
     }
     let others = Vec::from_iter(fault_kinds().map(|it| it.0).filter(|it| !injected.contains(it)));

@@ -42,7 +42,7 @@ struct MessageCounts {
 ///
 /// Every message to another process, and every duplicate, must have one outcome: it was received,
 /// dropped for exactly one reason, or is still in flight. In a quiescent run, the only messages in
-/// flight are those held by an unhealed partition.
+/// flight are those held by an unhealed partition, and the retransmissions of stalled links.
 pub fn check(run: &Run) -> Result<(), String> {
     let counters = &run.metrics.counters;
     let created = counters.messages + counters.duplicated;
@@ -95,7 +95,8 @@ pub fn check(run: &Run) -> Result<(), String> {
             ));
         }
         let is_held = copy.held && copy.copies_in_flight == 1;
-        if run.stop_reason == StopReason::Quiescent && copy.copies_in_flight > 0 && !is_held {
+        let must_arrive = run.stop_reason == StopReason::Quiescent && !run.has_stalled_links;
+        if must_arrive && copy.copies_in_flight > 0 && !is_held {
             return Err(format!("the run is quiescent, but m{msg} is still in flight: {copy:?}"));
         }
         if copy.from != copy.to {

@@ -38,11 +38,6 @@ pub struct LiveRun {
     now: SimTime,
     limit: SimTime,
     has_panicked: bool,
-    /// Whether the scenario ends when the system is quiescent.
-    stops_when_quiescent: bool,
-    /// The fingerprint with which the scenario ends unless another action follows. The live run
-    /// goes beyond that point, and its links may still retransmit.
-    final_fingerprint: Option<u64>,
     payloads: Payloads,
     /// The scenario's own jobs that are missing from `payloads`, in the order of their starts.
     later_jobs: VecDeque<(WorkloadEntry, ScheduledJob)>,
@@ -57,15 +52,13 @@ impl LiveRun {
     ) -> T {
         isolated(scenario, || {
             let history = SharedHistory::default();
-            let mut stops_when_quiescent = false;
             let mut engine =
                 build_engine(scenario, &Variation::default().unchecked(), |experiment| {
                     experiment.history = Some(history.clone());
                     experiment.host.terminal = terminal;
                     experiment.setup.violation_limit = None;
                     // The driver can still wake an idle system.
-                    stops_when_quiescent =
-                        std::mem::take(&mut experiment.setup.limits.stop_when_quiescent);
+                    experiment.setup.limits.stop_when_quiescent = false;
                 });
             engine.allow_injection();
             engine.count_traffic();
@@ -80,8 +73,6 @@ impl LiveRun {
                 now,
                 limit,
                 has_panicked: false,
-                stops_when_quiescent,
-                final_fingerprint: None,
                 payloads: Payloads::default(),
                 later_jobs: jobs.into(),
             };
@@ -149,9 +140,6 @@ impl LiveRun {
     /// Processes all events up to and including the time `at`.
     pub fn run_until(&mut self, at: SimTime) -> Result<(), Interruption> {
         let target = at.min(self.limit);
-        if self.stops_when_quiescent && self.final_fingerprint.is_none() {
-            self.final_fingerprint = self.guarded(|engine| engine.run_until_quiescent(target))?;
-        }
         let is_running = self.guarded(|engine| engine.run_until(target))?;
         let reached = self.engine.position().at;
         if !is_running && reached < self.limit {
@@ -218,7 +206,6 @@ impl LiveRun {
                 .inject_request(new.job.at, *node, &request)
                 .expect("the parser should have validated the request");
         }
-        self.final_fingerprint = None;
         Ok(request)
     }
 
@@ -247,23 +234,18 @@ impl LiveRun {
                 "this fault would have no effect, because its nodes are down or exempt from faults",
             );
         }
-        self.final_fingerprint = None;
         Ok(faults.into_iter().map(|fault| self.engine.inject_fault(at, fault)).collect())
     }
 
     /// Ends an injected fault at the time `at`. `indices` identifies its parts in the engine.
     pub fn end_fault(&mut self, indices: &[u32], at: SimDuration) {
-        self.final_fingerprint = None;
         indices.iter().for_each(|index| self.engine.end_injected_fault(at, *index));
     }
 
-    /// Runs to the end of the scenario, and returns the fingerprint.
+    /// Runs to `stop.at`, even if the links are stalled, and returns the fingerprint.
     pub fn finish(mut self) -> u64 {
         // An interruption ends the recording at the same event.
         let _ = self.run_until(self.limit);
-        if let Some(fingerprint) = self.final_fingerprint {
-            return fingerprint;
-        }
         let outcome = self.guarded(AnyEngine::run);
         outcome.unwrap_or_else(|_| self.engine.outcome_after_panic()).fingerprint
     }

@@ -55,7 +55,7 @@ pub fn search(
             // Only the plain run has checkers, which use memory and can end the run.
             Ok(_) if matches!(run.stop_reason, StopReason::Memory | StopReason::Violation) => (),
             Ok(_) if run.panicked.is_some() => (),
-            Ok(fingerprint) if fingerprint == run.fingerprint => (),
+            Ok(_) if recording.is_repeated_by(&run) => (),
             Ok(_) => trial.failures = vec![Failure::nondeterminism()],
         }
         let is_last = !trial.failures.is_empty() || trial.has_hosting_error;

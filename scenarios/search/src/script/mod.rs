@@ -23,7 +23,7 @@ use kernel::protocol::StateSummary;
 use kernel::protocol_spec::Terminal;
 use kernel::random::{DrawKey, Purpose};
 use kernel::time::{SimDuration, SimTime};
-use run::{Interruption, LiveRun, RecordedObservation};
+use run::{Interruption, LiveRun, RecordedObservation, Run};
 
 use crate::ScenarioLoader;
 
@@ -85,9 +85,22 @@ pub struct Recording {
     /// The scenario with the script's actions. After a failure of the script, it stops at that
     /// time.
     pub scenario: Scenario,
-    /// The fingerprint that a run of `scenario` has if the protocol is deterministic, or the
-    /// failure of the script.
+    /// The fingerprint of the scripted run, or the failure of the script.
     pub result: Result<u64, ScriptFailure>,
+}
+
+impl Recording {
+    /// Returns whether a plain run of the recording has the events of the scripted run, as it does
+    /// if the protocol is deterministic.
+    #[must_use]
+    pub fn is_repeated_by(&self, run: &Run) -> bool {
+        if self.result == Ok(run.fingerprint) {
+            return true;
+        }
+        // A plain run omits the last futile retransmissions, but a scripted run does not.
+        run.has_stalled_links
+            && self.result == Ok(LiveRun::drive(&self.scenario, None, LiveRun::finish))
+    }
 }
 
 /// Runs a script on a scenario. `Chaos(..)` is ignored, as in a plain run. `terminal` shows the
