@@ -18,6 +18,7 @@ use crate::output::console::Console;
 use crate::runner::observer::cpu_count;
 use crate::shell::program_name;
 
+#[derive(Clone)]
 /// A scenario or a variant that is about to run.
 pub struct PlannedRun {
     pub scenario: Scenario,

@@ -107,6 +107,13 @@ fn node_fraction_applies_only_to_per_node_properties() {
     let errors = with_assertion("for 90% of nodes: always total_order")
         .expect_err("the assertion should be rejected");
     assert!(errors[0].contains("cannot be attributed to a single node"), "{errors:?}");
+    for (assertion, reason) in [
+        ("for 90% of nodes: eventually validity within 1s", "applies only to `always`"),
+        ("for nodes [0]: eventually quiescent within 1s", "obligation of the whole system"),
+    ] {
+        let errors = with_assertion(assertion).expect_err("the assertion should be rejected");
+        assert!(errors[0].contains(reason), "{errors:?}");
+    }
     let run = |assertion| {
         let scenario = with_assertion(assertion).expect("the scenario should be valid");
         run::run(&scenario, RunOptions::default()).assertions[0].status

@@ -5,7 +5,8 @@
 
 use builtin::builtin_registry;
 use engine::trace::{Trace, TraceEventKind as Kind};
-use format::{Scenario, Sources};
+use format::{Scenario, Sources, StopWhen};
+use kernel::time::{SimDuration, SimTime};
 use run::explanation::{ExplanationNote, Row, RowKind};
 use run::report::{Form, RunReport, TextOptions, WIDTH};
 use run::{Run, RunOptions, diagnose, evaluate};
@@ -52,13 +53,12 @@ fn explanations_are_true_of_their_run(cases: u64) {
     let mut explained_runs = 0;
     let mut causes = 0;
     for case in (0..cases).map(generate) {
-        let run =
-            evaluate(&case.scenario, RunOptions { record_all: true, ..RunOptions::default() });
+        let run = run_unexplained(&case.scenario);
         let report = explained(&case.text, &case.scenario, &run);
         check_text(&report);
         let Some(explanation) = &report.explanation else { continue };
         let context = format!("{}\n{report}", case.text);
-        let trace = run.trace.as_ref().unwrap();
+        let trace = &whole_trace(&case.scenario, &run);
         for row in explanation.short.rows.iter().chain(&explanation.long.rows) {
             assert!(is_true_of(row, trace), "{row:#?}\n{context}");
             let text = format!("{} {}", row.text, row.effects.join(" "));
@@ -84,6 +84,16 @@ fn explanations_are_true_of_their_run(cases: u64) {
         explained_runs += 1;
     }
     assert!(explained_runs > cases / 2 && causes > cases / 20, "{explained_runs} {causes}");
+}
+
+/// Records a run with its continuation, and for some time beyond that.
+fn whole_trace(scenario: &Scenario, run: &Run) -> Trace {
+    let end = run.continuation.map_or(scenario.stop.at, |it| it.at.since(SimTime::ZERO));
+    let mut longer = scenario.clone();
+    longer.expect.clear();
+    longer.stop.at = end.saturating_add(SimDuration::from_millis(300));
+    longer.stop.when = StopWhen::Never;
+    evaluate(&longer, RunOptions { record_all: true, ..RunOptions::default() }).trace.unwrap()
 }
 
 /// Returns whether the trace has the input and the outputs of a row, at its time and on its node.

@@ -338,7 +338,8 @@ fn partially_shrunk_failure_still_fails() {
         _ => ControlFlow::Break(()),
     };
     let shrunk = shrink(loader, &original, failure, ShrinkOptions::default(), &progress);
-    assert!(!shrunk.is_minimal && shrunk.runs == 5, "{shrunk:?}");
+    // The run of the original scenario cannot be skipped.
+    assert!(!shrunk.is_minimal && shrunk.runs == 1 + 5, "{shrunk:?}");
     let rerun = run(&scenario(&shrunk.text()), RunOptions::default());
     assert!(failure.occurs_in(&rerun), "{}", shrunk.text());
 }

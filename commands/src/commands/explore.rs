@@ -47,10 +47,10 @@ pub struct ExploreArgs {
     #[arg(long, value_name = "RUN#EVENT", value_parser = parse_start)]
     #[arg(conflicts_with_all = ["file", "params", "set", "without", "seed", "variant", "all_variants"])]
     pub from: Option<(String, u64)>,
-    /// Maximum number of crashes [default: as many as in the scenario]
+    /// Maximum number of crashes [default: enough for `faults` and `fault_model`]
     #[arg(long, value_name = "N")]
     pub crashes: Option<u8>,
-    /// Maximum number of restarts [default: as many as in the scenario]
+    /// Maximum number of restarts [default: enough for `faults` and `fault_model`]
     #[arg(long, value_name = "N")]
     pub restarts: Option<u8>,
     /// Maximum number of lost messages [default: 1 if the scenario loses messages, otherwise 0]
@@ -339,6 +339,10 @@ fn format_verdict(out: Console, explored: &ExploredScenario, stop_reason: &str) 
     };
     let collision =
         format!("probability of a hash collision: {:.0e}", exploration.collision_probability());
+    let skipped = match &Vec::from_iter(explored.omissions.iter().map(ToString::to_string))[..] {
+        [] => String::new(),
+        omissions => format!("; skipped {}", omissions.join(" and ")),
+    };
     let inconclusive = |reason: String| ("INCONCLUSIVE", Style::Warning, reason);
     let (label, style, summary) = match (&exploration.end, explored.verdict) {
         (ExplorationEnd::Violated(found), Verdict::Fail | Verdict::Panicked) => {
@@ -365,7 +369,8 @@ fn format_verdict(out: Console, explored: &ExploredScenario, stop_reason: &str) 
         }
         (ExplorationEnd::Stopped, _) => {
             let steps = pluralize(exploration.progress.depth.into(), "step");
-            let summary = format!("{stop_reason}; no execution of up to {steps} has a violation");
+            let summary =
+                format!("{stop_reason}; no execution of up to {steps} has a violation{skipped}");
             match explored.verdict {
                 Verdict::Pass => ("SEARCHED", Style::Success, summary),
                 _ => inconclusive(summary),
@@ -374,7 +379,7 @@ fn format_verdict(out: Console, explored: &ExploredScenario, stop_reason: &str) 
         (_, Verdict::Pass) if !explored.is_proof => (
             "SEARCHED",
             Style::Success,
-            format!("no violation found, but this is not a proof   {collision}"),
+            format!("no violation found, but this is not a proof{skipped}"),
         ),
         (_, Verdict::Pass) => (
             "PROVEN",
@@ -386,17 +391,14 @@ fn format_verdict(out: Console, explored: &ExploredScenario, stop_reason: &str) 
             ),
         ),
         _ if has(|it| matches!(it, ExploredStatus::Inconclusive(_))) => {
-            inconclusive("no violation found, but some assertions have no result".to_owned())
+            inconclusive(format!("no violation found, but some assertions have no result{skipped}"))
         }
         _ if has(|it| matches!(it, ExploredStatus::Proven | ExploredStatus::Searched(_))) => {
-            inconclusive("no violation found, but `--prove` demands a proof".to_owned())
+            inconclusive(format!("no violation found, but `--prove` demands a proof{skipped}"))
         }
-        _ if !explored.is_proof => {
-            inconclusive("no execution within these bounds exercises an assertion".to_owned())
-        }
-        _ => inconclusive(
-            "the scenario has no `always` or `eventually` assertion to explore".to_owned(),
-        ),
+        _ => inconclusive(format!(
+            "no `always` or `eventually` assertion was exercised within these bounds{skipped}"
+        )),
     };
     format!("{}   {summary}\n", out.style(style, label))
 }

@@ -236,6 +236,17 @@ fn run_one(
         report = describe(&run);
         saved = saved.and_then(|it| run_directory::write_report(&directory, &report).map(|()| it));
     }
+    // The saved trace must have the failure, which the trace up to `stop.at` lacks.
+    if let Some(extended) = run.extend_to_failure(scenario)
+        && scenario.protocol.nodes.is_reproducible()
+        && has_failed
+        && !interrupt::is_requested()
+    {
+        let mut planned = planned.clone();
+        planned.scenario = extended;
+        let args = RunnerArgs { terminal: None, ..args.clone() };
+        saved = saved.and(run_one(out, &args, overrides, sources, &planned).saved);
+    }
     let metrics = if run.panicked.is_none() { scenario.measure.as_slice() } else { &[] };
     let measured = metrics.iter().map(|it| format!("{it} = {}", format_metric(scenario, &run, it)));
     FinishedRun { measured: measured.collect(), report, saved, wall_time }

@@ -328,11 +328,6 @@ fn fractional_assertion_tolerates_few_wrong_nodes() {
             |_| true,
         )))
     };
-    let eventually = |exempt_nodes| with_limit("eventual_strong_accuracy", exempt_nodes);
-    assert_eq!(eventually(0).suspect(3, 1, 0).result_at(99), "violated");
-    assert_eq!(eventually(1).suspect(3, 1, 0).result_at(99), "held");
-    let two = |exempt_nodes| eventually(exempt_nodes).suspect(3, 1, 0).suspect(4, 2, 0);
-    assert_eq!([two(1).result_at(99), two(2).result_at(99)], ["violated", "held"]);
     let always = with_limit("strong_accuracy", 1).suspect(3, 1, 0);
     assert_eq!(
         always.suspect(4, 1, 2).result_at(99),

@@ -17,8 +17,10 @@
 //! it and replies with its own incarnation. The restarted process queues its messages to a peer
 //! until that reply arrives. This handshake takes 2(N−1) messages per restart.
 //!
-//! Messages that are in flight on the old stream are dropped. After a restart, FPL1 therefore holds
-//! only for messages that are sent once the sender knows the new incarnation.
+//! A peer uses the old stream until the announcement arrives. The receiver does not know its
+//! position in that stream, so it delivers these messages immediately, unless they are out of order.
+//! In `links: Fifo`, the link below orders them, so none is dropped. As on a reliable link, a message
+//! whose acknowledgment was lost can be delivered both before and after a restart.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -66,6 +68,15 @@ pub struct StreamId {
 }
 
 impl<M> FifoFrame<M> {
+    /// Returns whether a restarted receiver cannot order this frame by its sequence number. Such a
+    /// frame belongs to an old stream, or starts the new one.
+    pub(super) const fn has_unknown_predecessors(&self, incarnation: u32) -> bool {
+        matches!(
+            self,
+            FifoFrame::Seq { stream, seq, .. } if stream.receiver_incarnation < incarnation || *seq == 0
+        )
+    }
+
     /// Applies a function to the inner message, if any.
     pub(super) fn map<N>(self, convert: impl FnOnce(M) -> N) -> FifoFrame<N> {
         match self {
@@ -110,6 +121,9 @@ struct IncomingStream<M> {
     /// The sender's incarnation.
     sender_incarnation: u32,
     next_seq: u64,
+    /// The last delivered message that was numbered for an earlier incarnation of this process: that
+    /// incarnation, and the sequence number.
+    last_inherited: Option<(u32, u64)>,
     /// Messages that arrived out of order, by sequence number.
     out_of_order: BTreeMap<u64, M>,
 }
@@ -267,18 +281,27 @@ impl<M: Payload, Q: AtLeast<Reliable>> FifoLink<M, Q> {
         let new_stream = IncomingStream {
             sender_incarnation: stream.sender_incarnation,
             next_seq: 0,
+            last_inherited: None,
             out_of_order: BTreeMap::new(),
         };
         let window = self.window;
         let incoming = self.incoming.entry(from).or_insert_with(|| new_stream.clone());
         if stream.sender_incarnation < incoming.sender_incarnation
-            || stream.receiver_incarnation != self.incarnation
+            || stream.receiver_incarnation > self.incarnation
         {
             fx.mark(OTHER_STREAM);
             return;
         }
         if stream.sender_incarnation > incoming.sender_incarnation {
             *incoming = new_stream;
+        }
+        if stream.receiver_incarnation < self.incarnation {
+            let position = Some((stream.receiver_incarnation, seq));
+            if incoming.next_seq > 0 || position <= incoming.last_inherited {
+                return fx.mark(OTHER_STREAM);
+            }
+            incoming.last_inherited = position;
+            return fx.indicate(Arrival { from, msg });
         }
         match seq.checked_sub(incoming.next_seq) {
             Some(0) => {
@@ -411,6 +434,9 @@ mod tests {
     #[test]
     fn drops_frames_of_other_streams() {
         let mut harness = new_harness(1);
+        harness.effects();
+        let inherited = harness.indication(arrival_from_peer(seq(0, 0, 5, 6))).effects();
+        assert_eq!(inherited, [deliver_effect(6)]);
         for frame in [seq(0, 0, 0, 7), seq(0, 2, 0, 7)] {
             harness.indication(arrival_from_peer(frame));
             assert_eq!(harness.marks(), ["fifo_other_stream"]);

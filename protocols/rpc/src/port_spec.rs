@@ -14,7 +14,7 @@ use kernel::settings::Variation;
 use kernel::text::Text;
 use kernel::time::SimDuration;
 
-use crate::property::{ASSERTABLE, Availability, CallMetrics, Latency, checker};
+use crate::property::{ASSERTABLE, CallCounts, CallMetrics, Latency, checker};
 use crate::{
     BankRequest, Call, CounterRequest, ExampleServices, FencedRequest, KeyValueRequest, Rpc,
 };
@@ -244,8 +244,8 @@ impl PortSpec for Rpc<ExampleServices> {
             },
             MetricSpec { metrics: Latency::METRICS, observer: |_, _| Box::new(Latency::default()) },
             MetricSpec {
-                metrics: Availability::METRICS,
-                observer: |_, _| Box::new(Availability::default()),
+                metrics: CallCounts::METRICS,
+                observer: |_, _| Box::new(CallCounts::default()),
             },
         ]
     }

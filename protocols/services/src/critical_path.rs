@@ -168,7 +168,7 @@ impl CriticalPath {
                 Some(|call| call.first_message.or_else(|| error(call).map(|_| call.total)))
             }
             ("first_message_latency", true) => Some(|call| call.first_message),
-            ("success_ratio" | "throughput" | "availability", false) => None,
+            ("success_ratio" | "throughput", false) => None,
             _ => return None,
         };
         let covers_all_calls = duration.is_some() && metric != "call_latency";

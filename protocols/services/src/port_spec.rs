@@ -10,7 +10,7 @@ use kernel::port_spec::{
     Correlate, Explainer, MetricSpec, PortSpec, PropertySpec, RequestSpan, ViolatedBound,
 };
 use kernel::property::{Metric, Observation, Property};
-use rpc::property::{Availability, CallMetrics, Latency};
+use rpc::property::{CallCounts, CallMetrics, Latency};
 
 use super::critical_path::{CriticalPath, request_span};
 use crate::property::{ASSERTABLE, METRICS, OnRpc, Scope, Telemetry, checker};
@@ -77,8 +77,8 @@ impl PortSpec for ServiceGraph {
                 observer: |_, _| Box::new(OnRpc(Latency::default())),
             },
             MetricSpec {
-                metrics: Availability::METRICS,
-                observer: |_, _| Box::new(OnRpc(Availability::default())),
+                metrics: CallCounts::METRICS,
+                observer: |_, _| Box::new(OnRpc(CallCounts::default())),
             },
         ]
     }

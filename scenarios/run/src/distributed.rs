@@ -94,7 +94,7 @@ pub(super) fn merge_parts(
     // Use the order of the merged trace, in which causes precede their effects.
     observed.sort_by_key(|observed| (observed.moment.event, observed.moment.at));
     add_downtimes(&mut observed);
-    let window_starts = window_boundaries(scenario).into_iter().map(|at| RecordedObservation {
+    let window_starts = real_time_schedule(scenario).into_iter().map(|at| RecordedObservation {
         moment: Moment { at: SimTime::ZERO, event: 0 },
         observation: EncodedObservation::WindowStart(at),
     });
@@ -142,6 +142,7 @@ pub(super) fn merge_parts(
     let mut merged = SimOutcome {
         stop_reason,
         end_time,
+        end,
         events: trace.events.len() as u64 + trace.unrecorded_events,
         fingerprint: 0,
         counters: last.counters,

@@ -118,10 +118,6 @@ pub enum ExplanationNote {
     NotRepeatable,
     #[display("no message was ever sent to {nodes}")]
     NeverSentTo { nodes: String },
-    #[display("the result came at {}, after `stop.at`; raise it to see those steps", instant(*at_ns))]
-    MetAfterStop { at_ns: u64 },
-    #[display("the wait started at {}, after `stop.at`; raise it to see those steps", instant(*at_ns))]
-    StartedAfterStop { at_ns: u64 },
     #[display("{node} marked {mark} at {}: {description}", instant(*at_ns))]
     WarningMark { mark: String, node: String, at_ns: u64, description: String },
     #[display("the gauge had been above 0 since {} when it reached this peak", instant(*since_ns))]

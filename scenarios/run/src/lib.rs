@@ -50,7 +50,8 @@ pub use excerpt::excerpt;
 pub use execute::cluster::keys_from_seed;
 pub use execute::cluster::may_duplicate;
 pub use execute::{
-    CheckSelection, FaultSelection, LiveRun, Unexplored, Variation, Weakening, explore_engine,
+    CheckSelection, Extent, FaultSelection, LiveRun, Unexplored, Variation, Weakening,
+    explore_engine,
 };
 pub use execute::{
     FaultClass, Interruption, ProtocolPanic, TimeSeries, is_simulating, real_time_engine,

@@ -85,7 +85,8 @@ pub fn real_time_limitations(scenario: &Scenario, separate_processes: bool) -> V
     }
     if has_overlapping_crashes(&faults, SimTime::ZERO.after(scenario.stop.at)) {
         messages.push(
-            "overlapping crashes: a process restarts when the crash that stopped it ends"
+            "overlapping crashes, leaves or joins: a process restarts when the crash that stopped \
+             it ends"
                 .to_owned(),
         );
     }
@@ -99,14 +100,18 @@ pub fn real_time_limitations(scenario: &Scenario, separate_processes: bool) -> V
     messages
 }
 
-/// Returns whether a timed crash begins by `stop` while a temporary one covers the same node.
+/// Returns whether a timed crash, leave or join begins by `stop` while a temporary crash covers the
+/// same node.
 fn has_overlapping_crashes(faults: &[Fault], stop: SimTime) -> bool {
     let mut crashes: BTreeMap<NodeId, Vec<(SimTime, Option<SimTime>)>> = BTreeMap::new();
     for Fault { target, effect, schedule, .. } in faults {
-        if let (Some(node), FaultEffect::Crash { .. }) = (target.node(), effect)
+        let is_crash = matches!(effect, FaultEffect::Crash { .. });
+        if let Some(node) = target.node()
+            && (is_crash || matches!(effect, FaultEffect::Leave | FaultEffect::Join))
             && schedule.first_start().is_some()
         {
-            let periods = schedule.starts_until(stop).map(|start| (start, schedule.end_of(start)));
+            let end = |start| if is_crash { schedule.end_of(start) } else { None };
+            let periods = schedule.starts_until(stop).map(|start| (start, end(start)));
             crashes.entry(node).or_default().extend(periods);
         }
     }

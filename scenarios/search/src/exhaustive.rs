@@ -12,6 +12,8 @@ use format::{
     RequestInterval, RequestSchedule, RonValue, Scenario, SourceSpan,
 };
 use kernel::property::Quiescence;
+use kernel::protocol_spec::FaultModel;
+use kernel::summary::pluralize;
 use kernel::time::SimDuration;
 use run::{Run, Unexplored, Verdict, explore_engine, may_duplicate, property_assertions};
 
@@ -106,6 +108,23 @@ pub enum ExploredStatus {
     Skipped(&'static str),
 }
 
+/// A part of a scenario that an exploration has skipped.
+#[derive(Clone, Copy, Debug, derive_more::Display, PartialEq, Eq)]
+pub enum Omission {
+    /// This number of assertions.
+    #[display("{}", pluralize(*_0, "assertion"))]
+    Assertions(u64),
+    /// The arbitrary behavior that the stated model allows.
+    #[display("the Byzantine nodes of `fault_model`")]
+    ByzantineNodes,
+    /// The crashes of the stated model that exceed the bounds.
+    #[display("some crashes of `fault_model`")]
+    Crashes,
+    /// The restarts of the stated model that exceed the bounds.
+    #[display("some restarts of `fault_model`")]
+    Restarts,
+}
+
 /// The results of exploring a scenario.
 #[derive(Debug)]
 pub struct ExploredScenario {
@@ -113,8 +132,10 @@ pub struct ExploredScenario {
     pub verdict: Verdict,
     /// The size and coverage of the search.
     pub exploration: Exploration,
-    /// Whether no assertion is only searched, or was not reached.
+    /// Whether nothing was skipped, and no assertion is only searched.
     pub is_proof: bool,
+    /// The parts of the scenario that were skipped.
+    pub omissions: Vec<Omission>,
     /// The budget that ended the search, if any.
     pub exceeded: Option<ExplorationBudget>,
     /// The text and the result of each enabled assertion.
@@ -123,10 +144,53 @@ pub struct ExploredScenario {
     pub counterexample: Option<MinimizedScenario>,
 }
 
-/// Returns the smallest bounds that include the scenario's own crashes and restarts. They allow one
-/// loss and one duplicate if the network can lose or duplicate messages.
+/// Returns the smallest bounds that include the scenario's own faults and its stated `fault_model`.
 #[must_use]
 pub fn default_bounds(scenario: &Scenario) -> Bounds {
+    let listed = bounds_of_faults(scenario);
+    let stated = bounds_of_model(scenario);
+    Bounds {
+        crashes: listed.crashes.max(stated.crashes),
+        restarts: listed.restarts.max(stated.restarts),
+        ..listed
+    }
+}
+
+/// Returns the crashes and restarts of a stated `fault_model`. A Byzantine node may also crash.
+fn bounds_of_model(scenario: &Scenario) -> Bounds {
+    let Some(stated) = scenario.stated_fault_model else {
+        return Bounds::default();
+    };
+    let tolerance = scenario.fault_assumptions().tolerance;
+    let faulty = tolerance.map_or(scenario.faultable_nodes().saturating_sub(1), |it| it.max_faulty);
+    let crashes = u8::try_from(faulty).unwrap_or(u8::MAX);
+    let restarts = if stated.model == FaultModel::CrashRecovery { crashes } else { 0 };
+    Bounds { crashes, restarts, ..Bounds::default() }
+}
+
+/// Returns the parts of a stated `fault_model` that an exploration with these bounds omits.
+fn omitted_faults(scenario: &Scenario, bounds: Bounds) -> Vec<Omission> {
+    let Some(stated) = scenario.stated_fault_model else {
+        return Vec::new();
+    };
+    let needed = bounds_of_model(scenario);
+    let mut omissions = Vec::new();
+    if stated.model == FaultModel::Byzantine && needed.crashes > 0 {
+        omissions.push(Omission::ByzantineNodes);
+    }
+    if bounds.crashes < needed.crashes {
+        omissions.push(Omission::Crashes);
+    }
+    // A node that restarts is not faulty, so the model has restarts even with `faulty: 0`.
+    if stated.model == FaultModel::CrashRecovery && bounds.restarts < needed.restarts.max(1) {
+        omissions.push(Omission::Restarts);
+    }
+    omissions
+}
+
+/// Returns the smallest bounds that include the scenario's own crashes and restarts. They allow one
+/// loss and one duplicate if the network can lose or duplicate messages.
+fn bounds_of_faults(scenario: &Scenario) -> Bounds {
     let count = |needs_restart: bool| {
         let crashes = scenario.faults.iter().filter_map(|fault| match &fault.kind {
             FaultKind::Crash { node, .. }
@@ -246,6 +310,7 @@ pub fn explore(
         exceeded,
         may_hide_state: policy.has_hidden_state && !demands_proof,
         demands_proof,
+        omissions: omitted_faults(scenario, bounds),
     };
     Ok(evaluate(loader, &explored, &assertions, outcome, &gap))
 }
@@ -278,7 +343,7 @@ fn coverage_gap(
                 .to_owned(),
         ));
     }
-    let needed = default_bounds(scenario);
+    let needed = bounds_of_faults(scenario);
     let can_lose_more = !scenario.links.is_assumed() && bounds.losses < u8::MAX;
     let exceeds_bounds = |fault: &&FaultSpec| match fault.kind {
         FaultKind::Crash { .. } => {
@@ -393,6 +458,7 @@ struct Outcome {
     /// Whether states were merged by attributes that may not be all of the state.
     may_hide_state: bool,
     demands_proof: bool,
+    omissions: Vec<Omission>,
 }
 
 /// Returns the result of each of the `assertions`, of which `scenario` has only those that were
@@ -401,7 +467,7 @@ fn evaluate(
     loader: ScenarioLoader<'_>,
     scenario: &Scenario,
     assertions: &[Assertion],
-    Outcome { exploration, exceeded, may_hide_state, demands_proof }: Outcome,
+    Outcome { exploration, exceeded, may_hide_state, demands_proof, mut omissions }: Outcome,
     gap: &dyn Fn(&Assertion) -> Option<ExploredStatus>,
 ) -> ExploredScenario {
     let checked: Vec<&Assertion> =
@@ -469,8 +535,13 @@ fn evaluate(
     let holds = |status: &ExploredStatus| {
         matches!(status, ExploredStatus::Proven | ExploredStatus::Searched(_))
     };
+    if let count @ 1.. =
+        statuses.clone().filter(|it| matches!(it, ExploredStatus::Skipped(_))).count()
+    {
+        omissions.insert(0, Omission::Assertions(count as u64));
+    }
     let is_proof = !statuses.clone().any(|it| matches!(it, ExploredStatus::Searched(_)))
-        && !statuses.clone().any(|it| *it == ExploredStatus::Skipped(NOT_REACHED));
+        && omissions.is_empty();
     let passes = (is_proof || !demands_proof)
         && statuses.clone().any(holds)
         && statuses.all(|it| holds(it) || matches!(it, ExploredStatus::Skipped(_)));
@@ -483,6 +554,7 @@ fn evaluate(
         },
         exploration,
         is_proof,
+        omissions,
         exceeded,
         assertions,
         counterexample,

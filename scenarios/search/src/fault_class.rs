@@ -16,8 +16,13 @@ pub(super) fn classify(scenario: &Scenario, run: &Run, failures: &mut [Failure])
     let is_classified = |it: &Failure| !it.is_metric() && it.kind != FailureKind::Nondeterminism;
     let properties = failures.iter().filter(|it| is_classified(it)).map(|it| it.property.as_str());
     // A panic may come from any checker.
-    let checks =
-        if run.panicked.is_some() { CheckSelection::All } else { CheckSelection::only(properties) };
+    let checks = if run.panicked.is_some() {
+        CheckSelection::All
+    } else if run.late_failure().is_some() {
+        CheckSelection::with_continuation(scenario, properties)
+    } else {
+        CheckSelection::only(properties)
+    };
     let mut trials = Trials::new(scenario);
     for failure in failures.iter_mut().filter(|it| is_classified(it)) {
         let mut applied: Vec<Weakening> = Vec::new();
@@ -28,7 +33,7 @@ pub(super) fn classify(scenario: &Scenario, run: &Run, failures: &mut [Failure])
             applied.extend(fails.then_some(weakening));
             fails
         };
-        let has_restarts = run.metrics.counters.recoveries > 0;
+        let has_restarts = run.metrics.counters.recoveries > 0 || run.late_failure().is_some();
         // A permanent fault could itself violate a liveness property.
         let can_isolate = !failure.is_liveness() || run.crashed.is_empty();
         let needed = |class| match class {
@@ -49,7 +54,7 @@ pub(super) fn classify(scenario: &Scenario, run: &Run, failures: &mut [Failure])
 
 /// Returns the classes of the faults that fired in a run.
 fn classes_in(scenario: &Scenario, run: &Run) -> Vec<FaultClass> {
-    let fired = run.faults.iter().filter(|it| it.fired > 0);
+    let fired = run.faults.iter().filter(|it| it.has_fired());
     let mut classes: Vec<_> = fired.filter_map(|it| FaultClass::of(scenario, it.number)).collect();
     let mut steps = scenario.interleaving.iter().flat_map(|it| &it.steps);
     classes.extend(steps.any(InterleavingStep::crashes).then_some(FaultClass::Crash));

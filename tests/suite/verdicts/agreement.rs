@@ -64,8 +64,8 @@ impl Comparison {
         assert!(run.panicked.is_none(), "{:?}\n{}", run.panicked, case.text);
         assert_eq!(run.assertions.len(), case.assertions.len());
         let limit = case.assertions.iter().map(|it| it.claim.limit()).max();
-        let history =
-            History::record(&case.scenario, limit.expect("a case should have assertions"));
+        let limit = limit.expect("a case should have assertions");
+        let history = History::record(&case.scenario, limit, run.continuation);
         if has_step_while_down(&history) {
             self.report(case, "a node acts while a crash covers it".to_owned(), "");
         }

@@ -123,8 +123,7 @@ impl Sample {
     fn asserting_everything(&self, fraction: u64, faults: Vec<String>) -> Option<Sample> {
         let within = (self.duration().as_nanos() / fraction).max(1);
         let properties = self.scenario.protocol.entry.properties.iter();
-        let properties =
-            properties.filter(|it| !["confidentiality", "quiescent"].contains(&it.name));
+        let properties = properties.filter(|it| it.name != "confidentiality");
         let expect = properties.map(|it| match it.kind {
             PropertyKind::Liveness => format!("eventually {} within {within}ns", it.name),
             _ => format!("always {}", it.name),

@@ -398,12 +398,13 @@ impl Generator {
     }
 
     fn scope(&mut self, claim: &Claim) -> Scope {
-        let has_owner = !matches!(claim, Claim::Always(name) if SEVERAL_OWNERS.contains(name));
+        let allows_percentage =
+            matches!(claim, Claim::Always(name) if !SEVERAL_OWNERS.contains(name));
         let node = self.node();
         match self.rng.random_range(0..10) {
             0 => Scope::Nodes(vec![NodeId(node)]),
             1 => Scope::Nodes((0..self.nodes).filter(|it| *it != node).map(NodeId).collect()),
-            2 if has_owner => Scope::Percent(self.choose(&[60, 75])),
+            2 if allows_percentage => Scope::Percent(self.choose(&[60, 75])),
             _ => Scope::All,
         }
     }

@@ -9,6 +9,7 @@
 //! 7. Opened = met + violated + waived + open. `accounting.rs` tests this.
 //! 8. A single-owner property fails exactly if it fails for some one-node scope.
 //! 9. Losing a slow result never makes a bound on `max` or a percentile pass.
+//! 10. A safety violation is reported exactly if it was simulated, even after `stop.at`.
 
 use std::ops::ControlFlow;
 
@@ -94,9 +95,7 @@ fn stopping_after_the_trigger_passes_no_violation(corpus: &[Sample]) {
                 continue;
             };
             let new = shorter.properties().nth(index).expect("the assertions should be the same");
-            // A fraction of the nodes may miss the later triggers only.
-            let is_fractional = result.text.contains("% of nodes");
-            let passes = matches!(new.status.as_str(), "held" | "does_not_apply") && !is_fractional;
+            let passes = matches!(new.status.as_str(), "held" | "does_not_apply");
             tally.add(
                 &shorter.scenario,
                 passes.then(|| format!("`{}` passes: {}", new.text, new.detail)),
@@ -107,6 +106,33 @@ fn stopping_after_the_trigger_passes_no_violation(corpus: &[Sample]) {
 }
 
 in_both_tiers!(stopping_after_the_trigger_passes_no_violation, &super::REGULAR, &super::SLOW);
+
+fn every_simulated_event_is_checked(corpus: &[Sample]) {
+    let mut tally = Tally::default();
+    let mut late_violations = 0;
+    for sample in corpus {
+        let violations = sample.properties().filter_map(AssertionResult::violating_event);
+        let times = violations.map(|it| it.at).chain(sample.first_request().map(|it| it.at));
+        for at in times.flat_map(|it| [it.as_nanos().saturating_sub(1), it.as_nanos() + 1]) {
+            let stopped_at = |at| sample.changed(|it| it.stop.at = SimDuration::from_nanos(at));
+            let Some(short) = stopped_at(at.max(1)) else { continue };
+            let Some(end) = short.run.continuation else { continue };
+            let Some(long) = stopped_at(end.at.as_nanos()) else { continue };
+            let simulated =
+                |it: &AssertionResult| it.detected_at.filter(|it| it.event <= end.events);
+            let pairs = short.properties().zip(long.properties());
+            let differing = pairs.filter(|(short, long)| {
+                short.class == AssertionClass::Always && short.detected_at != simulated(long)
+            });
+            tally.add(&short.scenario, differing.map(|(it, _)| format!("`{}` differs", it.text)));
+            late_violations += u64::from(short.run.late_failure().is_some());
+        }
+    }
+    tally.finish(&[]);
+    assert!(late_violations > 20, "{late_violations}");
+}
+
+in_both_tiers!(every_simulated_event_is_checked, &super::REGULAR, &super::SLOW);
 
 fn a_longer_deadline_adds_no_violation(corpus: &[Sample]) {
     let mut tally = Tally::default();
@@ -187,7 +213,8 @@ fn an_early_restart_hides_no_bug(corpus: &[Sample]) {
                 let is_hidden = |old: &AssertionResult, new: &AssertionResult| {
                     let allows_crash =
                         ["strong_accuracy", "abort_validity"].contains(&&*old.subject);
-                    removes_violation(old, new) && !allows_crash
+                    // The events of the port do not determine `quiescent`.
+                    removes_violation(old, new) && !allows_crash && old.subject != "quiescent"
                 };
                 tally.add(&restarted.scenario, changes(sample, &restarted, is_hidden));
             }
@@ -234,8 +261,8 @@ fn correct_protocols_pass_chaos_and_flapping() {
 }
 
 /// The liveness properties that a silent system satisfies.
-const SATISFIED_BY_SILENCE: [&str; 3] =
-    ["eventual_strong_accuracy", "finite_duplication", "convergence"];
+const SATISFIED_BY_SILENCE: [&str; 4] =
+    ["quiescent", "eventual_strong_accuracy", "finite_duplication", "convergence"];
 
 fn waivers_never_pass_a_silent_protocol(corpus: &[Sample]) {
     let mut tally = Tally::default();

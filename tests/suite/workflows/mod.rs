@@ -7,6 +7,7 @@
 mod correct_protocols_pass;
 mod inputs;
 mod links_do_not_matter;
+mod passes_are_checked;
 mod points_are_runs;
 #[path = "../../../cli/tests/cli/prerequisites.rs"]
 #[expect(dead_code, reason = "these tests need only Python")]

@@ -54,7 +54,7 @@ pub(super) const TERMS: [(&str, &str); 18] = [
     (
         "for",
         "`for nodes [0, 2..=5]: always strong_accuracy` checks a property only for these nodes. \
-         `for 90% of nodes: ..` requires it for any 90% of the nodes.",
+         `for 90% of nodes: always ..` requires it for any 90% of the nodes.",
     ),
     (
         "sometimes",

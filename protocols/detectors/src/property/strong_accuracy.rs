@@ -1,6 +1,6 @@
 //! The strong accuracy property of failure detectors.
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 
 use kernel::id::NodeId;
@@ -14,14 +14,29 @@ use crate::port::{Detector, DetectorEvent};
 
 /// Checker for strong accuracy (PFD2): no process is suspected before it crashes.
 ///
-/// It is not a violation to suspect a process that has crashed and recovered, is Byzantine, has
-/// ever left, or has not joined yet. Suspicions raised by Byzantine processes are ignored.
+/// An observer may suspect a process that is down, absent or Byzantine. It may suspect one that has
+/// restarted or rejoined until it trusts that process again, because it may detect the crash late.
+/// Suspicions raised by Byzantine processes are ignored.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct StrongAccuracy {
     failures: FailurePattern,
-    /// The processes that have ever left.
-    departed: BTreeSet<NodeId>,
+    /// The processes that have crashed or left, each with the observers that have trusted it since
+    /// its last restart.
+    stopped: BTreeMap<NodeId, BTreeSet<NodeId>>,
     suspicions: u64,
+}
+
+impl StrongAccuracy {
+    /// Returns the reason why a suspicion is wrong, if it is.
+    fn why_wrong(&self, observer: NodeId, suspect: NodeId) -> Option<&'static str> {
+        if self.failures.is_byzantine(suspect) {
+            return None;
+        }
+        let Some(trusting) = self.stopped.get(&suspect) else {
+            return Some("which had not crashed");
+        };
+        trusting.contains(&observer).then_some("which it had trusted again after its last restart")
+    }
 }
 
 impl<G: Guarantee> Property<Detector<G>> for StrongAccuracy {
@@ -31,25 +46,31 @@ impl<G: Guarantee> Property<Detector<G>> for StrongAccuracy {
         observation: &Observation<'_, Detector<G>>,
     ) -> Result<(), Violation> {
         self.failures.observe(moment, observation);
-        if let Observation::Absent(node) = *observation
-            && moment.at > SimTime::ZERO
-        {
-            self.departed.insert(node);
-        }
-        if let Observation::Indicated(observer, DetectorEvent::Suspect(suspect)) = *observation
-            && !self.failures.is_byzantine(observer)
-            && !self.failures.is_absent(*suspect)
-            && !self.departed.contains(suspect)
-        {
-            // A process that has recovered still counts as having crashed.
-            if !self.failures.is_byzantine(*suspect) && !self.failures.has_crashed(*suspect) {
-                let observer_id = observer.named();
-                let suspect_id = suspect.named();
-                let message =
-                    format!("{observer_id} suspected {suspect_id}, which had not crashed");
-                return Err(Violation::new(moment, &[observer], message));
+        match *observation {
+            // A process that is absent from the start has not left.
+            Observation::Crashed(node, _)
+                if moment.at > SimTime::ZERO || !self.failures.is_absent(node) =>
+            {
+                self.stopped.insert(node, BTreeSet::new());
             }
-            self.suspicions += 1;
+            Observation::Indicated(observer, &DetectorEvent::Restore(node))
+                if self.failures.is_up(node) =>
+            {
+                if let Some(trusting) = self.stopped.get_mut(&node) {
+                    trusting.insert(observer);
+                }
+            }
+            Observation::Indicated(observer, &DetectorEvent::Suspect(suspect))
+                if !self.failures.is_byzantine(observer) && !self.failures.is_absent(suspect) =>
+            {
+                if let Some(reason) = self.why_wrong(observer, suspect) {
+                    let message =
+                        format!("{} suspected {}, {reason}", observer.named(), suspect.named());
+                    return Err(Violation::new(moment, &[observer], message));
+                }
+                self.suspicions += 1;
+            }
+            _ => (),
         }
         Ok(())
     }

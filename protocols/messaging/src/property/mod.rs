@@ -51,7 +51,7 @@ properties! {
     pub const ASSERTABLE;
     pub fn checker() -> Messaging;
 
-    Liveness no_lost_message => eventually(NoLostMessage::default()),
+    Liveness no_lost_message [cross_node] => eventually(NoLostMessage::default()),
         "Every accepted message is eventually processed from each queue that it was routed to, or \
          the broker reports it as expired, dropped or dead-lettered.";
     Safety no_duplicate_effect => NoDuplicateEffect::default(),
@@ -68,18 +68,18 @@ properties! {
     Liveness every_reply_received => eventually(EveryReplyReceived::default()),
         "Unless a producer crashes permanently, each of its requests eventually gets a reply that \
          it can match to the request.";
-    Liveness no_lost_event => dual_write(DualWritePart::Event),
+    Liveness no_lost_event [cross_node] => dual_write(DualWritePart::Event),
         "If a producer commits a state change, its event is eventually processed.";
-    Liveness no_ghost_event => dual_write(DualWritePart::Change),
+    Liveness no_ghost_event [cross_node] => dual_write(DualWritePart::Change),
         "If an event is processed, its state change is eventually committed.";
     Safety no_early_event => no_early_event(),
         "An event is processed only after its state change has been committed.";
     Safety no_leaked_field => no_leaked_field(),
         "No consumer receives a field that its queue is not permitted to see (`allowed_fields`).";
-    Liveness every_record_replayed => every_record_replayed(),
+    Liveness every_record_replayed [cross_node] => every_record_replayed(),
         "When a log is replayed from its beginning, every record that was accepted and not deleted \
          is eventually processed again.";
-    Liveness exact_counts => eventually(ExactCounts::default()),
+    Liveness exact_counts [cross_node] => eventually(ExactCounts::default()),
         "For each key, once its records stop arriving, the reported counts eventually add up to \
          the number of accepted records.";
 }

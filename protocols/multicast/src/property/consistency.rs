@@ -6,12 +6,17 @@ use alloc::vec;
 
 use kernel::id::NodeId;
 use kernel::port::Payload;
-use kernel::property::{Checker, Description, Moment, Observation, Violation, always};
+use kernel::property::{Caveat, Checker, Description, Moment, Observation, Violation, always};
 use kernel::summary::summary;
 
 use super::common::Port;
 use super::message_table::DeliveryCounts;
 use crate::port::Deliver;
+
+const ONLY_COUNTED: Caveat = Caveat(
+    "`consistency` can only count the payloads of a Byzantine sender with several multicasts, so \
+     it may miss an equivocation",
+);
 
 /// Checks that no two correct processes deliver different messages for the same multicast.
 ///
@@ -22,7 +27,7 @@ use crate::port::Deliver;
 ///
 /// The check is sound: a consistent run has at most one payload per multicast. It is not complete:
 /// it misses a sender that equivocates in one multicast and uses one of the conflicting payloads
-/// for the next.
+/// for the next, or whose other multicast is lost. The result then has a caveat.
 ///
 /// The checker counts one multicast per `Multicast` request, even if the sender is Byzantine. A
 /// Byzantine sender may replace the requested payloads. If it starts additional multicasts, their
@@ -63,6 +68,9 @@ pub(super) fn consistency<P: Payload>(nodes: u32) -> impl Checker<Port<P>> {
                 }
                 if record.delivered.len() >= record.multicast_count.max(1) {
                     return Err(record.violation(cx.moment, node, *origin, payload));
+                }
+                if !record.delivered.is_empty() && cx.failures.is_byzantine(*origin) {
+                    cx.add_caveat(ONLY_COUNTED);
                 }
                 let counts = record.delivered.entry(payload.clone()).or_default();
                 counts.add(node, nodes);

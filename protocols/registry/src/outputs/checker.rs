@@ -91,13 +91,6 @@ impl<P: PortSpec> Property<P> for OutputChecker {
         if !self.is_relevant(moment, observation) {
             return Ok(());
         }
-        if matches!(observation, Observation::Requested(..) | Observation::Indicated(..))
-            && Property::<P>::judge(self).is_some_and(|it| it.is_closed())
-            && !self.checker.ledger().is_open(&())
-        {
-            // The assertion is decided, and this event is no part of the run.
-            return Ok(());
-        }
         self.checker.observe(moment, observation)
     }
 
@@ -116,9 +109,11 @@ impl<P: PortSpec> Property<P> for OutputChecker {
         let is_about_any_node = rule.expected.subject == Subject::Some;
         let has_stopped = Property::<P>::judge(self).is_some_and(|it| it.is_closed());
         match Property::<P>::finish(&mut self.checker, end) {
-            CheckResult::Held(summary) if is_counted && has_stopped => CheckResult::Pending(
-                format!("{summary}; that is after `stop.at`, so further matches were not counted"),
-            ),
+            CheckResult::Held(summary) if is_counted && has_stopped && end.idle_since.is_none() => {
+                CheckResult::Pending(format!(
+                    "{summary}; that is after `stop.at`, so further matches may be missing"
+                ))
+            }
             // The owner of the obligation of `some node` is only a placeholder.
             CheckResult::Violated(violation) if is_about_any_node => {
                 CheckResult::Violated(Violation { nodes: Vec::new(), ..violation })

@@ -34,7 +34,7 @@ impl CallMetrics {
         Metric::number("executions_per_call", "mean number of executions per started call"),
         Metric::fraction("success_ratio", "fraction of the completed calls that succeeded")
             .of_results()
-            .with_breakdown(&super::Availability::FAILURES),
+            .with_breakdown(&super::CallCounts::FAILURES),
         Metric::per_second("throughput", "successful calls per second of virtual time"),
     ];
 }

@@ -9,7 +9,7 @@
 //! client.
 
 mod at_most_once_effect;
-mod availability;
+mod call_counts;
 mod call_metrics;
 mod call_set;
 mod deadline_respected;
@@ -27,8 +27,8 @@ mod single_writer;
 use super::port::Rpc;
 use super::service::Service;
 pub use at_most_once_effect::AtMostOnceEffect;
-pub use availability::Availability;
 use base::property_table::properties;
+pub use call_counts::CallCounts;
 pub use call_metrics::CallMetrics;
 use deadline_respected::DeadlineRespected;
 pub use every_call_answered::EveryCallAnswered;
@@ -48,7 +48,7 @@ properties! {
     Safety at_most_once_effect [cross_node] => AtMostOnceEffect::default(),
         "No call takes effect twice, on any server. Repeating a logged effect at recovery does not \
          count.";
-    Liveness exactly_once_effect => eventually(ExactlyOnceEffect::<S>::new()),
+    Liveness exactly_once_effect [cross_node] => eventually(ExactlyOnceEffect::<S>::new()),
         "Every call that succeeds or starts at a correct client eventually takes effect exactly \
          once, and no server loses an effect.";
     Liveness no_lost_call => eventually(NoLostCall::<S>::new()),

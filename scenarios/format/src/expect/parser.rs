@@ -116,9 +116,7 @@ pub(crate) fn parse_assertion(
              outputs of one node",
         );
     }
-    if matches!(scope, NodeScope::Most(_)) && parser.is_cross_node(&assertion) {
-        let label = "violations of this property cannot be attributed to a single node; list the \
-            nodes explicitly, as in `for nodes [0, 2..=5]: ..`";
+    if let Some(label) = parser.scope_error(&assertion, &scope) {
         return parser.report_invalid(&(0..end), label);
     }
     let text = content[..end].trim().to_owned();
@@ -420,19 +418,24 @@ impl<'a> AssertionParser<'a> {
         }
     }
 
-    /// Returns whether the property relates several nodes. A violation of such a property cannot be
-    /// attributed to one node.
-    fn is_cross_node(&self, assertion: &AssertionKind) -> bool {
-        match assertion {
-            AssertionKind::Always { property } | AssertionKind::Eventually { property, .. } => {
-                self.vocabulary.property(property).is_some_and(|it| match it.attribution {
-                    Attribution::Node => false,
-                    // The nodes that lack a result own the violation.
-                    Attribution::Pair => it.kind == PropertyKind::Safety,
-                    Attribution::System => true,
-                })
-            }
-            _ => false,
+    /// Returns the reason why a property does not accept a scope, if there is one.
+    fn scope_error(&self, assertion: &AssertionKind, scope: &NodeScope) -> Option<&'static str> {
+        let info = self.vocabulary.property(assertion.subject())?;
+        match (scope, info.kind, info.attribution) {
+            (NodeScope::All, ..) => None,
+            (_, PropertyKind::Liveness, Attribution::System) => Some(
+                "this property is an obligation of the whole system, which no node owns; remove \
+                 the scope",
+            ),
+            (NodeScope::Most(_), PropertyKind::Liveness, _) => Some(
+                "a percentage applies only to `always`, because a few nodes can own all \
+                 obligations; list the nodes explicitly, as in `for nodes [0, 2..=5]: ..`",
+            ),
+            (NodeScope::Most(_), _, Attribution::Pair | Attribution::System) => Some(
+                "violations of this property cannot be attributed to a single node; list the \
+                 nodes explicitly, as in `for nodes [0, 2..=5]: ..`",
+            ),
+            _ => None,
         }
     }
 

@@ -36,8 +36,15 @@ impl Target {
 
     /// Returns the variation of `run` that checks only this target. A panic may come from any
     /// checker.
-    pub(super) fn variation(self, run: &Run) -> Variation {
-        let checks = self.result(run).map(|it| CheckSelection::only([it.subject.as_str()]));
+    pub(super) fn variation(self, scenario: &Scenario, run: &Run) -> Variation {
+        let checks = self.result(run).map(|result| {
+            let subject = [result.subject.as_str()];
+            if result.outlasts_run || result.violating_event().is_some() {
+                CheckSelection::with_continuation(scenario, subject)
+            } else {
+                CheckSelection::only(subject)
+            }
+        });
         Variation { checks: checks.unwrap_or_default(), ..Variation::default() }
     }
 
@@ -72,13 +79,12 @@ pub(super) fn find(trials: &mut Trials<'_>, run: &Run, target: Target) -> Option
     let mut budget = Budget { runs: Policy::of(scenario).reruns_max, events };
     let mut fails_with = |faults: &[&FaultReport]| {
         let faults = FaultSelection::Only(faults.iter().map(|it| it.number).collect());
-        let rerun =
-            trials.get_within(&Variation { faults, ..target.variation(run) }, &mut budget)?;
+        let rerun = trials
+            .get_within(&Variation { faults, ..target.variation(scenario, run) }, &mut budget)?;
         Some(target.recurs(run, rerun))
     };
     let all = removable_faults(scenario, run);
-    let has_fired = |fault: &&FaultReport| fault.fired > 0 || fault.fired_after_stop;
-    let fired = Vec::from_iter(all.iter().copied().filter(has_fired));
+    let fired = Vec::from_iter(all.iter().copied().filter(|it| it.has_fired()));
     if fired.is_empty() {
         return None;
     }

@@ -23,7 +23,7 @@ use engine::sim::{
     StopReason,
 };
 use engine::trace::Recorder;
-use format::{Scenario, TriggerSpec};
+use format::{AssertionKind, Scenario, TriggerSpec};
 use kernel::id::NodeId;
 use kernel::interposer::SystemInputs;
 use kernel::property::RunEnd;
@@ -41,14 +41,16 @@ use cluster::{
     RecordingOptions, RecordingTarget, build_cluster, enable_recording, keys_from_seed,
     may_duplicate,
 };
-use time_series::MetricSampler;
+use continuation::Conclusion;
+use time_series::{MetricSampler, recovery_boundaries};
 
+pub use continuation::Extent;
 pub use live::Interruption;
 pub use live::LiveRun;
 pub(super) use panic::catch_panic;
 pub use panic::{ProtocolPanic, is_simulating, record_panic_location};
 pub use time_series::TimeSeries;
-pub(super) use time_series::{real_time_schedule, window_boundaries};
+pub(super) use time_series::{real_time_schedule, recovery_window, window_boundaries};
 pub use variation::{CheckSelection, FaultSelection, Variation};
 pub use weakening::FaultClass;
 pub use weakening::Weakening;
@@ -113,6 +115,7 @@ pub(super) struct Execution {
     /// The verdicts in the outcome are in the order of [`plan::property_assertions`].
     pub(super) outcome: SimOutcome,
     pub(super) time_series: TimeSeries,
+    pub(super) continuation: Option<Extent>,
     pub(super) panicked: Option<ProtocolPanic>,
     pub(super) repeated_step: Option<RepeatedStep>,
 }
@@ -135,7 +138,7 @@ impl Execution {
         });
         let time_series = MetricSampler::from_real_time(std::mem::take(&mut outcome.real_time))
             .finish(scenario, &outcome, metrics, split_tables(final_measurements(&outcome)).1);
-        Execution { outcome, time_series, panicked, repeated_step: None }
+        Execution { outcome, time_series, continuation: None, panicked, repeated_step: None }
     }
 }
 
@@ -248,7 +251,7 @@ pub fn real_time_engine(
     });
     // Record everything, because a real-time run cannot be repeated to explain a failure.
     enable_recording(&mut engine, scenario, (FULL_RECORDING, None));
-    window_boundaries(scenario).into_iter().for_each(|at| engine.start_window(at));
+    real_time_schedule(scenario).into_iter().for_each(|at| engine.start_window(at));
     engine.schedule_snapshots(real_time_schedule(scenario));
     engine
 }
@@ -412,6 +415,7 @@ struct Simulation {
     outcome: SimOutcome,
     sampler: MetricSampler,
     tables: Tables,
+    continuation: Option<Extent>,
     is_reusable: bool,
     is_out_of_memory: bool,
     repeated_step: Option<RepeatedStep>,
@@ -434,7 +438,7 @@ fn simulate<'s>(
     if let Some(is_interrupted) = probes.is_interrupted {
         engine.stop_on_interrupt(is_interrupted);
     }
-    let mut sampler = MetricSampler::new(scenario, probes.time_series);
+    let mut sampler = MetricSampler::new(scenario, variation, probes.time_series);
     let result = catch_panic(engine, |engine| {
         sampler.start_windows(engine);
         if let Some(inspector) = probes.inspector {
@@ -446,18 +450,26 @@ fn simulate<'s>(
             }
         }
         sampler.run_to(engine, u64::MAX);
-        let outcome = engine.run();
+        let outcome = engine.run_to_stop();
         if outcome.stop_reason == engine::sim::StopReason::Quiescent {
             sampler.extend_idle_run(engine, outcome.end_time);
         }
         outcome
     });
-    let (panicked, mut outcome) = match result {
-        Ok(outcome) => (panic::check_declarations(scenario, &outcome), outcome),
-        Err(panic) => (Some(panic), engine.outcome_after_panic()),
+    let (mut outcome, conclusion) = match result {
+        Ok(mut outcome) => {
+            let conclusion = continuation::conclude(engine, scenario, variation, &mut outcome);
+            (outcome, conclusion)
+        }
+        Err(panic) => {
+            let outcome = engine.outcome_after_panic();
+            let conclusion = Conclusion::at_stop(&outcome, Some(panic));
+            (outcome, conclusion)
+        }
     };
-    let result = continuation::continue_run(engine, scenario, variation, &mut outcome);
-    let is_reusable = panicked.is_none() && result.is_ok() && !probes.finds_repeated_step;
+    let Conclusion { tables, continuation, panicked } = conclusion;
+    let panicked = panicked.or_else(|| panic::check_declarations(scenario, &outcome));
+    let is_reusable = panicked.is_none() && !probes.finds_repeated_step;
     let is_out_of_memory = engine.stop_reason() == Some(StopReason::Memory);
     if engine.stop_reason() == Some(StopReason::Interrupted) {
         outcome.stop_reason = StopReason::Interrupted;
@@ -467,7 +479,8 @@ fn simulate<'s>(
     Simulation {
         outcome,
         sampler,
-        tables: result.unwrap_or_else(|tables| tables),
+        tables,
+        continuation,
         is_reusable,
         is_out_of_memory,
         repeated_step,
@@ -494,7 +507,8 @@ fn repeated_step(
 
 impl Simulation {
     fn measure(self, scenario: &Scenario, variation: &Variation) -> Execution {
-        let Simulation { outcome, sampler, tables, panicked, repeated_step, .. } = self;
+        let Simulation { outcome, sampler, tables, continuation, panicked, repeated_step, .. } =
+            self;
         let mut metrics =
             Metrics::from_outcome(&outcome, scenario.nodes, None, scenario.port_metrics());
         metrics.is_memory_limited |= self.is_out_of_memory;
@@ -502,9 +516,40 @@ impl Simulation {
         if metrics.background.is_none() && !has_stopped_early(&outcome) {
             metrics.background = background_traffic(scenario, variation, &mut metrics);
         }
-        let time_series = sampler.finish(scenario, &outcome, metrics, tables);
-        Execution { outcome, time_series, panicked, repeated_step }
+        let mut time_series = sampler.finish(scenario, &outcome, metrics, tables);
+        time_series.recovery = recovery_series(scenario, variation, &outcome).map(Box::new);
+        Execution { outcome, time_series, continuation, panicked, repeated_step }
     }
+}
+
+/// Measures the windows of the `recovery` assertions. That takes a second execution, because they
+/// start when the last fault ends, and a window must be known before its operations start.
+fn recovery_series(
+    scenario: &Scenario,
+    variation: &Variation,
+    outcome: &SimOutcome,
+) -> Option<TimeSeries> {
+    let repair = outcome.last_repair?.at;
+    let is_repetition = !variation.window_boundaries.is_empty();
+    if is_repetition || !Policy::of(scenario).can_repeat || outcome.stop_reason.is_cut_short() {
+        return None;
+    }
+    let mut metrics = Vec::new();
+    let mut window_boundaries = Vec::new();
+    for assertion in scenario.expect.iter().filter(|it| it.is_enabled()) {
+        if let AssertionKind::Recovery { expr, within, .. } = &assertion.kind
+            && variation.checks.includes(expr.metric.name)
+        {
+            metrics.push(expr.metric.name);
+            window_boundaries.extend(recovery_boundaries(repair, outcome.end_time, *within));
+        }
+    }
+    if window_boundaries.is_empty() {
+        return None;
+    }
+    let checks = CheckSelection::only(metrics);
+    let windowed = Variation { checks, window_boundaries, ..variation.clone() };
+    Some(execute(scenario, &windowed, Probes::default()).time_series)
 }
 
 /// Returns whether a second execution, which has no checkers, could be far longer than this one.

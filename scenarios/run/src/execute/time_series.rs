@@ -1,7 +1,7 @@
 //! Metric snapshots taken during a run.
 //!
 //! Some snapshots are taken at times that assertions specify, as in `success_ratio after 20s`.
-//! Others are taken at a regular interval, for charts and for measuring recovery from faults. The
+//! Others are taken at a regular interval, for charts and for measuring memory usage. The
 //! length of a run is not known in advance, so the interval starts short and doubles whenever there
 //! are too many snapshots. This limits a run of any length to a few hundred snapshots.
 
@@ -14,7 +14,9 @@ use format::{AssertionKind, Scenario, TimeWindow};
 use kernel::time::{SimDuration, SimTime};
 use registry::metrics::MEMORY;
 
+use super::Variation;
 use crate::metrics::{Metrics, Tables};
+use crate::policy::Policy;
 
 /// The initial interval between periodic snapshots.
 const INITIAL_INTERVAL: SimDuration = SimDuration::from_micros(100);
@@ -46,12 +48,16 @@ struct Sample {
 impl MetricSampler {
     /// Creates a sampler for the snapshots that the assertions require. If `periodic` is set,
     /// periodic snapshots are taken even if no assertion requires them.
-    pub(super) fn new(scenario: &Scenario, periodic: bool) -> MetricSampler {
+    pub(super) fn new(scenario: &Scenario, variation: &Variation, periodic: bool) -> MetricSampler {
         // Memory usage is measured only when a snapshot is taken.
-        let is_periodic =
-            periodic || scenario.uses_metric(MEMORY.name) || shortest_recovery(scenario).is_some();
+        let is_periodic = periodic || scenario.uses_metric(MEMORY.name);
+        let mut required = BTreeSet::from_iter(window_boundaries(scenario));
+        required.extend(variation.window_boundaries.iter().filter(|at| **at > SimTime::ZERO));
+        if !Policy::of(scenario).can_repeat {
+            required.extend(real_time_schedule(scenario));
+        }
         MetricSampler {
-            required_times: window_boundaries(scenario),
+            required_times: Vec::from_iter(required),
             interval: is_periodic.then_some(INITIAL_INTERVAL),
             snapshots: Vec::new(),
             idle_snapshots: Vec::new(),
@@ -170,6 +176,7 @@ impl MetricSampler {
             idle_snapshots,
             tables,
             has_all_operations,
+            recovery: None,
             is_real_time: self.is_real_time,
         }
     }
@@ -181,6 +188,25 @@ pub(crate) fn window_boundaries(scenario: &Scenario) -> Vec<SimTime> {
     let bounds = scenario.used_metrics().flat_map(|it| it.window.bounds()).flatten();
     let later = bounds.filter(|at| *at > SimDuration::ZERO);
     Vec::from_iter(BTreeSet::from_iter(later.map(|at| SimTime::ZERO.after(at))))
+}
+
+/// Returns the length of the windows of a `recovery` assertion with the limit `within`.
+pub(crate) fn recovery_window(within: SimDuration) -> SimDuration {
+    SimDuration::from_nanos((within.as_nanos() / 10).max(1))
+}
+
+/// Returns the starts of those windows. The later ones grow, which bounds their number in a long
+/// run.
+pub(super) fn recovery_boundaries(
+    repair: SimTime,
+    end: SimTime,
+    within: SimDuration,
+) -> impl Iterator<Item = SimTime> {
+    let next = move |at: &SimTime| {
+        let one_percent = SimDuration::from_nanos(at.since(repair).as_nanos() / 100);
+        Some(at.after(recovery_window(within).max(one_percent)))
+    };
+    std::iter::successors(Some(repair), next).take_while(move |at| *at < end)
 }
 
 /// Returns the shortest bound of an enabled `recovery` assertion.
@@ -223,6 +249,8 @@ pub struct TimeSeries {
     tables: Tables,
     /// Whether the run was not cut short, and a longer one would start no further operation.
     has_all_operations: bool,
+    /// The same run with the windows of its `recovery` assertions, if it could be repeated.
+    pub(super) recovery: Option<Box<TimeSeries>>,
     /// Whether the run was in real time, in which no timer fires exactly at a snapshot.
     pub(crate) is_real_time: bool,
 }
@@ -302,13 +330,31 @@ impl TimeSeries {
     /// An operation counts in the window in which it ended, so that an outage is visible. Every
     /// window except the last is at least `length` long.
     pub fn windows(&self, since: SimTime, length: SimDuration) -> Vec<(SimTime, Metrics)> {
+        let metrics = |(from, to)| (to, self.between(from, Some(to)));
+        self.divide(since, length).into_iter().map(metrics).collect()
+    }
+
+    /// Like [`TimeSeries::windows`], for a `recovery` assertion. As in every assertion, an
+    /// operation counts in the window in which it started.
+    pub(crate) fn recovery_windows(
+        &self,
+        repair: SimTime,
+        length: SimDuration,
+    ) -> Vec<(SimTime, Metrics)> {
+        let series = self.recovery.as_deref().unwrap_or(self);
+        let metrics =
+            |(from, to)| (to, series.with_operations(from, (to < self.end()).then_some(to)));
+        series.divide(repair, length).into_iter().map(metrics).collect()
+    }
+
+    /// Returns the start and the end of each window. The start of the run is `None`.
+    fn divide(&self, since: SimTime, length: SimDuration) -> Vec<(Option<SimTime>, SimTime)> {
         let mut begin = since;
         let mut all = Vec::new();
         for (index, (at, _)) in self.snapshots.iter().enumerate() {
             let is_last = index + 1 == self.snapshots.len();
             if *at > begin && (is_last || at.since(begin) >= length) {
-                let from = (begin > SimTime::ZERO).then_some(begin);
-                all.push((*at, self.between(from, Some(*at))));
+                all.push(((begin > SimTime::ZERO).then_some(begin), *at));
                 begin = *at;
             }
         }

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use engine::sim::{Loss, Setup};
-use format::Scenario;
+use format::{AssertionClass, Scenario};
 use kernel::random::Probability;
+use kernel::time::SimTime;
 use registry::engine_builder::{Experiment, NodeScope};
 
 use super::weakening::Weakening;
@@ -25,6 +26,8 @@ pub struct Variation {
     pub max_events: Option<u64>,
     /// Whether the nodes receive no requests.
     pub omits_workload: bool,
+    /// Further times at which a window of the metrics starts.
+    pub window_boundaries: Vec<SimTime>,
 }
 
 /// The faults that an execution injects.
@@ -58,6 +61,18 @@ impl CheckSelection {
     /// Selects the properties and metrics with these names.
     pub fn only<'a>(subjects: impl IntoIterator<Item = &'a str>) -> CheckSelection {
         CheckSelection::Only(subjects.into_iter().map(str::to_owned).collect())
+    }
+
+    /// Selects these subjects, and all that can continue a run after `stop.at`. The results on
+    /// safety then cover the same events as in a run with all checks.
+    pub fn with_continuation<'a>(
+        scenario: &'a Scenario,
+        subjects: impl IntoIterator<Item = &'a str>,
+    ) -> CheckSelection {
+        let kinds = scenario.expect.iter().map(|it| &it.kind);
+        let asserted = kinds.filter(|it| it.class() != AssertionClass::Always);
+        let measured = scenario.measure.iter().map(|it| it.metric.name);
+        CheckSelection::only(asserted.map(|it| it.subject()).chain(measured).chain(subjects))
     }
 
     pub(crate) fn includes(&self, subject: &str) -> bool {

@@ -2,17 +2,17 @@
 
 use engine::sim::{FaultRepair, SimOutcome, StopReason};
 use format::{
-    Assertion, AssertionKind, BehaviorSpec, FaultKind, FaultSpec, MetricExpr, Scenario, Timing,
-    confidentiality,
+    Assertion, AssertionKind, BehaviorSpec, FaultKind, FaultSpec, Scenario, Timing, confidentiality,
 };
 use kernel::property::{self, ObligationReport};
 use kernel::time::{SimDuration, format_instant};
 use registry::metrics::MetricValue;
 
-use super::bound::{Bound, compare, format_duration, nanos};
+use super::bound::{Bound, format_duration, nanos};
 use super::obligations;
-use super::result::{AssertionResult, AssertionStatus, Truncation, Verdict, empty_result};
-use crate::execute::TimeSeries;
+use super::result::{AssertionResult, AssertionStatus, Doubt, Truncation, Verdict, empty_result};
+use crate::execute::{TimeSeries, recovery_window};
+use crate::metrics::Metrics;
 use crate::plan::FaultWording;
 use crate::plan::property_assertions;
 
@@ -73,16 +73,15 @@ pub(super) fn evaluate(
                     bound.check(scenario, outcome, time_series)
                 }
                 AssertionKind::Recovery { expr, comparison, bound, within } => {
-                    let is_within_bound = |value| compare(value, *comparison, *bound).0;
-                    let mut result = empty_result(assertion, expr.metric.name);
-                    (result.status, result.detail) = check_recovery(
-                        scenario,
-                        outcome,
-                        time_series,
-                        (expr, *within),
-                        is_within_bound,
-                    );
-                    result
+                    let bound = Bound { assertion, expr, comparison: *comparison, limit: *bound };
+                    let (status, detail) =
+                        check_recovery(scenario, outcome, time_series, &bound, *within);
+                    AssertionResult {
+                        status,
+                        detail,
+                        recovery_deadline: outcome.last_repair.map(|it| it.at.after(*within)),
+                        ..empty_result(assertion, expr.metric.name)
+                    }
                 }
             }
         })
@@ -116,66 +115,70 @@ pub(super) fn evaluate_before_error(
 /// Checks that a metric returns to within its bound no later than `within` after the last fault
 /// ends, and that it stays there.
 ///
-/// The metric is evaluated over consecutive windows, each one tenth as long as `within`.
+/// The bound is evaluated in consecutive windows, as if an assertion had stated each of them.
 fn check_recovery(
     scenario: &Scenario,
     outcome: &SimOutcome,
     time_series: &TimeSeries,
-    (term, within): (&MetricExpr, SimDuration),
-    is_within_bound: impl Fn(MetricValue) -> bool,
+    bound: &Bound<'_>,
+    within: SimDuration,
 ) -> (AssertionStatus, String) {
+    use AssertionStatus::{Held, NotExercised, Pending, Violated};
+    if outcome.stop_reason.is_cut_short() {
+        return (Pending, format!("not checked, because {}", Doubt::Truncated));
+    }
     let Some(repair) = outcome.last_repair.filter(|repair| repair.at <= outcome.end_time) else {
-        let detail = "no fault ended during this run";
-        return (AssertionStatus::NotExercised, detail.to_owned());
+        return (NotExercised, "no fault ended during this run".to_owned());
     };
-    let mut declared = scenario.protocol.entry.metrics.iter();
-    let backlog = declared.find_map(|it| Some((it.name, it.completions?)));
-    let mut last_unhealthy = None;
-    let mut has_sample = false;
-    let mut last_checked = repair.at;
-    let length = SimDuration::from_nanos(within.as_nanos() / 10);
-    for (at, metrics) in time_series.windows(repair.at, length) {
-        let count = |name| metrics.get(name).map(MetricValue::to_f64);
-        let value = metrics.evaluate(term);
-        let is_stalled =
-            match backlog.and_then(|(pending, completed)| count(pending).zip(count(completed))) {
-                Some((pending, completed)) => pending > 0.0 && completed == 0.0,
-                // This port does not count pending operations, so treat its requests as pending
-                // until the metric has its first sample.
-                None => value.is_none() && !has_sample && count("requests") > Some(0.0),
-            };
-        // The last window may be too short for anything to complete.
-        if is_stalled && metrics.virtual_time_ns >= length.as_nanos() {
-            last_unhealthy = Some(at);
-            last_checked = at;
-        } else if let Some(value) = value {
-            has_sample = true;
-            last_checked = at;
-            if !is_within_bound(value) {
-                last_unhealthy = Some(at);
-            }
-        }
-    }
     let repair_phrase = describe_last_repair(scenario, repair);
-    let elapsed = last_unhealthy.map_or(SimDuration::ZERO, |at| at.since(repair.at));
-    if !has_sample && last_unhealthy.is_none() {
-        return (AssertionStatus::NotExercised, format!("nothing to measure {repair_phrase}"));
-    }
-    let status = match elapsed <= within {
-        // The metric may still recover before the deadline.
-        true if last_unhealthy == Some(last_checked) => AssertionStatus::Pending,
-        true => AssertionStatus::Held,
-        false => AssertionStatus::Violated,
-    };
-    let duration = format_duration(nanos(elapsed), within);
-    let detail = match last_unhealthy {
-        Some(at) if at == last_checked => {
-            format!("still not recovered {duration} {repair_phrase}")
+    // The time from the repair to the end of each window that has a result, and that result.
+    let mut results = Vec::new();
+    let mut has_resumed = false;
+    for (end, metrics) in time_series.recovery_windows(repair.at, recovery_window(within)) {
+        let mut result = bound.check_in(&metrics);
+        has_resumed |= result.status != NotExercised;
+        // Blocked clients start no operation, so an outage can leave nothing to measure.
+        if !has_resumed && is_stalled(scenario, &metrics) {
+            result.status = Violated;
         }
-        Some(_) => format!("recovered {duration} {repair_phrase}"),
-        None => format!("recovered immediately {repair_phrase}"),
+        if result.status != NotExercised {
+            results.push((end.since(repair.at), result));
+        }
+    }
+    let Some((_, last)) = results.last() else {
+        return (NotExercised, format!("nothing to measure {repair_phrase}"));
     };
-    (status, detail)
+    let latest = |status| results.iter().rfind(|(_, result)| result.status == status);
+    let phrase = |elapsed| format!("{} {repair_phrase}", format_duration(nanos(elapsed), within));
+    match (latest(Violated), latest(Pending)) {
+        (Some(&(elapsed, _)), _) if last.status == Violated => {
+            // The metric may still recover before the deadline.
+            let status = if elapsed <= within { Pending } else { Violated };
+            (status, format!("still not recovered {}", phrase(elapsed)))
+        }
+        (Some(&(elapsed, _)), _) if elapsed > within => {
+            let state = if last.status == Held { "recovered" } else { "still not recovered" };
+            (Violated, format!("{state} {}", phrase(elapsed)))
+        }
+        (_, Some((elapsed, result))) if *elapsed > within || last.status == Pending => {
+            (Pending, format!("{}: {}", phrase(*elapsed), result.detail))
+        }
+        _ => match results.iter().rfind(|(_, result)| result.status != Held) {
+            Some(&(elapsed, _)) => (Held, format!("recovered {}", phrase(elapsed))),
+            None => (Held, format!("recovered immediately {repair_phrase}")),
+        },
+    }
+}
+
+/// Returns whether operations were pending in a window without a sample, and none of them ended.
+fn is_stalled(scenario: &Scenario, metrics: &Metrics) -> bool {
+    let count = |name| metrics.get(name).map(MetricValue::to_f64);
+    let mut declared = scenario.protocol.entry.metrics.iter();
+    match declared.find_map(|it| count(it.completions?).zip(count(it.name))) {
+        Some((completed, pending)) => pending > 0.0 && completed == 0.0,
+        // This port does not count pending operations.
+        None => count("requests") > Some(0.0),
+    }
 }
 
 /// Returns a phrase that describes the end of the last fault, such as `after the partition healed`.
@@ -293,7 +296,8 @@ fn check_property(
             }
             result.violation = Some(reported);
             result.detected_at = verdict.violated_at;
-            result.outlasts_run = verdict.is_continued;
+            result.outlasts_run = verdict.is_continued
+                || result.violating_event().is_some_and(|it| it.at > outcome.end_time);
             let timing = match (result.violating_event(), outcome.stop_reason) {
                 (Some(moment), _) => {
                     format!("violated at {} (event {})", format_instant(moment.at), moment.event)
@@ -318,7 +322,7 @@ fn check_property(
     if result.status == AssertionStatus::Held {
         result.caveats.clone_from(&verdict.caveats);
     }
-    if verdict.is_continued && result.status != AssertionStatus::Pending {
+    if result.outlasts_run || verdict.is_continued && result.status != AssertionStatus::Pending {
         result.detail += "; decided after `stop.at`";
     }
     result

@@ -209,6 +209,12 @@ impl Bound<'_> {
         result
     }
 
+    /// Checks the bound in a window that has ended.
+    pub(super) fn check_in(&self, metrics: &Metrics) -> AssertionResult {
+        let bound = (self.comparison, self.limit_value());
+        self.compare(&Estimate::new(metrics, self.expr, Some(bound), None))
+    }
+
     /// Returns the limit as a number. A duration is in nanoseconds.
     fn limit_value(&self) -> f64 {
         match self.limit {
@@ -319,15 +325,7 @@ impl Bound<'_> {
             if let Some(latency) = latency.filter(|it| it.late_count() > 0) {
                 self.locate_late_operations(result, latency);
             }
-            if let Some((since, end)) = result.slowest.take_if(|it| it.1.event > outcome.events) {
-                result.breakdown.push(format!(
-                    "the slowest sample lasted from {} to {}, which is after `stop.at`; raise it \
-                     to see the events",
-                    format_instant(since),
-                    format_instant(end.at)
-                ));
-                result.outlasts_run = true;
-            }
+            result.outlasts_run |= result.slowest.is_some_and(|it| it.1.event > outcome.events);
             result.peak = metrics.gauge_peak(metric);
             if let Some((_, highest)) = result.peak {
                 let prefix = if self.expr.statistic == Some(Statistic::Max) { "" } else { "peak " };
@@ -401,7 +399,7 @@ pub(crate) fn nanos(time: SimDuration) -> f64 {
 
 /// Compares a value with its bound. Returns whether the comparison holds, and both operands as
 /// numbers and as strings.
-pub(super) fn compare(
+fn compare(
     value: MetricValue,
     comparison: Comparison,
     bound: Threshold,

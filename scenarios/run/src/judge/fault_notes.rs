@@ -35,7 +35,7 @@ fn annotate(scenario: &Scenario, outcome: &SimOutcome, reports: &mut [FaultRepor
                 false if selects_no_node(fault, scenario) => "it selects no node".to_owned(),
                 false => why_not_begun(fault, outcome),
             });
-        } else if count.fired > 0 && scenario.expect_violation.is_empty() {
+        } else if report.has_fired() && scenario.expect_violation.is_empty() {
             report.outside_model = why_outside_model(scenario, fault, outcome);
         }
     }
@@ -65,7 +65,7 @@ const fn why_no_effect(kind: &FaultKind) -> &'static str {
         | FaultKind::Pause { .. }
         | FaultKind::Leave { .. }
         | FaultKind::Churn { .. } => "its target was already down",
-        FaultKind::Join { .. } => "its target was already a member",
+        FaultKind::Join { .. } => "its target was already a member, or stayed crashed",
         FaultKind::Slow { .. } => "its target handled no event while it was active",
         FaultKind::BrownOut { .. } => "its target sampled no service time while it was active",
         FaultKind::Omission { .. } | FaultKind::Degrade { .. } => {

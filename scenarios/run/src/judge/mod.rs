@@ -16,8 +16,9 @@ use format::Scenario;
 use kernel::id::NodeId;
 use kernel::property::Moment;
 use kernel::protocol_spec::FaultTolerance;
+use kernel::time::{SimDuration, SimTime};
 
-use super::execute::{Execution, ProtocolPanic, TimeSeries, Variation};
+use super::execute::{Execution, Extent, ProtocolPanic, TimeSeries, Variation};
 use super::plan::{self, FaultReport};
 use crate::explanation::Explanation;
 use crate::metrics::Metrics;
@@ -52,6 +53,10 @@ pub struct Run {
     pub assertions: Vec<AssertionResult>,
     /// The reason why the run ended.
     pub stop_reason: StopReason,
+    /// Whether nothing more could happen at that point.
+    pub is_idle: bool,
+    /// The end of the events after `stop.at`, if the run had to continue.
+    pub continuation: Option<Extent>,
     /// Whether the run ended idle while links were retransmitting to unreachable peers.
     pub has_stalled_links: bool,
     /// The most frequent step at the end of a run that reached an event limit.
@@ -121,6 +126,36 @@ impl Run {
         Variation { max_events, ..Variation::default().unchecked() }
     }
 
+    /// Returns the end of the run, without its continuation.
+    pub(crate) const fn extent(&self) -> Extent {
+        Extent {
+            at: SimTime::from_nanos(self.metrics.virtual_time_ns),
+            events: self.metrics.events,
+            fingerprint: self.fingerprint,
+            is_idle: self.is_idle,
+        }
+    }
+
+    /// Returns the time of the first panic or safety violation after `stop.at`, if there is one.
+    #[must_use]
+    pub fn late_failure(&self) -> Option<SimTime> {
+        self.continuation?;
+        let violations = self.assertions.iter().filter_map(AssertionResult::violating_event);
+        let failures = violations.chain(self.panicked.as_ref().map(|it| it.at));
+        failures.map(|it| it.at).filter(|at| *at > self.extent().at).min()
+    }
+
+    /// Returns the scenario with a `stop.at` that includes the [late failures](Run::late_failure) of
+    /// this run, if it has any. They then depend on no other assertion, and are in the trace.
+    #[must_use]
+    pub fn extend_to_failure(&self, scenario: &Scenario) -> Option<Scenario> {
+        self.late_failure()?;
+        let mut extended = scenario.clone();
+        extended.stop.at =
+            SimDuration::from_millis(self.continuation?.at.as_nanos().div_ceil(1_000_000));
+        Some(extended)
+    }
+
     /// Makes a passing run inconclusive.
     pub fn object(&mut self, objection: Objection) {
         if self.verdict == Verdict::Pass {
@@ -139,9 +174,10 @@ impl Run {
 /// Evaluates the assertions of a scenario. A run in which the protocol panicked has no results.
 /// Neither has a run that ended with an error, unless a violation came first.
 pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
-    let Execution { outcome, time_series, mut panicked, repeated_step } = execution;
+    let Execution { outcome, time_series, continuation, mut panicked, repeated_step } = execution;
     if let Some(panic) = panicked.as_mut().filter(|it| it.is_failure_after_fault) {
-        panic.is_hosting_error = outcome.faults.iter().all(|it| it.fired == 0);
+        panic.is_hosting_error =
+            outcome.faults.iter().all(|it| it.fired == 0 && !it.fired_after_stop);
     }
     let _names = scenario.names.enter();
     let assertions = match &panicked {
@@ -172,6 +208,8 @@ pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
         objection: is_unchecked.then_some(Objection::UncheckedViolation),
         assertions,
         stop_reason: outcome.stop_reason,
+        is_idle: outcome.end.idle_since.is_some(),
+        continuation,
         repeated_step,
         has_stalled_links: outcome.has_stalled_links,
         faults: plan::fault_reports(scenario, &outcome.faults),

@@ -165,11 +165,13 @@ pub struct AssertionResult {
     /// The start and end of the slowest sample, if a duration exceeded its bound. For
     /// `virtual_time`, this is the whole run.
     pub slowest: Option<(SimTime, Moment)>,
-    /// Whether the violation was only established after the stop time, so that no event shows it.
+    /// Whether the violation was only established after the stop time.
     pub outlasts_run: bool,
     /// Set if a gauge exceeded its bound. Holds the time at which the gauge last rose above zero,
     /// and the moment of its peak.
     pub peak: Option<(SimTime, Moment)>,
+    /// The time from which the bound of a `recovery` assertion must hold.
+    pub recovery_deadline: Option<SimTime>,
     /// The reason why the assertion is undecided, unless a checker gave it.
     pub doubt: Option<Doubt>,
     /// The parts of a metric that violates its bound, and the samples that no event shows.
@@ -229,6 +231,7 @@ pub(super) fn empty_result(assertion: &Assertion, subject: &str) -> AssertionRes
         slowest: None,
         outlasts_run: false,
         peak: None,
+        recovery_deadline: None,
         doubt: None,
         breakdown: Vec::new(),
         span: assertion.span,

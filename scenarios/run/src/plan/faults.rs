@@ -307,7 +307,8 @@ impl<'a> FaultPlanner<'a> {
         };
         let session_length = sampler(session_length);
         let downtime = sampler(downtime);
-        let end = until.unwrap_or(SimDuration::MAX).min(self.scenario.horizon());
+        let after_horizon = self.scenario.horizon().saturating_add(SimDuration::from_nanos(1));
+        let end = until.unwrap_or(SimDuration::MAX).min(after_horizon);
         let draws = |cycle: u64| self.draws(Purpose::Fault, u64::from(node.0) | cycle << 32);
         // Enforce a minimum of 1 ns. Otherwise a distribution that always yields zero would loop
         // forever.

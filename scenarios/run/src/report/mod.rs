@@ -59,6 +59,8 @@ pub struct RunReport {
     pub summary: String,
     /// The reason why the run ended: `quiescent`, `time`, `events`, `memory` or `panic`.
     pub stop_reason: String,
+    /// The time of the last event after `stop.at` in nanoseconds, if the run had to continue.
+    pub continued_until_ns: Option<u64>,
     /// The hash of all events.
     pub fingerprint: String,
     /// The results of the enabled assertions.
@@ -244,6 +246,7 @@ impl RunReport {
             verdict: run.verdict,
             summary: summarize(run),
             stop_reason: stop_reason_keyword(run.stop_reason).to_owned(),
+            continued_until_ns: run.continuation.map(|it| it.at.as_nanos()),
             fingerprint: format_fingerprint(run.fingerprint),
             assertions: assertions.map(|it| AssertionReport::new(sources, run, it)).collect(),
             skipped: skipped.collect(),

@@ -26,6 +26,12 @@ pub enum Note {
         "{fault} ({description}) fired only after `stop.at`, while operations were finishing"
     )]
     FiredAfterStop { fault: String, description: String },
+    #[display(
+        "the failure at {} is after `stop.at`; the run had continued to decide its open \
+         obligations and operations",
+        instant(*at_ns)
+    )]
+    LateFailure { at_ns: u64 },
     #[display("{protocol} may not tolerate {fault} ({description}): {reason}")]
     OutsideModel { protocol: String, fault: String, description: String, reason: String },
     #[display(
@@ -175,6 +181,7 @@ impl Note {
     pub const fn level(&self) -> Level {
         match self {
             Note::FiredAfterStop { .. }
+            | Note::LateFailure { .. }
             | Note::NoChannel { is_asserted: true, .. }
             | Note::HeldMessage { excluded: None, .. }
             | Note::LateTimer { excluded: None, .. }
@@ -262,6 +269,7 @@ pub(super) fn collect(scenario: &Scenario, run: &Run) -> Vec<Note> {
         notes.push(Note::EqualPayloads);
     }
     notes.extend(stop_note(scenario, run));
+    notes.extend(run.late_failure().map(|at| Note::LateFailure { at_ns: at.as_nanos() }));
     if !scenario.protocol.nodes.is_reproducible() {
         notes.push(Note::NotReproducible);
     }

@@ -48,10 +48,6 @@ struct CheckerEntry<P: Port> {
     check: Check<P>,
     /// Whether the property has a time limit.
     has_limit: bool,
-    /// Whether the entry still observes the run.
-    is_active: bool,
-    /// Whether the last verdict had open obligations.
-    is_open: bool,
     /// The values that a step invariant extracted before the current event.
     before: Vec<Box<dyn Any>>,
     violation: Option<(Moment, Violation)>,
@@ -135,14 +131,7 @@ impl<P: Port> Checkers<P> {
     }
 
     fn add(&mut self, check: Check<P>, has_limit: bool) {
-        self.entries.push(CheckerEntry {
-            check,
-            has_limit,
-            is_active: true,
-            is_open: false,
-            before: Vec::new(),
-            violation: None,
-        });
+        self.entries.push(CheckerEntry { check, has_limit, before: Vec::new(), violation: None });
     }
 
     pub(super) fn fork(&self) -> Self {
@@ -151,8 +140,6 @@ impl<P: Port> Checkers<P> {
             entries.push(CheckerEntry {
                 check: entry.check.clone(),
                 has_limit: entry.has_limit,
-                is_active: entry.is_active,
-                is_open: entry.is_open,
                 before: Vec::new(),
                 violation: entry.violation.clone(),
             });
@@ -171,15 +158,13 @@ impl<P: Port> Checkers<P> {
                 Check::Property { property, initial } => *property = initial.fork(),
                 Check::Invariant { evaluations, .. } => *evaluations = 0,
             }
-            entry.is_active = true;
             entry.violation = None;
         }
     }
 
-    /// Keeps only the metrics and the properties that had open obligations at the stop time `at`.
-    pub(super) fn stop_checking(&mut self, at: SimTime) {
+    /// See [`Cluster::stop_opening`](super::cluster::Cluster::stop_opening).
+    pub(super) fn stop_opening(&mut self, at: SimTime) {
         for entry in self.entries.iter_mut().take(self.first_metric_index) {
-            entry.is_active = entry.is_open;
             if let Check::Property { property, .. } = &mut entry.check
                 && let Some(judge) = property.judge()
             {
@@ -189,26 +174,26 @@ impl<P: Port> Checkers<P> {
     }
 
     /// See [`Cluster::update_verdicts`](super::cluster::Cluster::update_verdicts).
-    pub(super) fn update_verdicts(
-        &mut self,
-        end: &RunEnd,
-        verdicts: &mut [PropertyVerdict],
-    ) -> bool {
-        let mut is_open = false;
+    pub(super) fn update_verdicts(&mut self, end: &RunEnd, verdicts: &mut [PropertyVerdict]) {
         for (entry, verdict) in self.entries.iter_mut().zip(verdicts) {
-            // A violation after the stop time is no part of the run, but it ends the check.
-            if let Check::Property { property, .. } = &mut entry.check
-                && entry.is_open
-                && entry.violation.is_none()
-            {
-                let latest = PropertyVerdict::from_property(&mut **property, end);
-                entry.is_open = awaits_deadline(&latest);
-                entry.is_active = entry.is_open;
-                is_open |= entry.is_open;
-                *verdict = PropertyVerdict { is_open: entry.is_open, is_continued: true, ..latest };
+            if verdict.is_open || verdict.is_continued {
+                *verdict = PropertyVerdict { is_continued: true, ..entry.verdict(end) };
             }
         }
-        is_open
+    }
+
+    /// See [`Cluster::observe_activity`](super::cluster::Cluster::observe_activity).
+    pub(super) fn observe_activity(&mut self, moment: Moment, is_active: bool) -> bool {
+        let mut is_needed = false;
+        for entry in &mut self.entries {
+            if let Check::Property { property, .. } = &mut entry.check
+                && let Some(quiescence) = property.quiescence()
+            {
+                quiescence.observe_activity(moment, is_active);
+                is_needed = true;
+            }
+        }
+        is_needed
     }
 
     pub(super) fn notify_metrics(&mut self, moment: Moment, observation: &Observation<'_, P>) {
@@ -222,9 +207,7 @@ impl<P: Port> Checkers<P> {
     fn observe_from(&mut self, first: usize, moment: Moment, observation: &Observation<'_, P>) {
         for index in first..self.entries.len() {
             let entry = &mut self.entries[index];
-            if let (Check::Property { property, .. }, None) = (&mut entry.check, &entry.violation)
-                && entry.is_active
-            {
+            if let (Check::Property { property, .. }, None) = (&mut entry.check, &entry.violation) {
                 self.activity.set(index + 1);
                 if let Err(violation) = property.observe(moment, observation) {
                     entry.violation = Some((moment, violation));
@@ -237,9 +220,7 @@ impl<P: Port> Checkers<P> {
     /// Returns whether any invariant that matches `filter` has not been violated yet.
     pub(super) fn has_unviolated_invariant(&self, filter: fn(&Invariant) -> bool) -> bool {
         self.entries.iter().any(|entry| match &entry.check {
-            Check::Invariant { invariant, .. } => {
-                entry.is_active && entry.violation.is_none() && filter(invariant)
-            }
+            Check::Invariant { invariant, .. } => entry.violation.is_none() && filter(invariant),
             Check::Property { .. } => false,
         })
     }
@@ -315,23 +296,57 @@ impl<P: Port> Checkers<P> {
     }
 
     pub(super) fn finish(&mut self, end: &RunEnd) -> Vec<PropertyVerdict> {
+        let mut verdicts = self.verdicts_at_stop(end);
+        self.conclude_safety(end, &mut verdicts);
+        verdicts
+    }
+
+    /// See [`Cluster::verdicts_at_stop`](super::cluster::Cluster::verdicts_at_stop).
+    pub(super) fn verdicts_at_stop(&mut self, end: &RunEnd) -> Vec<PropertyVerdict> {
         let mut verdicts = Vec::with_capacity(self.entries.len());
-        for entry in &mut self.entries {
-            self.activity.set(verdicts.len() + 1);
-            let verdict = match (entry.violation.take(), &mut entry.check) {
-                (Some((moment, violation)), _) => PropertyVerdict::violated(moment, violation),
-                (None, Check::Property { property, .. }) => {
-                    PropertyVerdict::from_property(&mut **property, end)
-                }
-                (None, Check::Invariant { evaluations, .. }) => {
-                    PropertyVerdict::at_end(CheckResult::held(*evaluations, "state"))
-                }
-            };
-            entry.is_open = entry.has_limit && awaits_deadline(&verdict);
-            verdicts.push(PropertyVerdict { is_open: entry.is_open, ..verdict });
+        for index in 0..self.entries.len() {
+            self.activity.set(index + 1);
+            verdicts.push(if self.is_safety(index) {
+                PropertyVerdict::at_end(CheckResult::Pending(String::new()))
+            } else {
+                self.entries[index].verdict(end)
+            });
         }
         self.activity.set(0);
         verdicts
+    }
+
+    /// See [`Cluster::conclude_safety`](super::cluster::Cluster::conclude_safety).
+    pub(super) fn conclude_safety(&mut self, end: &RunEnd, verdicts: &mut [PropertyVerdict]) {
+        for (index, verdict) in verdicts.iter_mut().enumerate() {
+            self.activity.set(index + 1);
+            // A liveness property can also have a safety part.
+            let has_new_violation = self.entries[index].violation.is_some()
+                && !matches!(verdict.result, CheckResult::Violated(_));
+            if self.is_safety(index) || has_new_violation {
+                *verdict = self.entries[index].verdict(end);
+            }
+        }
+        self.activity.set(0);
+    }
+
+    fn is_safety(&self, index: usize) -> bool {
+        index < self.first_metric_index && !self.entries[index].has_limit
+    }
+}
+
+impl<P: Port> CheckerEntry<P> {
+    fn verdict(&mut self, end: &RunEnd) -> PropertyVerdict {
+        let verdict = match (&self.violation, &mut self.check) {
+            (Some((moment, violation)), _) => PropertyVerdict::violated(*moment, violation.clone()),
+            (None, Check::Property { property, .. }) => {
+                PropertyVerdict::from_property(&mut **property, end)
+            }
+            (None, Check::Invariant { evaluations, .. }) => {
+                PropertyVerdict::at_end(CheckResult::held(*evaluations, "state"))
+            }
+        };
+        PropertyVerdict { is_open: self.has_limit && awaits_deadline(&verdict), ..verdict }
     }
 }
 

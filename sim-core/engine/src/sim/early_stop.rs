@@ -60,6 +60,7 @@ impl<'s> AnyEngine<'s> {
     /// # Panics
     /// Panics if the protocol panics.
     pub fn record_beyond_limit(&mut self, recorder: Recorder<'s>, events: u64) -> Option<Trace> {
+        self.early_stop.limit = None;
         self.early_stop.last_event = u64::MAX;
         self.continue_after_stop(self.event_log.last_event().saturating_add(events));
         self.record(recorder);
@@ -81,13 +82,6 @@ impl<'s> AnyEngine<'s> {
             return Some(StopReason::Violation);
         }
         stop.is_interrupted?().then_some(StopReason::Interrupted)
-    }
-
-    /// Applies the limit for the last time, because a violation in a continuation is no part of the
-    /// run.
-    pub(super) fn stop_watching_violations(&mut self) {
-        self.apply_violation_limit();
-        self.early_stop.limit = None;
     }
 
     fn apply_violation_limit(&mut self) {

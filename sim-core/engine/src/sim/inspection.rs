@@ -173,10 +173,7 @@ impl AnyEngine<'_> {
         idle_since: Option<SimTime>,
     ) -> RunEnd {
         let complete = matches!(stop_reason, StopReason::Quiescent | StopReason::Time);
-        let has_no_traffic = self.cluster.occupied_slots() == self.timers.tombstones()
-            && self.net.copies_in_flight() == 0;
-        let is_inactive = (has_no_traffic || self.has_only_futile_traffic())
-            && self.processes.pending_inputs() == 0;
+        let is_inactive = self.is_inactive();
         let last_activity =
             self.idle_period.since(self.scheduler.now(), self.event_log.last_event());
         RunEnd {
@@ -205,6 +202,16 @@ impl AnyEngine<'_> {
         stop_reason: StopReason,
         idle_since: Option<SimTime>,
     ) -> SimOutcome {
+        let mut outcome = self.outcome_at_stop(stop_reason, idle_since);
+        self.conclude_safety(&outcome.end, &mut outcome.verdicts);
+        outcome
+    }
+
+    pub(super) fn outcome_at_stop(
+        &mut self,
+        stop_reason: StopReason,
+        idle_since: Option<SimTime>,
+    ) -> SimOutcome {
         // Deadlines start at the global stabilization time (GST), so record GST as a repair even if
         // the run ended before GST.
         self.faults.take_elapsed_gst(SimTime::from_nanos(u64::MAX));
@@ -213,11 +220,11 @@ impl AnyEngine<'_> {
             stop_reason,
             end_time: self.scheduler.now(),
             events: self.event_log.event_count(),
-            fingerprint: self.event_log.fingerprint(self.step.env.choice_hash),
+            fingerprint: self.fingerprint(),
             counters: self.total_counters(),
             marks: self.event_log.marks().clone(),
             faults: self.event_log.faults().to_vec(),
-            verdicts: self.cluster.finish(&end),
+            verdicts: self.cluster.verdicts_at_stop(&end),
             has_stalled_links: stop_reason == StopReason::Quiescent
                 && self.timers.has_only_link_timers(),
             has_workload_ended: !self.scheduler.has_requests()
@@ -234,6 +241,7 @@ impl AnyEngine<'_> {
             interleaving: self.interleaving_outcome(),
             state_bytes: self.state_bytes,
             trace: self.event_log.end_recording(),
+            end,
         }
     }
 }

@@ -406,6 +406,8 @@ pub struct SimOutcome {
     pub stop_reason: StopReason,
     /// Virtual time of the last event. If the time limit stopped the run, this is the time limit.
     pub end_time: SimTime,
+    /// The end of the run, as the checkers saw it.
+    pub end: RunEnd,
     /// Number of events, as numbered in the trace.
     pub events: u64,
     /// A 64-bit hash of all events.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
 
-use super::{Caveat, CheckResult, Judge, Moment, Observation, RunEnd, Violation};
+use super::{Caveat, CheckResult, Judge, Moment, Observation, Quiescence, RunEnd, Violation};
 use crate::port::Port;
 use crate::time::SimDuration;
 
@@ -31,6 +31,12 @@ pub trait Property<P: Port>: Fork<P> {
     /// Returns the judge of the checker's [`Ledger`](super::Ledger), if it has one. Only a wrapper
     /// around another checker implements this.
     fn judge(&mut self) -> Option<&mut Judge> {
+        None
+    }
+
+    /// Returns the checker of `quiescent`, which also needs the activity of the system. Only a
+    /// wrapper around another checker implements this.
+    fn quiescence(&mut self) -> Option<&mut Quiescence> {
         None
     }
 

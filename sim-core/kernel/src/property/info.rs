@@ -16,7 +16,8 @@ pub enum Attribution {
     Node,
     /// The outputs of two nodes disagree, regardless of the outputs of all others.
     Pair,
-    /// The outputs of all nodes together are wrong. The check ends at the first violation.
+    /// The outputs of all nodes together are wrong, and the check ends at the first violation. A
+    /// liveness property has obligations of the system, and accepts no scope.
     System,
 }
 

@@ -120,11 +120,7 @@ impl<P: Port, L: Liveness<P>> Property<P> for Eventually<L, L::Key, L::Data> {
     ) -> Result<(), Violation> {
         self.start::<P>();
         self.ledger.observe(moment, observation);
-        match self.rule.observe(&mut self.ledger, observation) {
-            // The event is after the stop time, so it is no part of the run.
-            Err(_) if self.ledger.judge().is_closed() => Ok(()),
-            result => result,
-        }
+        self.rule.observe(&mut self.ledger, observation)
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {

@@ -98,7 +98,8 @@ pub use failures::{FailurePattern, NodeFault};
 pub use ignored::Ignored;
 pub use info::{Attribution, PropertyInfo, PropertyKind};
 pub use ledger::{
-    Delayer, Extension, Judge, Ledger, ObligationReport, ObligationStatus, Source, Unmet, Waiver,
+    Delayer, Extension, Judge, Ledger, ObligationReport, ObligationStatus, OpenTrigger, Source,
+    Unmet, Waiver,
 };
 pub use liveness::{Eventually, Liveness, eventually, leads_to};
 pub use metric::{MeasuredValue, Measurement, Metric, MetricKind, MetricUnit, Windowing};

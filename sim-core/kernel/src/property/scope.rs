@@ -5,7 +5,7 @@ use std::mem::take;
 
 use super::node_set::NodeSet;
 use super::{Attribution, Caveat, CheckResult, CrashKind, Ignored, Judge, Moment};
-use super::{Observation, Property, RunEnd, Violation};
+use super::{Observation, Property, Quiescence, RunEnd, Violation};
 use crate::id::NodeId;
 use crate::port::{Ind, Port};
 use crate::summary::node_list;
@@ -18,7 +18,7 @@ pub enum Scope {
     All,
     /// The violations whose owners are among these nodes, which are in ascending order.
     Only(Vec<NodeId>),
-    /// All violations, once more than this number of nodes own one.
+    /// All violations of a safety property, once more than this number of nodes own one.
     AllBut(usize),
 }
 
@@ -31,7 +31,7 @@ impl Scope {
     }
 
     /// Returns whether this number of nodes may own violations.
-    pub(super) const fn tolerates(&self, violators: usize) -> bool {
+    const fn tolerates(&self, violators: usize) -> bool {
         matches!(self, Scope::AllBut(max) if violators <= *max)
     }
 }
@@ -178,6 +178,10 @@ impl<P: Port> Property<P> for Scoped<P> {
         self.property.judge()
     }
 
+    fn quiescence(&mut self) -> Option<&mut Quiescence> {
+        self.property.quiescence()
+    }
+
     fn parts(&self) -> BTreeMap<String, bool> {
         self.property.parts()
     }
@@ -196,7 +200,7 @@ fn ended_early(message: &str) -> CheckResult {
 }
 
 /// Adds the owners of tolerated violations to the summary of a property that held.
-pub(super) fn excluding(violators: &BTreeSet<NodeId>, summary: String) -> String {
+fn excluding(violators: &BTreeSet<NodeId>, summary: String) -> String {
     if violators.is_empty() {
         return summary;
     }

@@ -20,7 +20,9 @@ pub fn check(claim: &Claim, deadlines: &Deadlines<'_>) -> Evidence {
             let evidence = Evidence::of_outputs(covered.filter_map(|it| match it.value() {
                 DetectorEvent::Suspect(node) => {
                     let is_byzantine = faults.is_byzantine(node, it.moment);
-                    Some((it.node, faults.has_stopped(node, it.moment) || is_byzantine))
+                    let is_excused = faults.has_stopped(node, it.moment)
+                        && !is_trusted_again(history, it.node, node, it.moment);
+                    Some((it.node, is_excused || is_byzantine))
                 }
                 DetectorEvent::Restore(_) => None,
             }));
@@ -54,6 +56,18 @@ pub fn check(claim: &Claim, deadlines: &Deadlines<'_>) -> Evidence {
         _ => panic!("the reference does not support {claim:?}"),
     }
     deadlines.check_conditions(&conditions)
+}
+
+/// Returns whether `owner` has restored `node` before `now`, and `node` has been up ever since.
+fn is_trusted_again(history: &History, owner: NodeId, node: NodeId, now: Moment) -> bool {
+    history.all_outputs.iter().any(|it| {
+        it.node == owner
+            && it.moment < now
+            && it.value::<DetectorEvent>() == DetectorEvent::Restore(node)
+            && !history.faults.is_down(node, it.moment)
+            && history.faults.joined(node, it.moment) == it.moment
+            && history.faults.next_stop(node, it.moment) > now
+    })
 }
 
 /// Returns the periods in which `owner` suspects `node`, ordered by their starts.

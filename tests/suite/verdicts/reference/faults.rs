@@ -251,7 +251,7 @@ impl Faults {
     }
 
     /// Returns the first moment from `since` on at which a node is a member.
-    fn joined(&self, node: NodeId, since: Moment) -> Moment {
+    pub fn joined(&self, node: NodeId, since: Moment) -> Moment {
         let absence = self.absences.iter().find(|it| it.node == node && it.during.contains(&since));
         absence.map_or(since, |it| it.during.end)
     }

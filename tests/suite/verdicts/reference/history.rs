@@ -5,7 +5,7 @@ use engine::trace::{Trace, TraceEvent, TraceEventKind};
 use format::{BehaviorSpec, FaultKind, Scenario, StopWhen};
 use kernel::id::NodeId;
 use kernel::time::SimDuration;
-use run::{EncodedObservation, RunOptions, evaluate, record_history};
+use run::{EncodedObservation, Extent, RunOptions, evaluate, record_history};
 use serde::de::DeserializeOwned;
 
 use super::faults::{Faults, has_endless_crashes, last_scheduled_change};
@@ -65,6 +65,8 @@ pub struct History {
     pub nodes: Vec<NodeId>,
     /// The value of `stop.at`.
     pub stop: Time,
+    /// The last moment that the run has simulated, which is the last that safety covers.
+    pub simulated: Moment,
     /// The time up to which the continuation is known. It is `NEVER` if the system became idle.
     pub horizon: Time,
     /// The time from which the system is idle.
@@ -84,12 +86,22 @@ pub struct History {
 
 impl History {
     /// Runs a scenario without its assertions, until all deadlines of at most `limit` have expired.
-    pub fn record(scenario: &Scenario, limit: SimDuration) -> History {
+    ///
+    /// The rule does not fix the exact end of the `continuation`, so that is an input.
+    pub fn record(
+        scenario: &Scenario,
+        limit: SimDuration,
+        continuation: Option<Extent>,
+    ) -> History {
         let stop = scenario.stop.at;
+        let simulated = match continuation {
+            Some(end) => Moment { at: end.at.as_nanos(), event: end.events + 1 },
+            None => Moment { at: stop.as_nanos(), event: u64::MAX },
+        };
         let end = stop.max(last_scheduled_change(scenario)).saturating_add(limit);
         let mut longer = scenario.clone();
         longer.expect.clear();
-        longer.stop.at = end.saturating_add(MARGIN);
+        longer.stop.at = end.saturating_add(MARGIN).max(SimDuration::from_nanos(simulated.at + 1));
         longer.stop.when = StopWhen::Quiescent;
         longer.stop.events = CONTINUATION_EVENTS;
         let run = evaluate(&longer, RunOptions { record_all: true, ..RunOptions::default() });
@@ -114,6 +126,7 @@ impl History {
             has_blocked_forgery: has_forged && scenario.links.is_authenticated(),
             nodes: (0..scenario.nodes).map(NodeId).collect(),
             stop: stop.as_nanos(),
+            simulated,
             horizon,
             idle_since,
             awaits_idleness: scenario.stop.when == StopWhen::Quiescent,
@@ -127,7 +140,7 @@ impl History {
 
     /// Returns whether a safety property covers an output of this node at this moment.
     pub fn covers(&self, node: NodeId, moment: Moment) -> bool {
-        moment.at <= self.stop && !self.faults.is_byzantine(node, moment)
+        moment <= self.simulated && !self.faults.is_byzantine(node, moment)
     }
 
     pub fn correct_nodes(&self, moment: Moment) -> impl Iterator<Item = NodeId> {

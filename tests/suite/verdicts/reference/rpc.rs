@@ -65,7 +65,7 @@ pub fn check(claim: &Claim, deadlines: &Deadlines<'_>) -> Evidence {
                         executions.any(|it| it.moment < call.finished && it.report.reply == *reply)
                     }
                     CallOutcome::Rejected | CallOutcome::Failed(_) => !executions.any(|it| {
-                        it.moment.at <= history.stop
+                        it.moment <= history.simulated
                             && history.faults.is_correct(it.server, it.moment)
                     }),
                     CallOutcome::Expired | CallOutcome::Unknown => return None,

@@ -62,9 +62,7 @@ fn a_scope_keeps_violations_by_owner() {
     {
         let verdict = |scope| Run { entries, faults: &[] }.verdict(property, scope);
         assert!(verdict(Scope::Only(vec![NodeId(1)])).contains("node 1"));
-        assert!(verdict(Scope::AllBut(0)).contains("node 1"));
         assert_eq!(verdict(Scope::Only(vec![NodeId(2)])), "held");
-        assert_eq!(verdict(Scope::AllBut(1)), "held");
     }
 }
 

@@ -20,8 +20,10 @@ impl Explainer<'_> {
         let total = capacities.len();
         let tried = total.min(CAPACITIES_MAX);
         let meets_bound = |(index, capacity): (usize, String)| {
-            let variation =
-                Variation { doubled_capacity: Some(index), ..self.target.variation(self.run) };
+            let variation = Variation {
+                doubled_capacity: Some(index),
+                ..self.target.variation(self.scenario, self.run)
+            };
             let run = trial(self.scenario, &variation, Probes::default());
             let result =
                 self.target.result(&run).filter(|it| it.status == AssertionStatus::Held)?;

@@ -29,7 +29,7 @@ impl Explainer<'_> {
     /// Returns the last event that the steps must include, unless the failure has no particular
     /// event.
     pub(super) fn last_event(&self) -> Option<u64> {
-        let events = self.run.metrics.events;
+        let events = self.extent.events;
         let Some(result) = self.result() else { return Some(events) };
         match &result.violation {
             Some(Violation { wait: Some(wait), .. }) => {
@@ -81,7 +81,7 @@ impl Explainer<'_> {
         labels: &mut Labels,
     ) -> Option<FailureKind> {
         let is_unrecorded = |it: &Moment| {
-            steps.trace.get(it.event).is_none() && (1..=self.run.metrics.events).contains(&it.event)
+            steps.trace.get(it.event).is_none() && (1..=self.extent.events).contains(&it.event)
         };
         if [Some(wait.start), wait.met, wait.lapse].iter().flatten().any(is_unrecorded) {
             return None;

@@ -15,7 +15,6 @@ pub use state::most_varied_field;
 
 use std::collections::BTreeSet;
 
-use engine::sim::StopReason;
 use engine::trace::{Trace, TraceEventKind};
 use format::Scenario;
 use kernel::id::NodeId;
@@ -26,7 +25,7 @@ use registry::marks;
 use super::causes::{self, Target};
 use super::trials::{Trials, trial};
 use crate::execute::cluster::RecordingOptions;
-use crate::execute::{FaultSelection, Probes, RECORDED_FULL_MAX, RECORDED_MAX, Variation};
+use crate::execute::{Extent, FaultSelection, Probes, RECORDED_FULL_MAX, RECORDED_MAX, Variation};
 use crate::explanation::{Excerpt, Explanation, ExplanationNote, LogLine, Row, RowKind, millis};
 use crate::judge::{AssertionResult, Run, RunDivergence, Verdict};
 use crate::policy::Policy;
@@ -43,7 +42,12 @@ const BYTES_PER_EVENT: u64 = 500;
 pub(crate) fn explain(scenario: &Scenario, run: &mut Run, can_repeat: bool) {
     let _names = scenario.names.enter();
     let Some(target) = first_failure(run) else { return };
-    match (Explainer { scenario, run, target, can_repeat }).explain() {
+    let is_late = target.result(run).is_none_or(|it| it.outlasts_run);
+    let continuation = if is_late && can_repeat { run.continuation } else { None };
+    let extended = continuation.map(|it| it.scenario(scenario));
+    let traced = extended.as_ref().unwrap_or(scenario);
+    let extent = continuation.unwrap_or(run.extent());
+    match (Explainer { scenario, traced, extent, run, target, can_repeat }).explain() {
         Ok(explanation) => run.explanation = Some(explanation),
         Err(divergence) => {
             run.verdict = Verdict::Nondeterministic;
@@ -78,6 +82,10 @@ fn has_outlasting_delay(trace: &Trace, fault: u32, deadline: &Deadline) -> bool 
 
 struct Explainer<'a> {
     scenario: &'a Scenario,
+    /// The scenario whose trace shows the failure. It includes the continuation if that is needed.
+    traced: &'a Scenario,
+    /// The end of that trace.
+    extent: Extent,
     run: &'a Run,
     target: Target,
     can_repeat: bool,
@@ -90,7 +98,8 @@ impl Explainer<'_> {
         if let Target::Assertion(index) = self.target {
             explanation.assertion = Some(index);
             if self.can_repeat && !self.run.assertions[index].outlasts_run {
-                explanation.critical_path = port::explain(self.scenario, index);
+                explanation.critical_path =
+                    port::explain(self.scenario, index, &self.run.assertions[index]);
             }
         }
         let mut recorded = None;
@@ -170,12 +179,16 @@ impl Explainer<'_> {
         let limit = usize::try_from(wanted.min(free)).unwrap_or(RECORDED_MAX);
         let options = RecordingOptions { details: true, is_typed: true, limit };
         let variation = match self.target {
-            Target::Assertion(_) => self.run.repetition(),
+            Target::Assertion(_) if self.extent == self.run.extent() => self.run.repetition(),
+            Target::Assertion(_) => {
+                Variation { max_events: Some(self.extent.events), ..self.run.repetition() }
+            }
             // The panic may come from a checker.
             Target::Panic => Variation::default(),
         };
-        let repeated = trial(self.scenario, &variation, Probes::recording(options));
-        let fingerprints = [self.run.fingerprint, repeated.fingerprint];
+        let repeated = trial(self.traced, &variation, Probes::recording(options));
+        let fingerprints = [self.extent, repeated.continuation.unwrap_or(repeated.extent())]
+            .map(|it| it.fingerprint);
         if fingerprints[0] != fingerprints[1] {
             return Err(RunDivergence { lines: [None, None], fingerprints });
         }
@@ -187,7 +200,7 @@ impl Explainer<'_> {
         let Some(focus) = self.focus(&steps) else {
             if trace.unrecorded_events > 0 {
                 let recorded = trace.events.len() as u64;
-                let events = self.run.metrics.events;
+                let events = self.extent.events;
                 explanation.notes.push(ExplanationNote::StepsOmitted { recorded, events });
             }
             return;
@@ -198,7 +211,7 @@ impl Explainer<'_> {
             && !self.scenario.protocol.entry.is_builtin
             && Policy::of(self.scenario).has_state_machines;
         let changes = match shows_state {
-            true => state::read_changes(self.scenario, &steps, &selection, &short),
+            true => state::read_changes(self.traced, &steps, &selection, &short),
             false => Changes::new(),
         };
         let long = selection.long(&short, &changes);
@@ -208,7 +221,6 @@ impl Explainer<'_> {
         explanation.short = self.excerpt(&describer, &selection, &short, &Changes::new());
         explanation.long = self.excerpt(&describer, &selection, &long, &changes);
         explanation.total_steps = selection.total;
-        explanation.notes.extend(self.after_stop());
         explanation.notes.extend(self.unreached_nodes(&steps, &focus));
     }
 
@@ -244,7 +256,7 @@ impl Explainer<'_> {
             } else {
                 "; these steps were still repeating:"
             };
-            let end = describer.focus.active_until.unwrap_or(self.end_time());
+            let end = describer.focus.active_until.unwrap_or(self.extent.at);
             rows.push(marker(RowKind::End, end, format!("{text}{suffix}")));
             for (example, all) in &selection.repeating {
                 repeating.push(describer.repeating_row(*example, all));
@@ -257,15 +269,11 @@ impl Explainer<'_> {
         Excerpt { rows, shown_steps }
     }
 
-    const fn end_time(&self) -> SimTime {
-        SimTime::from_nanos(self.run.metrics.virtual_time_ns)
-    }
-
     /// Returns the end of the trace, unless the system was idle by then.
     fn active_until(&self, trace: &Trace) -> Option<SimTime> {
         match trace.events.last() {
             Some(last) if trace.unrecorded_events > 0 => Some(last.at),
-            _ => (self.run.stop_reason != StopReason::Quiescent).then(|| self.end_time()),
+            _ => (!self.extent.is_idle).then_some(self.extent.at),
         }
     }
 
@@ -290,22 +298,12 @@ impl Explainer<'_> {
         format!("deadline: {} after {origin}", deadline.at.since(deadline.calm_since))
     }
 
-    /// Notes that the wait started or ended while the run continued after its stop time.
-    fn after_stop(&self) -> Option<ExplanationNote> {
-        let wait = self.wait()?;
-        let events = self.run.metrics.events;
-        if wait.start.event > events {
-            return Some(ExplanationNote::StartedAfterStop { at_ns: wait.start.at.as_nanos() });
-        }
-        let met = wait.met.filter(|it| it.event > events)?;
-        Some(ExplanationNote::MetAfterStop { at_ns: met.at.as_nanos() })
-    }
-
     fn unreached_nodes(&self, steps: &Steps<'_>, focus: &Focus<'_>) -> Option<ExplanationNote> {
         // A program also receives messages from its clients, which are not in the trace.
         if focus.kind != FailureKind::Never
             || !Policy::of(self.scenario).has_state_machines
             || steps.trace.unrecorded_events > 0
+            || self.run.continuation.is_some_and(|it| it != self.extent)
             || self.scenario.nodes == 1
         {
             return None;

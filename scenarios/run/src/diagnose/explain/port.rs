@@ -1,18 +1,19 @@
 //! Lets a port explain the violated bounds on its metrics. The run is repeated without a trace, so
 //! its length does not matter.
 
-use format::{Assertion, AssertionKind, Comparison, Scenario, TimeWindow};
+use format::{Assertion, AssertionKind, Comparison, Scenario};
 use kernel::port_spec::ViolatedBound;
+use kernel::time::SimTime;
 use registry::metrics::split_label;
 
 use crate::execute::{Variation, observe};
-use crate::judge::counts_late_operations;
+use crate::judge::{AssertionResult, counts_late_operations};
 
 /// Returns the port's explanation of the enabled assertion at `index`, if it has one.
-pub(super) fn explain(scenario: &Scenario, index: usize) -> Vec<String> {
+pub(super) fn explain(scenario: &Scenario, index: usize, result: &AssertionResult) -> Vec<String> {
     let assertion = scenario.expect.iter().filter(|it| it.is_enabled()).nth(index);
     // An explainer cannot move to the thread of the execution.
-    let explainer = || (scenario.protocol.entry.explainer)(&bound(assertion?)?);
+    let explainer = || (scenario.protocol.entry.explainer)(&bound(assertion?, result)?);
     if explainer().is_none() {
         return Vec::new();
     }
@@ -24,12 +25,12 @@ pub(super) fn explain(scenario: &Scenario, index: usize) -> Vec<String> {
     explanation.map(|(_, lines)| lines).unwrap_or_default()
 }
 
-fn bound(assertion: &Assertion) -> Option<ViolatedBound<'_>> {
-    let (window, comparison, counts_failures) = match assertion.kind {
-        AssertionKind::Metric { ref expr, comparison, .. } => {
-            (expr.window, comparison, counts_late_operations(expr, comparison))
+fn bound<'a>(assertion: &'a Assertion, result: &AssertionResult) -> Option<ViolatedBound<'a>> {
+    let (expr, comparison, window) = match &assertion.kind {
+        AssertionKind::Metric { expr, comparison, .. } => (expr, *comparison, expr.window.bounds()),
+        AssertionKind::Recovery { expr, comparison, .. } => {
+            (expr, *comparison, [Some(result.recovery_deadline?.since(SimTime::ZERO)), None])
         }
-        AssertionKind::Recovery { comparison, .. } => (TimeWindow::WholeRun, comparison, false),
         _ => return None,
     };
     let (metric, label) = split_label(assertion.kind.metric()?);
@@ -37,7 +38,7 @@ fn bound(assertion: &Assertion) -> Option<ViolatedBound<'_>> {
         metric,
         label,
         is_upper_bound: matches!(comparison, Comparison::Less | Comparison::AtMost),
-        counts_failures,
-        window: window.bounds(),
+        counts_failures: counts_late_operations(expr, comparison),
+        window,
     })
 }

@@ -29,12 +29,12 @@ impl AnyEngine<'_> {
                 return self.pause(node, timers_first, number, cause, end);
             }
             FaultEffect::Leave => {
-                self.leave(node, number, cause);
+                self.begin_leave(node, number, cause);
                 return false;
             }
             FaultEffect::Join => {
                 self.faults.is_recurring = fault.schedule.is_endless();
-                self.join(node, number, cause);
+                self.begin_join(node, number, cause);
                 return false;
             }
             FaultEffect::Slow { processing } => {

@@ -53,22 +53,32 @@ impl AnyEngine<'_> {
         if !self.processes.is_up(node) {
             return;
         }
-        let event = self.event(EventKind::Absent, node, u64::from(fault));
-        self.record_fault_effect(fault, event);
-        self.trace_event(event, cause, node, |_| TraceEventKind::Absent(fault));
+        let event = self.record_leave(node, fault, cause);
         if !self.processes.has_any_flag(node, NodeFlags::BUSY) {
             self.handle(node, ErasedEvent::Leave, EventCause { event, depth: 0 });
         }
         // The effects of the leave handler may have triggered a crash.
         if !self.processes.is_up(node) {
-            return;
+            return self.leave_while_down(node);
         }
         self.timers.disarm_all(node);
         let moment = self.moment(event);
         self.processes.mark_down(node, moment, fault, DownReason::Left);
+        self.observe_absence(node, event);
+        self.clear_volatile_state(node, event);
+    }
+
+    /// Records that a node leaves, and returns the event.
+    pub(crate) fn record_leave(&mut self, node: NodeId, fault: u32, cause: u64) -> u64 {
+        let event = self.event(EventKind::Absent, node, u64::from(fault));
+        self.record_fault_effect(fault, event);
+        self.trace_event(event, cause, node, |_| TraceEventKind::Absent(fault));
+        event
+    }
+
+    pub(crate) fn observe_absence(&mut self, node: NodeId, event: u64) {
         self.observe(event, ErasedObservation::Absent(node));
         self.observe(event, ErasedObservation::Crashed(node, CrashKind::Permanent));
-        self.clear_volatile_state(node, event);
     }
 
     /// Marks a node as absent at the start of the run. `fault` is the fault that later makes the
@@ -78,8 +88,7 @@ impl AnyEngine<'_> {
         self.trace_event(event, 0, node, |_| TraceEventKind::Absent(fault));
         let moment = self.moment(event);
         self.processes.mark_down(node, moment, fault, DownReason::NotJoined);
-        self.observe(event, ErasedObservation::Absent(node));
-        self.observe(event, ErasedObservation::Crashed(node, CrashKind::Permanent));
+        self.observe_absence(node, event);
     }
 
     /// Adds a node to the group, unless it is already a member. The node boots with a new program
@@ -111,15 +120,19 @@ impl AnyEngine<'_> {
         // Only the program is rebuilt. The node boots from its existing disk.
         self.cluster.rebuild(node);
         if disk_lost {
-            self.cluster.wipe_disk(node);
-            if let Some(state) = self.processes.get_fault_state_mut(node) {
-                state.disk.bytes_written = 0;
-            }
-            self.emit_output(|| Output::DiskLost(node));
+            self.lose_disk(node);
         }
         self.emit_output(|| Output::Restarted(node, incarnation));
         let cause = self.record_recovery(node, incarnation, fault);
         self.boot(node, cause);
+    }
+
+    pub(crate) fn lose_disk(&mut self, node: NodeId) {
+        self.cluster.wipe_disk(node);
+        if let Some(state) = self.processes.get_fault_state_mut(node) {
+            state.disk.bytes_written = 0;
+        }
+        self.emit_output(|| Output::DiskLost(node));
     }
 
     /// Records that a node has restarted, and returns the cause for its boot event.

@@ -182,8 +182,21 @@ impl Processes {
     /// Marks a node as up and returns its new incarnation number. Does nothing and returns `None`
     /// if the node is already a member.
     pub(crate) fn join(&mut self, node: NodeId) -> Option<u32> {
-        let is_absent = |down: &DownState| down.reason != DownReason::Crashed;
-        self.down.get(&node).is_some_and(is_absent).then(|| self.mark_up(node))
+        self.is_absent(node).then(|| self.mark_up(node))
+    }
+
+    /// Returns whether a node has left, or has not joined yet.
+    pub(crate) fn is_absent(&self, node: NodeId) -> bool {
+        self.down.get(&node).is_some_and(|down| down.reason != DownReason::Crashed)
+    }
+
+    /// Records that a crashed node has left.
+    pub(crate) fn mark_left(&mut self, node: NodeId) {
+        if let Some(down) = self.down.get_mut(&node)
+            && down.reason == DownReason::Crashed
+        {
+            down.reason = DownReason::Left;
+        }
     }
 
     /// Marks a node as up and returns its incarnation number, which increases unless this is the

@@ -1,6 +1,5 @@
 //! The rule that decides each obligation. It depends on no key type, so it is compiled once.
 
-use std::collections::BTreeSet;
 use std::hash::{Hash, Hasher};
 
 use super::calm::{NEVER, Timeline};
@@ -8,7 +7,6 @@ use super::row::{Owners, Row, Source};
 use super::{ObligationReport, Waiver};
 use crate::id::NodeId;
 use crate::port::Port;
-use crate::property::scope::excluding;
 use crate::property::{
     CheckResult, Deadline, FailurePattern, Moment, NodeFault, Observation, RunEnd, Scope, Wait,
 };
@@ -61,7 +59,6 @@ pub(super) struct Tally {
     pub(super) opened: u64,
     pub(super) completed: u64,
     pub(super) violated_triggers: u64,
-    pub(super) violators: BTreeSet<NodeId>,
     /// The cause of the first trigger that waivers closed.
     pub(super) first_waiver: Option<Waiver>,
     outcomes: ObligationReport,
@@ -388,24 +385,17 @@ impl Judge {
             return (None, open);
         }
         tally.violate(&owners, row.has_violated);
-        // This matters if the scope tolerates the violation.
-        tally.completed += u64::from(row.has_met && open.is_empty());
         (Some(self.missed(row, owners, None)), open)
     }
 
-    /// Returns the result of a run in which no obligation is open, and none is violated unless the
-    /// scope tolerates that. `held` is the checker's summary.
+    /// Returns the result of a run in which no obligation is open or violated. `held` is the
+    /// checker's summary.
     pub(super) fn conclude(&self, held: CheckResult, tally: &Tally, end: &RunEnd) -> CheckResult {
         match (held, tally.first_waiver) {
-            (CheckResult::NotExercised(_), _) if !tally.violators.is_empty() => {
-                let reason =
-                    excluding(&tally.violators, "no other node met an obligation".to_owned());
-                CheckResult::NotExercised(reason)
-            }
             (CheckResult::NotExercised(_), Some(waiver)) => CheckResult::DoesNotApply(waiver),
             (CheckResult::Held(summary), _) => match self.why_not_stable(end) {
                 Some(reason) => CheckResult::Pending(reason),
-                None => CheckResult::Held(excluding(&tally.violators, summary)),
+                None => CheckResult::Held(summary),
             },
             (result, _) => result,
         }
@@ -499,7 +489,6 @@ impl Tally {
     fn violate(&mut self, owners: &[NodeId], is_trigger_counted: bool) {
         self.outcomes.violated += owners.len() as u64;
         self.violated_triggers += u64::from(!is_trigger_counted);
-        self.violators.extend(owners);
     }
 
     pub(super) fn report(&self) -> ObligationReport {

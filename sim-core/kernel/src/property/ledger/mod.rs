@@ -20,7 +20,9 @@ use crate::summary::pluralize;
 use crate::time::SimTime;
 pub use judge::Judge;
 use judge::{Missed, Outcome};
-pub use report::{Delayer, Extension, ObligationReport, ObligationStatus, Unmet, Waiver};
+pub use report::{
+    Delayer, Extension, ObligationReport, ObligationStatus, OpenTrigger, Unmet, Waiver,
+};
 pub use row::Source;
 use row::{Owners, Row};
 
@@ -60,13 +62,12 @@ impl<K: Clone + Ord, D: Clone> Ledger<K, D> {
         self.insert(key, row, data);
     }
 
-    /// Opens an obligation of the whole system, such as keeping an acknowledged write. Scopes
-    /// attribute it to the `reporter`, whose failure waives it only if that failure is Byzantine.
+    /// Opens an obligation of the whole system, such as keeping an acknowledged write. A failure of
+    /// the `reporter` waives it only if that failure is Byzantine. No scope applies to it, so
+    /// declare the property as [`cross_node`](super::PropertyInfo::cross_node).
     pub fn open_for_system(&mut self, key: K, reporter: NodeId, data: D) {
-        if self.judge.scope.includes(reporter) {
-            let row = Row::new(Owners::System(reporter), Source::None, self.now(), self.now());
-            self.insert(key, row, data);
-        }
+        let row = Row::new(Owners::System(reporter), Source::None, self.now(), self.now());
+        self.insert(key, row, data);
     }
 
     /// Reports that a condition that must stay true is false now. The time counts from its trigger
@@ -226,6 +227,11 @@ impl<K: Clone + Ord, D: Clone> Ledger<K, D> {
         }
     }
 
+    /// Sets the moment at which the next obligations open or close.
+    pub(super) const fn set_now(&mut self, moment: Moment) {
+        self.judge.now = moment;
+    }
+
     /// Advances to an observation, and waives the obligations that its fault affects.
     #[inline]
     pub(super) fn observe<P: Port>(&mut self, moment: Moment, observation: &Observation<'_, P>) {
@@ -275,20 +281,25 @@ impl<K: Clone + Ord, D: Clone> Ledger<K, D> {
     ) -> (CheckResult, ObligationReport) {
         let mut tally = self.judge.tally.clone();
         let mut worst = (*self.worst).clone();
-        let mut oldest_open: Option<(&K, &D, &Row, Vec<NodeId>)> = None;
+        let mut unmet = Vec::new();
         for (key, (row, data)) in &self.rows {
             let (missed, open) = self.judge.examine(row, end, &mut tally);
             if let Some(missed) = missed {
+                let status = ObligationStatus::Violated;
+                unmet.push(OpenRow { key, data, row, owners: missed.owners.clone(), status });
                 keep_worst(&mut worst, key, data, missed);
             }
-            if !open.is_empty() && oldest_open.as_ref().is_none_or(|it| row.since < it.2.since) {
-                oldest_open = Some((key, data, row, open));
+            if !open.is_empty() {
+                let status = ObligationStatus::Pending;
+                unmet.push(OpenRow { key, data, row, owners: open, status });
             }
         }
-        let report = tally.report();
-        if let Some((key, data, missed)) = &worst
-            && !self.judge.scope.tolerates(tally.violators.len())
-        {
+        let mut report = tally.report();
+        report.list_oldest(unmet.len(), &|index| unmet[index].row.since, &|index| {
+            let OpenRow { key, data, row, ref owners, status } = unmet[index];
+            describe(Unmet { key, data, owners, source: row.source.node(), status }).message
+        });
+        if let Some((key, data, missed)) = &worst {
             let Missed { since, ref owners, source, wait } = *missed;
             let late = wait.met.map(|met| ObligationStatus::Late(met.at));
             let status = late.unwrap_or(ObligationStatus::Violated);
@@ -306,13 +317,10 @@ impl<K: Clone + Ord, D: Clone> Ledger<K, D> {
         let keeps_recurring = self.judge.is_recurring
             && end.inactive_since.is_none()
             && matches!(result, CheckResult::Held(_));
-        if let Some((key, data, row, owners)) = &oldest_open
+        if let Some(oldest) = report.open_triggers.first()
             && !keeps_recurring
         {
-            let source = row.source.node();
-            let status = ObligationStatus::Pending;
-            let description = describe(Unmet { key, data, owners, source, status });
-            return (CheckResult::Pending(description.message), report);
+            return (CheckResult::Pending(oldest.description.clone()), report);
         }
         (result, report)
     }
@@ -383,6 +391,15 @@ impl<K: Ord, D> Ledger<K, D> {
     pub fn trigger_times(&self) -> impl Iterator<Item = SimTime> {
         self.rows.values().map(|(row, _)| row.since.at)
     }
+}
+
+/// The owners of a row that have the same status at the end of a run.
+struct OpenRow<'a, K, D> {
+    key: &'a K,
+    data: &'a D,
+    row: &'a Row,
+    owners: Vec<NodeId>,
+    status: ObligationStatus,
 }
 
 /// Keeps the violation that explains a failure best.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use crate::id::NodeId;
-use crate::property::NodeFault;
+use crate::property::{Moment, NodeFault};
 use crate::time::{SimDuration, SimTime};
 
 /// The obligations of one trigger that were not met in time, for a checker to describe.
@@ -111,4 +111,38 @@ pub struct ObligationReport {
     /// The end of the last temporary fault that obligations outlasted, and the time from then until
     /// they were met.
     pub recovery: Option<(SimTime, SimDuration)>,
+    /// The triggers that still had open obligations at the end, overdue or not. These are the
+    /// oldest, and at most [`ObligationReport::LISTED_MAX`].
+    pub open_triggers: Vec<OpenTrigger>,
+    /// The number of further such triggers.
+    pub unlisted_triggers: u64,
+}
+
+/// A trigger that had open obligations at the end of a run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OpenTrigger {
+    /// The event that opened the obligations.
+    pub since: Moment,
+    /// The checker's description of the missing results.
+    pub description: String,
+}
+
+impl ObligationReport {
+    /// Maximum number of open triggers that a report lists.
+    pub const LISTED_MAX: usize = 50;
+
+    /// Lists the oldest of `count` open triggers, which the functions select by index.
+    pub(super) fn list_oldest(
+        &mut self,
+        count: usize,
+        since: &dyn Fn(usize) -> Moment,
+        describe: &dyn Fn(usize) -> String,
+    ) {
+        let mut indices = Vec::from_iter(0..count);
+        indices.sort_by_key(|index| since(*index));
+        indices.truncate(Self::LISTED_MAX);
+        self.unlisted_triggers = (count - indices.len()) as u64;
+        let trigger = |index| OpenTrigger { since: since(index), description: describe(index) };
+        self.open_triggers = indices.into_iter().map(trigger).collect();
+    }
 }

@@ -1,0 +1,45 @@
+//! A proof covers the whole file: every assertion, and the faults of a stated `fault_model`.
+
+use std::ops::ControlFlow;
+
+use builtin::builtin_registry;
+use engine::sim::Bounds;
+use format::Sources;
+use run::Verdict::{self, Fail, Inconclusive, Pass};
+use search::{ExploreOptions, Omission, default_bounds, explore};
+
+use crate::search::{scenario, scenario_loader};
+
+fn prove(fields: &str, crashes: Option<u8>) -> (Verdict, Vec<Omission>) {
+    let scenario = scenario(&format!(
+        r#"(name: "proof", nodes: 3, protocol: BestEffortMulticast, links: Assumed(Reliable),
+        workload: [(at: 1ms, node: 0, do: Multicast("a"))], {fields})"#
+    ));
+    let defaults = default_bounds(&scenario);
+    let bounds = Bounds { crashes: crashes.unwrap_or(defaults.crashes), ..defaults };
+    let options = ExploreOptions { demands_proof: true, ..ExploreOptions::new(&scenario, bounds) };
+    let sources = Sources::new();
+    let loader = scenario_loader(&sources, builtin_registry().entries());
+    let result = explore(loader, &scenario, options, &mut |_| ControlFlow::Continue(()));
+    let result = result.expect("the scenario should be explorable");
+    (result.verdict, result.omissions)
+}
+
+#[test]
+fn the_bounds_cover_the_stated_model() {
+    let agreement = r#"expect: ["eventually agreement within 1s"]"#;
+    assert_eq!(prove(agreement, None), (Pass, vec![]));
+    for model in ["CrashStop", "CrashStop(faulty: 1)", "CrashRecovery(faulty: 1)"] {
+        assert_eq!(prove(&format!("{agreement}, fault_model: {model}"), None).0, Fail, "{model}");
+    }
+    let stated = format!("{agreement}, fault_model: CrashStop(faulty: 1)");
+    assert_eq!(prove(&stated, Some(0)), (Inconclusive, vec![Omission::Crashes]));
+}
+
+#[test]
+fn a_skipped_part_prevents_a_proof() {
+    let bound = r#"expect: ["always no_creation", "messages <= 2"]"#;
+    assert_eq!(prove(bound, None), (Inconclusive, vec![Omission::Assertions(1)]));
+    let byzantine = r#"expect: ["always no_creation"], fault_model: Byzantine(faulty: 1)"#;
+    assert_eq!(prove(byzantine, None), (Inconclusive, vec![Omission::ByzantineNodes]));
+}
