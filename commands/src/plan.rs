@@ -36,12 +36,6 @@ pub struct PlannedRun {
 }
 
 impl PlannedRun {
-    /// Returns whether the file is a minimized failure that a search has saved.
-    pub fn is_saved_failure(&self) -> bool {
-        let directory = Path::new(&self.file).parent();
-        directory.and_then(Path::extension).is_some_and(|it| it == format::FAILURES_EXTENSION)
-    }
-
     /// Reads a generated scenario as if it were a file at `path`. Returns `None` if it is invalid.
     pub fn from_text(
         sources: &mut Sources,

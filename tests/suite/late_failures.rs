@@ -26,7 +26,16 @@ fn a_late_violation_has_steps_and_causes() {
 
 #[test]
 fn a_minimized_scenario_includes_its_violation() {
-    let original = scenario(QUEUE);
+    check_minimized(QUEUE);
+    check_minimized(
+        r#"(name: "forbidden", nodes: 2, protocol: BestEffortMulticast, network: (latency: 50ms),
+        workload: [(at: 1ms, node: 0, do: Multicast("a"))], stop: (at: 10ms),
+        expect: ["eventually validity within 1s", "node 1 outputs 'a' 0 times"])"#,
+    );
+}
+
+fn check_minimized(text: &str) {
+    let original = scenario(text);
     let failure = &Failure::from_run(&run_unexplained(&original))[0];
     let sources = Sources::new();
     let loader = scenario_loader(&sources, builtin_registry().entries());

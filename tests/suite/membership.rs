@@ -140,17 +140,19 @@ fn report_names_exempt_nodes() {
 #[test]
 fn last_churn_restart_counts_as_repair() {
     let churn = |until: &str| {
-        assertion_results(&format!(
+        let scenario = scenario(&format!(
             r#"nodes: 3, protocol: BestEffortMulticast, links: Reliable,
             workload: [(at: "1500ms", node: 0, do: Multicast("hello"))],
             faults: [Churn(node: 2, session_length: Fixed("1s"), downtime: Fixed("3s"), crashes: 1.0{until})],
             expect: ["eventually validity within 2s"], stop: (at: "12500ms", when: Never)"#
-        ))
+        ));
+        let scenario = scenario.expect("the scenario should be valid");
+        let run = run::evaluate(&scenario, RunOptions::default());
+        assert_eq!(run.assertions[0].status, AssertionStatus::Held);
+        String::from_iter(run.notes(&scenario).iter().map(ToString::to_string))
     };
-    assert_eq!(churn(r#", until: "2s""#)[0].0, AssertionStatus::Held);
-    let (status, detail) = &churn("")[0];
-    assert_eq!(*status, AssertionStatus::Held);
-    assert!(detail.contains("the downtime of node 2 extended the deadline"), "{detail}");
+    assert!(churn(r#", until: "2s""#).contains("faults[0] extended the deadline"));
+    assert!(churn("").contains("the downtime of node 2 extended the deadline"));
 }
 
 #[test]

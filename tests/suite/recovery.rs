@@ -37,3 +37,35 @@ fn recovery_is_a_bound_after_its_deadline(runs: u64) {
 }
 
 in_both_tiers!(recovery_is_a_bound_after_its_deadline, 20, 1_000);
+
+#[test]
+fn a_window_without_a_value_can_be_an_outage() {
+    let blocked = r#"protocol: RetryRpc(timeout: 5s, retries: 3), network: (late: ["1->0 Request #100 lost"]),
+        workload: [(clients: 1, think: 10ms, until: 8s, node: 1, do: Call(Deposit("a", 1)))],
+        faults: [Pause(node: 0, at: 1s, for: 100ms)]"#;
+    let rejected = r#"protocol: RetryRpc(timeout: 20ms, breaker: (reset: 4s)),
+        workload: [(every: 20ms, until: 8s, node: 1, do: Call(Deposit("a", 1)))],
+        faults: [Crash(node: 0, at: 1s, for: 1s)]"#;
+    for fields in [blocked, rejected] {
+        let text = format!(
+            r#"(name: "outage", nodes: 2, {fields}, stop: (at: 8s, when: Never),
+            expect: ["recovery(p99(call_latency) <= 100ms) <= 1s", "recovery(success_ratio >= 0.9) <= 1s"])"#
+        );
+        let results = run_unexplained(&scenario(&text)).assertions;
+        assert!(results.iter().all(|it| it.is_violation()), "{results:#?}");
+    }
+}
+
+#[test]
+fn a_rate_does_not_depend_on_the_length_of_the_last_window() {
+    for downtime in [450, 491, 499, 500, 501] {
+        let text = format!(
+            r#"(name: "rate", services: {{"api": (on: {{"get": [Cpu(1ms)]}})}},
+            workload: [(every: 10ms, until: 8s, do: Call("api.get"))], stop: (at: 2s, when: Never),
+            faults: [Crash(node: "api", at: 100ms, for: {downtime}ms)],
+            expect: ["recovery(throughput >= 50) <= 1s"])"#
+        );
+        let result = &run_unexplained(&scenario(&text)).assertions[0];
+        assert!(result.is_as_expected(), "{downtime}: {}", result.detail);
+    }
+}

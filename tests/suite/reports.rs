@@ -7,7 +7,10 @@ use builtin::builtin_registry;
 use engine::trace::{Trace, TraceEventKind as Kind};
 use format::{Scenario, Sources, StopWhen};
 use kernel::time::{SimDuration, SimTime};
-use run::explanation::{ExplanationNote, Row, RowKind};
+use rand::seq::IndexedRandom;
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+use run::explanation::{CitedFault, ExplanationNote, Row, RowKind};
 use run::report::{Form, RunReport, TextOptions, WIDTH};
 use run::{Run, RunOptions, diagnose, evaluate};
 
@@ -80,7 +83,7 @@ fn explanations_are_true_of_their_run(cases: u64) {
             );
             assert!(wait.and_then(|it| it.met_ns).is_none_or(|it| it > deadline), "{context}");
         }
-        causes += check_necessary_faults(&case.scenario, &run, &report, &context);
+        causes += check_necessary_faults(&case.scenario, &report, &context);
         explained_runs += 1;
     }
     assert!(explained_runs > cases / 2 && causes > cases / 20, "{explained_runs} {causes}");
@@ -114,33 +117,112 @@ fn is_true_of(row: &Row, trace: &Trace) -> bool {
         && outputs.all(has_output)
 }
 
-/// Deletes each fault that the report calls necessary, which shares no code with the search for
+/// Deletes each fault that the report cites as a cause, which shares no code with the search for
 /// causes. Returns the number of these faults.
-fn check_necessary_faults(
-    scenario: &Scenario,
-    run: &Run,
-    report: &RunReport,
-    context: &str,
-) -> u64 {
+fn check_necessary_faults(scenario: &Scenario, report: &RunReport, context: &str) -> u64 {
     let explanation = report.explanation.as_ref().unwrap();
-    let failure = |run: &Run| {
-        let result = &run.assertions[explanation.assertion.unwrap()];
-        let violation = result.violation.as_ref().map(|it| (it.kind, it.subjects.clone()));
-        result.is_violation().then_some(violation)
+    let fails = |edited: &Scenario| {
+        run_unexplained(edited).assertions[explanation.assertion.unwrap()].is_violation()
     };
     let mut checked = 0;
     for note in &explanation.notes {
-        let ExplanationNote::NecessaryFaults { faults } = note else { continue };
-        for (index, fault) in scenario.faults.iter().enumerate() {
-            if faults.iter().any(|it| it.id == format!("faults[{}]", fault.index)) {
-                let mut edited = scenario.clone();
-                edited.faults.remove(index);
-                assert_ne!(failure(&run_unexplained(&edited)), failure(run), "{index}\n{context}");
-                checked += 1;
+        let (faults, fails_without) = match note {
+            ExplanationNote::NecessaryFaults { faults } => (faults, false),
+            ExplanationNote::IncidentalFaults { faults } => (faults, true),
+            _ => continue,
+        };
+        for CitedFault { id, .. } in faults {
+            let mut edited = scenario.clone();
+            edited.faults.retain(|it| *id != format!("faults[{}]", it.index));
+            let perfect =
+                crate::search::scenario(r#"(name: "a", nodes: 2, protocol: Raft)"#).network;
+            match id.as_str() {
+                "network.loss" => {
+                    edited.network.default_channel.loss = perfect.default_channel.loss
+                }
+                "network.duplicate" => edited.network.default_channel.duplicate = perfect.duplicate,
+                _ => (),
             }
+            assert_eq!(fails(&edited), fails_without, "{id}\n{context}");
+            checked += 1;
         }
     }
     checked
+}
+
+in_both_tiers!(arrivals_agree_with_the_deliveries, 60, 3_000);
+
+/// These protocols deliver exactly the messages that arrive, and each payload is unique.
+fn arrivals_agree_with_the_deliveries(runs: u64) {
+    let protocols = [
+        ("ReliableLink", r#"Send(1, "m")"#),
+        ("StubbornLink", r#"Send(1, "m")"#),
+        ("FairLossLink", r#"Send(1, "m")"#),
+        ("BestEffortMulticast", r#"Multicast("m")"#),
+        ("BestEffortMulticast, links: Fifo", r#"Multicast("m")"#),
+        ("BestEffortMulticast, links: Assumed(Reliable)", r#"Multicast("m")"#),
+    ];
+    let mut counts = [0, 0];
+    for (seed, (protocol, request)) in (0..runs).zip(protocols.into_iter().cycle()) {
+        let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+        let kind = ["Crash", "Isolate"].choose(rng).unwrap();
+        let length = ["", "for: 20ms", "for: 150ms"].choose(rng).unwrap();
+        let loss = if protocol.contains("Assumed") { 0.0 } else { 0.3 };
+        let text = format!(
+            r#"(name: "fates", seed: {seed}, nodes: 2, protocol: {protocol},
+            network: (latency: Uniform(1ms, 9ms), loss: {loss}), stop: (at: {}ms),
+            workload: [(every: 3ms, count: 6, node: 0, do: {request})],
+            faults: [{kind}(node: {}, at: {}ms, {length})], expect: ["node 1 outputs 'none' within {}ms"])"#,
+            [30, 100, 900].choose(rng).unwrap(),
+            rng.random_range(0..2),
+            rng.random_range(1..20),
+            [25, 400].choose(rng).unwrap(),
+        );
+        let scenario = crate::search::scenario(&text);
+        let run = run_unexplained(&scenario);
+        let trace = whole_trace(&scenario, &run);
+        let report = explained(&text, &scenario, &run);
+        let rows = &report.explanation.as_ref().unwrap().long.rows;
+        for row in rows.iter().filter(|it| it.text.starts_with("request")) {
+            let payload = format!("{:?}", row.text.split('"').nth(1).unwrap());
+            let is_delivered = trace.events.iter().filter(|it| it.node.0 == 1).any(
+                |it| matches!(it.kind, Kind::Deliver(text) if trace.string(text).contains(&payload)),
+            );
+            for (claim, implies_delivery) in [("never", false), ("arrives later", true)] {
+                if row.notes.iter().any(|it| it.contains(claim)) {
+                    assert_eq!(is_delivered, implies_delivery, "{payload}\n{text}\n{report}");
+                    counts[usize::from(implies_delivery)] += 1;
+                }
+            }
+        }
+    }
+    assert!(counts.iter().all(|it| *it > runs / 10), "{counts:?}");
+}
+
+#[test]
+fn the_short_form_has_only_the_needed_faults_and_their_last_drops() {
+    let text = r#"(name: "drops", nodes: 4, protocol: HeartbeatDetector(every: 10ms, timeout: 55ms),
+        faults: [Pause(node: 3, at: 20ms, for: 5ms), OneWay(from: 0, to: 1, at: 95ms)],
+        expect: ["always strong_accuracy"], stop: (at: 1s))"#;
+    let scenario = crate::search::scenario(text);
+    let report = explained(text, &scenario, &run_unexplained(&scenario));
+    let rows = &report.explanation.as_ref().unwrap().short.rows;
+    let drops = rows.iter().filter(|row| row.notes.iter().any(|it| it.contains("partition")));
+    assert!(drops.map(|it| it.at_ns / 1_000_000).eq([130, 140]), "{report}");
+    assert!(report.to_string().contains("OneWay") && !report.to_string().contains("Pause"));
+}
+
+#[test]
+fn the_long_form_lists_open_obligations_up_to_a_limit() {
+    let text = r#"(name: "open", nodes: 2, protocol: FairLossLink, network: (loss: 1),
+        workload: [(every: 1ms, count: 53, node: 0, do: Send(1, "m"))],
+        expect: ["eventually reliable_delivery within 1s"])"#;
+    let scenario = crate::search::scenario(text);
+    let report = explained(text, &scenario, &run_unexplained(&scenario));
+    let obligations = report.assertions[0].obligations.as_ref().unwrap();
+    assert!(obligations.open_triggers.iter().map(|it| it.since_ns / 1_000_000).eq(0..50));
+    let long = report.render(TextOptions { form: Some(Form::Long), ..TextOptions::default() });
+    assert!(long.contains("and 3 more; only the oldest 50 are listed"), "{long}");
 }
 
 /// The multicasts of this protocol are all different, so a frame can be matched by its text.

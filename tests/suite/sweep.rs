@@ -243,7 +243,7 @@ fn sweep_matches_its_specification() {
     assert_eq!(csv.lines().count(), 31);
     assert!(
         csv.starts_with(
-            "run,point,replicate,seed,variant,protocol,n,loss,verdict,unreached,violated,inconclusive,links,stop_reason,messages,"
+            "run,point,replicate,seed,variant,protocol,n,loss,verdict,unreached,violated,inconclusive,links,stop_reason,notes,messages,"
         ),
         "{csv}"
     );

@@ -11,6 +11,7 @@ import subprocess
 import sys
 import sysconfig
 import tempfile
+import warnings
 from collections.abc import Iterator
 from pathlib import Path
 from types import SimpleNamespace
@@ -29,6 +30,27 @@ class SimulationFailure(AssertionError):
     """The result of `run`, `check`, `explore` or `sweep`, unless the scenario was invalid."""
 
 
+class SimulationWarning(UserWarning):
+    """A simulation has passed, but may not test what its author intended."""
+
+
+class SimulationNote(UserWarning):
+    """A detail that qualifies a pass, such as an extended deadline."""
+
+
+def issue_notes(notes: list[dict[str, Any]]) -> None:
+    """Issues the notes of a pass as Python warnings, which pytest lists in its summary."""
+    for note in notes:
+        text = note["text"]
+        if "amount" in note:
+            low, high = note["amount"]
+            text += f" ({low} per run)" if low == high else f" ({low} to {high} per run)"
+        if "runs" in note:
+            text = f"in {note['runs']} {'run' if note['runs'] == 1 else 'runs'}, {text}"
+        category = SimulationWarning if note["level"] == "warning" else SimulationNote
+        warnings.warn_explicit(text, category, filename="stormglass", lineno=0)
+
+
 class Result:
     """The result of a command. It prints as its report.
 
@@ -45,10 +67,15 @@ class Result:
     @classmethod
     def _parse(cls: type[_Result], output: str) -> _Result | None:
         if not cls._has_json:
-            return cls(output, {})
+            return cls(output, {"notes": []})
         data = json.loads(output or "{}")
         reports = [it["report"] for it in data.get("scenarios", [data]) if it.get("report")]
         return cls("".join(reports), data) if reports else None
+
+    @property
+    def notes(self) -> list[dict[str, Any]]:
+        """The warnings and other notes, each with its "level", "kind" and "text"."""
+        return list(self.data["notes"])
 
     def __repr__(self) -> str:
         return self.report.rstrip()
@@ -63,6 +90,11 @@ class RunResult(Result):
     def verdict(self) -> str:
         """The verdict, such as "pass" or "fail"."""
         return str(self.data["runs"][0]["verdict"])
+
+    @property
+    def notes(self) -> list[dict[str, Any]]:
+        """The warnings and other notes, each with its "level", "kind" and "text"."""
+        return [note for run in self.data["runs"] for note in run["notes"]]
 
     @property
     def metrics(self) -> dict[str, Any]:
@@ -84,6 +116,11 @@ class CheckResult(Result):
     def verdict(self) -> str:
         """The verdict, such as "pass" or "fail"."""
         return str(self.data["verdict"])
+
+    @property
+    def notes(self) -> list[dict[str, Any]]:
+        """The notes of all runs, each with its "level", "kind", "text" and number of "runs"."""
+        return [note for scenario in self.data["scenarios"] for note in scenario["notes"]]
 
     @property
     def runs(self) -> int:
@@ -159,6 +196,7 @@ def execute(cls: type[_Result], arguments: list[str]) -> _Result:
         raise failure
     # These are warnings, and the prints of the nodes.
     sys.stderr.write(notes)
+    issue_notes(result.notes)
     return result
 
 

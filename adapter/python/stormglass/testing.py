@@ -18,7 +18,20 @@ from typing import Any, NamedTuple, TypedDict, TypeVar, Union
 
 from . import _values
 from ._guards import user_modules
-from ._results import Chart, CheckResult, Result, RunResult, SimulationFailure, SweepResult, execute, from_json, start
+from ._results import (
+    Chart,
+    CheckResult,
+    Result,
+    RunResult,
+    SimulationFailure,
+    SimulationNote,
+    SimulationWarning,
+    SweepResult,
+    execute,
+    from_json,
+    issue_notes,
+    start,
+)
 from ._scenario import Scenario, Term, class_location, literal, setting, term
 from .node import Node
 
@@ -40,6 +53,8 @@ __all__ = [
     "Scenario",
     "Simulation",
     "SimulationFailure",
+    "SimulationNote",
+    "SimulationWarning",
     "Summary",
     "SweepResult",
     "check",
@@ -406,6 +421,7 @@ def _serve(server: _Server, test: Callable[[Simulation], object]) -> None:
         server.send({"finish": failure and _describe(failure)})
     server.process.wait()
     if reply["has_passed"]:
+        issue_notes(reply["notes"])
         return
     report = reply["report"].rstrip()
     if failure is None or isinstance(failure, _Interrupted):

@@ -132,7 +132,12 @@ fn snapshot_fails_until_it_is_accepted() {
     assert_eq!(run(&directory, "run cast.ron --snapshot").1, Some(0), "line endings are ignored");
     let (output, code) = run(&directory, "run cast.ron --snapshot --set nodes=4");
     assert_eq!(code, Some(1));
-    assert!(output.lines().any(|line| line.starts_with('+') && line.contains("n3")), "{output}");
+    assert!(
+        output.lines().any(|line| line.starts_with("  new") && line.contains("n3")),
+        "{output}"
+    );
+    assert!(!output.contains("PASS") && output.lines().count() < 20, "{output}");
+    assert!(run(&directory, "explain latest").0.contains("FAIL   snapshot mismatch"));
     assert_eq!(fs::read_to_string(&path).ok(), Some(accepted));
 }
 
@@ -152,7 +157,11 @@ fn snapshot_of_an_added_crash_changes_only_the_affected_lines() {
     scenario("Crash(node: 0, when: AfterSends(1))");
     let (output, _) = run(&directory, "run s.ron --snapshot");
     // The second multicast changes only at the crashed node.
-    let changed = output.lines().filter(|line| line.starts_with(['+', '-']));
+    let [old, new] = ["snapshots/s.snap", "snapshots/s.snap.new"].map(|name| {
+        fs::read_to_string(directory.path().join(name)).expect("the snapshot should exist")
+    });
+    let removed = old.lines().filter(|line| !new.contains(line));
+    let changed = removed.chain(new.lines().filter(|line| !old.contains(line)));
     let changed: Vec<&str> = changed.filter(|line| line.contains("\"b\"")).collect();
     assert_eq!(changed.len(), 3, "{output}");
     assert!(changed.iter().all(|line| line.contains("  n0  ")), "{output}");
@@ -178,12 +187,15 @@ fn snapshot_locates_the_first_difference_in_a_long_trace() {
     let output = difference();
     assert!(
         output.contains("first difference at trace line 105008:")
-            && output.contains("> 15000.500  n1   CRASH"),
+            && output.contains("new  15000.500  n1   CRASH"),
         "{output}"
     );
     scenario(1_000, "");
     let output = difference();
-    assert!(output.contains("the trace ends early, after line 7000:"), "{output}");
+    assert!(
+        output.contains("line 7001:") && output.contains("new (the trace ends here)"),
+        "{output}"
+    );
 }
 
 #[test]

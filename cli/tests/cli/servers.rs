@@ -248,7 +248,7 @@ fn final_reads_pass_only_if_they_cover_every_written_key() {
     let caveat = "some keys had no final read";
     project.expect("run s.ron --set workload.3.do=Get(0)", 0, &[&format!("note: {caveat}")]);
     let search = "check s.ron --set workload.3.do=Get(0) --seeds 2 --junit j.xml";
-    project.expect(search, 0, &[&format!("in 2 runs: {caveat}")]);
+    project.expect(search, 0, &[&format!("in 2 of 2 runs, {caveat}")]);
     assert!(std::fs::read_to_string(project.path().join("j.xml")).unwrap().contains(caveat));
 }
 

@@ -13,7 +13,7 @@ use format::{
 use kernel::summary::pluralize;
 use kernel::time::SimDuration;
 use registry::{LinkGuarantee, Registry};
-use run::report::wrap;
+use run::report::{format_note, wrap};
 use run::storage::{OutputPath, run_directory};
 use run::{Verdict, most_varied_field};
 use search::{
@@ -228,6 +228,11 @@ pub fn explore_and_report(
     }
     let mut text =
         format_header(out, scenario, options.from, options.bounds, &explored.exploration);
+    for note in &explored.notes {
+        let sentence = format!("in a simulated run, {note}");
+        text += &format_note(note.level(), &sentence, &|style, it| out.emphasize(style, it));
+    }
+    text.push('\n');
     text.push_str(&format_assertions(out, &explored));
     text.push_str(&format_verdict(out, &explored, &stop_reason));
     let assumes_links = options.assumes_links(scenario);
@@ -296,7 +301,7 @@ fn format_header(
     let title: Vec<String> = title.into_iter().filter(|part| !part.is_empty()).collect();
     format!(
         "{}\n  bounds     {}, {}, {losses}, {}, {}{unused_timers}\n  explored   {} ({} quiescent), \
-         {}, depth {}\n\n",
+         {}, depth {}\n",
         title.join("   "),
         count(bounds.crashes, "crash", "crashes"),
         count(bounds.restarts, "restart", "restarts"),

@@ -18,6 +18,7 @@ use kernel::protocol::StateSummary;
 use kernel::protocol_spec::{ForeignPanic, Terminal};
 use kernel::time::SimTime;
 use registry::{PortEvent, Registry};
+use run::report::NoteCounts;
 use run::{EncodedObservation, RecordedObservation};
 use search::script::{FaultHandle, ScriptError, Session};
 use serde::Deserialize;
@@ -82,11 +83,15 @@ pub fn serve(registry: &Registry, args: &ScriptArgs) -> Result<Exit, Error> {
         terminal: Some(Arc::new(ClientTerminal)),
     };
     let mut script = |session: &mut Session| Server::default().serve(session);
+    let mut notes = NoteCounts::default();
     let (exit, text) = match run_script(registry, &source, &mut seeds.into_iter(), &mut script) {
-        Ok(report) => (report.verdict.into(), report.text),
+        Ok(report) => {
+            report.searches.iter().for_each(|it| notes.merge(&it.report.notes));
+            (report.verdict.into(), report.text)
+        }
         Err(error) => (error.exit, error.message),
     };
-    send(&json!({ "report": text, "has_passed": exit == Exit::Success }));
+    send(&json!({ "report": text, "notes": notes, "has_passed": exit == Exit::Success }));
     Ok(exit)
 }
 

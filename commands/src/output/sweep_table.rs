@@ -1,12 +1,9 @@
 //! The summary of a sweep: one row per point, the fits, and the results of the assertions.
 
-use std::collections::BTreeSet;
-
 use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
-use engine::sim::StopReason;
-use kernel::property::MetricUnit;
 use kernel::summary::pluralize;
 use registry::metrics::{BACKGROUND_SENDS, LINK_OVERHEAD};
+use run::report::{NoteCounts, format_note};
 use stats::Mean;
 use sweep::{
     RunRow, SweepAssertionResult, SweepDescription, SweepPoint, SweepVerdict, UnmetAssertion,
@@ -20,8 +17,8 @@ use crate::output::console::{Console, Style};
 /// Maximum number of rows.
 const MAX_POINTS: usize = 60;
 
-/// Maximum number of points that are listed per failed assertion.
-const MAX_FAILED_POINTS: usize = 5;
+/// Maximum number of points that are listed per failed assertion or note.
+const MAX_LISTED_POINTS: usize = 5;
 /// Maximum number of seeds that are listed.
 const MAX_SEEDS: usize = 3;
 
@@ -110,68 +107,40 @@ pub fn format_table(description: &SweepDescription, rows: &[RunRow], out: Consol
     if let more @ 1.. = points.len().saturating_sub(MAX_POINTS) {
         text.push_str(&out.style(Style::Dim, format!("  … {more} more points in runs.csv\n")));
     }
-    let reasons = Vec::from_iter(rows.iter().filter_map(RunRow::stop_reason));
-    let stopped_by = |reason| reasons.iter().filter(|it| **it == reason).count();
-    let total = rows.len();
-    let positive =
-        |column| points.iter().flat_map(|it| it.numbers(column)).filter(|it| *it > 0.0).count();
-    for (count, note) in [
-        (stopped_by(StopReason::Time), "reached `stop.at`, so their counts depend on that limit"),
-        (
-            stopped_by(StopReason::Events),
-            "reached `stop.events`, so their metrics are incomplete (*)",
-        ),
-        (
-            stopped_by(StopReason::Memory),
-            "reached `stop.memory`, so their metrics are incomplete (*)",
-        ),
-        (
-            stopped_by(StopReason::Panicked),
-            "ended with an error, so their metrics are incomplete (*)",
-        ),
-        (
-            positive(sweep::UNFINISHED),
-            "had operations that did not finish, which their ratios and latencies omit",
-        ),
-        (
-            positive(sweep::BLOCKED),
-            "had blocked closed-loop clients, whose missing requests their ratios and latencies \
-             omit (coordinated omission)",
-        ),
-        (positive("no_channel"), "addressed non-neighbors, and those messages were not sent"),
-    ] {
-        if count > 0 {
-            text.push_str(&format!(
-                "  note: {count} of {} {note}\n",
-                pluralize(total as u64, "run")
-            ));
-        }
+    if rows.iter().any(RunRow::is_cut_short) {
+        text.push_str("  * A limit or an error ended some runs, so the value is incomplete.\n");
     }
-    for note in omitted_notes(description, rows) {
-        text.push_str(&format!("  note: {note}\n"));
-    }
+    text += &format_notes(description, &points, out);
     format!("\n{text}\n")
 }
 
-/// Describes the failed or unfinished operations that each latency omits.
-fn omitted_notes(description: &SweepDescription, rows: &[RunRow]) -> Vec<String> {
-    let columns = description.columns.iter().filter(|it| it.unit == MetricUnit::Time);
-    let metrics: BTreeSet<&str> = columns.map(|it| it.metric.as_str()).collect();
-    let mut notes = Vec::new();
-    for metric in metrics {
-        let column = format!("{metric}{}", sweep::OMITTED_SUFFIX);
-        let counts = rows.iter().filter_map(|row| row.json(&column)?.parse::<u64>().ok());
-        let counts: Vec<u64> = counts.filter(|it| *it > 0).collect();
-        if !counts.is_empty() {
-            notes.push(format!(
-                "{metric} omits {} in {} of {}",
-                pluralize(counts.iter().sum(), "failed or unfinished operation"),
-                counts.len(),
-                pluralize(rows.len() as u64, "run")
-            ));
+/// Lists the notes of all runs. A note names its points, unless every point has it.
+fn format_notes(description: &SweepDescription, points: &[SweepPoint<'_>], out: Console) -> String {
+    let by_point = Vec::from_iter(points.iter().map(|it| RunRow::notes(it.rows.iter().copied())));
+    let mut all = NoteCounts::default();
+    by_point.iter().for_each(|it| all.merge(it));
+    let runs = points.iter().map(|it| it.rows.len() as u64).sum();
+    let mut text = String::new();
+    for note in all.iter() {
+        let affected = points.iter().zip(&by_point).filter(|(_, notes)| notes.contains(note));
+        let names = Vec::from_iter(affected.map(|(point, _)| point_name(description, point)));
+        let mut sentence = note.describe(runs);
+        if names.len() < points.len() {
+            let (listed, more) = names.split_at(names.len().min(MAX_LISTED_POINTS));
+            sentence += &format!("; at {}", listed.join(", "));
+            if !more.is_empty() {
+                sentence += &format!(" and {}", pluralize(more.len() as u64, "more point"));
+            }
         }
+        text += &format_note(note.level, &sentence, &|style, it| out.emphasize(style, it));
     }
-    notes
+    text
+}
+
+/// Returns the values of a point, after its variant if there are several.
+fn point_name(description: &SweepDescription, point: &SweepPoint<'_>) -> String {
+    let variant = if description.variants.len() > 1 { point.variant() } else { String::new() };
+    [variant, point.name(description)].join(" ").trim().to_owned()
 }
 
 /// Formats a table whose first `text_columns` are aligned left. The others are aligned right.
@@ -200,13 +169,9 @@ pub fn format_unmet_assertions(
     let points = group_by_point(rows);
     let mut unmet_assertions: Vec<(UnmetAssertion<'_>, Vec<PointSummary>)> = Vec::new();
     for point in &points {
-        let variant = match description.variants.len() {
-            1 => String::new(),
-            _ => point.variant(),
-        };
-        let point_name = [variant, point.name(description)].join(" ");
         for unmet in point.unmet_assertions() {
-            let summaries = (point_name.trim().to_owned(), seed_summary(&unmet, point.rows.len()));
+            let summaries =
+                (point_name(description, point), seed_summary(&unmet, point.rows.len()));
             let is_same_assertion = |(existing, _): &&mut (UnmetAssertion<'_>, _)| {
                 existing.subject == unmet.subject && existing.is_violation == unmet.is_violation
             };
@@ -234,10 +199,10 @@ pub fn format_unmet_assertions(
             let suffix = if points.len() > 1 { " at each point" } else { "" };
             push_line(format!("{count}{suffix}{seeds}"));
         } else {
-            for (point_name, [count, seeds]) in summaries.iter().take(MAX_FAILED_POINTS) {
+            for (point_name, [count, seeds]) in summaries.iter().take(MAX_LISTED_POINTS) {
                 push_line(format!("{count} at {point_name}{seeds}"));
             }
-            if let more @ 1.. = summaries.len().saturating_sub(MAX_FAILED_POINTS) {
+            if let more @ 1.. = summaries.len().saturating_sub(MAX_LISTED_POINTS) {
                 push_line(format!("some seeds at {more} more points"));
             }
         }

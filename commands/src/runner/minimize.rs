@@ -19,7 +19,7 @@ use crate::output::progress::Progress;
 use crate::output::run_report;
 use crate::plan::PlannedRun;
 use crate::runner::budget::shrink_deadline;
-use crate::runner::{RunnerArgs, run_all, run_minimized};
+use crate::runner::{RunnerArgs, run_all, run_without_saving};
 use crate::shell::{program_name, shell_quote};
 
 /// Shrinks a scenario and shows the progress. After Ctrl-C, returns the best result so far.
@@ -183,7 +183,7 @@ pub fn save_and_run(
         Some(planned) if write_result.is_err() => {
             out.print(run_report::render(
                 out,
-                &run_minimized(&sources, &planned.scenario),
+                &run_without_saving(&sources, &planned.scenario),
                 None,
                 None,
             ));
@@ -215,7 +215,7 @@ pub fn describe_minimized(
 ) -> Result<Option<String>, Error> {
     let mut describe = |text: &str, sources: &Sources, planned: Option<PlannedRun>| {
         *report += &format!("{text}\n");
-        report.extend(planned.map(|it| run_minimized(sources, &it.scenario).to_string()));
+        report.extend(planned.map(|it| run_without_saving(sources, &it.scenario).to_string()));
     };
     let Some(dir) = dir else {
         let ScenarioLoader { path, trust, registry, .. } = loader;

@@ -123,8 +123,10 @@ pub fn run_all(
     let mut progress = Progress::new(planned.len(), args.json || out.is_quiet());
     for planned_run in planned {
         progress.set_message(&planned_run.scenario.name);
-        let finished = run_one(out, args, overrides, sources, planned_run);
+        let mut finished = run_one(out, args, overrides, sources, planned_run);
         let is_interrupted = finished.report.notes.contains(&Note::Interrupted);
+        let has_snapshot = (args.snapshot || args.update_snapshots) && !is_interrupted;
+        let snapshot = has_snapshot.then(|| finished.compare_snapshot(planned_run, args));
         let mut case = TestCase::of_run(&finished.report, &planned_run.file);
         progress.suspend(|| {
             if !args.json {
@@ -140,12 +142,18 @@ pub fn run_all(
             if let Some(dir) = &planned_run.bundle_dir {
                 report_fingerprint_match(out, dir, &finished.report.fingerprint);
             }
-            if args.snapshot || args.update_snapshots {
-                check_snapshot(out, planned_run, args.update_snapshots, &mut case);
+            match snapshot {
+                Some(Ok(Some(status))) => out.print(format_args!("snapshot   {status}\n")),
+                Some(Err(error)) => {
+                    let message = error.message.clone();
+                    case.annotations.push(Annotation { location: None, message });
+                    case.exit = case.exit.worst(out.report(error));
+                }
+                Some(Ok(None)) | None => (),
             }
         });
         let verdict = finished.report.verdict;
-        counts.add(if case.exit == Exit::Violated { Verdict::Fail } else { verdict });
+        counts.add(verdict);
         exit = exit.worst(case.exit);
         cases.push(case);
         reports.extend(args.json.then_some(finished.report));
@@ -210,7 +218,6 @@ fn run_one(
     let scenario = &*scenario;
     let describe = |run: &Run| {
         let mut report = RunReport::new(sources, scenario, run);
-        report.is_minimized = planned.is_saved_failure();
         report.reproduce = reproduce_command(planned, overrides, &args.runs_dir);
         report.reproduce.extend(args.strict.then_some(" --strict"));
         if args.twice && run.verdict == Verdict::Pass && scenario.protocol.nodes.is_reproducible() {
@@ -242,7 +249,11 @@ fn run_one(
         && has_failed
         && !interrupt::is_requested()
     {
+        let stop = extended.stop.at;
+        out.note(format_args!("note: the saved run stops at {stop}, to include its failure"));
         let mut planned = planned.clone();
+        let command = reproduce_command(&planned, overrides, &args.runs_dir);
+        planned.reproduce_command = Some(format!("{command} --set stop.at={stop}"));
         planned.scenario = extended;
         let args = RunnerArgs { terminal: None, ..args.clone() };
         saved = saved.and(run_one(out, &args, overrides, sources, &planned).saved);
@@ -252,7 +263,38 @@ fn run_one(
     FinishedRun { measured: measured.collect(), report, saved, wall_time }
 }
 
+/// Runs and saves a scenario without printing its report. Returns its verdict and its directory.
+pub fn run_and_save(
+    out: Console,
+    args: &RunnerArgs,
+    sources: &Sources,
+    planned: &PlannedRun,
+) -> Result<(Verdict, PathBuf), Error> {
+    let FinishedRun { report, saved, .. } =
+        run_one(out, args, &OverrideArgs::default(), sources, planned);
+    let saved = saved.map_err(Error::io)?;
+    let directory = saved.path.to_path_buf();
+    report_saving(out, &Ok(saved), &report, args.trace_limit);
+    Ok((report.verdict, directory))
+}
+
 impl FinishedRun {
+    /// Compares the run with its snapshot, and returns the status of that file. A mismatch instead
+    /// fails the report, also in its saved form.
+    fn compare_snapshot(
+        &mut self,
+        planned: &PlannedRun,
+        args: &RunnerArgs,
+    ) -> Result<Option<String>, Error> {
+        let status = snapshot::compare(planned, args.update_snapshots, &mut self.report)?;
+        if status.is_none() && self.saved.is_ok() {
+            let directory =
+                OutputPath::named(&args.runs_dir).join(run_directory::id(&planned.scenario));
+            run_directory::write_report(&directory, &self.report).map_err(Error::io)?;
+        }
+        Ok(status)
+    }
+
     /// Returns the report and the commands that follow from it. `title_width` is set if several
     /// runs are reported. A passing run then has one line.
     fn render(&self, out: Console, args: &RunnerArgs, title_width: Option<usize>) -> String {
@@ -315,22 +357,6 @@ pub fn report_saving(
     Exit::Success
 }
 
-/// Compares a run with its snapshot, and adds the result to `case`.
-fn check_snapshot(out: Console, planned: &PlannedRun, update: bool, case: &mut TestCase) {
-    let (result, text) = out.record(false, |out| snapshot::compare(out, planned, update));
-    let (exit, message) = match result {
-        Ok(None) => return,
-        Ok(Some(reason)) => (Exit::Violated, reason),
-        Err(error) => {
-            let message = error.message.clone();
-            (out.report(error), message)
-        }
-    };
-    case.exit = case.exit.worst(exit);
-    case.annotations.push(Annotation { location: None, message });
-    case.report.push_str(&text);
-}
-
 /// Formats the value of a metric expression.
 fn format_metric(scenario: &Scenario, run: &Run, metric: &format::MetricExpr) -> String {
     let run::Measured { value, omitted } = run.measure(scenario, metric);
@@ -350,11 +376,6 @@ fn format_metric(scenario: &Scenario, run: &Run, metric: &format::MetricExpr) ->
 /// Runs a scenario without writing a run directory, and returns its report.
 pub fn run_without_saving(sources: &Sources, scenario: &Scenario) -> RunReport {
     RunReport::new(sources, scenario, &run::run(scenario, RunOptions::default()))
-}
-
-/// Like [`run_without_saving`], for a minimized scenario.
-pub fn run_minimized(sources: &Sources, scenario: &Scenario) -> RunReport {
-    RunReport { is_minimized: true, ..run_without_saving(sources, scenario) }
 }
 
 /// Runs a scenario without explanations, and streams its trace to a file. With

@@ -4,22 +4,21 @@ use std::path::Path;
 use std::{fs, io};
 
 use format::Scenario;
-use run::snapshot::{FULL_LINES, Snapshot, trace_lines};
+use run::report::{RunReport, SnapshotMismatch};
+use run::snapshot::{END_OF_TRACE, Snapshot, stored_line, trace_lines};
 use run::storage::OutputPath;
-use similar::TextDiff;
 
 use crate::error::Error;
-use crate::output::console::{Console, Style};
 use crate::plan::PlannedRun;
 
 /// Compares a run with its stored snapshot, or stores the run if `update` is set. Returns the
-/// reason if they differ.
+/// status of the file, unless they differ, in which case the `report` fails.
 ///
 /// As in insta, a run that differs is saved next to the snapshot, with the extension `.snap.new`.
 pub(super) fn compare(
-    out: Console,
     planned: &PlannedRun,
     update: bool,
+    report: &mut RunReport,
 ) -> Result<Option<String>, Error> {
     let (directory, file_name) = snapshot_location(planned);
     let path = directory.join(&file_name);
@@ -46,24 +45,18 @@ pub(super) fn compare(
             write(&path)?;
         }
         let status = if is_same { "matches" } else { "updated" };
-        out.print(format_args!("snapshot   {name} {status}\n"));
         let _ = pending_path.remove_file();
-        return Ok(None);
+        return Ok(Some(format!("{name} {status}")));
     }
     write(&pending_path)?;
     let reason = match &stored {
         Some(_) => format!("the trace differs from {name}"),
         None => format!("there is no snapshot {name}"),
     };
-    out.print(format_args!(
-        "{}   {reason}; accept the new trace with `--update-snapshots`\n",
-        out.style(Style::Failure, "FAIL")
-    ));
-    if let Some(stored) = &stored {
-        print_diff(out, stored, &actual);
-        print_first_difference(out, &planned.scenario, &snapshot, stored);
-    }
-    Ok(Some(reason))
+    let excerpt = stored.map(|it| first_difference(&planned.scenario, &snapshot, &it));
+    report.reject(SnapshotMismatch { reason, excerpt: excerpt.unwrap_or_default() });
+    report.reproduce += " --snapshot";
+    Ok(None)
 }
 
 /// Returns the directory `snapshots`, and `FILE.snap` or `FILE@VARIANT.snap`. The directory is next
@@ -90,45 +83,29 @@ fn normalize(text: &str) -> String {
     text.trim_end().lines().flat_map(|line| [line.trim_end(), "\n"]).collect()
 }
 
-/// Prints the first event that differs from the stored snapshot, after the events that precede it.
-fn print_first_difference(out: Console, scenario: &Scenario, snapshot: &Snapshot, stored: &str) {
+/// Returns the old and the new line of the first difference, after the events that precede it.
+fn first_difference(scenario: &Scenario, snapshot: &Snapshot, stored: &str) -> Vec<String> {
     const CONTEXT: usize = 3;
     let Some(index) = snapshot.first_difference(stored) else {
         let advice = match snapshot.events() {
             0 => "the scenario records no trace; use `trace: Messages` to locate a difference",
             _ => {
-                "the recorded events are equal, so the difference is in the header, a timer, a \
-                 write or a truncated payload"
+                "the recorded events are equal; a timer, a write or a truncated payload may differ"
             }
         };
-        return out.print(format_args!("{advice}\n"));
+        let actual = snapshot.to_string();
+        let header = stored.lines().zip(actual.lines()).find(|(old, new)| old != new);
+        let mut lines = vec![advice.to_owned()];
+        if let Some((old, new)) = header {
+            lines.extend([format!("old {old}"), format!("new {new}")]);
+        }
+        return lines;
     };
-    match index < snapshot.events() {
-        true => out.print(format_args!("first difference at trace line {}:\n", index + 1)),
-        false => out.print(format_args!("the trace ends early, after line {index}:\n")),
-    }
-    let start = index.saturating_sub(CONTEXT);
-    for (line_index, line) in (start..).zip(trace_lines(scenario, start..index + 1)) {
-        let marker = if line_index == index { '>' } else { ' ' };
-        out.print(format_args!("{marker}{line}\n"));
-    }
-}
-
-/// Prints a diff of the readable start of two snapshots.
-fn print_diff(out: Console, stored: &str, actual: &str) {
-    let start = |text: &str| -> String { text.split_inclusive('\n').take(FULL_LINES).collect() };
-    let stored = start(stored);
-    let actual = start(actual);
-    let diff = TextDiff::from_lines(&stored, &actual)
-        .unified_diff()
-        .header("snapshot", "this run")
-        .to_string();
-    for line in diff.lines() {
-        let line = match line.chars().next() {
-            Some('-') => out.style(Style::Failure, line),
-            Some('+') => out.style(Style::Success, line),
-            _ => line.to_owned(),
-        };
-        out.print(format_args!("{line}\n"));
-    }
+    let mut context = trace_lines(scenario, index.saturating_sub(CONTEXT)..index + 1);
+    let new = if index < snapshot.events() { context.pop() } else { None };
+    let mut lines = vec![format!("first difference at trace line {}:", index + 1)];
+    lines.extend(context.iter().map(|line| format!("    {line}")));
+    lines.push(format!("old {}", stored_line(stored, index)));
+    lines.push(format!("new {}", new.as_deref().unwrap_or(END_OF_TRACE)));
+    lines
 }

@@ -20,7 +20,7 @@ use crate::output::console::Console;
 use crate::output::run_report;
 use crate::plan::require_program;
 use crate::saved::directory::load_scenario;
-use crate::saved::report::{fingerprint_in, report_in};
+use crate::saved::report::fingerprint_in;
 use crate::shell::{program_name, shell_quote};
 
 /// Re-executes the run in a bundle before a command presents its results. Does nothing if
@@ -88,7 +88,6 @@ fn regenerate(
     let consent =
         if scenario.protocol.hosting.program.is_some() { " --allow-programs" } else { "" };
     let report = RunReport {
-        is_minimized: report_in(dir).is_some_and(|it| it.is_minimized),
         reproduce: format!("{} run {}{consent}", program_name(), shell_quote(run_name)),
         ..RunReport::new(&sources, &scenario, &run)
     };

@@ -163,7 +163,7 @@ impl ScenarioResult {
         }
         let others = others.into_iter().map(|message| Annotation { location: None, message });
         TestCase {
-            warnings: self.search.caveats().collect(),
+            warnings: self.search.note_lines().collect(),
             name: self.search.name.clone(),
             file: self.file.clone(),
             exit: self.verdict,

@@ -24,7 +24,7 @@ use crate::error::Error;
 use crate::files::ScenarioFile;
 use crate::output::search::format_nondeterminism;
 use crate::plan::PlannedRun;
-use crate::runner::run_minimized;
+use crate::runner::run_without_saving;
 use crate::shell::{program_name, shell_quote};
 
 /// A scenario file with overrides. A path converts into one.
@@ -215,15 +215,18 @@ fn describe_run(
             loader.registry,
         );
         if let Some(saved) = saved {
-            *text +=
-                &format!("{}\n{}\n", minimized.text(), run_minimized(&sources, &saved.scenario));
+            *text += &format!(
+                "{}\n{}\n",
+                minimized.text(),
+                run_without_saving(&sources, &saved.scenario)
+            );
         }
         *text += &format!("minimized  {reproduced}\n");
     } else if shows_run
         && let Some(saved) =
             PlannedRun::from_text(&mut sources, &name, content, loader.trust, loader.registry)
     {
-        *text += &run_minimized(&sources, &saved.scenario).to_string();
+        *text += &run_without_saving(&sources, &saved.scenario).to_string();
         text.push('\n');
     }
     *text += &format!("recording  {name}\n");

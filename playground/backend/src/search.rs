@@ -28,7 +28,7 @@ impl Backend<'_> {
             "reason": result.reason(),
             "failures": Vec::from_iter(failures.iter().map(|it| &it.failure)),
             "details": result.inconclusive_run().and_then(|(_, details)| details),
-            "findings": result.findings(&PlainText),
+            "findings": result.findings(&PlainText) + &result.notes(&PlainText),
             "minimized": failures.iter().find_map(|it| result.example(it)).map(|it| &it.scenario),
         }))
     }

@@ -18,9 +18,9 @@
 //! until that reply arrives. This handshake takes 2(N−1) messages per restart.
 //!
 //! A peer uses the old stream until the announcement arrives. The receiver does not know its
-//! position in that stream, so it delivers these messages immediately, unless they are out of order.
-//! In `links: Fifo`, the link below orders them, so none is dropped. As on a reliable link, a message
-//! whose acknowledgment was lost can be delivered both before and after a restart.
+//! position in that stream, so it delivers these messages immediately, unless they are out of
+//! order. In `links: Fifo`, the link below orders them, so none is dropped. As on a reliable link,
+//! a message whose acknowledgment was lost can be delivered both before and after a restart.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;

@@ -128,7 +128,12 @@ pub(super) fn warn_if_after_stop(f: &mut Fields<'_>, scenario: &Scenario, stop: 
         let (RequestSchedule::Once { at: begin } | RequestSchedule::Repeated { from: begin, .. }) =
             entry.schedule;
         if begin > end {
-            warnings.push(warning("this workload entry never runs: it starts", begin, entry.span));
+            let subject = if begin <= scenario.horizon() {
+                "this workload entry runs only if the run must continue: it starts"
+            } else {
+                "this workload entry never runs: it starts"
+            };
+            warnings.push(warning(subject, begin, entry.span));
         }
     }
     for fault in &scenario.faults {
@@ -138,7 +143,7 @@ pub(super) fn warn_if_after_stop(f: &mut Fields<'_>, scenario: &Scenario, stop: 
         };
         if begin > end {
             let effect = if begin <= scenario.horizon() {
-                "can affect only unfinished operations and open obligations"
+                "fires only if the run must continue"
             } else {
                 "never fires"
             };

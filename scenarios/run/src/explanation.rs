@@ -102,9 +102,16 @@ pub struct CitedFault {
 #[serde(tag = "kind", rename_all = "snake_case")]
 #[expect(missing_docs, reason = "the text of each note documents its fields")]
 pub enum ExplanationNote {
-    /// Without any one of these faults, the failure does not occur.
+    /// Without any one of these faults, the assertion is not violated.
     #[display("this run's failure needs {}", list(faults))]
     NecessaryFaults { faults: Vec<CitedFault> },
+    /// Without one of these faults, the assertion is violated in another way.
+    #[display(
+        "these steps involve {}, but the assertion also fails without {}",
+        list(faults),
+        if faults.len() == 1 { "it" } else { "any one of them" }
+    )]
+    IncidentalFaults { faults: Vec<CitedFault> },
     /// The failure occurs with only these faults, but also without one of them.
     #[display("the failure occurs with only {}, but other faults cause it too", list(faults))]
     SufficientFaults { faults: Vec<CitedFault> },
@@ -144,6 +151,7 @@ impl ExplanationNote {
     pub(crate) fn faults_mut(&mut self) -> &mut [CitedFault] {
         match self {
             ExplanationNote::NecessaryFaults { faults }
+            | ExplanationNote::IncidentalFaults { faults }
             | ExplanationNote::SufficientFaults { faults }
             | ExplanationNote::CandidateFaults { faults } => faults,
             _ => &mut [],

@@ -144,9 +144,9 @@ pub fn evaluate_outcome(
     panicked: Option<ProtocolPanic>,
     steps: Option<u32>,
 ) -> Run {
-    let faults = describe_faults(scenario, &outcome);
     let execution = Execution::real_time(scenario, outcome, panicked, steps);
-    let mut run = Run { faults, ..judge(scenario, execution) };
+    let mut run = judge(scenario, execution);
+    describe_faults(scenario, &mut run.faults);
     diagnose::explain(scenario, &mut run, false);
     run.trace.iter_mut().for_each(Trace::truncate_summaries);
     run
@@ -166,8 +166,8 @@ impl RunOptions {
             ..Probes::default()
         };
         let execution = execute(scenario, &variation, probes);
-        let faults = describe_faults(scenario, &execution.outcome);
-        let run = Run { faults, ..judge(scenario, execution) };
+        let mut run = judge(scenario, execution);
+        describe_faults(scenario, &mut run.faults);
         self.conclude(scenario, recording, run)
     }
 

@@ -18,6 +18,8 @@ use crate::{Run, RunOptions, evaluate_into, stable_fault_names};
 
 /// Number of events that a snapshot contains as text.
 pub const FULL_LINES: usize = 300;
+/// The placeholder for a line after the end of a trace.
+pub const END_OF_TRACE: &str = "(the trace ends here)";
 const HEADER_LINES: usize = 2;
 const CHECKSUMS_PER_LINE: usize = 40;
 /// The digits of a checksum. Two digits hold 12 bits.
@@ -109,6 +111,20 @@ impl Snapshot {
 impl fmt::Display for Snapshot {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.text)
+    }
+}
+
+/// Returns a trace line of the snapshot `stored`, or a placeholder if it lacks the text.
+#[must_use]
+pub fn stored_line(stored: &str, index: usize) -> &str {
+    let mut lines = stored.lines().skip(HEADER_LINES);
+    let Some(offset) = index.checked_sub(FULL_LINES) else {
+        return lines.nth(index).unwrap_or(END_OF_TRACE);
+    };
+    let row = lines.nth(FULL_LINES + offset / CHECKSUMS_PER_LINE).unwrap_or_default();
+    match row.as_bytes().get(2 * (offset % CHECKSUMS_PER_LINE)) {
+        None | Some(b' ') => END_OF_TRACE,
+        Some(_) => "(the snapshot has only a checksum of this line)",
     }
 }
 

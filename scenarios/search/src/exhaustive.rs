@@ -15,6 +15,7 @@ use kernel::property::Quiescence;
 use kernel::protocol_spec::FaultModel;
 use kernel::summary::pluralize;
 use kernel::time::SimDuration;
+use run::report::Note;
 use run::{Run, Unexplored, Verdict, explore_engine, may_duplicate, property_assertions};
 
 use super::ScenarioLoader;
@@ -136,6 +137,9 @@ pub struct ExploredScenario {
     pub is_proof: bool,
     /// The parts of the scenario that were skipped.
     pub omissions: Vec<Omission>,
+    /// The notes of the scenario's simulated run, without those about its faults and its timing,
+    /// which the bounds replace. A counterexample has its own notes instead.
+    pub notes: Vec<Note>,
     /// The budget that ended the search, if any.
     pub exceeded: Option<ExplorationBudget>,
     /// The text and the result of each enabled assertion.
@@ -301,7 +305,10 @@ pub fn explore(
         }
     };
     let may_pass = exceeded.is_some() || exploration.end == ExplorationEnd::Complete;
-    let own_run = (from == 0 && may_pass).then(|| run_without_explanations(scenario, false));
+    let own_run = may_pass.then(|| run_without_explanations(scenario, false));
+    let mut notes = own_run.as_ref().map(|it| it.notes(scenario)).unwrap_or_default();
+    notes.retain(|it| !it.is_routine_under_faults());
+    let own_run = if from == 0 { own_run } else { None };
     let bounds =
         Bounds { losses: if exploration.is_reduced { u8::MAX } else { bounds.losses }, ..bounds };
     let gap = |assertion: &Assertion| coverage_gap(scenario, own_run.as_ref()?, bounds, assertion);
@@ -311,6 +318,7 @@ pub fn explore(
         may_hide_state: policy.has_hidden_state && !demands_proof,
         demands_proof,
         omissions: omitted_faults(scenario, bounds),
+        notes,
     };
     Ok(evaluate(loader, &explored, &assertions, outcome, &gap))
 }
@@ -459,6 +467,7 @@ struct Outcome {
     may_hide_state: bool,
     demands_proof: bool,
     omissions: Vec<Omission>,
+    notes: Vec<Note>,
 }
 
 /// Returns the result of each of the `assertions`, of which `scenario` has only those that were
@@ -467,7 +476,7 @@ fn evaluate(
     loader: ScenarioLoader<'_>,
     scenario: &Scenario,
     assertions: &[Assertion],
-    Outcome { exploration, exceeded, may_hide_state, demands_proof, mut omissions }: Outcome,
+    Outcome { exploration, exceeded, may_hide_state, demands_proof, mut omissions, notes }: Outcome,
     gap: &dyn Fn(&Assertion) -> Option<ExploredStatus>,
 ) -> ExploredScenario {
     let checked: Vec<&Assertion> =
@@ -555,6 +564,7 @@ fn evaluate(
         exploration,
         is_proof,
         omissions,
+        notes,
         exceeded,
         assertions,
         counterexample,

@@ -84,6 +84,17 @@ impl Failure {
             .any(|it| (&it.property, &it.kind) == (&self.property, &self.kind))
     }
 
+    /// Returns whether an event after `stop.at` causes this failure in a run.
+    pub(super) fn is_late_in(&self, run: &Run) -> bool {
+        let is_late = |it: &AssertionResult| {
+            it.outlasts_run
+                && it.violating_event().is_some()
+                && Failure::from_result(it).property == self.property
+        };
+        run.late_failure().is_some()
+            && (run.panicked.is_some() || run.assertions.iter().any(is_late))
+    }
+
     /// Returns whether `other` is the same failure, and needs all of its classes of fault and more.
     #[must_use]
     pub fn needs_less_than(&self, other: &Failure) -> bool {

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use kernel::summary::pluralize;
-use run::report::{Emphasis, WIDTH, wrap};
+use run::report::{Emphasis, WIDTH, format_note, wrap};
 
 use super::{
     DoubtKind, FailureGroup, FaultFamily, InconclusiveReason, KnownStatus, Occurrences,
@@ -127,10 +127,18 @@ impl SearchResult {
         }
     }
 
-    /// Returns a line for each caveat of the assertions that held, with its number of runs.
-    pub fn caveats(&self) -> impl Iterator<Item = String> {
-        let caveats = self.report.caveats.iter();
-        caveats.map(|(caveat, runs)| format!("in {}: {caveat}", pluralize(*runs, "run")))
+    /// Returns one line for each note, with its level and its number of runs.
+    pub fn note_lines(&self) -> impl Iterator<Item = String> {
+        let notes = self.report.notes.iter();
+        notes.map(|it| format!("{}: {}", it.level, it.describe(self.report.runs)))
+    }
+
+    /// Returns the notes as a part of the report.
+    #[must_use]
+    pub fn notes(&self, front_end: &dyn FrontEnd) -> String {
+        let emphasize = |emphasis, text: &str| front_end.emphasize(emphasis, text);
+        let notes = self.report.notes.iter();
+        notes.map(|it| format_note(it.level, &it.describe(self.report.runs), &emphasize)).collect()
     }
 
     fn header(&self, front_end: &dyn FrontEnd) -> String {
@@ -168,8 +176,6 @@ impl SearchResult {
             }));
             lines
                 .push(self.reached("never reached", |name, runs| (runs == 0).then(|| name.into())));
-            lines.push(list("never fired", report.unfired_faults.iter().cloned(), ", "));
-            lines.extend(self.caveats());
             if report.runs > 1 && report.common_fingerprint.is_some() {
                 lines.push("the runs are identical: the seed made no difference".to_owned());
             }
@@ -181,7 +187,7 @@ impl SearchResult {
         for line in lines.iter().filter(|it| !it.is_empty()) {
             text += &wrap("  ", line, "    ");
         }
-        text
+        text + &self.notes(front_end)
     }
 
     /// Returns the share of the runs in which each fault family had an effect, the largest first.

@@ -5,6 +5,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use run::report::NoteCounts;
 use serde::{Deserialize, Serialize};
 
 use super::{Coverage, Doubt, DoubtKind, Failure, Search, Trial};
@@ -52,13 +53,10 @@ pub struct SearchReport {
     /// The assertions that programs have declared, each with whether some run has satisfied it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub parts: BTreeMap<String, bool>,
-    /// The gaps in the evidence for properties that held, each with its number of runs.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub caveats: BTreeMap<String, u64>,
+    /// The notes of the runs, without those that the search's own faults make routine.
+    pub notes: NoteCounts,
     /// The number of runs that reached each fault family, message kind and mark.
     pub coverage: Coverage,
-    /// The faults of the scenario that fired in no run.
-    pub unfired_faults: Vec<String>,
     /// Each distinct sequence of failures within one run, in ascending order.
     failure_patterns: Vec<(Vec<Failure>, Occurrences)>,
 }
@@ -137,15 +135,11 @@ impl SearchReport {
         }
         self.unreached_goals.retain(|it| !trial.reached_goals.contains(&it.assertion));
         self.add_parts(&trial.parts);
-        for caveat in &trial.caveats {
-            self.add_caveat(caveat.0, 1);
-        }
+        self.notes.merge(&trial.notes);
         self.coverage.add(&trial.reached);
         if self.runs == 1 {
-            self.unfired_faults = trial.unfired_faults;
             self.common_fingerprint = Some(trial.fingerprint);
         } else {
-            self.unfired_faults.retain(|it| trial.unfired_faults.contains(it));
             self.common_fingerprint.take_if(|it| *it != trial.fingerprint);
         }
         if !trial.failures.is_empty() {
@@ -197,11 +191,8 @@ impl SearchReport {
             }
             self.unreached_goals.retain(|it| other.unreached_goals.contains(it));
             self.add_parts(&other.parts);
-            for (caveat, runs) in &other.caveats {
-                self.add_caveat(caveat, *runs);
-            }
+            self.notes.merge(&other.notes);
             self.coverage.merge(&other.coverage);
-            self.unfired_faults.retain(|it| other.unfired_faults.contains(it));
             for (failures, occurrences) in &other.failure_patterns {
                 self.add_pattern(failures, occurrences);
             }
@@ -237,11 +228,6 @@ impl SearchReport {
         for (name, is_satisfied) in parts {
             *self.parts.entry(name.clone()).or_default() |= is_satisfied;
         }
-    }
-
-    fn add_caveat(&mut self, caveat: &str, runs: u64) {
-        let total = self.caveats.entry(caveat.to_owned()).or_default();
-        *total = total.saturating_add(runs);
     }
 
     /// Returns the declared assertions that no run has satisfied.
@@ -357,8 +343,8 @@ impl FailureGroup {
 
 #[cfg(test)]
 mod tests {
-    use kernel::property::Caveat;
     use proptest::prelude::*;
+    use run::report::Note;
 
     use super::*;
     use crate::FailureKind;
@@ -379,7 +365,9 @@ mod tests {
                     failures: failures.collect(),
                     events_to_failure: seed % 7,
                     inconclusive: (seed % 5 == 0).then(String::new),
-                    caveats: (seed % 3 == 0).then_some(Caveat("gap")).into_iter().collect(),
+                    notes: NoteCounts::of_run(
+                        (seed % 3 == 0).then_some(Note::TooLarge { messages: seed }).as_slice(),
+                    ),
                     doubts: vec![Doubt {
                         subject: (seed % 2).to_string(),
                         kind: crate::DoubtKind::Undecided,

@@ -1,11 +1,11 @@
 //! The contribution of one run to a search: its failures, its doubts and the goals that it reached.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use engine::sim::StopReason;
 use format::{AssertionClass, Scenario};
-use kernel::property::Caveat;
 use kernel::time::{SimDuration, SimTime};
+use run::report::NoteCounts;
 use run::{AssertionResult, AssertionStatus, Run, RunOptions, format_instant};
 use serde::{Deserialize, Serialize};
 
@@ -50,13 +50,10 @@ pub struct Trial {
     pub reached_goals: Vec<String>,
     /// The named parts of the properties, each with whether this run has satisfied it.
     pub parts: BTreeMap<String, bool>,
-    /// The gaps in the evidence for the properties that held.
-    pub caveats: BTreeSet<Caveat>,
+    /// The notes of the run, without those that the search's own faults make routine.
+    pub notes: NoteCounts,
     /// The fault families, message kinds and marks of the run.
     pub reached: Reached,
-    /// The IDs of the scenario's own faults that should have fired but did not, such as
-    /// `faults[0]`.
-    pub unfired_faults: Vec<String>,
 }
 
 /// A reason why a run is inconclusive, without the details that differ between runs.
@@ -96,10 +93,10 @@ impl Trial {
         options: &RunOptions,
         checks: Checks,
     ) -> Trial {
-        // The reports of the network faults come first, and those of the added faults last.
-        let listed = &run.faults[run.faults.len().saturating_sub(scenario.faults.len())..];
-        let base_faults = &listed[..search.scenario.fixed_fault_count().min(listed.len())];
-        let unfired = base_faults.iter().filter(|it| it.is_vacuous());
+        let mut notes = run.notes(scenario);
+        if let Some(chaos) = search.chaos {
+            notes.retain(|it| !chaos.makes_routine(it));
+        }
         // A run has one result for each enabled assertion, in order.
         let enabled = search.scenario.expect.iter().filter(|it| it.is_enabled());
         let checked = enabled.zip(&run.assertions).filter(|(it, _)| search.evaluates(it, checks));
@@ -117,9 +114,8 @@ impl Trial {
             events_to_failure: violations.map(|it| it.event).min().unwrap_or(run.metrics.events),
             reached_goals: goals.map(|it| it.text.clone()).collect(),
             parts: results.iter().flat_map(|it| it.parts.clone()).collect(),
-            caveats: results.iter().flat_map(|it| &it.caveats).copied().collect(),
+            notes: NoteCounts::of_run(&notes),
             reached: Reached::new(search.scenario, scenario, run),
-            unfired_faults: unfired.map(|it| it.id.clone()).collect(),
             ..Trial::default()
         };
         if search.chaos.is_some_and(|it| !it.is_within_fault_model(run)) {

@@ -11,14 +11,10 @@ use serde::{Deserialize, Serialize};
 
 /// Column of the operations that a measured ratio or latency omits, because they did not finish.
 /// Only runs with such operations have it.
-pub const UNFINISHED: &str = "unfinished";
-
-/// Column of the longest wait of a closed-loop client. Only runs in which clients were blocked have
-/// it.
-pub const BLOCKED: &str = "blocked_ns";
+pub(super) const UNFINISHED: &str = "unfinished";
 
 /// The suffix of the column with the failed or unfinished operations that a latency omits.
-pub const OMITTED_SUFFIX: &str = "_ns_omitted";
+pub(super) const OMITTED_SUFFIX: &str = "_ns_omitted";
 
 /// An endless wait, or an end of a range that has no bound. Sums of it stay finite.
 pub(super) const UNBOUNDED: f64 = 1e19;

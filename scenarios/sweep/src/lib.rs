@@ -31,7 +31,7 @@ mod theory;
 mod unmet;
 
 pub use assertions::{SweepAssertionResult, SweepVerdict, describe_fit, evaluate_assertions};
-pub use columns::{BLOCKED, Column, OMITTED_SUFFIX, UNFINISHED};
+pub use columns::Column;
 pub use examples::{copy_examples, example_path, save_examples};
 pub use execute::execute;
 pub use output::{SweepResults, format_results, point_summaries, write_results};

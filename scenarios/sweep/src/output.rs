@@ -60,6 +60,7 @@ pub fn write_results(directory: &OutputPath, merged: &MergedSweep) -> io::Result
     let expect: Vec<Value> = expect.collect();
     let mut document = serde_json::to_value(description).map_err(io::Error::other)?;
     document["expect"] = Value::from(expect);
+    document["notes"] = json!(RunRow::notes(rows));
     document["builds"] = Value::from(builds.clone());
     let mut text = serde_json::to_string_pretty(&document).map_err(io::Error::other)?;
     text.push('\n');
@@ -154,6 +155,7 @@ pub fn point_summaries(description: &SweepDescription, rows: &[RunRow]) -> Value
             "failed": failed,
             "inconclusive": inconclusive,
             "unmet_assertions": unmet.collect::<Vec<_>>(),
+            "notes": RunRow::notes(point.rows.iter().copied()),
             "means": Map::from_iter(means),
         })
     };

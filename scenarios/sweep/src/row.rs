@@ -9,12 +9,12 @@ use format::{AssertionClass, MetricExpr, Scenario, Value};
 use kernel::property::MetricUnit;
 use registry::metrics::{MetricKind, MetricValue};
 use run::metrics::GAUGE_STATISTICS;
-use run::report::parameter_to_json;
+use run::report::{NoteCounts, parameter_to_json};
 use run::{AssertionResult, AssertionStatus, Measured, Run, Verdict};
 use serde::de::{Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
-use super::columns::{BLOCKED, Column, OMITTED_SUFFIX, UNFINISHED, estimate_columns};
+use super::columns::{Column, OMITTED_SUFFIX, UNFINISHED, estimate_columns};
 use super::packed_strings::PackedStrings;
 use super::plan::PlannedRun;
 
@@ -34,9 +34,11 @@ pub(super) const INCONCLUSIVE: &str = "inconclusive";
 const LINKS: &str = "links";
 /// Column of the reason why the run ended.
 const STOP_REASON: &str = "stop_reason";
+/// Column of the run's [`NoteCounts`]. A cell is a scalar, so it holds their JSON as a string.
+const NOTES: &str = "notes";
 /// The columns between the parameters and the metrics.
-pub(super) const TEXT_COLUMNS: [&str; 6] =
-    [VERDICT, UNREACHED, VIOLATED, INCONCLUSIVE, LINKS, STOP_REASON];
+pub(super) const TEXT_COLUMNS: [&str; 7] =
+    [VERDICT, UNREACHED, VIOLATED, INCONCLUSIVE, LINKS, STOP_REASON, NOTES];
 /// Separator between multiple entries in one cell.
 pub(super) const SEPARATOR: &str = "; ";
 /// Prefix of the trailing columns, which hold theoretical predictions.
@@ -144,6 +146,15 @@ impl RunRow {
         }
         row.push_string(LINKS, &scenario.links_brief);
         row.push_json(STOP_REASON, serde_json::json!(run.stop_reason).to_string());
+        let notes = NoteCounts::of_run(&run.notes(scenario));
+        if notes.is_empty() {
+            row.push_json(NOTES, "null");
+        } else {
+            row.push_string(
+                NOTES,
+                &serde_json::to_string(&notes).expect("notes should have no maps"),
+            );
+        }
         for (name, metric_value) in metric_values {
             row.push_metric(name, metric_value);
         }
@@ -185,9 +196,6 @@ impl RunRow {
         let measured = run.metrics.operations.iter().filter(|it| scenario.uses_metric(it.0));
         if let Some(count) = measured.map(|(_, it)| it.unfinished()).max().filter(|it| *it > 0) {
             row.push_number(UNFINISHED, count);
-        }
-        if let Some(client) = run.blocked_client {
-            row.push_number(BLOCKED, client.duration.as_nanos());
         }
         for (metric, value) in theory {
             let text = value.map_or("null".to_owned(), format_number);
@@ -310,6 +318,15 @@ impl RunRow {
             }
         }
         numbers
+    }
+
+    /// Counts the notes of some runs.
+    pub fn notes<'r>(rows: impl IntoIterator<Item = &'r RunRow>) -> NoteCounts {
+        let mut all = NoteCounts::default();
+        for cell in rows.into_iter().filter_map(|it| it.get(NOTES)) {
+            all.merge(&serde_json::from_str(&cell).unwrap_or_default());
+        }
+        all
     }
 
     /// Returns the run ID.

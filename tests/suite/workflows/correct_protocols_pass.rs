@@ -4,6 +4,9 @@
 use super::project::FILE;
 use super::{Outcome, Tier, check_law};
 
+/// Maximum length of the report of a template's search, so that users read all of it.
+const LINES_MAX: usize = 15;
+
 fn holds(tier: Tier) {
     check_law(tier, |input, project| {
         let seeds = match tier {
@@ -14,7 +17,10 @@ fn holds(tier: Tier) {
         project.pass(&["run", FILE])?;
         // Each false suspicion can lengthen a detector's timeout, so no deadline suits every cluster.
         if !input.is_detector() || input.edits.is_empty() {
-            project.pass(&["check", FILE, "--chaos", "--seeds", seeds])?;
+            let report = project.pass(&["check", FILE, "--chaos", "--seeds", seeds])?;
+            if input.edits.is_empty() && report.lines().count() > LINES_MAX {
+                return Err(format!("the report has more than {LINES_MAX} lines"));
+            }
         }
         if input.has_nodes() {
             project.pass(&["sweep", FILE, "-s", "n=5,7,10"])?;

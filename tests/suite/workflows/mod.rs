@@ -4,6 +4,7 @@
 //! The inputs are therefore generated from the templates, and never tuned. If a law fails, fix the
 //! product or the template. An exception must be a rule with a reason, and never a list of files.
 
+mod commands_agree;
 mod correct_protocols_pass;
 mod inputs;
 mod links_do_not_matter;

@@ -51,16 +51,21 @@ impl Project {
         (output.status.success(), stdout)
     }
 
-    /// Runs a command that must succeed.
-    pub fn pass(&mut self, arguments: &[&str]) -> Result<(), String> {
-        let (has_passed, _) = self.execute(arguments);
-        if has_passed { Ok(()) } else { Err(format!("`{}` does not pass", arguments[0])) }
+    /// Runs a command that must succeed, and returns its standard output.
+    pub fn pass(&mut self, arguments: &[&str]) -> Result<String, String> {
+        let (has_passed, stdout) = self.execute(arguments);
+        if has_passed { Ok(stdout) } else { Err(format!("`{}` does not pass", arguments[0])) }
+    }
+
+    /// Runs a command with `--json`, and returns its document.
+    pub fn json(&mut self, arguments: &[&str]) -> Result<Value, String> {
+        let (_, stdout) = self.execute(&[arguments, &["--json"]].concat());
+        serde_json::from_str(&stdout).map_err(|it| it.to_string())
     }
 
     /// Runs the scenario, and returns its JSON report. Fails if the scenario is invalid.
     pub fn report(&mut self, options: &[&str]) -> Result<Value, String> {
-        let (_, stdout) = self.execute(&[&["run", FILE, "--json"], options].concat());
-        let document: Value = serde_json::from_str(&stdout).map_err(|it| it.to_string())?;
+        let document = self.json(&[&["run", FILE], options].concat())?;
         let report = document["runs"].get(0).ok_or("`run` has no report")?;
         self.last_output = document["report"].as_str().unwrap_or_default().to_owned();
         Ok(report.clone())

@@ -104,7 +104,7 @@ pub(crate) fn draw_decorations<'a, P: Painter>(
     Ok((root, frame))
 }
 
-/// Returns at most two lines with as many of the first notes as fit, and the number of those notes.
+/// Returns at most four lines with as many of the first notes as fit, and the number of those notes.
 pub(super) fn caption(chart: &Chart, notes: &[String]) -> (Vec<String>, usize) {
     let width = f64::from(chart.size.0.max(240)) - 2.0 * MARGIN;
     let lines = |shown: usize| {
@@ -118,7 +118,7 @@ pub(super) fn caption(chart: &Chart, notes: &[String]) -> (Vec<String>, usize) {
     (0..=notes.len())
         .rev()
         .map(|shown| (lines(shown), shown))
-        .find(|it| it.0.len() <= 2)
+        .find(|it| it.0.len() <= 4)
         .unwrap_or_default()
 }
 

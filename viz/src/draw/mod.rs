@@ -26,7 +26,7 @@ type Plot<'a, P> = ChartContext<'a, Backend<'a, P>, Cartesian2d<AxisMapping, Axi
 type DrawResult<T = ()> = Result<T, DrawingAreaErrorKind<Infallible>>;
 
 impl Chart {
-    /// Returns the notes that do not fit in the two lines of the caption. The caller should show
+    /// Returns the notes that do not fit in the four lines of the caption. The caller should show
     /// them next to the chart.
     #[must_use]
     pub fn omitted_notes(&self) -> Vec<String> {

@@ -1,9 +1,14 @@
 //! The notes below a chart, which state the conditions of each series.
 
-use super::columns::BACKGROUND_SENDS;
-use super::layout::{Case, Named, entry, is_cut_short, number};
-use crate::number::format_significant;
+use std::collections::BTreeSet;
+
 use engine::sim::StopReason;
+use kernel::summary::pluralize;
+use serde::Deserialize;
+
+use super::columns::BACKGROUND_SENDS;
+use super::layout::{Case, Named, entry, is_cut_short};
+use crate::number::format_significant;
 
 /// Describes the incomplete runs of a panel and the messages that the metric counts, in order of
 /// importance. `metric` is the plotted column.
@@ -20,32 +25,15 @@ pub(super) fn conditions(series: &Named<Vec<Case<'_>>>, metric: &str) -> Vec<Str
         let counts = describe_each(series, |cases| count(cases, column, is_counted));
         notes.extend(counts.map(|text| format!("Runs {description}: {text}.")));
     };
-    let is_positive = |cell: &str| number(cell) > Some(0.0);
     note_runs("that did not pass", "verdict", &|cell| cell != "pass");
     note_runs(
         "omitted because an event limit, a memory limit or a panic cut them short",
         "stop_reason",
         &is_cut_short,
     );
-    note_runs("with messages to non-neighbors, which were not sent", "no_channel", &is_positive);
-    note_runs(
-        "with operations that did not finish, which ratios and latencies omit",
-        "unfinished",
-        &is_positive,
-    );
     let cases: Vec<&Case<'_>> = series.iter().flat_map(|(_, cases)| cases).collect();
     note_runs("without a value, which are omitted", metric, &str::is_empty);
-    if let Some((latency, statistic)) = metric.split_once("_ns_") {
-        let window = statistic.find(' ').map_or("", |start| &statistic[start..]);
-        let column = format!("{latency}_ns_omitted{window}");
-        let omitted = describe_each(series, |cases| {
-            let total: f64 = cases.iter().flat_map(|case| case.numbers(&column)).sum();
-            (total > 0.0).then(|| total.to_string())
-        });
-        notes.extend(omitted.map(|text| {
-            format!("Failed or unfinished operations, which the latency omits: {text}.")
-        }));
-    }
+    notes.extend(run_notes(series));
     let has_background =
         |case: &Case<'_>| case.numbers(BACKGROUND_SENDS).iter().any(|sends| *sends > 0.0);
     let is_per_request = metric == "messages_per_request";
@@ -84,6 +72,40 @@ pub(super) fn conditions(series: &Named<Vec<Case<'_>>>, metric: &str) -> Vec<Str
         _ => (),
     }
     notes
+}
+
+/// An entry in the column `notes`.
+#[derive(Deserialize)]
+struct RunNote {
+    level: String,
+    kind: String,
+    text: String,
+    amount: Option<[f64; 2]>,
+}
+
+/// Counts the notes of the runs in each series.
+fn run_notes(series: &Named<Vec<Case<'_>>>) -> Vec<String> {
+    let read = |cases: &[Case<'_>]| -> Vec<RunNote> {
+        let cells = cases.iter().flat_map(|case| case.cells("notes")).filter(|it| !it.is_empty());
+        cells.flat_map(|it| serde_json::from_str::<Vec<RunNote>>(it).unwrap_or_default()).collect()
+    };
+    // The chart states the time limit itself, if the plotted metric depends on it.
+    let all =
+        series.iter().flat_map(|(_, cases)| read(cases)).filter(|it| it.kind != "still_active");
+    let distinct = BTreeSet::from_iter(all.map(|it| (it.level != "warning", it.text)));
+    let describe = |(is_detail, text): (bool, String)| {
+        let counts = describe_each(series, |cases| {
+            let mut notes = read(cases);
+            notes.retain(|it| it.text == text);
+            let runs = pluralize(cases.iter().map(|case| case.rows.len() as u64).sum(), "run");
+            let amount = range(notes.iter().filter_map(|it| it.amount).flatten(), "");
+            let amount = amount.map(|it| format!("{it} per run in ")).unwrap_or_default();
+            (!notes.is_empty()).then(|| format!("{amount}{} of {runs}", notes.len()))
+        })?;
+        let label = if is_detail { "Note" } else { "Warning" };
+        Some(format!("{label}: {} ({counts}).", text.replace('`', "")))
+    };
+    distinct.into_iter().filter_map(describe).collect()
 }
 
 /// Describes the messages that the links add, as a percentage of those of the protocol.

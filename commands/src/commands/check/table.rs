@@ -1,6 +1,7 @@
 //! The summary table of a search over several scenarios.
 
 use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
+use run::report::Level;
 
 use crate::saved::search::ScenarioResult;
 
@@ -13,6 +14,10 @@ pub(super) fn format_summary_table(summaries: &[ScenarioResult]) -> String {
     let mut header = vec!["scenario", "runs", "fail", "first", "messages", "violates"];
     if has_median {
         header.insert(4, "median");
+    }
+    let has_notes = summaries.iter().any(|summary| !summary.search.report.notes.is_empty());
+    if has_notes {
+        header.splice(3..3, ["warnings", "notes"]);
     }
     let numeric_columns = header.len() - 2;
     table.set_header(header);
@@ -32,6 +37,10 @@ pub(super) fn format_summary_table(summaries: &[ScenarioResult]) -> String {
         ];
         if has_median {
             row.insert(4, summary.median_runs_to_failure.clone().unwrap_or_default());
+        }
+        if has_notes {
+            let count = |level| report.notes.iter().filter(|it| it.level == level).count();
+            row.splice(3..3, [Level::Warning, Level::Note].map(|it| count(it).to_string()));
         }
         table.add_row(row);
     }

@@ -7,7 +7,6 @@ use clap::Args;
 use format::{Sources, TraceLevel, Trust};
 use registry::Registry;
 use run::Verdict;
-use run::storage::run_directory;
 use search::{Gap, SearchPlan, SearchSeeds, SearchVerdict, search};
 
 use crate::args::OverrideArgs;
@@ -19,7 +18,7 @@ use crate::output::search::{CommandLine, SearchArguments};
 use crate::output::terminal::StandardStreams;
 use crate::plan::{PlannedRun, plan_runs, plan_runs_in_ci};
 use crate::runner::observer::{SearchObserver, cpu_count};
-use crate::runner::{RunnerArgs, run_all, run_options};
+use crate::runner::{RunnerArgs, run_all, run_and_save, run_options};
 use crate::shell::{program_name, shell_quote};
 use crate::{files, interrupt};
 
@@ -189,11 +188,9 @@ pub fn run_for_inspection(
         scenario.trace = TraceLevel::Messages;
     }
     let name = scenario.name.clone();
-    let dir = runs_dir.join(run_directory::id(scenario));
-    let (exit, _) = out.record(true, |out| {
-        run_all(out, &RunnerArgs::with_runs_dir(runs_dir), &overrides, &sources, &planned)
-    });
-    let outcome = match exit {
+    let (verdict, dir) =
+        run_and_save(out, &RunnerArgs::with_runs_dir(runs_dir), &sources, &planned[0])?;
+    let outcome = match verdict.into() {
         Exit::Success => "no assertion failed",
         Exit::Inconclusive => "it is inconclusive",
         _ => "it FAILED",

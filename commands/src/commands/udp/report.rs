@@ -73,7 +73,26 @@ impl FinishedRun<'_> {
             limitations.into_iter().map(|limitation| Note::NotAppliedOverUdp { limitation }),
         );
         report.notes.extend(self.host_notes());
+        report.notes.extend(self.differences());
         report
+    }
+
+    /// Names the results that differ from those of the simulation.
+    fn differences(&self) -> Vec<Note> {
+        let pairs = self.run.assertions.iter().zip(&self.simulated.assertions);
+        let differing = pairs.filter(|(real, simulated)| real.status != simulated.status);
+        let mut notes =
+            Vec::from_iter(differing.map(|(real, simulated)| Note::DiffersFromSimulation {
+                expect: real.text.clone(),
+                real: real.status,
+                simulated: simulated.status,
+            }));
+        // A run that has panicked has no results.
+        let [real, simulated] = [self.run, self.simulated].map(|it| it.verdict);
+        if notes.is_empty() && real != simulated {
+            notes.push(Note::VerdictDiffersFromSimulation { real, simulated });
+        }
+        notes
     }
 
     /// Writes the run directory `id` below `root`.

@@ -2,15 +2,21 @@
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
+use alloc::vec::Vec;
 
 use kernel::id::NodeId;
 use kernel::port::Guarantee;
 use kernel::property::{
-    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+    Caveat, CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
 };
 use kernel::time::SimTime;
 
 use crate::port::{Detector, DetectorEvent};
+
+const EXCUSED_BY_RESTART: Caveat = Caveat(
+    "`strong_accuracy` excused the suspicion of a running node, as a late detection of its earlier \
+     crash or departure",
+);
 
 /// Checker for strong accuracy (PFD2): no process is suspected before it crashes.
 ///
@@ -24,6 +30,8 @@ pub struct StrongAccuracy {
     /// its last restart.
     stopped: BTreeMap<NodeId, BTreeSet<NodeId>>,
     suspicions: u64,
+    /// Whether only an earlier crash or departure has excused a suspicion.
+    has_late_detection: bool,
 }
 
 impl StrongAccuracy {
@@ -69,10 +77,16 @@ impl<G: Guarantee> Property<Detector<G>> for StrongAccuracy {
                     return Err(Violation::new(moment, &[observer], message));
                 }
                 self.suspicions += 1;
+                self.has_late_detection |=
+                    self.failures.is_up(suspect) && !self.failures.is_byzantine(suspect);
             }
             _ => (),
         }
         Ok(())
+    }
+
+    fn caveats(&self) -> Vec<Caveat> {
+        Vec::from_iter(self.has_late_detection.then_some(EXCUSED_BY_RESTART))
     }
 
     fn finish(&mut self, _: &RunEnd) -> CheckResult {

@@ -10,8 +10,8 @@ pub use builtin::{
     BACKGROUND_SENDS, BUILTIN_METRICS, Background, BuiltinMetric, EngineTotals, LINK_OVERHEAD,
     MESSAGES_PER_REQUEST,
 };
-pub use started_operations::STARTED_OPERATIONS;
 pub(crate) use started_operations::StartedOperations;
+pub use started_operations::{IGNORED_REQUESTS, STARTED_OPERATIONS};
 pub use value::MetricValue;
 
 /// Metadata for a metric.

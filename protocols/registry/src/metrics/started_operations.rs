@@ -11,10 +11,14 @@ use kernel::property::{
 /// The name of the measurement. It is missing if every request starts an operation.
 pub const STARTED_OPERATIONS: &str = "started_operations";
 
+/// The name of the measurement of the requests that started nothing, because an operation was open.
+pub const IGNORED_REQUESTS: &str = "ignored_requests";
+
 /// The observer of [`PortSpec::BOUNDARY`].
 #[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct StartedOperations {
     count: u64,
+    ignored: u64,
     /// The nodes that have an open operation.
     open: BTreeSet<NodeId>,
     has_shared: bool,
@@ -24,7 +28,13 @@ impl StartedOperations {
     fn add(&mut self, node: NodeId, boundary: Boundary) {
         match boundary {
             Boundary::Start => self.count += 1,
-            Boundary::StartUnlessOpen => self.count += u64::from(self.open.insert(node)),
+            Boundary::StartUnlessOpen => {
+                if self.open.insert(node) {
+                    self.count += 1;
+                } else {
+                    self.ignored += 1;
+                }
+            }
             Boundary::End => _ = self.open.remove(&node),
             Boundary::StartShared => self.has_shared = true,
         }
@@ -47,6 +57,9 @@ impl<P: PortSpec> Property<P> for StartedOperations {
 
     fn finish(&mut self, _: &RunEnd) -> CheckResult {
         let count = self.count + u64::from(self.has_shared);
-        CheckResult::Measured(vec![Measurement::count(STARTED_OPERATIONS, count)])
+        CheckResult::Measured(vec![
+            Measurement::count(STARTED_OPERATIONS, count),
+            Measurement::count(IGNORED_REQUESTS, self.ignored),
+        ])
     }
 }

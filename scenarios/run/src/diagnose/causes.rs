@@ -4,6 +4,9 @@
 //! The search is delta debugging (Zeller and Hildebrandt 2002, section 3). The result is 1-minimal:
 //! the failure occurs with only these faults, and does not occur if any one of them is also removed.
 
+use std::collections::BTreeSet;
+
+use engine::sim::StopReason;
 use format::{FaultKind, Scenario, Timing};
 
 use super::trials::{Budget, Trials};
@@ -48,6 +51,14 @@ impl Target {
         Variation { checks: checks.unwrap_or_default(), ..Variation::default() }
     }
 
+    /// Returns whether this part of a run has failed in any way.
+    pub(super) fn has_failed(self, run: &Run) -> bool {
+        match self {
+            Target::Assertion(_) => self.result(run).is_some_and(AssertionResult::is_violation),
+            Target::Panic => run.panicked.is_some(),
+        }
+    }
+
     /// Returns whether `rerun` fails in the same way as `original`.
     pub(super) fn recurs(self, original: &Run, rerun: &Run) -> bool {
         let kind = |run| {
@@ -72,16 +83,39 @@ fn removable_faults<'r>(scenario: &Scenario, run: &'r Run) -> Vec<&'r FaultRepor
     faults
 }
 
+/// The result of the experiments on a failure.
+pub(super) struct Causes {
+    /// The numbers of the faults with which alone the failure occurs.
+    pub(super) faults: BTreeSet<u32>,
+    pub(super) notes: Vec<ExplanationNote>,
+}
+
+/// The result of a rerun with fewer faults.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Rerun {
+    FailsEqually,
+    /// The assertion is violated, but for another message or in another way.
+    FailsDifferently,
+    DoesNotFail,
+}
+
 /// Finds the faults that a failure of `run` needs. Returns `None` if no fault had an effect.
-pub(super) fn find(trials: &mut Trials<'_>, run: &Run, target: Target) -> Option<ExplanationNote> {
+pub(super) fn find(trials: &mut Trials<'_>, run: &Run, target: Target) -> Option<Causes> {
     let scenario = trials.scenario;
     let events = EVENTS_MAX.max(run.metrics.events.saturating_mul(RERUNS_MIN));
     let mut budget = Budget { runs: Policy::of(scenario).reruns_max, events };
-    let mut fails_with = |faults: &[&FaultReport]| {
+    let mut rerun_with = |faults: &[&FaultReport]| {
         let faults = FaultSelection::Only(faults.iter().map(|it| it.number).collect());
-        let rerun = trials
-            .get_within(&Variation { faults, ..target.variation(scenario, run) }, &mut budget)?;
-        Some(target.recurs(run, rerun))
+        let variation = Variation { faults, ..target.variation(scenario, run) };
+        let rerun = trials.get_within(&variation, &mut budget)?;
+        if target.recurs(run, rerun) {
+            Some(Rerun::FailsEqually)
+        } else if target.has_failed(rerun) {
+            Some(Rerun::FailsDifferently)
+        } else {
+            // A run that another violation has ended shows nothing.
+            (rerun.stop_reason != StopReason::Violation).then_some(Rerun::DoesNotFail)
+        }
     };
     let all = removable_faults(scenario, run);
     let fired = Vec::from_iter(all.iter().copied().filter(|it| it.has_fired()));
@@ -89,25 +123,44 @@ pub(super) fn find(trials: &mut Trials<'_>, run: &Run, target: Target) -> Option
         return None;
     }
     // A fault that never fired could otherwise take the place of the one that caused the failure.
-    let are_enough = fired.len() == all.len() || fails_with(&fired) == Some(true);
+    let are_enough = fired.len() == all.len() || rerun_with(&fired) == Some(Rerun::FailsEqually);
     let mut causes = if are_enough { fired } else { all.clone() };
-    let is_minimal = minimize(&mut causes, &mut fails_with).is_some();
-    let is_necessary = |cause: &&FaultReport| {
+    let is_minimal =
+        minimize(&mut causes, &mut |it| Some(rerun_with(it)? == Rerun::FailsEqually)).is_some();
+    let mut removals = Vec::new();
+    for cause in run.faults.iter().filter(|it| causes.contains(it)) {
         let rest = Vec::from_iter(all.iter().copied().filter(|it| it.number != cause.number));
-        fails_with(&rest) == Some(false)
-    };
-    let are_necessary = is_minimal && causes.iter().all(is_necessary);
-    let cited = run.faults.iter().filter(|fault| causes.contains(fault));
-    let faults = Vec::from_iter(cited.map(|it| CitedFault { id: it.id.clone(), line: None }));
-    Some(if faults.is_empty() {
-        ExplanationNote::NoFaultNeeded { kept: kept_disturbances(scenario) }
-    } else if are_necessary {
-        ExplanationNote::NecessaryFaults { faults }
-    } else if is_minimal && budget.is_left() {
-        ExplanationNote::SufficientFaults { faults }
-    } else {
-        ExplanationNote::CandidateFaults { faults }
-    })
+        let result = if is_minimal { rerun_with(&rest) } else { None };
+        removals.push((CitedFault { id: cause.id.clone(), line: None }, result));
+    }
+    let faults = causes.iter().map(|it| it.number).collect();
+    Some(Causes { faults, notes: describe(scenario, &removals) })
+}
+
+/// Describes the causes, given the result of removing each one from the scenario, if it is known.
+fn describe(scenario: &Scenario, removals: &[(CitedFault, Option<Rerun>)]) -> Vec<ExplanationNote> {
+    let having =
+        |result| Vec::from_iter(removals.iter().filter(|it| it.1 == result).map(|it| it.0.clone()));
+    let faults = Vec::from_iter(removals.iter().map(|it| it.0.clone()));
+    if faults.is_empty() {
+        return vec![ExplanationNote::NoFaultNeeded { kept: kept_disturbances(scenario) }];
+    }
+    if !having(None).is_empty() {
+        return vec![ExplanationNote::CandidateFaults { faults }];
+    }
+    if !having(Some(Rerun::FailsEqually)).is_empty() {
+        return vec![ExplanationNote::SufficientFaults { faults }];
+    }
+    let mut notes = Vec::new();
+    let necessary = having(Some(Rerun::DoesNotFail));
+    if !necessary.is_empty() {
+        notes.push(ExplanationNote::NecessaryFaults { faults: necessary });
+    }
+    let incidental = having(Some(Rerun::FailsDifferently));
+    if !incidental.is_empty() {
+        notes.push(ExplanationNote::IncidentalFaults { faults: incidental });
+    }
+    notes
 }
 
 /// Names the disturbances that no rerun removes.

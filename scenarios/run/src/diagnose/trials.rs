@@ -27,11 +27,6 @@ pub(super) struct Budget {
 }
 
 impl Budget {
-    /// Returns whether no rerun has been cut short.
-    pub(super) const fn is_left(self) -> bool {
-        self.runs > 0 && self.events > 0
-    }
-
     /// Calls `run` with an event limit, and charges the run. Returns `None` if the budget ends
     /// before the run does.
     pub(super) fn spend(

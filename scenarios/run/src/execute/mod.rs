@@ -251,7 +251,7 @@ pub fn real_time_engine(
     });
     // Record everything, because a real-time run cannot be repeated to explain a failure.
     enable_recording(&mut engine, scenario, (FULL_RECORDING, None));
-    real_time_schedule(scenario).into_iter().for_each(|at| engine.start_window(at));
+    window_boundaries(scenario).into_iter().for_each(|at| engine.start_window(at));
     engine.schedule_snapshots(real_time_schedule(scenario));
     engine
 }

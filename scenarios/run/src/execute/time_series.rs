@@ -344,7 +344,15 @@ impl TimeSeries {
         let series = self.recovery.as_deref().unwrap_or(self);
         let metrics =
             |(from, to)| (to, series.with_operations(from, (to < self.end()).then_some(to)));
-        series.divide(repair, length).into_iter().map(metrics).collect()
+        let mut windows = series.divide(repair, length);
+        // A short remainder would distort a rate, so it joins the previous window.
+        if let [.., (_, previous_end), (_, end)] = &mut windows[..]
+            && end.since(*previous_end) < length
+        {
+            *previous_end = *end;
+            windows.pop();
+        }
+        windows.into_iter().map(metrics).collect()
     }
 
     /// Returns the start and the end of each window. The start of the run is `None`.

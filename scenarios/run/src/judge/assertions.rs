@@ -137,8 +137,13 @@ fn check_recovery(
     for (end, metrics) in time_series.recovery_windows(repair.at, recovery_window(within)) {
         let mut result = bound.check_in(&metrics);
         has_resumed |= result.status != NotExercised;
-        // Blocked clients start no operation, so an outage can leave nothing to measure.
-        if !has_resumed && is_stalled(scenario, &metrics) {
+        // An outage can leave nothing to measure, because operations fail or never start.
+        let is_outage = metrics.omitted_operations(bound.expr.metric.name) > 0
+            || outcome
+                .blocked_client
+                .is_some_and(|it| (it.since..=it.since.after(it.duration)).contains(&end))
+            || !has_resumed && is_stalled(scenario, &metrics);
+        if result.status == NotExercised && is_outage {
             result.status = Violated;
         }
         if result.status != NotExercised {
@@ -271,7 +276,7 @@ fn check_property(
         property::CheckResult::Held(detail) => {
             let notes = verdict.obligations.as_ref().map(|report| {
                 describe_recovery(scenario, outcome, report)
-                    + &obligations::describe(scenario, report)
+                    + &obligations::describe_waivers(report)
             });
             (AssertionStatus::Held, format!("{detail}{}", notes.unwrap_or_default()))
         }

@@ -9,15 +9,18 @@ use kernel::time::format_instant;
 use crate::plan::{self, FaultReport};
 use crate::policy::Policy;
 
-/// Returns the reports of a run's faults with the descriptions and notes that
-/// [`judge`](super::judge) omits.
-pub(crate) fn describe_faults(scenario: &Scenario, outcome: &SimOutcome) -> Vec<FaultReport> {
+/// Returns the reports of a run's faults, without their descriptions.
+pub(super) fn fault_reports(scenario: &Scenario, outcome: &SimOutcome) -> Vec<FaultReport> {
     let mut reports = plan::fault_reports(scenario, &outcome.faults);
-    for report in &mut reports {
-        report.description = plan::describe_fault(scenario, report);
-    }
     annotate(scenario, outcome, &mut reports);
     reports
+}
+
+/// Adds the descriptions of a run's faults, which a search does not need.
+pub(crate) fn describe_faults(scenario: &Scenario, reports: &mut [FaultReport]) {
+    for report in reports {
+        report.description = plan::describe_fault(scenario, report);
+    }
 }
 
 /// Adds the notes to the reports of a run's faults. The reports of `scenario.faults` are the last

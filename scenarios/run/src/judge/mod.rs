@@ -29,6 +29,7 @@ pub(super) use bound::nanos;
 pub use bound::{Measured, MetricEstimate, decide};
 pub(super) use fault_notes::describe_faults;
 pub(super) use latency::counts_late_operations;
+pub(super) use obligations::describe_delayers;
 pub use result::{AssertionResult, AssertionStatus, Doubt, Objection, Verdict};
 
 /// A warning that more nodes were faulty than the protocol tolerates, so that its guarantees do not
@@ -212,7 +213,7 @@ pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
         continuation,
         repeated_step,
         has_stalled_links: outcome.has_stalled_links,
-        faults: plan::fault_reports(scenario, &outcome.faults),
+        faults: fault_notes::fault_reports(scenario, &outcome),
         too_many_faulty: tolerance
             .and_then(|it| too_many_faulty(scenario, it, &faulty_nodes, most_recovering)),
         excess_crashes,

@@ -1,7 +1,9 @@
 //! Describes the waivers and the extended deadlines of an assertion.
 
+use std::collections::BTreeSet;
+
 use format::Scenario;
-use kernel::property::{Delayer, Extension, ObligationReport};
+use kernel::property::{Delayer, ObligationReport};
 use kernel::summary::pluralize;
 
 use crate::plan::fault_names;
@@ -9,19 +11,17 @@ use crate::plan::fault_names;
 /// The number of reasons for an extension that a report lists.
 const DELAYERS_MAX: usize = 3;
 
-/// Returns the clauses that qualify a result, each of which starts with a semicolon.
-pub(super) fn describe(scenario: &Scenario, report: &ObligationReport) -> String {
+/// Returns the clauses about waivers, each of which starts with a semicolon.
+pub(super) fn describe_waivers(report: &ObligationReport) -> String {
     let mut text = String::new();
-    if let Some(extension) = &report.extension {
-        text += &describe_extension(scenario, extension);
-    }
     for (waiver, count) in &report.waivers {
         text += &format!("; {} waived because {waiver}", pluralize(*count, "obligation"));
     }
     text
 }
 
-fn describe_extension(scenario: &Scenario, Extension { longest, delayers }: &Extension) -> String {
+/// Names the reasons for an extended deadline.
+pub(crate) fn describe_delayers(scenario: &Scenario, delayers: &BTreeSet<Delayer>) -> String {
     let faults = fault_names(scenario);
     let name = |delayer: &Delayer| match *delayer {
         Delayer::Fault(number) => {
@@ -34,10 +34,9 @@ fn describe_extension(scenario: &Scenario, Extension { longest, delayers }: &Ext
     if delayers.len() > DELAYERS_MAX {
         names.push(format!("{} more", delayers.len() - DELAYERS_MAX));
     }
-    let names = match names.split_last() {
+    match names.split_last() {
         None => "a fault".to_owned(),
         Some((last, [])) => last.clone(),
         Some((last, others)) => format!("{} and {last}", others.join(", ")),
-    };
-    format!("; took {}; {names} extended the deadline", longest.rounded())
+    }
 }

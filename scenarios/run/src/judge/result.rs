@@ -62,19 +62,24 @@ pub enum Objection {
 }
 
 /// The status of an assertion.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, derive_more::Display, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum AssertionStatus {
     /// The assertion held.
+    #[display("holds")]
     Held,
     /// The assertion was violated.
+    #[display("is violated")]
     Violated,
     /// The run ended before the assertion could be decided.
+    #[display("is undecided")]
     Pending,
     /// The run contained nothing that the assertion checks, or never reached the goal of a
     /// `sometimes` assertion.
+    #[display("is not exercised")]
     NotExercised,
     /// Faults waived all obligations of the property, and a correct node obtained a result.
+    #[display("does not apply")]
     DoesNotApply,
 }
 

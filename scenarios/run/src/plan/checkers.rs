@@ -17,6 +17,10 @@ pub fn property_assertions(
         AssertionKind::Always { property } if confidentiality::is_named(scenario, property) => None,
         AssertionKind::Always { property } => Some((index, property.as_str(), SimDuration::ZERO)),
         AssertionKind::Eventually { property, within } => Some((index, property.as_str(), *within)),
+        // A forbidden output is a safety property.
+        AssertionKind::Outputs(expected) if expected.times == Some(0) => {
+            Some((index, assertion.kind.subject(), SimDuration::ZERO))
+        }
         AssertionKind::Outputs(expected) => {
             Some((index, assertion.kind.subject(), expected.within.unwrap_or(SimDuration::MAX)))
         }

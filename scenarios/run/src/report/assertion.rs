@@ -29,7 +29,7 @@ pub struct AssertionReport {
     pub expects_violation: bool,
     /// Whether the status is the one that the scenario expects.
     pub as_expected: bool,
-    /// The evidence for the status, with any waivers and extended deadlines.
+    /// The evidence for the status, with any waivers.
     pub detail: String,
     /// The parts of a metric that violates its bound.
     pub breakdown: Vec<String>,
@@ -56,6 +56,21 @@ pub struct ObligationCounts {
     pub waivers: BTreeMap<String, u64>,
     /// The longest wait that needed an extended deadline, in nanoseconds.
     pub longest_extended_ns: Option<u64>,
+    /// The oldest triggers that still had open obligations at the end, overdue or not.
+    pub open_triggers: Vec<OpenTriggerReport>,
+    /// The number of further such triggers, beyond [`ObligationReport::LISTED_MAX`].
+    pub unlisted_triggers: u64,
+}
+
+/// A trigger that had open obligations at the end of a run.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct OpenTriggerReport {
+    /// The event of the trigger, or 0 for the start of the run.
+    pub since_event: u64,
+    /// Its time in nanoseconds.
+    pub since_ns: u64,
+    /// The missing results.
+    pub description: String,
 }
 
 /// A violation. Events are numbered as in the trace, and times are in nanoseconds.
@@ -168,7 +183,14 @@ impl AssertionReport {
 impl ObligationCounts {
     fn new(report: &ObligationReport) -> ObligationCounts {
         let waivers = report.waivers.iter();
+        let open_triggers = report.open_triggers.iter().map(|it| OpenTriggerReport {
+            since_event: it.since.event,
+            since_ns: it.since.at.as_nanos(),
+            description: it.description.clone(),
+        });
         ObligationCounts {
+            open_triggers: open_triggers.collect(),
+            unlisted_triggers: report.unlisted_triggers,
             opened: report.opened,
             met: report.met,
             violated: report.violated,

@@ -2,8 +2,10 @@
 //! text, JUnit, the trace viewer and test failures.
 
 mod assertion;
+mod collect_notes;
 mod metrics;
 mod note;
+mod note_counts;
 mod text;
 mod udp;
 
@@ -20,10 +22,13 @@ use serde_json::Value;
 use crate::explanation::Explanation;
 use crate::{AssertionStatus, Run, Verdict};
 
-pub use assertion::{AssertionReport, ObligationCounts, ViolationReport, WaitReport};
+pub use assertion::{
+    AssertionReport, ObligationCounts, OpenTriggerReport, ViolationReport, WaitReport,
+};
 pub use metrics::{MessageFate, MetricsReport};
 pub use note::{Level, Note};
-pub use text::{Emphasis, Form, TextOptions, WIDTH, format_divergent_events, wrap};
+pub use note_counts::{NoteCount, NoteCounts};
+pub use text::{Emphasis, Form, TextOptions, WIDTH, format_divergent_events, format_note, wrap};
 pub use udp::{DatagramCounts, Latencies, SimulatedRun, UdpReport};
 
 /// The name and version of the schema.
@@ -87,8 +92,9 @@ pub struct RunReport {
     pub metrics: MetricsReport,
     /// The deployment and the simulation of the same scenario, if the run used UDP.
     pub udp: Option<UdpReport>,
-    /// Whether the scenario is a minimized failure, whose report shows every step.
-    pub is_minimized: bool,
+    /// The difference from the stored snapshot, if the run was compared with it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub snapshot_mismatch: Option<SnapshotMismatch>,
     /// The command that reproduces the run. Empty if there is none.
     pub reproduce: String,
 }
@@ -100,6 +106,15 @@ pub struct SkippedAssertion {
     pub expect: String,
     /// The text of the condition.
     pub condition: String,
+}
+
+/// The difference between a run and its stored snapshot.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct SnapshotMismatch {
+    /// The claim, which names the file.
+    pub reason: String,
+    /// The lines that show the first difference.
+    pub excerpt: Vec<String>,
 }
 
 /// A panic of the protocol, or a failure of its program.
@@ -257,13 +272,13 @@ impl RunReport {
                 hint: nondeterminism_causes(scenario).to_owned(),
             }),
             explanation,
-            notes: note::collect(scenario, run),
+            notes: run.notes(scenario),
             faults,
             marks: marks.collect(),
             message_fates: metrics::message_fates(run),
             metrics: MetricsReport::new(run),
             udp: None,
-            is_minimized: false,
+            snapshot_mismatch: None,
             reproduce: String::new(),
         }
     }
@@ -277,6 +292,15 @@ impl RunReport {
         }
     }
 
+    /// Fails the run, because it differs from its snapshot.
+    pub fn reject(&mut self, mismatch: SnapshotMismatch) {
+        if self.verdict < Verdict::Fail {
+            self.verdict = Verdict::Fail;
+            self.summary = "snapshot mismatch".to_owned();
+        }
+        self.snapshot_mismatch = Some(mismatch);
+    }
+
     /// Returns the content of `result.json`.
     #[must_use]
     pub fn to_json(&self) -> String {
@@ -288,6 +312,7 @@ impl RunReport {
     pub fn problems(&self) -> Vec<(Option<usize>, String)> {
         let unmet = self.assertions.iter().filter(|it| !it.as_expected);
         let mut problems = Vec::from_iter(unmet.map(|it| (it.line, it.describe_problem())));
+        problems.extend(self.snapshot_mismatch.iter().map(|it| (None, it.reason.clone())));
         if problems.is_empty() && self.verdict != Verdict::Pass {
             let message = match &self.panic {
                 Some(PanicReport { origin, message, .. }) => format!("{origin}: {message}"),

@@ -1,30 +1,27 @@
 //! The warnings of a run, and the known limits that affected it.
-
-use std::collections::BTreeSet;
+//!
+//! A new kind of note needs only a variant of [`Note`] and a condition in `collect_notes.rs`. Every
+//! command that combines runs then reports it through [`NoteCounts`](super::NoteCounts).
 
 use derive_more::Display;
-use engine::sim::{HeldMessage, LateTimer, StopReason};
-use format::{MetricExpr, Scenario, StopWhen, format_size, format_size_rounded};
-use kernel::id::NodeId;
+use format::{format_size, format_size_rounded};
 use kernel::summary::pluralize;
 use kernel::time::SimDuration;
-use registry::marks;
-use registry::metrics::counts_retransmissions;
 use serde::{Deserialize, Serialize, Serializer};
 
+use super::NoteCount;
 use crate::explanation::instant;
-use crate::{AssertionStatus, RepeatedStep, Run, TooManyFaulty};
+use crate::{AssertionStatus, RepeatedStep, Verdict};
 
 /// A fact that qualifies the result of a run. Times are in nanoseconds, and sizes in bytes.
-#[derive(Clone, Debug, Display, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Display, PartialEq, Serialize, Deserialize, strum::IntoStaticStr)]
 #[serde(tag = "kind", rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
 #[expect(missing_docs, reason = "the text of each note documents its fields")]
 pub enum Note {
     #[display("{fault} never fired ({description}), so the run does not test it: {reason}")]
     NeverFired { fault: String, description: String, reason: String },
-    #[display(
-        "{fault} ({description}) fired only after `stop.at`, while operations were finishing"
-    )]
+    #[display("{fault} ({description}) fired only after `stop.at`, while the run continued")]
     FiredAfterStop { fault: String, description: String },
     #[display(
         "the failure at {} is after `stop.at`; the run had continued to decide its open \
@@ -35,10 +32,27 @@ pub enum Note {
     #[display("{protocol} may not tolerate {fault} ({description}): {reason}")]
     OutsideModel { protocol: String, fault: String, description: String, reason: String },
     #[display(
-        "{faulty} of {nodes} nodes are faulty, but {protocol} tolerates {tolerated} ({rule}), so \
-         its guarantees do not apply"
+        "{faulty} of {nodes} nodes are faulty, but {protocol} tolerates {} ({rule}), so its \
+         guarantees do not apply",
+        if faulty > tolerated { tolerated.to_string() } else { "faults of other nodes".to_owned() }
     )]
     TooManyFaulty { faulty: u32, nodes: u32, protocol: String, tolerated: u32, rule: String },
+    #[display("{fault} has no group for {nodes}, which can still reach every group")]
+    UngroupedNodes { fault: String, nodes: String },
+    #[display("nodes that were down dropped {dropped} of {}", pluralize(*requests, "request"))]
+    DroppedRequests { dropped: u64, requests: u64 },
+    #[display(
+        "nodes whose previous request was still open ignored {ignored} of {}",
+        pluralize(*requests, "request")
+    )]
+    IgnoredRequests { ignored: u64, requests: u64 },
+    #[display(
+        "`{expect}` took {}; {causes} extended the deadline",
+        SimDuration::from_nanos(*longest_ns).rounded()
+    )]
+    ExtendedDeadline { expect: String, longest_ns: u64, causes: String },
+    #[display("`{metric}` omits {}", pluralize(*operations, "failed or unfinished operation"))]
+    OmittedOperations { metric: String, operations: u64 },
     #[display(
         "{skipped} of the {steps} steps of `interleaving` could not be taken, so this is not the \
          listed run; the first is step {number}, `{first}`"
@@ -143,6 +157,14 @@ pub enum Note {
     NotReproducible,
     #[display("not applied over UDP: {limitation}")]
     NotAppliedOverUdp { limitation: String },
+    #[display("`{expect}` {real} over UDP, but {simulated} in the simulation")]
+    DiffersFromSimulation { expect: String, real: AssertionStatus, simulated: AssertionStatus },
+    #[display(
+        "the verdict is `{}` over UDP, but `{}` in the simulation",
+        real.as_str(),
+        simulated.as_str()
+    )]
+    VerdictDiffersFromSimulation { real: Verdict, simulated: Verdict },
     /// This host dropped messages or datagrams of a UDP run.
     #[display("{count} {description}")]
     DroppedByHost { count: u64, description: String },
@@ -164,15 +186,15 @@ pub enum Note {
 }
 
 /// The importance of a [`Note`].
-#[derive(Clone, Copy, Debug, Display, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, Display, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Level {
-    /// The note adds a detail.
-    #[display("note")]
-    Note,
     /// The run may not test what its author intended.
     #[display("warning")]
     Warning,
+    /// The note adds a detail.
+    #[display("note")]
+    Note,
 }
 
 impl Note {
@@ -182,6 +204,10 @@ impl Note {
         match self {
             Note::FiredAfterStop { .. }
             | Note::LateFailure { .. }
+            | Note::DroppedRequests { .. }
+            | Note::IgnoredRequests { .. }
+            | Note::ExtendedDeadline { .. }
+            | Note::OmittedOperations { .. }
             | Note::NoChannel { is_asserted: true, .. }
             | Note::HeldMessage { excluded: None, .. }
             | Note::LateTimer { excluded: None, .. }
@@ -197,6 +223,118 @@ impl Note {
             | Note::NotAppliedOverUdp { .. }
             | Note::Lifecycle { .. } => Level::Note,
             _ => Level::Warning,
+        }
+    }
+
+    /// Returns whether injected faults or another order of events routinely cause this note.
+    #[must_use]
+    pub const fn is_routine_under_faults(&self) -> bool {
+        matches!(
+            self,
+            Note::NeverFired { .. }
+                | Note::FiredAfterStop { .. }
+                | Note::OutsideModel { .. }
+                | Note::TooManyFaulty { .. }
+                | Note::UngroupedNodes { .. }
+                | Note::DroppedRequests { .. }
+                | Note::IgnoredRequests { .. }
+                | Note::ExtendedDeadline { .. }
+                | Note::OmittedOperations { .. }
+                | Note::SkippedSteps { .. }
+                | Note::HeldMessage { .. }
+                | Note::LateTimer { .. }
+                | Note::Fragmented { .. }
+                | Note::BlockedClient { .. }
+                | Note::SpuriousRetransmissions { .. }
+                | Note::EndlessRetransmission { .. }
+                | Note::StillActive { .. }
+                | Note::StoppedAfterViolation { .. }
+        )
+    }
+
+    /// Returns this note as a count of one run.
+    #[must_use]
+    pub fn count(&self) -> NoteCount {
+        NoteCount {
+            level: self.level(),
+            kind: <&str>::from(self).to_owned(),
+            text: self.summary(),
+            runs: 1,
+            amount: self.amount().map(|it| [it, it]),
+        }
+    }
+
+    /// Returns the text without the details that differ between runs.
+    fn summary(&self) -> String {
+        match self {
+            Note::NeverFired { fault, .. } => format!("{fault} never fired, so it was not tested"),
+            Note::FiredAfterStop { fault, .. } => format!("{fault} fired only after `stop.at`"),
+            Note::LateFailure { .. } => "the failure came after `stop.at`".into(),
+            Note::OutsideModel { protocol, fault, reason, .. } => {
+                format!("{protocol} may not tolerate {fault}: {reason}")
+            }
+            Note::TooManyFaulty { rule, .. } => {
+                format!("the protocol does not tolerate the faulty nodes ({rule})")
+            }
+            Note::UngroupedNodes { fault, .. } => {
+                format!("{fault} has no group for some nodes, which can still reach every group")
+            }
+            Note::DroppedRequests { .. } => "nodes that were down dropped requests".into(),
+            Note::IgnoredRequests { .. } => {
+                "nodes whose previous request was still open ignored requests".into()
+            }
+            Note::ExtendedDeadline { expect, .. } => {
+                format!("faults extended the deadline of `{expect}`")
+            }
+            Note::OmittedOperations { metric, .. } => {
+                format!("`{metric}` omits failed or unfinished operations")
+            }
+            Note::SkippedSteps { .. } => "steps of `interleaving` could not be taken".into(),
+            Note::HeldMessage { .. } => "`interleaving` holds a message beyond its latency".into(),
+            Note::LateTimer { .. } => "`interleaving` delays a timer".into(),
+            Note::NoChannel { .. } => "messages to non-neighbors could not be sent".into(),
+            Note::TooLarge { .. } => {
+                "messages exceeded 64KiB, the limit of UDP, and were dropped".into()
+            }
+            Note::TooLargeForLink { .. } => {
+                "messages were too large for a reliable link, and could not be sent".into()
+            }
+            Note::Fragmented { .. } => {
+                "messages exceeded `network.mtu`, so each of their fragments could be lost".into()
+            }
+            Note::BlockedClient { .. } => "a closed-loop client was blocked, so ratios and \
+                latencies omit the requests that it would have made (coordinated omission)"
+                .into(),
+            Note::SpuriousRetransmissions { .. } => {
+                "`messages` includes spurious retransmissions".into()
+            }
+            Note::StillActive { .. } => {
+                "the system was still active at `stop.at`, so counts depend on that limit".into()
+            }
+            Note::EventLimit { .. } => {
+                "`stop.events` was reached, so the results are incomplete".into()
+            }
+            Note::MemoryLimit { .. } => {
+                "`stop.memory` was reached, so the results are incomplete".into()
+            }
+            Note::LaterError { .. } => "an error ended the run after its violation".into(),
+            _ => self.to_string(),
+        }
+    }
+
+    /// Returns the number of requests, messages or other items that the summary refers to.
+    const fn amount(&self) -> Option<u64> {
+        match *self {
+            Note::DroppedRequests { dropped: amount, .. }
+            | Note::IgnoredRequests { ignored: amount, .. }
+            | Note::OmittedOperations { operations: amount, .. }
+            | Note::NoChannel { messages: amount, .. }
+            | Note::TooLarge { messages: amount }
+            | Note::TooLargeForLink { messages: amount }
+            | Note::Fragmented { messages: amount }
+            | Note::SpuriousRetransmissions { retransmissions: amount, .. } => Some(amount),
+            Note::SkippedSteps { skipped, .. } => Some(skipped as u64),
+            _ => None,
         }
     }
 }
@@ -228,197 +366,4 @@ pub(super) fn serialize_with_text<S: Serializer>(
         level: note.level(),
         text: note.to_string(),
     }))
-}
-
-/// Returns the notes that apply to a run in any runtime.
-pub(super) fn collect(scenario: &Scenario, run: &Run) -> Vec<Note> {
-    let mut notes = fault_notes(scenario, run);
-    notes.extend(skipped_steps(scenario, run));
-    notes.extend(held_message(scenario, run));
-    notes.extend(late_timer(scenario, run));
-    let counters = &run.metrics.counters;
-    let mut asserted = scenario.expect.iter().filter_map(|it| it.kind.metric());
-    if counters.no_channel > 0 {
-        let is_asserted = asserted.clone().any(|it| it == "no_channel");
-        notes.push(Note::NoChannel { messages: counters.no_channel, is_asserted });
-    }
-    if counters.too_large > 0 {
-        notes.push(Note::TooLarge { messages: counters.too_large });
-    }
-    if let Some(mark) = run.metrics.marks.get("link_message_too_large") {
-        notes.push(Note::TooLargeForLink { messages: mark.count });
-    }
-    if counters.fragmented > 0 && counters.lost > 0 {
-        notes.push(Note::Fragmented { messages: counters.fragmented });
-    }
-    notes.extend(spurious_retransmissions(run));
-    if let Some(client) = run.blocked_client
-        && asserted.next().is_some()
-    {
-        let node = client.node.0;
-        notes.push(Note::BlockedClient {
-            client: scenario.names.name_of(node).unwrap_or_else(|| format!("node {node}")),
-            since_ns: client.since.as_nanos(),
-            duration_ns: client.duration.as_nanos(),
-        });
-    }
-    notes.extend(model_limits(scenario, run));
-    let caveats = BTreeSet::from_iter(run.assertions.iter().flat_map(|it| &it.caveats));
-    notes.extend(caveats.into_iter().map(|it| Note::Caveat { description: it.0.to_owned() }));
-    if scenario.workload.iter().any(|it| it.repeats_payload) {
-        notes.push(Note::EqualPayloads);
-    }
-    notes.extend(stop_note(scenario, run));
-    notes.extend(run.late_failure().map(|at| Note::LateFailure { at_ns: at.as_nanos() }));
-    if !scenario.protocol.nodes.is_reproducible() {
-        notes.push(Note::NotReproducible);
-    }
-    notes
-}
-
-fn fault_notes(scenario: &Scenario, run: &Run) -> Vec<Note> {
-    let mut notes = Vec::new();
-    for report in &run.faults {
-        let fault = report.id.clone();
-        let description = report.description.clone();
-        if let Some(reason) = report.outside_model {
-            let protocol = scenario.protocol_name.to_string();
-            notes.push(Note::OutsideModel {
-                protocol,
-                fault,
-                description,
-                reason: reason.to_owned(),
-            });
-        } else if let Some(reason) = report.why_never_fired.clone() {
-            notes.push(Note::NeverFired { fault, description, reason });
-        } else if report.fired_after_stop {
-            notes.push(Note::FiredAfterStop { fault, description });
-        }
-    }
-    if let Some(TooManyFaulty { faulty, tolerance }) = run.too_many_faulty {
-        notes.push(Note::TooManyFaulty {
-            faulty,
-            nodes: scenario.nodes,
-            protocol: scenario.protocol_brief.clone(),
-            tolerated: tolerance.max_faulty,
-            rule: tolerance.rule.to_string(),
-        });
-    }
-    notes
-}
-
-/// Spurious retransmissions get a note if they are at least one in this many messages. Their
-/// acknowledgments double that share.
-const NOTABLE_ONE_IN: u64 = 10;
-
-/// Counts the retransmissions that no dropped message explains.
-fn spurious_retransmissions(run: &Run) -> Option<Note> {
-    let counters = &run.metrics.counters;
-    let messages = counters.messages;
-    let count = |mark| Some(run.metrics.marks.get(mark)?.count);
-    let not_received = (messages + counters.duplicated).saturating_sub(counters.received);
-    let unexplained = count("link_retransmitted")?.saturating_sub(not_received);
-    let retransmissions = unexplained.min(count("link_duplicate_dropped")?);
-    (retransmissions * NOTABLE_ONE_IN >= messages)
-        .then_some(Note::SpuriousRetransmissions { retransmissions, messages })
-}
-
-fn skipped_steps(scenario: &Scenario, run: &Run) -> Option<Note> {
-    let steps = &scenario.interleaving.as_ref()?.steps;
-    let skipped = &run.interleaving.skipped;
-    let first = *skipped.first()?;
-    Some(Note::SkippedSteps {
-        skipped: skipped.len(),
-        steps: steps.len(),
-        number: first + 1,
-        first: steps[first].to_string(),
-    })
-}
-
-/// Names the message that an interleaving held longest, if the network is never that slow.
-fn held_message(scenario: &Scenario, run: &Run) -> Option<Note> {
-    let HeldMessage { from, to, kind, duration } = run.interleaving.longest_hold?;
-    let latency = scenario.network.latency.sampler().ok()?.upper_bound();
-    let name = |node| node_name(scenario, node);
-    let kind = if kind.is_empty() { "a message" } else { kind };
-    (duration > latency).then(|| Note::HeldMessage {
-        message: format!("{kind} from {} to {}", name(from), name(to)),
-        duration_ns: duration.as_nanos(),
-        latency_ns: latency.as_nanos(),
-        excluded: exclusion_of_delays(scenario),
-    })
-}
-
-/// Names the node whose timer an interleaving delayed longest.
-fn late_timer(scenario: &Scenario, run: &Run) -> Option<Note> {
-    let LateTimer { node, duration } = run.interleaving.latest_timer?;
-    (duration >= NOTABLE_LATENESS).then(|| Note::LateTimer {
-        node: node_name(scenario, node),
-        duration_ns: duration.as_nanos(),
-        excluded: exclusion_of_delays(scenario),
-    })
-}
-
-/// The clocks advance by one nanosecond per step, so a shorter delay of a timer means nothing.
-const NOTABLE_LATENESS: SimDuration = SimDuration::from_millis(1);
-
-fn node_name(scenario: &Scenario, node: NodeId) -> String {
-    scenario.names.name_of(node.0).unwrap_or_else(|| node.to_string())
-}
-
-fn exclusion_of_delays(scenario: &Scenario) -> Option<String> {
-    let reason = scenario.timing_assumption()?;
-    Some(format!("{} may not tolerate that: {reason}", scenario.protocol_name))
-}
-
-/// The marks at which a link differs from real ones or from its guarantee.
-const LINK_LIMITS: [&str; 4] =
-    ["link_backlog_full", "tcp_congestion", "tcp_timed_out", "tcp_window_limited"];
-
-fn model_limits(scenario: &Scenario, run: &Run) -> impl Iterator<Item = Note> {
-    let entry = &scenario.protocol.entry;
-    let names = LINK_LIMITS.iter().chain(entry.info.limit_marks);
-    let marked = names.filter(|it| run.metrics.marks.contains_key(*it)).filter_map(|name| {
-        let mark = marks::common().chain(entry.marks).find(|it| it.name == *name)?;
-        Some(mark.description.to_owned())
-    });
-    let program = scenario.protocol.hosting.program.as_ref();
-    let interpreted = program.and_then(|it| it.interpreter_limit.clone());
-    marked.chain(interpreted).map(|description| Note::ModelLimit { description })
-}
-
-fn stop_note(scenario: &Scenario, run: &Run) -> Option<Note> {
-    let stop = scenario.stop;
-    match run.stop_reason {
-        // A real run can also be stopped by hand before that time.
-        StopReason::Time
-            if stop.when == StopWhen::Quiescent
-                && run.metrics.virtual_time_ns >= stop.at.as_nanos() =>
-        {
-            let is_undecided =
-                run.assertions.iter().any(|it| it.status == AssertionStatus::Pending);
-            let is_final = |it: &MetricExpr| run.time_series.is_final(scenario, it.metric.name);
-            let affects_result = is_undecided || !scenario.measure.iter().all(is_final);
-            affects_result.then_some(Note::StillActive { stop_ns: stop.at.as_nanos() })
-        }
-        StopReason::Events => {
-            Some(Note::EventLimit { events: stop.events, repeated_step: run.repeated_step.clone() })
-        }
-        StopReason::Violation => {
-            Some(Note::StoppedAfterViolation { events: stop.events_after_violation? })
-        }
-        StopReason::Interrupted => Some(Note::Interrupted),
-        StopReason::Memory => Some(Note::MemoryLimit {
-            nodes: scenario.nodes,
-            state_bytes: run.state_bytes,
-            limit_bytes: stop.memory,
-        }),
-        StopReason::Panicked => run.later_error.clone().map(|message| Note::LaterError { message }),
-        StopReason::Quiescent if run.has_stalled_links => {
-            let mut names = scenario.used_metrics().map(|it| it.metric.name);
-            let metric = names.find(|it| counts_retransmissions(it))?.to_owned();
-            Some(Note::EndlessRetransmission { metric })
-        }
-        StopReason::Time | StopReason::Quiescent => None,
-    }
 }

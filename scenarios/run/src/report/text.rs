@@ -1,6 +1,7 @@
 //! Lays out a report as text: the claim, then the evidence, then the verdict.
 
 use std::fmt;
+use std::mem::discriminant;
 use std::time::Duration;
 
 use format::AssertionClass;
@@ -11,7 +12,7 @@ use textwrap::core::display_width;
 use textwrap::{Options, WordSplitter};
 
 use super::{AssertionReport, Latencies, Level, MessageFate, MetricsReport, PanicOrigin};
-use super::{RunReport, UdpReport};
+use super::{OpenTriggerReport, RunReport, UdpReport};
 use crate::explanation::{Excerpt, Explanation, LogLine, Row, RowKind, millis};
 use crate::{AssertionStatus, Verdict};
 
@@ -23,6 +24,8 @@ const ASSERTION_WIDTH: usize = 56;
 const TIME_WIDTH: usize = 8;
 /// Maximum number of notes of one kind that the text shows.
 const EQUAL_NOTES_MAX: usize = 6;
+/// The number of steps up to which the long form is the default.
+const SMALL_RUN_STEPS: usize = 30;
 
 /// The amount of evidence in a text report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,7 +54,7 @@ pub enum Emphasis {
 /// The parts of a text report that depend on where it is shown.
 #[derive(Clone, Copy)]
 pub struct TextOptions<'a> {
-    /// The amount of evidence. By default, only a minimized run has the long form.
+    /// The amount of evidence. By default, only a small run has the long form.
     pub form: Option<Form>,
     /// Highlights a part of a line, for example with an ANSI color.
     pub emphasize: &'a dyn Fn(Emphasis, &str) -> String,
@@ -89,6 +92,21 @@ pub fn wrap(prefix: &str, text: &str, indent: &str) -> String {
     lines.iter().map(|line| line.replace(FIXED_SPACE, " ").trim_end().to_owned() + "\n").collect()
 }
 
+/// Returns the indented lines of a note, which start with its level.
+#[must_use]
+pub fn format_note(
+    level: Level,
+    text: &str,
+    emphasize: &dyn Fn(Emphasis, &str) -> String,
+) -> String {
+    let label = match level {
+        Level::Note => format!("{level}:"),
+        Level::Warning => emphasize(Emphasis::Warning, &format!("{level}:")),
+    };
+    let prefix = format!("  {label} ");
+    wrap(&prefix, text, &" ".repeat(display_width(&prefix)))
+}
+
 /// A character that takes the place of a space at which a line must not break.
 const FIXED_SPACE: &str = "\u{a0}";
 
@@ -114,6 +132,8 @@ impl RunReport {
         sections.extend(failures.next());
         sections.extend(self.explanation.iter().flat_map(|it| text.explanation(it)));
         sections.push(failures.collect());
+        sections.extend(self.assertions.iter().map(|it| text.open_obligations(it)));
+        sections.push(text.snapshot_mismatch());
         sections.push(text.divergence());
         sections.extend(self.udp.iter().map(|udp| text.comparison(udp)));
         sections.push(text.verdict());
@@ -121,7 +141,7 @@ impl RunReport {
         sections.join("\n")
     }
 
-    /// Returns one line for a passing run among many, and its warnings. The title is padded to
+    /// Returns one line for a passing run among many, and its notes. The title is padded to
     /// `title_width`.
     #[must_use]
     pub fn render_line(&self, options: TextOptions<'_>, title_width: usize) -> String {
@@ -139,8 +159,7 @@ impl RunReport {
             self.title(),
             self.fingerprint,
         );
-        let warnings = self.warnings().take(EQUAL_NOTES_MAX);
-        warnings.fold(line, |all, note| all + &text.note(note.level(), &note.to_string()))
+        line + &text.notes()
     }
 
     /// Returns the word that states the verdict, such as `PASS`.
@@ -171,12 +190,66 @@ impl Text<'_> {
     }
 
     fn note(&self, level: Level, text: &str) -> String {
-        let label = match level {
-            Level::Note => format!("{level}:"),
-            Level::Warning => self.emphasize(Emphasis::Warning, &format!("{level}:")),
+        format_note(level, text, self.options.emphasize)
+    }
+
+    fn form(&self) -> Form {
+        let explanation = self.report.explanation.as_ref();
+        let is_small = explanation.is_some_and(|it| {
+            (1..=SMALL_RUN_STEPS).contains(&it.total_steps.max(it.long.rows.len()))
+        });
+        self.options.form.unwrap_or(if is_small { Form::Long } else { Form::Short })
+    }
+
+    fn notes(&self) -> String {
+        let mut text = String::new();
+        for group in self.report.notes.chunk_by(|a, b| discriminant(a) == discriminant(b)) {
+            for note in group.iter().take(EQUAL_NOTES_MAX) {
+                text += &self.note(note.level(), &note.to_string());
+            }
+            if let omitted @ 1.. = group.len().saturating_sub(EQUAL_NOTES_MAX) {
+                text += &self
+                    .note(group[0].level(), &format!("{omitted} more like this (in result.json)"));
+            }
+        }
+        text
+    }
+
+    /// Lists the open obligations of an assertion in the long form, unless its claim does.
+    fn open_obligations(&self, assertion: &AssertionReport) -> String {
+        let Some(obligations) = &assertion.obligations else { return String::new() };
+        let triggers = &obligations.open_triggers;
+        let is_claimed = |it: &OpenTriggerReport| {
+            assertion
+                .violation
+                .as_ref()
+                .and_then(|it| it.wait.as_ref())
+                .is_none_or(|wait| wait.start_event == it.since_event)
         };
-        let prefix = format!("  {label} ");
-        wrap(&prefix, text, &" ".repeat(display_width(&prefix)))
+        if self.form() == Form::Short
+            || assertion.verdict == AssertionStatus::Held
+            || triggers.len() <= 1 && triggers.iter().all(is_claimed)
+        {
+            return String::new();
+        }
+        let mut text = wrap("  ", &format!("open obligations of `{}`:", assertion.expect), "  ");
+        for trigger in triggers {
+            let since = millis(SimTime::from_nanos(trigger.since_ns));
+            let prefix = format!("  {since:>TIME_WIDTH$}  ");
+            text += &wrap(&prefix, &trigger.description, &" ".repeat(prefix.len()));
+        }
+        if let more @ 1.. = obligations.unlisted_triggers {
+            text += &format!("  and {more} more; only the oldest {} are listed\n", triggers.len());
+        }
+        text
+    }
+
+    fn snapshot_mismatch(&self) -> String {
+        let Some(mismatch) = &self.report.snapshot_mismatch else { return String::new() };
+        let sign = self.emphasize(Emphasis::Failure, "✘");
+        let mut text = format!("{sign} {}\n", mismatch.reason);
+        text.extend(mismatch.excerpt.iter().map(|line| format!("  {line}\n")));
+        text + &self.note(Level::Note, "`--update-snapshots` accepts the new trace")
     }
 
     fn header(&self) -> String {
@@ -194,18 +267,7 @@ impl Text<'_> {
         };
         text.extend(report.udp.iter().map(|udp| wrap("  udp: ", &udp.deployment, "       ")));
         text += &wrap("  ", &self.counts(), "    ");
-        for group in
-            report.notes.chunk_by(|a, b| std::mem::discriminant(a) == std::mem::discriminant(b))
-        {
-            for note in group.iter().take(EQUAL_NOTES_MAX) {
-                text += &self.note(note.level(), &note.to_string());
-            }
-            if let omitted @ 1.. = group.len().saturating_sub(EQUAL_NOTES_MAX) {
-                text += &self
-                    .note(group[0].level(), &format!("{omitted} more like this (in result.json)"));
-            }
-        }
-        text
+        text + &self.notes()
     }
 
     fn counts(&self) -> String {
@@ -307,8 +369,7 @@ impl Text<'_> {
 
     /// Returns the steps or the critical path, and then the notes.
     fn explanation(&self, explanation: &Explanation) -> [String; 2] {
-        let default_form = if self.report.is_minimized { Form::Long } else { Form::Short };
-        let excerpt = match self.options.form.unwrap_or(default_form) {
+        let excerpt = match self.form() {
             Form::Short => &explanation.short,
             Form::Long => &explanation.long,
         };

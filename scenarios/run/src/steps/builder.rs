@@ -11,7 +11,9 @@ use kernel::id::NodeId;
 use links::Retransmit;
 use registry::marks;
 
-use super::{Action, Effect, Message, Receipt, Segment, Step, Steps, kind_of, latest_twin};
+use super::{
+    Action, Effect, Message, Payload, Receipt, Segment, Step, Steps, kind_of, latest_twin,
+};
 use crate::policy::Policy;
 
 /// One call of a node's handler: its input event, which is 0 at the first start, and the node.
@@ -49,8 +51,8 @@ struct Packet {
 struct Builder<'a, 's> {
     scenario: &'s Scenario,
     steps: Steps<'a>,
-    /// Whether the protocol's messages are inside the frames of a link.
-    has_links: bool,
+    /// The payloads of the frames of each handler, if the link is the protocol under test.
+    tested_frames: BTreeMap<HandlerId, VecDeque<Payload<'a>>>,
     shows_messages: bool,
     /// The positions of each handler's events in [`Trace::link_events`].
     link_events: BTreeMap<HandlerId, Range<usize>>,
@@ -69,9 +71,13 @@ pub(super) fn build<'a>(scenario: &Scenario, trace: &'a Trace) -> Steps<'a> {
     // If the link is the protocol under test, its frames are the protocol's messages.
     let has_links = !trace.link_events.is_empty() && !scenario.protocol.instrumentation.tests_links;
     let mut link_events: BTreeMap<HandlerId, Range<usize>> = BTreeMap::new();
-    if has_links {
-        for (number, (input, node, _)) in trace.link_events.iter().enumerate() {
+    let mut tested_frames: BTreeMap<HandlerId, VecDeque<Payload<'a>>> = BTreeMap::new();
+    for (number, (input, node, event)) in trace.link_events.iter().enumerate() {
+        if has_links {
             link_events.entry((*input, *node)).or_insert(number..number).end = number + 1;
+        } else if let LinkEvent::Transmitted { copies, messages, segment, .. } = event {
+            let frames = std::iter::repeat_n(Payload { messages, segment: *segment }, *copies);
+            tested_frames.entry((*input, *node)).or_default().extend(frames);
         }
     }
     let mut builder = Builder {
@@ -80,10 +86,11 @@ pub(super) fn build<'a>(scenario: &Scenario, trace: &'a Trace) -> Steps<'a> {
             trace,
             all: Vec::new(),
             messages: Vec::new(),
+            has_links,
             link_traffic: Vec::new(),
             owners: Vec::with_capacity(trace.events.len()),
         },
-        has_links,
+        tested_frames,
         shows_messages: Policy::of(scenario).shows_messages,
         link_events,
         handlers: BTreeMap::new(),
@@ -227,6 +234,7 @@ impl<'a> Builder<'a, '_> {
             text,
             kind,
             hash,
+            payload: None,
             attempts: Vec::new(),
             segments: Vec::new(),
             is_flooded: false,
@@ -277,14 +285,14 @@ impl<'a> Builder<'a, '_> {
             if message.is_flooded {
                 continue;
             }
-            if message.arrival.is_none() && self.has_links {
+            if message.arrival.is_none() && self.steps.has_links {
                 let key = (self.steps.all[message.step].node, message.to, message.hash);
                 self.awaited.entry(key).or_default().push_back(index);
             }
             message.arrival.get_or_insert((event.at, attempt));
         }
         let mut step = self.new_step(Some(event), event);
-        if self.has_links {
+        if self.steps.has_links {
             step.receipts = self.receive(event, &carried);
         } else if self.shows_messages {
             let trace = self.steps.trace;
@@ -427,20 +435,22 @@ impl<'a> Builder<'a, '_> {
         Frame { messages: frame, segment, is_flooded }: Frame<'_>,
     ) {
         let mut carried = Vec::new();
-        if self.has_links {
+        if self.steps.has_links {
             for copies in frame.iter().filter_map(|it| self.copies.get(it)) {
                 let is_addressed = |it: &usize| is_flooded || self.steps.messages[*it].to == to;
                 carried.extend(copies.clone().filter(is_addressed));
             }
         } else {
             let trace = self.steps.trace;
-            carried.push(self.new_message(
-                step,
-                to,
-                trace.string(text),
-                trace.message_kind(text),
-                0,
-            ));
+            let (kind, hash) = match trace.value(text) {
+                ValueInfo::Message { kind, payload } => (kind, payload),
+                _ => (trace.message_kind(text), 0),
+            };
+            let index = self.new_message(step, to, trace.string(text), kind, hash);
+            let frames = self.tested_frames.get_mut(&(event.cause, event.node));
+            let payload = frames.and_then(VecDeque::pop_front);
+            self.steps.messages[index].payload = payload.filter(|it| !it.messages.is_empty());
+            carried.push(index);
         }
         let mut messages = Vec::new();
         for index in carried {

@@ -25,6 +25,8 @@ pub(crate) struct Steps<'a> {
     pub(crate) trace: &'a Trace,
     pub(crate) all: Vec<Step<'a>>,
     pub(crate) messages: Vec<Message<'a>>,
+    /// Whether the protocol's messages are inside the frames of a link.
+    pub(crate) has_links: bool,
     /// The events that concern only the links, in ascending order.
     pub(crate) link_traffic: Vec<u64>,
     /// The step of each event in the trace.
@@ -97,6 +99,8 @@ pub(crate) struct Message<'a> {
     pub(crate) text: &'a str,
     pub(crate) kind: &'a str,
     hash: u64,
+    /// The content of a data frame, if a built-in link is the protocol under test.
+    pub(crate) payload: Option<Payload<'a>>,
     /// The times of its transmissions. If it has segments, they are those of the last to arrive.
     pub(crate) attempts: Vec<SimTime>,
     /// The parts into which its link split it, if any.
@@ -112,6 +116,13 @@ pub(crate) struct Message<'a> {
     pub(crate) arrival: Option<(SimTime, usize)>,
     /// Whether the protocol received it.
     pub(crate) is_received: bool,
+}
+
+/// The content of a frame, which its retransmissions share. See [`LinkEvent::Transmitted`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Payload<'a> {
+    messages: &'a [usize],
+    segment: Option<(u32, u32)>,
 }
 
 /// A part of a large message.
@@ -160,6 +171,15 @@ impl Step<'_> {
 }
 
 impl Message<'_> {
+    /// Returns whether both messages are equal, or are frames with the same payload.
+    pub(crate) fn has_content_of(&self, other: &Message<'_>) -> bool {
+        match self.payload {
+            Some(_) => self.payload == other.payload,
+            // A summary can omit the part that differs.
+            None => self.text == other.text && self.hash == other.hash,
+        }
+    }
+
     /// Records the arrival of a segment. Returns whether all segments have arrived.
     fn receive_segment(&mut self, index: usize) -> bool {
         self.segments[index].has_arrived = true;

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kernel::id::NodeId;
-use kernel::property::RunEnd;
+use kernel::property::{MeasuredValue, RunEnd};
 use kernel::protocol::StateSummary;
 use kernel::time::SimTime;
 
@@ -81,10 +81,13 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Returns the metrics of the port so far, as if the run ended at `at`.
+    /// Returns the metrics of the port so far, as if the run ended at `at`. It omits the tables of
+    /// operations, which only the end of a run needs.
     #[must_use]
     pub fn measurements_at(&self, at: SimTime) -> Vec<kernel::property::Measurement> {
-        self.cluster.measure(&self.run_end_at(at, StopReason::Time, None))
+        let mut measurements = self.cluster.measure(&self.run_end_at(at, StopReason::Time, None));
+        measurements.retain(|it| !matches!(it.value, MeasuredValue::Windows(_)));
+        measurements
     }
 
     /// Returns the events so far of a trace that is recorded in memory.

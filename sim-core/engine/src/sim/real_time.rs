@@ -314,6 +314,7 @@ impl AnyEngine<'_> {
             && at <= now
         {
             let snapshot = self.snapshot(at);
+            self.start_window(at);
             if let Some(real_time) = &mut self.real_time {
                 real_time.snapshots.push(snapshot);
             }

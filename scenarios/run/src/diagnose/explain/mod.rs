@@ -102,31 +102,33 @@ impl Explainer<'_> {
                     port::explain(self.scenario, index, &self.run.assertions[index]);
             }
         }
-        let mut recorded = None;
-        if explanation.critical_path.is_empty()
-            && let Some(last_event) = self.last_event()
-        {
-            if self.can_repeat {
-                let (trace, _) = recorded.insert((self.record(last_event)?, last_event));
-                self.add_steps(trace, &mut explanation);
-            } else if let Some(trace) = &self.run.trace {
-                self.add_steps(trace, &mut explanation);
-            }
+        let last_event =
+            if explanation.critical_path.is_empty() { self.last_event() } else { None };
+        let mut repeated = None;
+        let mut causes = None;
+        if self.can_repeat {
+            repeated = last_event.map(|it| self.record(it)).transpose()?;
+            causes = causes::find(&mut Trials::new(self.scenario), self.run, self.target);
+        }
+        let traced = repeated.as_ref().unwrap_or(self.run);
+        let recorded = traced.trace.as_ref().zip(last_event);
+        if let Some((trace, _)) = recorded {
+            self.add_steps(trace, causes.as_ref().map(|it| &it.faults), &mut explanation);
         }
         let notes = &mut explanation.notes;
-        notes.extend(self.warning_marks());
+        notes.extend(self.warning_marks(traced));
         let peak = self.result().and_then(|it| it.peak);
         notes.extend(
             peak.map(|(since, _)| ExplanationNote::GaugePeak { since_ns: since.as_nanos() }),
         );
         if self.can_repeat {
-            notes.extend(causes::find(&mut Trials::new(self.scenario), self.run, self.target));
+            notes.extend(causes.into_iter().flat_map(|it| it.notes));
             notes.extend(self.try_doubled_capacities());
         } else if self.run.faults.iter().any(|it| it.fired > 0) {
             notes.push(ExplanationNote::NotRepeatable);
         }
         if !Policy::of(self.scenario).shows_messages {
-            let lines = recorded.and_then(|(trace, last)| self.new_log_lines(notes, &trace, last));
+            let lines = recorded.and_then(|(trace, last)| self.new_log_lines(notes, trace, last));
             notes.push(ExplanationNote::LogsOmitted);
             explanation.new_log_lines = lines.unwrap_or_default();
         }
@@ -149,15 +151,15 @@ impl Explainer<'_> {
                     .filter(|it| causes.iter().all(|cause| cause.id != it.id));
                 Some(others.map(|it| it.number).collect())
             }
-            ExplanationNote::SufficientFaults { .. } | ExplanationNote::CandidateFaults { .. } => {
-                Some(Default::default())
-            }
+            ExplanationNote::IncidentalFaults { .. }
+            | ExplanationNote::SufficientFaults { .. }
+            | ExplanationNote::CandidateFaults { .. } => Some(Default::default()),
             _ => None,
         })?;
         let variation = Variation { faults: FaultSelection::Only(kept), ..Variation::default() };
         let options = RecordingOptions { details: true, is_typed: false, limit: RECORDED_FULL_MAX };
         let rerun = trial(self.scenario, &variation, Probes::recording(options));
-        let has_passed = rerun.panicked.is_none() && !self.target.recurs(self.run, &rerun);
+        let has_passed = rerun.panicked.is_none() && !self.target.has_failed(&rerun);
         let passing = rerun.trace.as_ref().filter(|_| has_passed)?;
         Some(logs::new_lines(trace, last_event, passing))
     }
@@ -171,7 +173,7 @@ impl Explainer<'_> {
     }
 
     /// Repeats the run, and records as many events as fit under its memory limit.
-    fn record(&self, last_event: u64) -> Result<Trace, RunDivergence> {
+    fn record(&self, last_event: u64) -> Result<Run, RunDivergence> {
         let free = self.scenario.stop.memory.saturating_sub(self.run.state_bytes) / BYTES_PER_EVENT;
         // The later events show the fates of the messages.
         let wanted =
@@ -192,10 +194,16 @@ impl Explainer<'_> {
         if fingerprints[0] != fingerprints[1] {
             return Err(RunDivergence { lines: [None, None], fingerprints });
         }
-        Ok(repeated.trace.unwrap_or_default())
+        Ok(repeated)
     }
 
-    fn add_steps(&self, trace: &Trace, explanation: &mut Explanation) {
+    /// `needed` has the numbers of the faults that the failure needs, if they are known.
+    fn add_steps(
+        &self,
+        trace: &Trace,
+        needed: Option<&BTreeSet<u32>>,
+        explanation: &mut Explanation,
+    ) {
         let steps = Steps::new(self.scenario, trace);
         let Some(focus) = self.focus(&steps) else {
             if trace.unrecorded_events > 0 {
@@ -206,7 +214,7 @@ impl Explainer<'_> {
             return;
         };
         let selection = Selection::new(&steps, &focus);
-        let short = selection.short();
+        let short = selection.short(needed);
         let shows_state = self.can_repeat
             && !self.scenario.protocol.entry.is_builtin
             && Policy::of(self.scenario).has_state_machines;
@@ -215,9 +223,7 @@ impl Explainer<'_> {
             false => Changes::new(),
         };
         let long = selection.long(&short, &changes);
-        let deadline = self.wait().and_then(|it| it.deadline).map(|it| it.at);
-        let describer =
-            Describer { scenario: self.scenario, steps: &steps, focus: &focus, deadline };
+        let describer = Describer { scenario: self.scenario, steps: &steps, focus: &focus };
         explanation.short = self.excerpt(&describer, &selection, &short, &Changes::new());
         explanation.long = self.excerpt(&describer, &selection, &long, &changes);
         explanation.total_steps = selection.total;
@@ -317,9 +323,9 @@ impl Explainer<'_> {
     }
 
     /// Quotes the description of each warning mark that occurred before the violation.
-    fn warning_marks(&self) -> impl Iterator<Item = ExplanationNote> {
+    fn warning_marks(&self, traced: &Run) -> impl Iterator<Item = ExplanationNote> {
         let end = self.result().and_then(AssertionResult::violating_event);
-        let marks = self.run.marks.iter();
+        let marks = traced.marks.iter();
         let earlier = marks.filter(move |(_, it)| end.is_none_or(|end| it.first.at <= end.at));
         earlier.filter_map(|(name, count)| {
             let mark = self.scenario.protocol.entry.warning_mark(name).or_else(|| {

@@ -66,7 +66,6 @@ pub(super) struct Describer<'a> {
     pub(super) scenario: &'a Scenario,
     pub(super) steps: &'a Steps<'a>,
     pub(super) focus: &'a Focus<'a>,
-    pub(super) deadline: Option<SimTime>,
 }
 
 impl Describer<'_> {
@@ -309,30 +308,62 @@ impl Describer<'_> {
         let is_disrupted = !parts.is_empty();
         parts.extend(message.is_corrupted.then(|| "corrupted".to_owned()));
         let is_overdue = self.focus.kind == FailureKind::Never
-            && self.deadline.is_none_or(|it| self.steps.all[message.step].at < it);
-        let end = match message.arrival {
-            _ if message.is_received => is_disrupted.then_some("arrives later"),
-            // The rest of the run is unknown.
-            _ if self.steps.trace.unrecorded_events > 0 => None,
-            _ if !is_disrupted && !is_overdue => None,
-            Some(_) => Some("reaches the receiver's link, which never passes it on"),
-            None if message.arrived_segments() > 0 => {
-                let count = message.segments.len();
-                parts.push(format!(
-                    "only {} of {count} segments arrive",
-                    message.arrived_segments()
-                ));
-                None
-            }
-            None if message.attempts.is_empty() && self.scenario.links.is_tcp() => {
-                Some("TCP never sends its last byte")
-            }
-            None if message.attempts.is_empty() => Some("never leaves the sender's link"),
-            None if is_disrupted => Some("never arrives"),
-            None => Some("not received before the run ends"),
-        };
-        parts.extend(end.map(str::to_owned));
+            && self.focus.deadline.is_none_or(|it| self.steps.all[message.step].at < it);
+        if message.is_received {
+            parts.extend(is_disrupted.then(|| "arrives later".to_owned()));
+        } else if is_disrupted && let Some(phrase) = self.describe_repetition(message) {
+            parts.push(phrase.to_owned());
+        } else if (is_disrupted || is_overdue) && self.steps.trace.unrecorded_events == 0 {
+            parts.extend(self.describe_unreceived(message));
+        }
         (!parts.is_empty()).then(|| parts.join(", "))
+    }
+
+    /// States that a later message with the same content arrives, if one does.
+    fn describe_repetition(&self, message: &Message<'_>) -> Option<&'static str> {
+        let sender = |it: &Message<'_>| self.steps.all[it.step].node;
+        let is_repetition = |it: &Message<'_>| {
+            it.is_received
+                && it.step > message.step
+                && (sender(it), it.to) == (sender(message), message.to)
+                && it.has_content_of(message)
+        };
+        let phrase = match message.payload {
+            Some(_) => "a retransmission arrives later",
+            None => "an equal message arrives later",
+        };
+        self.steps.messages.iter().any(is_repetition).then_some(phrase)
+    }
+
+    /// States how far a message got. Only an idle system shows that it never gets further.
+    fn describe_unreceived(&self, message: &Message<'_>) -> Option<String> {
+        // The protocol itself may send the content again, in another message.
+        if !self.steps.has_links && !message.drops.is_empty() {
+            return None;
+        }
+        let (forever, so_far) = if message.arrival.is_some() {
+            (
+                "reaches the receiver's link, which never passes it on",
+                "reaches the receiver's link, but not the protocol by",
+            )
+        } else if let count @ 1.. = message.arrived_segments() {
+            let until = self.focus.active_until.map(|it| format!(" by {}", millis(it)));
+            let total = message.segments.len();
+            return Some(format!(
+                "only {count} of {total} segments arrive{}",
+                until.unwrap_or_default()
+            ));
+        } else if !message.attempts.is_empty() {
+            ("never arrives", "not received by")
+        } else if self.scenario.links.is_tcp() {
+            ("TCP never sends its last byte", "TCP has not sent its last byte by")
+        } else {
+            ("never leaves the sender's link", "has not left the sender's link by")
+        };
+        Some(match self.focus.active_until {
+            None => forever.to_owned(),
+            Some(end) => format!("{so_far} {}", millis(end)),
+        })
     }
 
     fn describe_drop(&self, reason: DropReason) -> &'static str {

@@ -19,6 +19,8 @@ const LONG_ROWS: usize = 400;
 const REPEATING_MAX: usize = 6;
 /// The number of equal fault rows above which they are folded.
 const EQUAL_FAULTS_MAX: usize = 4;
+/// The number of steps with dropped messages that the short form has for each needed fault.
+const DROPS_PER_FAULT: usize = 2;
 
 /// The way in which a run failed.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -41,6 +43,8 @@ pub(super) struct Focus<'a> {
     /// The nodes that the violation names.
     pub(super) nodes: &'a [NodeId],
     pub(super) subjects: &'a [String],
+    /// The deadline that was missed, if any.
+    pub(super) deadline: Option<SimTime>,
     /// The end of the trace, unless the system was idle by then.
     pub(super) active_until: Option<SimTime>,
 }
@@ -152,25 +156,51 @@ impl<'a> Selection<'a> {
         self.candidates.retain(|it| !repeated.contains(it));
     }
 
-    /// Returns the rows of the short form.
-    pub(super) fn short(&self) -> Rows {
+    /// Returns the rows of the short form. `needed` has the numbers of the faults that the failure
+    /// needs, if they are known.
+    pub(super) fn short(&self, needed: Option<&BTreeSet<u32>>) -> Rows {
         let is_whole = self.total <= SMALL && !matches!(self.focus.kind, FailureKind::Late(..));
-        let relevant = self.relevant();
-        let is_shown = |it: &usize| is_whole || self.is_landmark(*it) || relevant.contains(it);
+        let is_needed = |fault| needed.is_none_or(|it| it.contains(&fault));
+        let relevant = self.relevant(&is_needed);
+        let drops =
+            BTreeSet::from_iter(needed.into_iter().flatten().flat_map(|it| self.last_drops(*it)));
+        let is_kept = |step: usize| self.is_landmark(step) || drops.contains(&step);
+        let is_shown = |step: &usize| match self.steps.all[*step].fault() {
+            Some(fault) => {
+                is_needed(fault) || self.focus.labels.contains_key(step) || drops.contains(step)
+            }
+            None => is_whole || is_kept(*step) || relevant.contains(step),
+        };
         let mut rows = self.fold_faults(self.candidates.iter().copied().filter(is_shown));
         if rows.len() > SMALL {
             let mut faults = 0;
             fold(&mut rows, |index| {
                 let step = &self.steps.all[index];
                 faults += usize::from(step.is_fault());
-                (!self.is_landmark(index)).then(|| (faults, step.node, self.steps.shape(index)))
+                (!is_kept(index)).then(|| (faults, step.node, self.steps.shape(index)))
             });
         }
-        let others = Vec::from_iter(rows.keys().copied().filter(|it| !self.is_landmark(*it)));
+        let others = Vec::from_iter(rows.keys().copied().filter(|it| !is_kept(*it)));
         for step in &others[..others.len().saturating_sub(SHORT_ROWS)] {
             rows.remove(step);
         }
         rows
+    }
+
+    /// Returns the last steps before the failure whose messages a fault has dropped.
+    fn last_drops(&self, fault: u32) -> impl Iterator<Item = usize> {
+        let has_drop = move |step: &usize| {
+            let mut drops = self.steps.sends(*step).flat_map(|it| &it.drops);
+            drops.any(|it| it.fault() == Some(fault))
+        };
+        let precedes_failure = |step: &usize| match self.focus.kind {
+            FailureKind::Safety(last, _) | FailureKind::Late(last, _) => *step < last,
+            FailureKind::Never => {
+                self.focus.deadline.is_none_or(|it| self.steps.all[*step].at <= it)
+            }
+        };
+        let latest_first = self.candidates.iter().copied().rev();
+        latest_first.filter(precedes_failure).filter(has_drop).take(DROPS_PER_FAULT)
     }
 
     /// Returns the rows of the long form: every step, with the routine ones folded.
@@ -243,12 +273,15 @@ impl<'a> Selection<'a> {
     }
 
     /// Returns the steps that are relevant to the failure.
-    fn relevant(&self) -> BTreeSet<usize> {
+    fn relevant(&self, is_needed: &dyn Fn(u32) -> bool) -> BTreeSet<usize> {
         let steps = self.steps;
         let is_never = self.focus.kind == FailureKind::Never;
         let mut relevant = self.direct_causes();
         for step in self.candidates.iter().map(|it| &steps.all[*it]) {
-            if step.input.is_some_and(|it| matches!(it.kind, Kind::Crash(_))) {
+            if step
+                .input
+                .is_some_and(|it| matches!(it.kind, Kind::Crash(fault) if is_needed(fault)))
+            {
                 relevant.extend(step.cause);
             }
         }

@@ -1,0 +1,288 @@
+//! Decides which notes a run has.
+
+use std::collections::BTreeSet;
+
+use engine::sim::{HeldMessage, LateTimer, StopReason};
+use format::{FaultKind, MetricExpr, Scenario, StopWhen};
+use kernel::id::NodeId;
+use kernel::summary::node_list;
+use kernel::time::SimDuration;
+use registry::marks;
+use registry::metrics::{IGNORED_REQUESTS, counts_retransmissions};
+
+use super::Note;
+use crate::judge::describe_delayers;
+use crate::{AssertionStatus, Run, TooManyFaulty, partition_layouts};
+
+impl Run {
+    /// Returns the notes that apply to this run in any runtime.
+    #[must_use]
+    pub fn notes(&self, scenario: &Scenario) -> Vec<Note> {
+        let _names = scenario.names.enter();
+        collect(scenario, self)
+    }
+}
+
+fn collect(scenario: &Scenario, run: &Run) -> Vec<Note> {
+    let mut notes = fault_notes(scenario, run);
+    notes.extend(ungrouped_nodes(scenario, run));
+    notes.extend(request_notes(run));
+    notes.extend(extended_deadlines(scenario, run));
+    notes.extend(omitted_operations(scenario, run));
+    notes.extend(skipped_steps(scenario, run));
+    notes.extend(held_message(scenario, run));
+    notes.extend(late_timer(scenario, run));
+    let counters = &run.metrics.counters;
+    let mut asserted = scenario.expect.iter().filter_map(|it| it.kind.metric());
+    if counters.no_channel > 0 {
+        let is_asserted = asserted.clone().any(|it| it == "no_channel");
+        notes.push(Note::NoChannel { messages: counters.no_channel, is_asserted });
+    }
+    if counters.too_large > 0 {
+        notes.push(Note::TooLarge { messages: counters.too_large });
+    }
+    if let Some(mark) = run.metrics.marks.get("link_message_too_large") {
+        notes.push(Note::TooLargeForLink { messages: mark.count });
+    }
+    if counters.fragmented > 0 && counters.lost > 0 {
+        notes.push(Note::Fragmented { messages: counters.fragmented });
+    }
+    notes.extend(spurious_retransmissions(run));
+    let measures_operations = run.metrics.operations.iter().any(|it| scenario.uses_metric(it.0));
+    if let Some(client) = run.blocked_client
+        && (asserted.next().is_some() || measures_operations)
+    {
+        let node = client.node.0;
+        notes.push(Note::BlockedClient {
+            client: scenario.names.name_of(node).unwrap_or_else(|| format!("node {node}")),
+            since_ns: client.since.as_nanos(),
+            duration_ns: client.duration.as_nanos(),
+        });
+    }
+    notes.extend(model_limits(scenario, run));
+    let caveats = BTreeSet::from_iter(run.assertions.iter().flat_map(|it| &it.caveats));
+    notes.extend(caveats.into_iter().map(|it| Note::Caveat { description: it.0.to_owned() }));
+    if scenario.workload.iter().any(|it| it.repeats_payload) {
+        notes.push(Note::EqualPayloads);
+    }
+    notes.extend(stop_note(scenario, run));
+    notes.extend(run.late_failure().map(|at| Note::LateFailure { at_ns: at.as_nanos() }));
+    if !scenario.protocol.nodes.is_reproducible() {
+        notes.push(Note::NotReproducible);
+    }
+    notes
+}
+
+fn fault_notes(scenario: &Scenario, run: &Run) -> Vec<Note> {
+    let mut notes = Vec::new();
+    for report in &run.faults {
+        let fault = report.id.clone();
+        let description = report.description.clone();
+        if let Some(reason) = report.outside_model {
+            let protocol = scenario.protocol_name.to_string();
+            notes.push(Note::OutsideModel {
+                protocol,
+                fault,
+                description,
+                reason: reason.to_owned(),
+            });
+        } else if let Some(reason) = report.why_never_fired.clone() {
+            notes.push(Note::NeverFired { fault, description, reason });
+        } else if report.fired_after_stop {
+            notes.push(Note::FiredAfterStop { fault, description });
+        }
+    }
+    if let Some(TooManyFaulty { faulty, tolerance }) = run.too_many_faulty {
+        notes.push(Note::TooManyFaulty {
+            faulty,
+            nodes: scenario.nodes,
+            protocol: scenario.protocol_brief.clone(),
+            tolerated: tolerance.max_faulty,
+            rule: tolerance.rule.to_string(),
+        });
+    }
+    notes
+}
+
+fn ungrouped_nodes(scenario: &Scenario, run: &Run) -> Vec<Note> {
+    let may_omit_nodes = |number: usize| match &scenario.faults[number].kind {
+        FaultKind::Partition { groups } => {
+            let sizes = groups.iter().map(|it| it.size(scenario.nodes));
+            sizes.sum::<u64>() < u64::from(scenario.nodes)
+        }
+        _ => false,
+    };
+    if !(0..scenario.faults.len()).any(may_omit_nodes) {
+        return Vec::new();
+    }
+    let mut notes = Vec::new();
+    for layout in partition_layouts(scenario) {
+        let ungrouped = (0..).zip(&layout.groups).filter(|(_, group)| group.is_none());
+        let nodes = Vec::from_iter(ungrouped.map(|(node, _)| NodeId(node)));
+        if may_omit_nodes(layout.fault as usize)
+            && !nodes.is_empty()
+            && let Some(report) = run.faults.iter().find(|it| it.number == layout.fault)
+        {
+            notes.push(Note::UngroupedNodes { fault: report.id.clone(), nodes: node_list(&nodes) });
+        }
+    }
+    notes
+}
+
+fn request_notes(run: &Run) -> Vec<Note> {
+    let dropped = run.metrics.counters.requests_to_crashed;
+    let requests = run.metrics.counters.requests + dropped;
+    let mut notes = Vec::new();
+    if dropped > 0 {
+        notes.push(Note::DroppedRequests { dropped, requests });
+    }
+    if let Some(ignored @ 1..) = run.metrics.measured_count(IGNORED_REQUESTS) {
+        notes.push(Note::IgnoredRequests { ignored, requests });
+    }
+    notes
+}
+
+/// Names the assertions that would have been violated without an extension.
+fn extended_deadlines(scenario: &Scenario, run: &Run) -> impl Iterator<Item = Note> {
+    run.assertions.iter().filter(|it| !it.is_violation()).filter_map(|result| {
+        let extension = result.obligations.as_ref()?.extension.as_ref()?;
+        Some(Note::ExtendedDeadline {
+            expect: result.text.clone(),
+            longest_ns: extension.longest.as_nanos(),
+            causes: describe_delayers(scenario, &extension.delayers),
+        })
+    })
+}
+
+/// Counts the operations that measured values leave out. The result of a bound states that itself.
+fn omitted_operations(scenario: &Scenario, run: &Run) -> Vec<Note> {
+    let mut notes = Vec::new();
+    for expr in &scenario.measure {
+        if run.metrics.omitted_operations(expr.metric.name) == 0 {
+            continue;
+        }
+        let operations = run.measure(scenario, expr).omitted;
+        let metric = format!("{}{}", expr.metric.name, expr.window_suffix);
+        let note = Note::OmittedOperations { metric, operations };
+        if operations > 0 && !notes.contains(&note) {
+            notes.push(note);
+        }
+    }
+    notes
+}
+
+/// Spurious retransmissions get a note if they are at least one in this many messages. Their
+/// acknowledgments double that share.
+const NOTABLE_ONE_IN: u64 = 10;
+
+/// Counts the retransmissions that no dropped message explains.
+fn spurious_retransmissions(run: &Run) -> Option<Note> {
+    let counters = &run.metrics.counters;
+    let messages = counters.messages;
+    let count = |mark| Some(run.metrics.marks.get(mark)?.count);
+    let not_received = (messages + counters.duplicated).saturating_sub(counters.received);
+    let unexplained = count("link_retransmitted")?.saturating_sub(not_received);
+    let retransmissions = unexplained.min(count("link_duplicate_dropped")?);
+    (retransmissions * NOTABLE_ONE_IN >= messages)
+        .then_some(Note::SpuriousRetransmissions { retransmissions, messages })
+}
+
+fn skipped_steps(scenario: &Scenario, run: &Run) -> Option<Note> {
+    let steps = &scenario.interleaving.as_ref()?.steps;
+    let skipped = &run.interleaving.skipped;
+    let first = *skipped.first()?;
+    Some(Note::SkippedSteps {
+        skipped: skipped.len(),
+        steps: steps.len(),
+        number: first + 1,
+        first: steps[first].to_string(),
+    })
+}
+
+/// Names the message that an interleaving held longest, if the network is never that slow.
+fn held_message(scenario: &Scenario, run: &Run) -> Option<Note> {
+    let HeldMessage { from, to, kind, duration } = run.interleaving.longest_hold?;
+    let latency = scenario.network.latency.sampler().ok()?.upper_bound();
+    let name = |node| node_name(scenario, node);
+    let kind = if kind.is_empty() { "a message" } else { kind };
+    (duration > latency).then(|| Note::HeldMessage {
+        message: format!("{kind} from {} to {}", name(from), name(to)),
+        duration_ns: duration.as_nanos(),
+        latency_ns: latency.as_nanos(),
+        excluded: exclusion_of_delays(scenario),
+    })
+}
+
+/// Names the node whose timer an interleaving delayed longest.
+fn late_timer(scenario: &Scenario, run: &Run) -> Option<Note> {
+    let LateTimer { node, duration } = run.interleaving.latest_timer?;
+    (duration >= NOTABLE_LATENESS).then(|| Note::LateTimer {
+        node: node_name(scenario, node),
+        duration_ns: duration.as_nanos(),
+        excluded: exclusion_of_delays(scenario),
+    })
+}
+
+/// The clocks advance by one nanosecond per step, so a shorter delay of a timer means nothing.
+const NOTABLE_LATENESS: SimDuration = SimDuration::from_millis(1);
+
+fn node_name(scenario: &Scenario, node: NodeId) -> String {
+    scenario.names.name_of(node.0).unwrap_or_else(|| node.to_string())
+}
+
+fn exclusion_of_delays(scenario: &Scenario) -> Option<String> {
+    let reason = scenario.timing_assumption()?;
+    Some(format!("{} may not tolerate that: {reason}", scenario.protocol_name))
+}
+
+/// The marks at which a link differs from real ones or from its guarantee.
+const LINK_LIMITS: [&str; 4] =
+    ["link_backlog_full", "tcp_congestion", "tcp_timed_out", "tcp_window_limited"];
+
+fn model_limits(scenario: &Scenario, run: &Run) -> impl Iterator<Item = Note> {
+    let entry = &scenario.protocol.entry;
+    let names = LINK_LIMITS.iter().chain(entry.info.limit_marks);
+    let marked = names.filter(|it| run.metrics.marks.contains_key(*it)).filter_map(|name| {
+        let mark = marks::common().chain(entry.marks).find(|it| it.name == *name)?;
+        Some(mark.description.to_owned())
+    });
+    let program = scenario.protocol.hosting.program.as_ref();
+    let interpreted = program.and_then(|it| it.interpreter_limit.clone());
+    marked.chain(interpreted).map(|description| Note::ModelLimit { description })
+}
+
+fn stop_note(scenario: &Scenario, run: &Run) -> Option<Note> {
+    let stop = scenario.stop;
+    match run.stop_reason {
+        // A real run can also be stopped by hand before that time.
+        StopReason::Time
+            if stop.when == StopWhen::Quiescent
+                && run.metrics.virtual_time_ns >= stop.at.as_nanos() =>
+        {
+            let is_undecided =
+                run.assertions.iter().any(|it| it.status == AssertionStatus::Pending);
+            let is_final = |it: &MetricExpr| run.time_series.is_final(scenario, it.metric.name);
+            let affects_result = is_undecided || !scenario.measure.iter().all(is_final);
+            affects_result.then_some(Note::StillActive { stop_ns: stop.at.as_nanos() })
+        }
+        StopReason::Events => {
+            Some(Note::EventLimit { events: stop.events, repeated_step: run.repeated_step.clone() })
+        }
+        StopReason::Violation => {
+            Some(Note::StoppedAfterViolation { events: stop.events_after_violation? })
+        }
+        StopReason::Interrupted => Some(Note::Interrupted),
+        StopReason::Memory => Some(Note::MemoryLimit {
+            nodes: scenario.nodes,
+            state_bytes: run.state_bytes,
+            limit_bytes: stop.memory,
+        }),
+        StopReason::Panicked => run.later_error.clone().map(|message| Note::LaterError { message }),
+        StopReason::Quiescent if run.has_stalled_links => {
+            let mut names = scenario.used_metrics().map(|it| it.metric.name);
+            let metric = names.find(|it| counts_retransmissions(it))?.to_owned();
+            Some(Note::EndlessRetransmission { metric })
+        }
+        StopReason::Time | StopReason::Quiescent => None,
+    }
+}
