@@ -138,13 +138,16 @@ fn check_recovery(
         let mut result = bound.check_in(&metrics);
         has_resumed |= result.status != NotExercised;
         // An outage can leave nothing to measure, because operations fail or never start.
-        let is_outage = metrics.omitted_operations(bound.expr.metric.name) > 0
-            || outcome
+        if result.status == NotExercised {
+            let has_failures = metrics.omitted_operations(bound.expr.metric.name) > 0;
+            let is_blocked = outcome
                 .blocked_client
-                .is_some_and(|it| (it.since..=it.since.after(it.duration)).contains(&end))
-            || !has_resumed && is_stalled(scenario, &metrics);
-        if result.status == NotExercised && is_outage {
-            result.status = Violated;
+                .is_some_and(|it| (it.since..=it.since.after(it.duration)).contains(&end));
+            if is_blocked || !has_resumed && (has_failures || is_stalled(scenario, &metrics)) {
+                result.status = Violated;
+            } else if has_failures {
+                result.status = Pending;
+            }
         }
         if result.status != NotExercised {
             results.push((end.since(repair.at), result));
