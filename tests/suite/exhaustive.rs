@@ -19,7 +19,8 @@ use serde::{Deserialize, Serialize};
 
 const NODES: u32 = 3;
 const PROTOCOLS: u64 = 18;
-const BOUNDS: Bounds = Bounds { crashes: 1, restarts: 1, losses: 1, duplicates: 1, timers: 2 };
+const BOUNDS: Bounds =
+    Bounds { crashes: 1, restarts: 1, losses: 1, duplicates: 1, timers: 2, essential_nodes: 0 };
 
 /// The value in memory, or `None` if the node is down, and the value on disk, for each node.
 type Snapshot = Vec<(Option<u8>, u8)>;

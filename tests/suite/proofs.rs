@@ -4,7 +4,7 @@ use std::ops::ControlFlow;
 
 use builtin::builtin_registry;
 use engine::sim::Bounds;
-use format::Sources;
+use format::{Scenario, Sources};
 use run::Verdict::{self, Fail, Inconclusive, Pass};
 use search::{ExploreOptions, Omission, default_bounds, explore};
 
@@ -15,12 +15,16 @@ fn prove(fields: &str, crashes: Option<u8>) -> (Verdict, Vec<Omission>) {
         r#"(name: "proof", nodes: 3, protocol: BestEffortMulticast, links: Assumed(Reliable),
         workload: [(at: 1ms, node: 0, do: Multicast("a"))], {fields})"#
     ));
-    let defaults = default_bounds(&scenario);
+    prove_scenario(&scenario, crashes)
+}
+
+fn prove_scenario(scenario: &Scenario, crashes: Option<u8>) -> (Verdict, Vec<Omission>) {
+    let defaults = default_bounds(scenario);
     let bounds = Bounds { crashes: crashes.unwrap_or(defaults.crashes), ..defaults };
-    let options = ExploreOptions { demands_proof: true, ..ExploreOptions::new(&scenario, bounds) };
+    let options = ExploreOptions { demands_proof: true, ..ExploreOptions::new(scenario, bounds) };
     let sources = Sources::new();
     let loader = scenario_loader(&sources, builtin_registry().entries());
-    let result = explore(loader, &scenario, options, &mut |_| ControlFlow::Continue(()));
+    let result = explore(loader, scenario, options, &mut |_| ControlFlow::Continue(()));
     let result = result.expect("the scenario should be explorable");
     (result.verdict, result.omissions)
 }
@@ -29,7 +33,7 @@ fn prove(fields: &str, crashes: Option<u8>) -> (Verdict, Vec<Omission>) {
 fn the_bounds_cover_the_stated_model() {
     let agreement = r#"expect: ["eventually agreement within 1s"]"#;
     assert_eq!(prove(agreement, None), (Pass, vec![]));
-    for model in ["CrashStop", "CrashStop(faulty: 1)", "CrashRecovery(faulty: 1)"] {
+    for model in ["CrashStop", "CrashStop(faulty: 1)", "CrashRecovery(faulty: 0)"] {
         assert_eq!(prove(&format!("{agreement}, fault_model: {model}"), None).0, Fail, "{model}");
     }
     let stated = format!("{agreement}, fault_model: CrashStop(faulty: 1)");
@@ -42,4 +46,17 @@ fn a_skipped_part_prevents_a_proof() {
     assert_eq!(prove(bound, None), (Inconclusive, vec![Omission::Assertions(1)]));
     let byzantine = r#"expect: ["always no_creation"], fault_model: Byzantine(faulty: 1)"#;
     assert_eq!(prove(byzantine, None), (Inconclusive, vec![Omission::ByzantineNodes]));
+}
+
+#[test]
+fn a_node_that_must_not_fail_only_restarts() {
+    let verdict = |model: &str, assertion: &str| {
+        let text = format!(
+            r#"(name: "rpc", nodes: 2, protocol: RetryRpc(retries: 1, storage: VolatileTable),
+            workload: [(at: 1ms, node: 1, do: Call(Deposit("a", 1)))], fault_model: {model}, expect: ["{assertion}"])"#
+        );
+        prove_scenario(&scenario(&text), None).0
+    };
+    assert_ne!(verdict("CrashStop", "eventually no_lost_call within 10s"), Fail);
+    assert_eq!(verdict("CrashRecovery", "always at_most_once_effect"), Fail);
 }

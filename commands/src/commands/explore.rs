@@ -10,7 +10,8 @@ use engine::sim::{Bounds, CounterexampleEnd, Exploration, ExplorationEnd, Explor
 use format::{
     AssertionClass, Diagnostic, Scenario, Sources, Trust, format_size, format_size_rounded,
 };
-use kernel::summary::pluralize;
+use kernel::id::NodeId;
+use kernel::summary::{node_list, pluralize};
 use kernel::time::SimDuration;
 use registry::{LinkGuarantee, Registry};
 use run::report::{format_note, wrap};
@@ -110,6 +111,7 @@ impl ExploreArgs {
             losses: self.losses.unwrap_or(defaults.losses),
             duplicates: self.duplicates.unwrap_or(defaults.duplicates),
             timers: self.timers.unwrap_or(defaults.timers),
+            essential_nodes: if self.crashes.is_some() { 0 } else { defaults.essential_nodes },
         })
     }
 }
@@ -228,6 +230,15 @@ pub fn explore_and_report(
     }
     let mut text =
         format_header(out, scenario, options.from, options.bounds, &explored.exploration);
+    let essential =
+        (0..scenario.nodes).map(NodeId).filter(|it| options.bounds.is_essential(it.index()));
+    let essential = Vec::from_iter(essential);
+    if options.bounds.crashes > 0 && !essential.is_empty() {
+        let nodes = node_list(&essential);
+        let note =
+            format!("note: `fault_model` allows no permanent crash of {nodes}; `--crashes` does");
+        text += &wrap("  ", &note, "        ");
+    }
     for note in &explored.notes {
         let sentence = format!("in a simulated run, {note}");
         text += &format_note(note.level(), &sentence, &|style, it| out.emphasize(style, it));

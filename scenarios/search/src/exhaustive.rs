@@ -12,20 +12,16 @@ use format::{
     RequestInterval, RequestSchedule, RonValue, Scenario, SourceSpan,
 };
 use kernel::property::Quiescence;
-use kernel::protocol_spec::FaultModel;
-use kernel::summary::pluralize;
 use kernel::time::SimDuration;
 use run::report::Note;
 use run::{Run, Unexplored, Verdict, explore_engine, may_duplicate, property_assertions};
 
 use super::ScenarioLoader;
+use super::bounds::{Omission, bounds_of_faults, may_corrupt, omitted_faults};
 use super::failure::Failure;
 use super::policy::Policy;
 use super::reseed::{assumable_guarantee, assuming_links};
 use super::shrink::{MinimizedScenario, run_without_explanations};
-
-/// The number of timer firings unless the user sets a bound.
-const DEFAULT_TIMER_FIRINGS: u8 = 2;
 
 /// The number of states of the budget that allow one call of a handler in an interpreter.
 const STATES_PER_INTERPRETED_CALL: u64 = 20;
@@ -109,23 +105,6 @@ pub enum ExploredStatus {
     Skipped(&'static str),
 }
 
-/// A part of a scenario that an exploration has skipped.
-#[derive(Clone, Copy, Debug, derive_more::Display, PartialEq, Eq)]
-pub enum Omission {
-    /// This number of assertions.
-    #[display("{}", pluralize(*_0, "assertion"))]
-    Assertions(u64),
-    /// The arbitrary behavior that the stated model allows.
-    #[display("the Byzantine nodes of `fault_model`")]
-    ByzantineNodes,
-    /// The crashes of the stated model that exceed the bounds.
-    #[display("some crashes of `fault_model`")]
-    Crashes,
-    /// The restarts of the stated model that exceed the bounds.
-    #[display("some restarts of `fault_model`")]
-    Restarts,
-}
-
 /// The results of exploring a scenario.
 #[derive(Debug)]
 pub struct ExploredScenario {
@@ -146,86 +125,6 @@ pub struct ExploredScenario {
     pub assertions: Vec<(Assertion, ExploredStatus)>,
     /// A scenario that reproduces the violation, if there is one and the timed engine confirmed it.
     pub counterexample: Option<MinimizedScenario>,
-}
-
-/// Returns the smallest bounds that include the scenario's own faults and its stated `fault_model`.
-#[must_use]
-pub fn default_bounds(scenario: &Scenario) -> Bounds {
-    let listed = bounds_of_faults(scenario);
-    let stated = bounds_of_model(scenario);
-    Bounds {
-        crashes: listed.crashes.max(stated.crashes),
-        restarts: listed.restarts.max(stated.restarts),
-        ..listed
-    }
-}
-
-/// Returns the crashes and restarts of a stated `fault_model`. A Byzantine node may also crash.
-fn bounds_of_model(scenario: &Scenario) -> Bounds {
-    let Some(stated) = scenario.stated_fault_model else {
-        return Bounds::default();
-    };
-    let tolerance = scenario.fault_assumptions().tolerance;
-    let faulty = tolerance.map_or(scenario.faultable_nodes().saturating_sub(1), |it| it.max_faulty);
-    let crashes = u8::try_from(faulty).unwrap_or(u8::MAX);
-    let restarts = if stated.model == FaultModel::CrashRecovery { crashes } else { 0 };
-    Bounds { crashes, restarts, ..Bounds::default() }
-}
-
-/// Returns the parts of a stated `fault_model` that an exploration with these bounds omits.
-fn omitted_faults(scenario: &Scenario, bounds: Bounds) -> Vec<Omission> {
-    let Some(stated) = scenario.stated_fault_model else {
-        return Vec::new();
-    };
-    let needed = bounds_of_model(scenario);
-    let mut omissions = Vec::new();
-    if stated.model == FaultModel::Byzantine && needed.crashes > 0 {
-        omissions.push(Omission::ByzantineNodes);
-    }
-    if bounds.crashes < needed.crashes {
-        omissions.push(Omission::Crashes);
-    }
-    // A node that restarts is not faulty, so the model has restarts even with `faulty: 0`.
-    if stated.model == FaultModel::CrashRecovery && bounds.restarts < needed.restarts.max(1) {
-        omissions.push(Omission::Restarts);
-    }
-    omissions
-}
-
-/// Returns the smallest bounds that include the scenario's own crashes and restarts. They allow one
-/// loss and one duplicate if the network can lose or duplicate messages.
-fn bounds_of_faults(scenario: &Scenario) -> Bounds {
-    let count = |needs_restart: bool| {
-        let crashes = scenario.faults.iter().filter_map(|fault| match &fault.kind {
-            FaultKind::Crash { node, .. }
-                if !needs_restart || fault.end != FaultDuration::Forever =>
-            {
-                Some(node.size(scenario.nodes))
-            }
-            _ => None,
-        });
-        u8::try_from(crashes.sum::<u64>()).unwrap_or(u8::MAX)
-    };
-    let network = &scenario.network;
-    let overrides = || network.overrides.iter().map(|it| it.changes.apply_to(network));
-    let channels = || overrides().chain([network.default_channel.clone()]);
-    let has_partition = scenario.faults.iter().any(|fault| fault.kind.traits().is_partition);
-    let may_lose = has_partition && !scenario.links.is_assumed()
-        || channels().any(|it| !it.loss.is_never())
-        || may_corrupt(scenario);
-    Bounds {
-        crashes: count(false),
-        restarts: count(true),
-        losses: may_lose.into(),
-        duplicates: channels().any(|it| !it.duplicate.is_never()).into(),
-        timers: DEFAULT_TIMER_FIRINGS,
-    }
-}
-
-/// Returns whether the network corrupts messages. With a checksum, it then drops them.
-fn may_corrupt(Scenario { network, .. }: &Scenario) -> bool {
-    let overrides = network.overrides.iter().filter_map(|it| it.changes.corrupt);
-    overrides.chain([network.corrupt]).any(|p| !p.is_never())
 }
 
 /// Returns whether the seed determines which requests are issued, and not only when.

@@ -53,6 +53,17 @@ pub struct Bounds {
     pub duplicates: u8,
     /// Timer firings. Any armed timer can fire at any step.
     pub timers: u8,
+    /// The nodes that never stay down, with one bit per node. They crash only if `restarts` is at
+    /// least `crashes`, and then always restart.
+    pub essential_nodes: u64,
+}
+
+impl Bounds {
+    /// Returns whether the node with this index is one of [`Bounds::essential_nodes`].
+    #[must_use]
+    pub const fn is_essential(self, node: usize) -> bool {
+        node < MAX_NODES && self.essential_nodes >> node & 1 == 1
+    }
 }
 
 /// The size of an exploration so far.

@@ -50,6 +50,7 @@ pub(super) struct System<'e, 's> {
     pub(super) locals: Locals<'e, 's>,
     pub(super) observers: Observers,
     shared: Interner<Shared>,
+    bounds: Bounds,
     nodes: usize,
     is_fifo: bool,
     is_reduced: bool,
@@ -79,6 +80,7 @@ impl<'e, 's> System<'e, 's> {
             locals,
             observers,
             shared: Interner::from_iter([Shared { remaining: bounds, clock: start.at }]),
+            bounds,
             nodes: states.len(),
             is_fifo: start.is_fifo,
             is_reduced: mode.is_reduced,
@@ -228,7 +230,7 @@ impl<'e, 's> System<'e, 's> {
                 }
             }
         }
-        Ok(is_quiescent)
+        Ok(is_quiescent && is_down & self.bounds.essential_nodes == 0)
     }
 
     /// Returns whether a transition needs a fault or a restart, or delivers a message that a crash
@@ -236,7 +238,8 @@ impl<'e, 's> System<'e, 's> {
     pub(super) fn is_optional(&self, state: State<'_>, transition: &Transition) -> bool {
         let is_optional_input = match transition.input {
             Input::Boot | Input::Request(_) | Input::Timer(_) | Input::Loopback => false,
-            Input::Lose(_) | Input::Crash | Input::Restart => true,
+            Input::Lose(_) | Input::Crash => true,
+            Input::Restart => !self.bounds.is_essential(transition.node),
             Input::Deliver(id) => {
                 let sender = state.locals[self.locals.messages[id as usize].from.index()];
                 let is_duplicate = transition.removed.is_none();
@@ -244,6 +247,10 @@ impl<'e, 's> System<'e, 's> {
             }
         };
         is_optional_input || self.locals.outcomes[transition.outcome as usize].crashes
+    }
+
+    const fn may_crash(&self, node: usize) -> bool {
+        !self.bounds.is_essential(node) || self.bounds.restarts >= self.bounds.crashes
     }
 
     /// Returns whether a timer is armed, even if the bound keeps it from firing.
@@ -286,6 +293,9 @@ impl<'e, 's> System<'e, 's> {
             let Some(crashes) = next.remaining.crashes.checked_sub(outcome.crashes.into()) else {
                 continue;
             };
+            if outcome.crashes && !self.may_crash(node) {
+                continue;
+            }
             next.remaining.crashes = crashes;
             let mut fingerprint = unchanged.wrapping_add(outcome.hash);
             let mut replace = |part: Part, old: u32, new: u32| {
