@@ -7,7 +7,9 @@ import { join } from "node:path";
 import { chromium } from "playwright-core";
 
 const [url, picture] = process.argv.slice(2);
-const browser = await chromium.launch({ executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium" });
+const browser = await chromium.launch({
+  executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
+});
 const tab = await browser.newPage({ viewport: { width: 1200, height: 600 } });
 const [directory, frames] = [mkdtempSync(join(tmpdir(), "stormglass-frames-")), []];
 

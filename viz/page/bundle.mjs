@@ -9,15 +9,37 @@ export const here = new URL(".", import.meta.url).pathname;
 
 /** Returns the minified bundle of a script or a style sheet. `constants` has the values of its declared constants. */
 export async function bundled(file, constants = {}) {
-  const define = Object.fromEntries(Object.entries(constants).map(([name, value]) => [name, JSON.stringify(value)]));
-  const options = { entryPoints: [here + file], bundle: true, minify: true, write: false, target: "es2023", charset: "utf8", format: "iife", metafile: true, define };
-  const { outputFiles, metafile } = await build(file.endsWith(".css") ? { ...options, format: undefined } : options);
+  const define = Object.fromEntries(
+    Object.entries(constants).map(([name, value]) => [name, JSON.stringify(value)]),
+  );
+  const options = {
+    entryPoints: [here + file],
+    bundle: true,
+    minify: true,
+    write: false,
+    target: "es2023",
+    charset: "utf8",
+    format: "iife",
+    metafile: true,
+    define,
+  };
+  const { outputFiles, metafile } = await build(
+    file.endsWith(".css") ? { ...options, format: undefined } : options,
+  );
   // The licenses of the bundled libraries require their notices in every copy.
-  const libraries = Object.keys(metafile.inputs).flatMap((path) => /node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? []);
-  const license = (library) => readdirSync(here + library).find((name) => name.startsWith("LICENSE"));
-  const notices = new Set(libraries.map((library) => `\n/*\n${readFileSync(`${here}${library}/${license(library)}`, "utf8")}*/`));
+  const libraries = Object.keys(metafile.inputs).flatMap(
+    (path) => /node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? [],
+  );
+  const license = (library) =>
+    readdirSync(here + library).find((name) => name.startsWith("LICENSE"));
+  const notices = new Set(
+    libraries.map(
+      (library) => `\n/*\n${readFileSync(`${here}${library}/${license(library)}`, "utf8")}*/`,
+    ),
+  );
   const text = outputFiles[0].text.trim() + [...notices].join("");
-  if (/<\/(script|style)|<!--/i.test(text)) throw new Error(`${file} contains markup that would close its script or style element`);
+  if (/<\/(script|style)|<!--/i.test(text))
+    throw new Error(`${file} contains markup that would close its script or style element`);
   return text;
 }
 

@@ -6,7 +6,14 @@ import { type Point, layout } from "./layout.ts";
 import { NONE, type Run } from "./run.ts";
 import type { Palette } from "./scene.ts";
 import { type Picked, type Timeline, timelineOf } from "./timeline.ts";
-import { LABELED_NODES_MAX, type Surface, type Target, drawBands, drawFrame, phaseColor } from "./topology.ts";
+import {
+  LABELED_NODES_MAX,
+  type Surface,
+  type Target,
+  drawBands,
+  drawFrame,
+  phaseColor,
+} from "./topology.ts";
 
 /** The time that a message with the median latency takes on screen at normal speed, in milliseconds. */
 const FLIGHT_MS = 700;
@@ -40,7 +47,10 @@ export class RunAnimation {
   /** The ID of the requested frame, or 0 while paused. */
   private frame = 0;
 
-  constructor(readonly run: Run, private readonly host: AnimationHost) {
+  constructor(
+    readonly run: Run,
+    private readonly host: AnimationHost,
+  ) {
     this.timeline = timelineOf(run);
     this.positions = layout(this.timeline);
     byId("play").onclick = () => (this.frame ? this.pause() : this.play());
@@ -48,7 +58,8 @@ export class RunAnimation {
     byId("back").onclick = () => this.event > 0 && host.select(this.event - 1);
     byId("forward").onclick = () => this.event + 1 < run.count && host.select(this.event + 1);
     this.slider.oninput = () => this.jump(this.slider.valueAsNumber * this.timeline.duration);
-    byId("bands").onclick = (click) => this.jump((click.offsetX / byId("bands").clientWidth) * this.timeline.duration);
+    byId("bands").onclick = (click) =>
+      this.jump((click.offsetX / byId("bands").clientWidth) * this.timeline.duration);
   }
 
   /** Pauses just after an event. */
@@ -62,11 +73,20 @@ export class RunAnimation {
   private pickAt({ offsetX, offsetY, clientX: x, clientY: y }: MouseEvent): void {
     const { run, event, time } = this;
     const distance = ({ point }: Target) => Math.hypot(point[0] - offsetX, point[1] - offsetY);
-    const [nearest] = this.targets.filter((it) => distance(it) < PICK_RADIUS).sort((a, b) => distance(a) - distance(b));
+    const [nearest] = this.targets
+      .filter((it) => distance(it) < PICK_RADIUS)
+      .sort((a, b) => distance(a) - distance(b));
     this.pause();
     if (!nearest) return;
     const send = nearest.kind === "message" ? nearest.index : NONE;
-    this.host.pick?.({ run, event, time, send, node: send === NONE ? nearest.index : run.node[send], anchor: { x, y } });
+    this.host.pick?.({
+      run,
+      event,
+      time,
+      send,
+      node: send === NONE ? nearest.index : run.node[send],
+      anchor: { x, y },
+    });
   }
 
   private jump(time: number): void {
@@ -83,18 +103,25 @@ export class RunAnimation {
   /** Draws everything, as is needed after a change of size or colors. */
   redraw(): void {
     const { run, timeline } = this;
-    const names = run.nodes <= LABELED_NODES_MAX ? timeline.changes.map((_, node) => el("span", {}, run.metadata.roles?.[node] ?? nodeName(node))) : [];
+    const names =
+      run.nodes <= LABELED_NODES_MAX
+        ? timeline.changes.map((_, node) =>
+            el("span", {}, run.metadata.roles?.[node] ?? nodeName(node)),
+          )
+        : [];
     byId("band-names").replaceChildren(...names);
     byId("bands").style.height = `${names.length * BAND_HEIGHT || BANDS_HEIGHT}px`;
     const palette = this.host.palette();
     const entries = timeline.phases.map((phase) => [phase, phaseColor(timeline, palette, phase)]);
     if (run.intervals.some((it) => it.down)) entries.push(["down", palette.faint]);
     if (run.intervals.length > 0) entries.push(["fault", palette.bad]);
-    byId("legend").replaceChildren(...entries.map(([name, color]) => {
-      const swatch = el("i");
-      swatch.style.background = color;
-      return el("span", {}, swatch, name);
-    }));
+    byId("legend").replaceChildren(
+      ...entries.map(([name, color]) => {
+        const swatch = el("i");
+        swatch.style.background = color;
+        return el("span", {}, swatch, name);
+      }),
+    );
     drawBands(this.surface("bands"), timeline);
     this.draw();
   }
@@ -105,7 +132,10 @@ export class RunAnimation {
   }
 
   private play(): void {
-    const { timeline, period: [start, end] } = this;
+    const {
+      timeline,
+      period: [start, end],
+    } = this;
     if (this.time >= end) this.seek(start);
     byId("play").textContent = "Pause";
     let previous: number | undefined;
@@ -113,9 +143,13 @@ export class RunAnimation {
       // A hidden tab gets no frames, and must not skip ahead when it returns.
       const elapsed = Math.min(100, now - (previous ?? now));
       previous = now;
-      const time = this.time + (elapsed / FLIGHT_MS) * timeline.latency * Number(byId<HTMLSelectElement>("speed").value);
+      const time =
+        this.time +
+        (elapsed / FLIGHT_MS) * timeline.latency * Number(byId<HTMLSelectElement>("speed").value);
       const isIdle = time > timeline.timeOf(this.event) + timeline.latency;
-      this.seek(isIdle ? Math.max(time, timeline.timeOf(this.event + 1) - timeline.latency / 4) : time);
+      this.seek(
+        isIdle ? Math.max(time, timeline.timeOf(this.event + 1) - timeline.latency / 4) : time,
+      );
       if (this.time < end) this.frame = requestAnimationFrame(advance);
       else this.pause();
     };

@@ -34,7 +34,8 @@ export class Arrows {
     if (earliest[block] !== 0) return earliest[block];
     const end = Math.min(run.count, (block + 1) * BLOCK);
     let minStart = run.count;
-    for (let i = block * BLOCK; i < end; i++) if (isArrow(run, i)) minStart = Math.min(minStart, run.cause[i]);
+    for (let i = block * BLOCK; i < end; i++)
+      if (isArrow(run, i)) minStart = Math.min(minStart, run.cause[i]);
     return (earliest[block] = minStart);
   }
 }
@@ -42,5 +43,10 @@ export class Arrows {
 /** Returns whether an arrow ends at this event. An arrow leads from each send to the message's outcome. */
 export function isArrow(run: Run, event: number): boolean {
   const cause = run.cause[event];
-  return cause !== NONE && run.peer[event] !== NONE && run.node[cause] !== NONE && run.kind[event] !== run.send;
+  return (
+    cause !== NONE &&
+    run.peer[event] !== NONE &&
+    run.node[cause] !== NONE &&
+    run.kind[event] !== run.send
+  );
 }

@@ -26,7 +26,12 @@ export interface Result {
   /** `fired` is the number of effects, such as crashes or dropped messages. */
   faults: { id: string; description: string; fired: number; line: number | null }[];
   /** `event` is the ID of the last event before the panic. */
-  panic: { origin?: "protocol" | "program" | "host"; message: string; location: string | null; event: number } | null;
+  panic: {
+    origin?: "protocol" | "program" | "host";
+    message: string;
+    location: string | null;
+    event: number;
+  } | null;
   explanation: Explanation | null;
   /** The warnings, and the known limits that affected the run. */
   notes: { kind: string; level: "note" | "warning"; text: string; fault?: string }[];
@@ -207,11 +212,28 @@ export interface Columns {
 }
 
 /** The order of the columns in the stream. */
-const COLUMN_ORDER: (keyof Columns)[] = ["id", "at", "cause", "node", "kind", "text", "msg", "peer", "fault", "dropReason", "duration"];
+const COLUMN_ORDER: (keyof Columns)[] = [
+  "id",
+  "at",
+  "cause",
+  "node",
+  "kind",
+  "text",
+  "msg",
+  "peer",
+  "fault",
+  "dropReason",
+  "duration",
+];
 /** The delta-encoded columns. */
 const DELTA_ENCODED = ["id", "at"];
 /** Typed array constructors, keyed by bytes per value. */
-const ARRAYS: Record<number, new (bytes: ArrayBufferLike) => Column> = { 1: Int8Array, 2: Int16Array, 4: Int32Array, 8: Float64Array };
+const ARRAYS: Record<number, new (bytes: ArrayBufferLike) => Column> = {
+  1: Int8Array,
+  2: Int16Array,
+  4: Int32Array,
+  8: Float64Array,
+};
 
 /** Decodes the contents of one script element. */
 export async function decode(base64: string): Promise<{ metadata: Metadata; columns: Columns }> {
@@ -251,7 +273,9 @@ export function unpack(all: Uint8Array): { metadata: Metadata; columns: Columns 
   let offset = 4 + length;
   const columns = COLUMN_ORDER.map((name, order) => {
     const end = offset + metadata.events * metadata.widths[order];
-    const column = new ARRAYS[metadata.widths[order]](all.buffer.slice(all.byteOffset + offset, all.byteOffset + end));
+    const column = new ARRAYS[metadata.widths[order]](
+      all.buffer.slice(all.byteOffset + offset, all.byteOffset + end),
+    );
     offset = end;
     return [name, DELTA_ENCODED.includes(name) ? prefixSums(column) : column];
   });

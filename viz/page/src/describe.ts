@@ -42,7 +42,11 @@ export function formatMs(nanoseconds: number): string {
 
 /** Formats a duration in a suitable unit. */
 export function formatDuration(nanoseconds: number): string {
-  for (const [unit, size] of [["s", 1e9], ["ms", 1e6], ["µs", 1e3]] as const) {
+  for (const [unit, size] of [
+    ["s", 1e9],
+    ["ms", 1e6],
+    ["µs", 1e3],
+  ] as const) {
     if (nanoseconds >= size) return `${Number((nanoseconds / size).toPrecision(3))} ${unit}`;
   }
   return `${nanoseconds} ns`;
@@ -50,7 +54,9 @@ export function formatDuration(nanoseconds: number): string {
 
 /** Returns the ID of the fault that caused an event, such as `faults[0]`. */
 export function faultId(run: Run, event: number): string {
-  return run.fault[event] === NONE ? "" : (run.metadata.faults[run.fault[event]]?.id ?? "the network");
+  return run.fault[event] === NONE
+    ? ""
+    : (run.metadata.faults[run.fault[event]]?.id ?? "the network");
 }
 
 /** Formats the groups of a partition, such as `n0, n1 | n2-n4`. */
@@ -58,7 +64,8 @@ export function formatPartition(partition: Partition): string {
   const groups: number[][] = [];
   partition.groups.forEach((group, node) => group !== null && (groups[group] ??= []).push(node));
   const names = groups.filter((group) => group.length > 0).map(formatNodes);
-  const listed = names.length > 6 ? [...names.slice(0, 5), `${formatCount(names.length - 5)} more`] : names;
+  const listed =
+    names.length > 6 ? [...names.slice(0, 5), `${formatCount(names.length - 5)} more`] : names;
   return listed.join(partition.one_way ? " ↛ " : " | ");
 }
 
@@ -84,64 +91,133 @@ export function describe(run: Run, event: number): Description {
   const peer = run.peer[event] === run.node[event] ? "itself" : nodeName(run.peer[event]);
   const fault = faultId(run, event);
   const message = [run.msg[event] > 0 && `#${run.msg[event]}`, fault].filter(Boolean).join(", ");
-  const nodeEvent = (action: string, details = "", payload = run.textOf(event)): Description => ({ subject, action: ` ${action}`, payload, details });
-  const messageEvent = (outcome: string): Description => ({ ...nodeEvent("", message), action: `'s message to ${peer} ${outcome}` });
+  const nodeEvent = (action: string, details = "", payload = run.textOf(event)): Description => ({
+    subject,
+    action: ` ${action}`,
+    payload,
+    details,
+  });
+  const messageEvent = (outcome: string): Description => ({
+    ...nodeEvent("", message),
+    action: `'s message to ${peer} ${outcome}`,
+  });
   const faultEvent = (nodeAction: string, networkAction: string): Description =>
-    run.node[event] === NONE ? { subject: "The network", action: ` ${networkAction}`, payload: run.metadata.faults[run.fault[event]]?.description ?? "", details: fault }
+    run.node[event] === NONE
+      ? {
+          subject: "The network",
+          action: ` ${networkAction}`,
+          payload: run.metadata.faults[run.fault[event]]?.description ?? "",
+          details: fault,
+        }
       : nodeEvent(nodeAction, run.faultOf(event), "");
   const partition = run.node[event] === NONE ? run.partitionOf(run.fault[event]) : undefined;
   switch (run.kindOf(event)) {
-    case "request": return nodeEvent("receives request");
-    case "deliver": return nodeEvent("delivers");
-    case "send": return nodeEvent(`sends to ${peer}`, message);
+    case "request":
+      return nodeEvent("receives request");
+    case "deliver":
+      return nodeEvent("delivers");
+    case "send":
+      return nodeEvent(`sends to ${peer}`, message);
     case "recv": {
       const latency = run.cause[event] === NONE ? 0 : run.at[event] - run.at[run.cause[event]];
-      return nodeEvent(`receives from ${peer}`, latency > 0 ? `${message}, ${formatDuration(latency)} later` : message);
+      return nodeEvent(
+        `receives from ${peer}`,
+        latency > 0 ? `${message}, ${formatDuration(latency)} later` : message,
+      );
     }
     case "drop": {
       const dropReason = run.metadata.drop_reasons[run.dropReason[event]];
-      if (dropReason === "down") return nodeEvent(`is down and misses a message from ${peer}:`, message);
+      if (dropReason === "down")
+        return nodeEvent(`is down and misses a message from ${peer}:`, message);
       if (dropReason === "not received") return nodeEvent(`fails to receive from ${peer}`, message);
       return messageEvent(DROP_REASONS[dropReason] ?? dropReason);
     }
-    case "duplicate": return messageEvent("is duplicated");
-    case "corrupt": return messageEvent("is corrupted in transit");
-    case "hold": return messageEvent("is held by the network");
-    case "skip": return nodeEvent("is down and skips request");
+    case "duplicate":
+      return messageEvent("is duplicated");
+    case "corrupt":
+      return messageEvent("is corrupted in transit");
+    case "hold":
+      return messageEvent("is held by the network");
+    case "skip":
+      return nodeEvent("is down and skips request");
     case "crash": {
-      const follows = run.node[event - 1] === run.node[event] && run.at[event - 1] === run.at[event] && ["send", "deliver", "persist"].includes(run.kindOf(event - 1));
-      return nodeEvent(follows ? "crashes before its next action" : "crashes", run.faultOf(event), "");
+      const follows =
+        run.node[event - 1] === run.node[event] &&
+        run.at[event - 1] === run.at[event] &&
+        ["send", "deliver", "persist"].includes(run.kindOf(event - 1));
+      return nodeEvent(
+        follows ? "crashes before its next action" : "crashes",
+        run.faultOf(event),
+        "",
+      );
     }
-    case "recover": return nodeEvent("restarts", run.faultOf(event), "");
-    case "absent": return nodeEvent("is no longer a member", run.faultOf(event), "");
-    case "join": return nodeEvent("joins", run.faultOf(event), "");
+    case "recover":
+      return nodeEvent("restarts", run.faultOf(event), "");
+    case "absent":
+      return nodeEvent("is no longer a member", run.faultOf(event), "");
+    case "join":
+      return nodeEvent("joins", run.faultOf(event), "");
     case "fault":
       if (partition) {
         const interval = run.intervalFrom(event);
-        const duration = interval && interval.to < run.count ? `for ${formatDuration(run.at[interval.to] - run.at[event])}` : "until the end of the run";
-        return { subject: "The network", action: " is partitioned:", payload: formatPartition(partition), details: `${fault}, ${duration}` };
+        const duration =
+          interval && interval.to < run.count
+            ? `for ${formatDuration(run.at[interval.to] - run.at[event])}`
+            : "until the end of the run";
+        return {
+          subject: "The network",
+          action: " is partitioned:",
+          payload: formatPartition(partition),
+          details: `${fault}, ${duration}`,
+        };
       }
       return faultEvent("is affected by a fault", "is affected by a fault:");
     case "fault_end":
-      if (partition) return { subject: "The network", action: " partition heals:", payload: formatPartition(partition), details: fault };
+      if (partition)
+        return {
+          subject: "The network",
+          action: " partition heals:",
+          payload: formatPartition(partition),
+          details: fault,
+        };
       return faultEvent("recovers from a fault", "recovers from");
-    case "panic": return nodeEvent(run.result.panic?.origin === "program" ? "fails with an error" : "panics: the protocol violated an internal invariant", "", "");
-    case "set_timer": return nodeEvent("sets timer", `for ${formatDuration(run.duration[event])}`);
-    case "cancel": return nodeEvent("cancels timer");
-    case "timer": return nodeEvent("handles timer");
-    case "persist": return nodeEvent("persists");
-    case "mark": return nodeEvent("records mark");
-    case "log": return nodeEvent("logs");
-    default: return nodeEvent(run.kindOf(event));
+    case "panic":
+      return nodeEvent(
+        run.result.panic?.origin === "program"
+          ? "fails with an error"
+          : "panics: the protocol violated an internal invariant",
+        "",
+        "",
+      );
+    case "set_timer":
+      return nodeEvent("sets timer", `for ${formatDuration(run.duration[event])}`);
+    case "cancel":
+      return nodeEvent("cancels timer");
+    case "timer":
+      return nodeEvent("handles timer");
+    case "persist":
+      return nodeEvent("persists");
+    case "mark":
+      return nodeEvent("records mark");
+    case "log":
+      return nodeEvent("logs");
+    default:
+      return nodeEvent(run.kindOf(event));
   }
 }
 
 /** Describes a multicast. */
 export function describeMulticast(run: Run, events: number[]): Description {
-  const names = events.map((event) => (run.peer[event] === run.node[event] ? "itself" : nodeName(run.peer[event])));
+  const names = events.map((event) =>
+    run.peer[event] === run.node[event] ? "itself" : nodeName(run.peer[event]),
+  );
   const listed = names.length > 8 ? [...names.slice(0, 6), `${names.length - 6} more`] : names;
   const numbers = `#${run.msg[events[0]]} – #${run.msg[events[events.length - 1]]}`;
-  return { ...describe(run, events[0]), action: ` sends to ${listed.slice(0, -1).join(", ")} and ${listed.at(-1)}`, details: numbers };
+  return {
+    ...describe(run, events[0]),
+    action: ` sends to ${listed.slice(0, -1).join(", ")} and ${listed.at(-1)}`,
+    details: numbers,
+  };
 }
 
 /** Describes an event in one sentence, for search, screen readers and tooltips. */
@@ -155,8 +231,12 @@ export function toText({ subject, action, payload, details }: Description): stri
 }
 
 /** States which events of a run are missing. Returns an empty string if none are. */
-export function describeExtent({ metadata: { window, unrecorded_events: missing } }: Run, canLoad: boolean): string {
+export function describeExtent(
+  { metadata: { window, unrecorded_events: missing } }: Run,
+  canLoad: boolean,
+): string {
   const advice = canLoad ? "Click a chart or the overview" : "Use “view --at TIME”";
-  if (window) return `The diagram and the waterfalls hold only the events from ${window.map(formatDuration).join(" to ")}. ${advice} for another part.`;
+  if (window)
+    return `The diagram and the waterfalls hold only the events from ${window.map(formatDuration).join(" to ")}. ${advice} for another part.`;
   return missing > 0 ? `The last ${formatCount(missing)} events were not recorded.` : "";
 }

@@ -10,7 +10,15 @@ import { type Rows, eventsOf, rowAt } from "./rows.ts";
 import { NONE, type Run } from "./run.ts";
 import type { Palette, Scene } from "./scene.ts";
 import { type Picked, timelineOf } from "./timeline.ts";
-import { describeMulticast, formatDuration, formatCount, formatMs, nodeName, describeAsText, describe } from "./describe.ts";
+import {
+  describeMulticast,
+  formatDuration,
+  formatCount,
+  formatMs,
+  nodeName,
+  describeAsText,
+  describe,
+} from "./describe.ts";
 
 /** Maximum element height that browsers support, in pixels. */
 const HEIGHT_MAX = 16_000_000;
@@ -31,7 +39,10 @@ const DESCRIPTION_WIDTH_MIN = 360;
 
 /** Labels for the reasons that a run can end. */
 const STOP_REASONS: Record<string, string> = {
-  quiescent: "the system is idle", time: "time limit reached", events: "event limit reached", memory: "memory limit reached",
+  quiescent: "the system is idle",
+  time: "time limit reached",
+  events: "event limit reached",
+  memory: "memory limit reached",
   panic: "an error ended the run",
 };
 
@@ -74,15 +85,30 @@ export class Diagram {
   private isRenderScheduled = false;
 
   /** `name` prefixes the row IDs, which keeps them unique across diagrams. */
-  constructor(root: HTMLElement, private readonly name: string, private readonly actions: Actions) {
-    [this.scroll, this.spacer, this.lines, this.names] = [".scroll", ".spacer", ".lines", ".names"].map((part) => querySelector(root, part));
+  constructor(
+    root: HTMLElement,
+    private readonly name: string,
+    private readonly actions: Actions,
+  ) {
+    [this.scroll, this.spacer, this.lines, this.names] = [
+      ".scroll",
+      ".spacer",
+      ".lines",
+      ".names",
+    ].map((part) => querySelector(root, part));
     this.canvas = querySelector<HTMLCanvasElement>(root, "canvas");
-    this.scroll.addEventListener("scroll", () => {
-      this.scheduleRender();
-      if (root.matches(":hover")) this.actions.scrolled();
-    }, { passive: true });
+    this.scroll.addEventListener(
+      "scroll",
+      () => {
+        this.scheduleRender();
+        if (root.matches(":hover")) this.actions.scrolled();
+      },
+      { passive: true },
+    );
     new ResizeObserver(() => this.scheduleRender()).observe(this.scroll);
-    matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => this.reloadColors());
+    matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () =>
+      this.reloadColors(),
+    );
     this.canvas.addEventListener("click", (click) => {
       const event = this.nearestEvent(click.offsetX, click.offsetY);
       if (event !== NONE) this.click(event, click);
@@ -91,11 +117,16 @@ export class Diagram {
       const row = this.lines.querySelector(".selected .description")?.getBoundingClientRect();
       if (key.key !== "Enter" || !row || !this.content) return;
       key.preventDefault();
-      this.actions.pickEvent(this.content.selected, { x: row.left, y: row.bottom, isKeyboard: true });
+      this.actions.pickEvent(this.content.selected, {
+        x: row.left,
+        y: row.bottom,
+        isKeyboard: true,
+      });
     });
     this.canvas.addEventListener("mousemove", (move) => {
       const event = this.nearestEvent(move.offsetX, move.offsetY);
-      this.canvas.title = event === NONE || !this.content ? "" : describeAsText(this.content.run, event);
+      this.canvas.title =
+        event === NONE || !this.content ? "" : describeAsText(this.content.run, event);
     });
   }
 
@@ -112,7 +143,10 @@ export class Diagram {
 
   /** Replaces the contents, keeping the event `anchor` at its screen position. */
   show(content: DiagramContent, anchor = NONE): void {
-    const before = anchor === NONE || this.content?.run !== content.run ? null : this.top(anchor) - this.offset();
+    const before =
+      anchor === NONE || this.content?.run !== content.run
+        ? null
+        : this.top(anchor) - this.offset();
     this.content = content;
     this.resizeSpacer();
     if (before !== null) this.jump(this.top(anchor) - before);
@@ -127,7 +161,8 @@ export class Diagram {
     const [offset, room] = [this.offset(), Math.min(window / 4, 3 * this.content.line)];
     if (middle) this.jump(y - window / 2);
     else if (y < offset + room) this.jump(y - room);
-    else if (y > offset + window - room - this.content.line) this.jump(y - window + room + this.content.line);
+    else if (y > offset + window - room - this.content.line)
+      this.jump(y - window + room + this.content.line);
     this.render();
   }
 
@@ -142,7 +177,9 @@ export class Diagram {
   /** Scrolls to the highlighted events and the deadline if all of them fit in the viewport, and to `middle` otherwise. */
   open(middle: number): void {
     const { highlights, rows, line, selected } = this.content as DiagramContent;
-    const [first, last] = highlights ? [highlights.findIndex(Boolean), highlights.findLastIndex(Boolean)] : [NONE, NONE];
+    const [first, last] = highlights
+      ? [highlights.findIndex(Boolean), highlights.findLastIndex(Boolean)]
+      : [NONE, NONE];
     if (first === NONE) return this.revealDeadline();
     const room = 1.5 * line;
     const tops = [this.top(first), this.top(last)];
@@ -154,7 +191,9 @@ export class Diagram {
       this.revealDeadline();
     } else {
       // Show more events before the target than after it, and avoid clipping the top row.
-      this.jump(rows.top[rowAt(rows, (this.top(middle) - 0.7 * this.scroll.clientHeight) / line)] * line);
+      this.jump(
+        rows.top[rowAt(rows, (this.top(middle) - 0.7 * this.scroll.clientHeight) / line)] * line,
+      );
       const offset = this.offset();
       const topRow = rowAt(rows, (offset + 1) / line);
       if (rows.top[topRow] * line < offset - 1) {
@@ -203,7 +242,11 @@ export class Diagram {
   /** Returns the total height of the diagram, in pixels. */
   height(): number {
     const { rows, line } = this.content as DiagramContent;
-    return Math.max(rows.top[rows.event.length], rows.deadline?.top ?? 0) * line + PADDING_TOP + this.paddingBottom;
+    return (
+      Math.max(rows.top[rows.event.length], rows.deadline?.top ?? 0) * line +
+      PADDING_TOP +
+      this.paddingBottom
+    );
   }
 
   private resizeSpacer(): void {
@@ -240,7 +283,12 @@ export class Diagram {
   /** Returns the lane width, in pixels. */
   private lane(): number {
     const { lanes, line } = this.content as DiagramContent;
-    const room = this.scroll.clientWidth - TIME_COLUMN_WIDTH - (line < DESCRIPTION_HEIGHT_MIN ? 24 : Math.max(DESCRIPTION_WIDTH_MIN, this.scroll.clientWidth * 0.55));
+    const room =
+      this.scroll.clientWidth -
+      TIME_COLUMN_WIDTH -
+      (line < DESCRIPTION_HEIGHT_MIN
+        ? 24
+        : Math.max(DESCRIPTION_WIDTH_MIN, this.scroll.clientWidth * 0.55));
     const maxWidth = line < DESCRIPTION_HEIGHT_MIN ? 3 * LANE_MAX : LANE_MAX;
     return Math.max(LANE_MIN, Math.min(maxWidth, Math.floor(room / lanes.node.length)));
   }
@@ -250,7 +298,16 @@ export class Diagram {
     const arrows = this.arrows.get(run) ?? new Arrows(run);
     this.arrows.set(run, arrows);
     const [offset, height] = [this.offset(), this.scroll.clientHeight];
-    return { ...(this.content as DiagramContent), arrows, offset, height, left: TIME_COLUMN_WIDTH, lane: this.lane(), palette: this.palette, assertionText: this.content?.failure?.assertion?.expect ?? "" };
+    return {
+      ...(this.content as DiagramContent),
+      arrows,
+      offset,
+      height,
+      left: TIME_COLUMN_WIDTH,
+      lane: this.lane(),
+      palette: this.palette,
+      assertionText: this.content?.failure?.assertion?.expect ?? "",
+    };
   }
 
   private render(): void {
@@ -260,8 +317,14 @@ export class Diagram {
     const width = TIME_COLUMN_WIDTH + lanes.node.length * scene.lane;
     const pixelRatio = window.devicePixelRatio || 1;
     const { canvas } = this;
-    if (canvas.width !== Math.round(width * pixelRatio) || canvas.height !== Math.round(height * pixelRatio)) {
-      [canvas.width, canvas.height] = [Math.round(width * pixelRatio), Math.round(height * pixelRatio)];
+    if (
+      canvas.width !== Math.round(width * pixelRatio) ||
+      canvas.height !== Math.round(height * pixelRatio)
+    ) {
+      [canvas.width, canvas.height] = [
+        Math.round(width * pixelRatio),
+        Math.round(height * pixelRatio),
+      ];
       [canvas.style.width, canvas.style.height] = [`${width}px`, `${height}px`];
       this.renderHeaders();
     }
@@ -284,15 +347,23 @@ export class Diagram {
     const width = isStaggered ? 2 * lane : lane;
     this.names.classList.toggle("staggered", isStaggered);
     const roles = isStaggered ? undefined : run.metadata.roles;
-    const rolesFit = roles !== undefined && lanes.node.every((node) => node === NONE || 6.5 * roles[node].length < lane);
+    const rolesFit =
+      roles !== undefined &&
+      lanes.node.every((node) => node === NONE || 6.5 * roles[node].length < lane);
     this.names.classList.toggle("roles", rolesFit);
     const pick = (node: number, click: MouseEvent) => {
       const { left: x, bottom: y } = (click.currentTarget as HTMLElement).getBoundingClientRect();
       this.actions.pickNode(node, { x, y, isKeyboard: click.detail === 0 });
     };
     const head = (node: number, index: number) => {
-      const label = node === NONE ? el("span", { title: `${lanes.others} other nodes share this lane` }, `+${lanes.others}`)
-        : el("button", { type: "button", on: { click: (click) => pick(node, click as MouseEvent) } }, nodeName(node));
+      const label =
+        node === NONE
+          ? el("span", { title: `${lanes.others} other nodes share this lane` }, `+${lanes.others}`)
+          : el(
+              "button",
+              { type: "button", on: { click: (click) => pick(node, click as MouseEvent) } },
+              nodeName(node),
+            );
       if (rolesFit && node !== NONE) label.append(el("small", {}, roles?.[node] ?? ""));
       label.style.left = `${TIME_COLUMN_WIDTH + (index + 0.5) * lane}px`;
       label.style.width = `${Math.min(width - 2, rolesFit ? width : 48)}px`;
@@ -312,22 +383,45 @@ export class Diagram {
     const all: HTMLElement[] = line < DESCRIPTION_HEIGHT_MIN ? this.times(scene, first, last) : [];
     let before = NaN;
     const states = new Map<number, string>();
-    for (let row = first; line >= DESCRIPTION_HEIGHT_MIN && row <= last && row < rows.event.length; row++) {
+    for (
+      let row = first;
+      line >= DESCRIPTION_HEIGHT_MIN && row <= last && row < rows.event.length;
+      row++
+    ) {
       const event = rows.event[row];
       const top = rows.top[row] * line - offset;
       const position = { "aria-posinset": row + 1, "aria-setsize": rows.event.length };
       all.push(...idleLabel(rows.idle[row], top, width, line));
       if (event === NONE) {
         const label = `${formatCount(rows.collapsed[row])} more events`;
-        const more = el("div", { class: "collapsed", role: "option", title: "Expand these events", on: { click: () => this.actions.expand(row) }, ...position }, label);
+        const more = el(
+          "div",
+          {
+            class: "collapsed",
+            role: "option",
+            title: "Expand these events",
+            on: { click: () => this.actions.expand(row) },
+            ...position,
+          },
+          label,
+        );
         all.push(positioned(more, top, width, line));
         continue;
       }
       const events = eventsOf(rows, row);
-      const { subject, action, payload, details: more } = events.length > 1 ? describeMulticast(run, events) : describe(run, event);
+      const {
+        subject,
+        action,
+        payload,
+        details: more,
+      } = events.length > 1 ? describeMulticast(run, events) : describe(run, event);
       const dim = !isRowHighlighted(highlights, rows, row);
       const isSelected = events.includes(selected);
-      const time = el("span", { class: run.at[event] === before ? "time repeated" : "time" }, formatMs(run.at[event]));
+      const time = el(
+        "span",
+        { class: run.at[event] === before ? "time repeated" : "time" },
+        formatMs(run.at[event]),
+      );
       before = run.at[event];
       const text = el("span", {}, el("b", {}, subject), action);
       if (payload) text.append(" ", el("code", {}, payload));
@@ -335,43 +429,91 @@ export class Diagram {
       text.title = text.textContent;
       const description = el("span", { class: "description" }, text);
       // A node's summary appears in its first row on screen, and whenever it has changed since.
-      const summary = run.metadata.summaries && run.node[event] !== NONE && room >= SUMMARY_WIDTH_MIN ? timelineOf(run).summary(run.node[event], event) : undefined;
+      const summary =
+        run.metadata.summaries && run.node[event] !== NONE && room >= SUMMARY_WIDTH_MIN
+          ? timelineOf(run).summary(run.node[event], event)
+          : undefined;
       const state = [summary?.phase, summary?.detail].filter(Boolean).join(", ");
-      if (state && state !== states.get(run.node[event]) && !run.isAtDownNode(event)) description.append(el("span", { class: "state", title: `State of ${nodeName(run.node[event])} after this step` }, state));
+      if (state && state !== states.get(run.node[event]) && !run.isAtDownNode(event))
+        description.append(
+          el(
+            "span",
+            { class: "state", title: `State of ${nodeName(run.node[event])} after this step` },
+            state,
+          ),
+        );
       states.set(run.node[event], state);
       for (const { event: labeled, label } of failure?.steps ?? []) {
         if (events.includes(labeled)) description.append(el("mark", { title: label }, label));
       }
-      if (events.includes(divergence)) description.append(el("mark", { class: "divergence" }, isNarrow ? "diverges" : "the runs diverge here"));
+      if (events.includes(divergence))
+        description.append(
+          el("mark", { class: "divergence" }, isNarrow ? "diverges" : "the runs diverge here"),
+        );
       description.style.left = `${width}px`;
-      const classes = ["line", run.kindOf(event), dim && "dim", isSelected && "selected"].filter(Boolean).join(" ");
-      const option = el("div", {
-        class: classes, role: "option", id: `${this.name}event-${run.id[event]}`, "aria-selected": isSelected,
-        title: describeAsText(run, event), on: { click: (click) => this.click(event, click as MouseEvent) }, ...position,
-      }, time, description);
+      const classes = ["line", run.kindOf(event), dim && "dim", isSelected && "selected"]
+        .filter(Boolean)
+        .join(" ");
+      const option = el(
+        "div",
+        {
+          class: classes,
+          role: "option",
+          id: `${this.name}event-${run.id[event]}`,
+          "aria-selected": isSelected,
+          title: describeAsText(run, event),
+          on: { click: (click) => this.click(event, click as MouseEvent) },
+          ...position,
+        },
+        time,
+        description,
+      );
       all.push(positioned(option, top, 0, line));
     }
     if (last >= rows.event.length - 1 && line >= DESCRIPTION_HEIGHT_MIN) {
       const { stop_reason } = run.result;
       const missing = run.metadata.unrecorded_events;
-      const end = missing > 0 ? `${formatCount(missing)} more events were not recorded` : STOP_REASONS[stop_reason] ?? stop_reason;
+      const end =
+        missing > 0
+          ? `${formatCount(missing)} more events were not recorded`
+          : (STOP_REASONS[stop_reason] ?? stop_reason);
       const text = `${formatMs(run.endTime)} ms: ${end}`;
       // Without a deadline, the end of the run is what violates a liveness property.
       const isViolatedHere = failure?.assertion?.kind === "eventually" && !failure.deadline;
       const violationMark = isViolatedHere ? [" ", el("mark", {}, "✘ violated")] : [];
-      all.push(positioned(el("div", { class: "idle" }, text, ...violationMark), rows.top[rows.event.length] * line - offset, width, line));
+      all.push(
+        positioned(
+          el("div", { class: "idle" }, text, ...violationMark),
+          rows.top[rows.event.length] * line - offset,
+          width,
+          line,
+        ),
+      );
     }
     if (failure?.deadline && rows.deadline && line >= DESCRIPTION_HEIGHT_MIN) {
       const { at, label } = failure.deadline;
       const top = rows.deadline.top * line - offset;
       const description = el("span", { class: "description" }, el("span", {}, label));
       description.style.left = `${width}px`;
-      const marker = el("div", { class: "deadline", title: label }, el("span", { class: "time" }, formatMs(at)), description);
-      if (top > -line && top < scene.height + 2 * line) all.push(...idleLabel(rows.deadline.idle, top, width, line), positioned(marker, top, 0, line));
+      const marker = el(
+        "div",
+        { class: "deadline", title: label },
+        el("span", { class: "time" }, formatMs(at)),
+        description,
+      );
+      if (top > -line && top < scene.height + 2 * line)
+        all.push(
+          ...idleLabel(rows.deadline.idle, top, width, line),
+          positioned(marker, top, 0, line),
+        );
     }
     this.lines.replaceChildren(...all);
     if (selected === NONE) this.scroll.removeAttribute("aria-activedescendant");
-    else this.scroll.setAttribute("aria-activedescendant", `${this.name}event-${run.id[rows.event[rows.rowOf[selected]] ?? selected]}`);
+    else
+      this.scroll.setAttribute(
+        "aria-activedescendant",
+        `${this.name}event-${run.id[rows.event[rows.rowOf[selected]] ?? selected]}`,
+      );
   }
 
   /** Returns sparse timestamps for zoom levels that are too small for descriptions. */
@@ -381,7 +523,18 @@ export class Diagram {
       const top = rows.top[row] * line - offset;
       if (top < next) continue;
       next = top + TIME_COLUMN_WIDTH;
-      all.push(positioned(el("div", { class: "line" }, el("span", { class: "time" }, formatMs(run.at[rows.first[row]]))), top - 8, 0, 16));
+      all.push(
+        positioned(
+          el(
+            "div",
+            { class: "line" },
+            el("span", { class: "time" }, formatMs(run.at[rows.first[row]])),
+          ),
+          top - 8,
+          0,
+          16,
+        ),
+      );
     }
     return all;
   }
@@ -394,7 +547,11 @@ export class Diagram {
     const middle = rowAt(rows, (y + offset) / line);
     let [found, minDistance] = [NONE, Infinity];
     const reach = Math.ceil(12 / line);
-    for (let row = Math.max(0, middle - reach); row <= Math.min(rows.event.length - 1, middle + reach); row++) {
+    for (
+      let row = Math.max(0, middle - reach);
+      row <= Math.min(rows.event.length - 1, middle + reach);
+      row++
+    ) {
       const event = rows.event[row];
       if (event === NONE) continue;
       const point = positionOf(scene, event);
@@ -404,9 +561,20 @@ export class Diagram {
     if (minDistance < 2 * HIT_RADIUS) return found;
     const [first, last] = this.visibleRows();
     minDistance = HIT_RADIUS;
-    for (const end of scene.arrows.overlapping(rows.first[first], rows.first[last + 1] ?? scene.run.count - 1, ARROWS_MAX)) {
+    for (const end of scene.arrows.overlapping(
+      rows.first[first],
+      rows.first[last + 1] ?? scene.run.count - 1,
+      ARROWS_MAX,
+    )) {
       const [a, b] = [positionOf(scene, scene.run.cause[end]), positionOf(scene, end)];
-      const along = Math.max(0, Math.min(1, ((x - a.x) * (b.x - a.x) + (y - a.y) * (b.y - a.y)) / ((b.x - a.x) ** 2 + (b.y - a.y) ** 2)));
+      const along = Math.max(
+        0,
+        Math.min(
+          1,
+          ((x - a.x) * (b.x - a.x) + (y - a.y) * (b.y - a.y)) /
+            ((b.x - a.x) ** 2 + (b.y - a.y) ** 2),
+        ),
+      );
       const distance = Math.hypot(a.x + along * (b.x - a.x) - x, a.y + along * (b.y - a.y) - y);
       if (distance < minDistance && rows.visible[end] !== 0) [found, minDistance] = [end, distance];
     }
@@ -417,7 +585,14 @@ export class Diagram {
 /** Returns the label of a truncated idle period above the row at `top`, unless its duration is 0. */
 function idleLabel(duration: number, top: number, left: number, line: number): HTMLElement[] {
   if (duration === 0) return [];
-  return [positioned(el("div", { class: "idle", "aria-hidden": true }, `${formatDuration(duration)} later`), top - 2 * line, left, line)];
+  return [
+    positioned(
+      el("div", { class: "idle", "aria-hidden": true }, `${formatDuration(duration)} later`),
+      top - 2 * line,
+      left,
+      line,
+    ),
+  ];
 }
 
 function positioned(element: HTMLElement, top: number, left: number, height: number): HTMLElement {
@@ -432,8 +607,19 @@ function readPalette(): Palette {
   const style = getComputedStyle(document.documentElement);
   const of = (name: string) => style.getPropertyValue(`--${name}`).trim();
   return {
-    paper: of("paper"), text: of("text"), muted: of("muted"), faint: of("faint"), grid: of("grid"), accent: of("accent"),
-    bad: of("bad"), good: of("good"), unsure: of("unsure"), shade: of("shade"), wash: of("wash"), known: of("known"), wrong: of("bad-wash"),
+    paper: of("paper"),
+    text: of("text"),
+    muted: of("muted"),
+    faint: of("faint"),
+    grid: of("grid"),
+    accent: of("accent"),
+    bad: of("bad"),
+    good: of("good"),
+    unsure: of("unsure"),
+    shade: of("shade"),
+    wash: of("wash"),
+    known: of("known"),
+    wrong: of("bad-wash"),
     groups: ["a", "b", "c", "d"].map((side) => of(`side-${side}`)),
   };
 }

@@ -1,15 +1,27 @@
 // DOM helpers. Strings are always inserted as text, never as markup, because payloads are untrusted.
 
 type Child = Node | string;
-type Options = { class?: string; title?: string; on?: Record<string, (event: Event) => void>; [attribute: string]: unknown };
+type Options = {
+  class?: string;
+  title?: string;
+  on?: Record<string, (event: Event) => void>;
+  [attribute: string]: unknown;
+};
 
 /** Creates an element with the given attributes and children. */
-export function el<K extends keyof HTMLElementTagNameMap>(tag: K, options: Options = {}, ...children: Child[]): HTMLElementTagNameMap[K] {
+export function el<K extends keyof HTMLElementTagNameMap>(
+  tag: K,
+  options: Options = {},
+  ...children: Child[]
+): HTMLElementTagNameMap[K] {
   const element = document.createElement(tag);
   for (const [name, value] of Object.entries(options)) {
-    if (name === "on") for (const [type, listener] of Object.entries(options.on ?? {})) element.addEventListener(type, listener);
+    if (name === "on")
+      for (const [type, listener] of Object.entries(options.on ?? {}))
+        element.addEventListener(type, listener);
     else if (name.startsWith("aria-")) element.setAttribute(name, String(value));
-    else if (value !== undefined && value !== false) element.setAttribute(name, value === true ? "" : String(value));
+    else if (value !== undefined && value !== false)
+      element.setAttribute(name, value === true ? "" : String(value));
   }
   element.append(...children);
   return element;

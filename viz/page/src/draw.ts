@@ -11,19 +11,43 @@ import type { Scene } from "./scene.ts";
 /** Maximum number of arrows per frame. More would be indistinguishable. */
 export const ARROWS_MAX = 3000;
 /** Drop reasons that occur in transit. These drops are drawn between the lanes. */
-const IN_TRANSIT_DROPS = ["lost", "sender crashed", "corrupted", "overflow", "partitioned", "forgery_rejected", "no channel", "too large"];
+const IN_TRANSIT_DROPS = [
+  "lost",
+  "sender crashed",
+  "corrupted",
+  "overflow",
+  "partitioned",
+  "forgery_rejected",
+  "no channel",
+  "too large",
+];
 
 /** Returns the position of an event, in pixels. */
 export function positionOf(scene: Scene, event: number): { x: number; y: number } {
   const { run, rows, line, offset } = scene;
   const [x, peer] = [laneX(scene, run.node[event]), laneX(scene, run.peer[event])];
   const kind = run.kindOf(event);
-  const isInTransit = kind === "hold" || kind === "duplicate" || kind === "corrupt"
-    || kind === "drop" && IN_TRANSIT_DROPS.includes(run.metadata.drop_reasons[run.dropReason[event]]);
+  const isInTransit =
+    kind === "hold" ||
+    kind === "duplicate" ||
+    kind === "corrupt" ||
+    (kind === "drop" &&
+      IN_TRANSIT_DROPS.includes(run.metadata.drop_reasons[run.dropReason[event]]));
   const partition = isInTransit && x !== peer ? run.partitionOf(run.fault[event]) : undefined;
   const { lanes, left, lane } = scene;
   return {
-    x: partition ? left + lane * partitionBoundary(lanes, partition, lanes.laneOf[run.node[event]], lanes.laneOf[run.peer[event]]) : isInTransit ? (x + peer) / 2 : x,
+    x: partition
+      ? left +
+        lane *
+          partitionBoundary(
+            lanes,
+            partition,
+            lanes.laneOf[run.node[event]],
+            lanes.laneOf[run.peer[event]],
+          )
+      : isInTransit
+        ? (x + peer) / 2
+        : x,
     y: (topOf(run, rows, event) + 0.5) * line - offset,
   };
 }
@@ -35,10 +59,18 @@ function laneX(scene: Scene, node: number): number {
 }
 
 /** Draws the rows from `first` to `last`. */
-export function draw(ctx: CanvasRenderingContext2D, scene: Scene, first: number, last: number): void {
+export function draw(
+  ctx: CanvasRenderingContext2D,
+  scene: Scene,
+  first: number,
+  last: number,
+): void {
   const { run, rows, lanes, palette } = scene;
   if (rows.event.length === 0) return;
-  const [from, to] = [rows.first[first], last + 1 < rows.first.length ? rows.first[last + 1] - 1 : run.count - 1];
+  const [from, to] = [
+    rows.first[first],
+    last + 1 < rows.first.length ? rows.first[last + 1] - 1 : run.count - 1,
+  ];
   drawFaults(ctx, scene, from, to);
   ctx.lineWidth = 1;
   ctx.strokeStyle = palette.faint;
@@ -52,11 +84,13 @@ export function draw(ctx: CanvasRenderingContext2D, scene: Scene, first: number,
   drawDowntime(ctx, scene, from, to);
   drawDeadline(ctx, scene);
   const ends = scene.arrows.overlapping(from, to, ARROWS_MAX);
-  const isHighlighted = (event: number) => scene.highlights === null || scene.highlights[event] !== 0;
+  const isHighlighted = (event: number) =>
+    scene.highlights === null || scene.highlights[event] !== 0;
   // Draw highlighted items last, so that they are on top.
   for (const highlights of scene.highlights === null ? [true] : [false, true]) {
     for (const end of ends) {
-      if ((isHighlighted(end) && isHighlighted(run.cause[end])) === highlights) drawArrow(ctx, scene, end, highlights);
+      if ((isHighlighted(end) && isHighlighted(run.cause[end])) === highlights)
+        drawArrow(ctx, scene, end, highlights);
     }
   }
   if (scene.highlights !== null) drawLocalSteps(ctx, scene, first, last);
@@ -64,14 +98,19 @@ export function draw(ctx: CanvasRenderingContext2D, scene: Scene, first: number,
     for (let row = first; row <= last; row++) {
       const event = rows.event[row];
       if (event === NONE) drawCollapsedRow(ctx, scene, row);
-      else if (isRowHighlighted(scene.highlights, rows, row) === highlights) drawMarker(ctx, scene, event, highlights);
+      else if (isRowHighlighted(scene.highlights, rows, row) === highlights)
+        drawMarker(ctx, scene, event, highlights);
     }
   }
 }
 
 /** Returns true if the row contains a highlighted event or there is no highlight. */
 export function isRowHighlighted(highlights: Highlights | null, rows: Rows, row: number): boolean {
-  return highlights === null || highlights[rows.event[row]] !== 0 || eventsOf(rows, row).some((event) => highlights[event] !== 0);
+  return (
+    highlights === null ||
+    highlights[rows.event[row]] !== 0 ||
+    eventsOf(rows, row).some((event) => highlights[event] !== 0)
+  );
 }
 
 /** Returns the y coordinate of the end of the run. */
@@ -80,7 +119,12 @@ function bottom({ rows, line, offset }: Scene): number {
 }
 
 /** Draws bars beside the timestamps for the intervals in which the explained property was pending or violated. */
-function drawUnmetIntervals(ctx: CanvasRenderingContext2D, scene: Scene, from: number, to: number): void {
+function drawUnmetIntervals(
+  ctx: CanvasRenderingContext2D,
+  scene: Scene,
+  from: number,
+  to: number,
+): void {
   for (const interval of historyOf(scene.run).unmetIntervals(scene.assertionText)) {
     if (interval.from > to || interval.to < from) continue;
     const top = positionOf(scene, interval.from).y;
@@ -102,7 +146,13 @@ function drawDeadline(ctx: CanvasRenderingContext2D, scene: Scene): void {
   ctx.setLineDash([]);
 }
 
-function drawLine(ctx: CanvasRenderingContext2D, x: number, y: number, toX: number, toY: number): void {
+function drawLine(
+  ctx: CanvasRenderingContext2D,
+  x: number,
+  y: number,
+  toX: number,
+  toY: number,
+): void {
   ctx.beginPath();
   ctx.moveTo(x, y);
   ctx.lineTo(toX, toY);
@@ -132,10 +182,19 @@ function drawFaults(ctx: CanvasRenderingContext2D, scene: Scene, from: number, t
 function drawDowntime(ctx: CanvasRenderingContext2D, scene: Scene, from: number, to: number): void {
   const { run, lanes, palette } = scene;
   for (const interval of run.intervals) {
-    if (!interval.down || interval.from > to || interval.to < from || lanes.node[lanes.laneOf[interval.node]] === NONE) continue;
+    if (
+      !interval.down ||
+      interval.from > to ||
+      interval.to < from ||
+      lanes.node[lanes.laneOf[interval.node]] === NONE
+    )
+      continue;
     const x = Math.round(laneX(scene, interval.node)) + 0.5;
     const top = Math.max(-10, positionOf(scene, interval.from).y);
-    const end = Math.min(scene.height, interval.to < run.count ? positionOf(scene, interval.to).y : bottom(scene));
+    const end = Math.min(
+      scene.height,
+      interval.to < run.count ? positionOf(scene, interval.to).y : bottom(scene),
+    );
     ctx.strokeStyle = palette.paper;
     ctx.lineWidth = 3;
     drawLine(ctx, x, top, x, end);
@@ -148,13 +207,24 @@ function drawDowntime(ctx: CanvasRenderingContext2D, scene: Scene, from: number,
 }
 
 /** Draws a message from its send event to its outcome. */
-function drawArrow(ctx: CanvasRenderingContext2D, scene: Scene, end: number, highlights: boolean): void {
+function drawArrow(
+  ctx: CanvasRenderingContext2D,
+  scene: Scene,
+  end: number,
+  highlights: boolean,
+): void {
   const { run, rows, palette } = scene;
   const start = run.cause[end];
   if (rows.visible[start] === 0 && rows.visible[end] === 0) return;
   const [a, b] = [positionOf(scene, start), positionOf(scene, end)];
   const arrives = run.kindOf(end) === "recv";
-  ctx.strokeStyle = !highlights ? palette.faint : !arrives ? palette.unsure : scene.highlights === null ? palette.muted : palette.accent;
+  ctx.strokeStyle = !highlights
+    ? palette.faint
+    : !arrives
+      ? palette.unsure
+      : scene.highlights === null
+        ? palette.muted
+        : palette.accent;
   ctx.lineWidth = highlights && scene.highlights !== null ? 1.75 : 1;
   if (!arrives) ctx.setLineDash([4, 3]);
   if (Math.abs(a.x - b.x) < 1) {
@@ -172,7 +242,11 @@ function drawArrow(ctx: CanvasRenderingContext2D, scene: Scene, end: number, hig
 }
 
 /** Draws an arrowhead just before the marker of the receive event. */
-function drawArrowhead(ctx: CanvasRenderingContext2D, a: { x: number; y: number }, b: { x: number; y: number }): void {
+function drawArrowhead(
+  ctx: CanvasRenderingContext2D,
+  a: { x: number; y: number },
+  b: { x: number; y: number },
+): void {
   const angle = Math.atan2(b.y - a.y, b.x - a.x);
   const tip = { x: b.x - 3 * Math.cos(angle), y: b.y - 3 * Math.sin(angle) };
   ctx.fillStyle = ctx.strokeStyle;
@@ -185,7 +259,12 @@ function drawArrowhead(ctx: CanvasRenderingContext2D, a: { x: number; y: number 
 }
 
 /** Connects highlighted causes and effects within a lane. */
-function drawLocalSteps(ctx: CanvasRenderingContext2D, scene: Scene, first: number, last: number): void {
+function drawLocalSteps(
+  ctx: CanvasRenderingContext2D,
+  scene: Scene,
+  first: number,
+  last: number,
+): void {
   const { run, rows, highlights } = scene;
   ctx.strokeStyle = scene.palette.accent;
   ctx.lineWidth = 1.75;
@@ -193,7 +272,13 @@ function drawLocalSteps(ctx: CanvasRenderingContext2D, scene: Scene, first: numb
     for (const event of rows.event[row] === NONE ? [] : eventsOf(rows, row)) {
       if (!highlights?.[event]) continue;
       for (const other of [run.cause[event], ...run.effects(event)]) {
-        if (other === NONE || !highlights[other] || run.node[other] !== run.node[event] || isArrow(run, Math.max(other, event))) continue;
+        if (
+          other === NONE ||
+          !highlights[other] ||
+          run.node[other] !== run.node[event] ||
+          isArrow(run, Math.max(other, event))
+        )
+          continue;
         const [a, b] = [positionOf(scene, other), positionOf(scene, event)];
         drawLine(ctx, b.x, a.y, b.x, b.y);
       }
@@ -202,7 +287,12 @@ function drawLocalSteps(ctx: CanvasRenderingContext2D, scene: Scene, first: numb
 }
 
 /** Draws an event's marker. The shape identifies the event type without relying on color. */
-function drawMarker(ctx: CanvasRenderingContext2D, scene: Scene, event: number, highlights: boolean): void {
+function drawMarker(
+  ctx: CanvasRenderingContext2D,
+  scene: Scene,
+  event: number,
+  highlights: boolean,
+): void {
   const { run, palette } = scene;
   const { x, y } = positionOf(scene, event);
   const size = Math.min(4, Math.max(1, scene.line / 5));
@@ -231,22 +321,29 @@ function drawMarker(ctx: CanvasRenderingContext2D, scene: Scene, event: number, 
     return;
   }
   switch (run.kindOf(event)) {
-    case "deliver": return disc(1.1 * size, color(palette.good), color(palette.good));
-    case "request": return disc(size, palette.paper, color(palette.text));
+    case "deliver":
+      return disc(1.1 * size, color(palette.good), color(palette.good));
+    case "request":
+      return disc(size, palette.paper, color(palette.text));
     case "crash":
     case "absent":
-    case "panic": return cross(1.4 * size, color(palette.bad), 0.6 * size);
+    case "panic":
+      return cross(1.4 * size, color(palette.bad), 0.6 * size);
     case "recover":
-    case "join": return disc(size, palette.paper, color(palette.bad));
+    case "join":
+      return disc(size, palette.paper, color(palette.bad));
     case "drop":
-    case "skip": return cross(0.9 * size, color(palette.unsure), size / 2);
+    case "skip":
+      return cross(0.9 * size, color(palette.unsure), size / 2);
     case "fault":
     case "fault_end":
     case "hold":
     case "corrupt":
-    case "duplicate": return disc(0.75 * size, color(palette.unsure), color(palette.unsure));
+    case "duplicate":
+      return disc(0.75 * size, color(palette.unsure), color(palette.unsure));
     case "send":
-    case "recv": return disc(0.45 * size, color(palette.text), color(palette.text));
+    case "recv":
+      return disc(0.45 * size, color(palette.text), color(palette.text));
     default: {
       ctx.strokeStyle = color(palette.muted);
       ctx.lineWidth = 1.5;

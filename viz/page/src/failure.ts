@@ -59,7 +59,10 @@ export function failureOf(run: Run, index: number): Failure | null {
     return [{ event: precise?.event ?? first, at: precise?.at ?? at_ns, node, label }];
   });
   const at = assertion?.violation?.wait?.deadline_ns ?? null;
-  const deadline = at === null ? null : { at, label: rows.find((row) => row.kind === "deadline")?.text ?? "deadline" };
+  const deadline =
+    at === null
+      ? null
+      : { at, label: rows.find((row) => row.kind === "deadline")?.text ?? "deadline" };
   return { assertion, explanation, steps: labeled.length > 0 ? labeled : named, deadline };
 }
 
@@ -68,18 +71,35 @@ export function namedEvents(run: Run, assertion: AssertionResult | null): Labele
   const steps = eventRoles(run.result, assertion).flatMap(([id, label]) => {
     const event = run.indexOf(id ?? 0);
     if (event === NONE) return [];
-    return [{ event, at: run.at[event], node: run.node[event] === NONE ? null : nodeName(run.node[event]), label }];
+    return [
+      {
+        event,
+        at: run.at[event],
+        node: run.node[event] === NONE ? null : nodeName(run.node[event]),
+        label,
+      },
+    ];
   });
   return steps.sort((a, b) => a.event - b.event);
 }
 
-function eventRoles({ panic }: Result, assertion: AssertionResult | null): [id: number | null, label: string][] {
+function eventRoles(
+  { panic }: Result,
+  assertion: AssertionResult | null,
+): [id: number | null, label: string][] {
   if (!assertion) return panic ? [[panic.event, "the last event before the panic"]] : [];
   const { violation } = assertion;
   if (!violation) return [];
-  if (violation.wait) return [[violation.wait.start_event, "the wait starts here"], [violation.wait.met_event, "the late result"]];
+  if (violation.wait)
+    return [
+      [violation.wait.start_event, "the wait starts here"],
+      [violation.wait.met_event, "the late result"],
+    ];
   if (isBound(assertion)) return [[violation.since_event, "the largest sample"]];
-  return [[violation.conflicts_with_event, "the violation conflicts with this"], [violation.violating_event ?? violation.since_event, "the violation"]];
+  return [
+    [violation.conflicts_with_event, "the violation conflicts with this"],
+    [violation.violating_event ?? violation.since_event, "the violation"],
+  ];
 }
 
 function isBound(assertion: AssertionResult): boolean {
@@ -90,5 +110,7 @@ function isBound(assertion: AssertionResult): boolean {
 export function claims(assertion: AssertionResult): string[] {
   const { detail, violation } = assertion;
   if (!violation) return [detail];
-  return isBound(assertion) && detail !== violation.message ? [detail, violation.message] : [violation.message];
+  return isBound(assertion) && detail !== violation.message
+    ? [detail, violation.message]
+    : [violation.message];
 }

@@ -13,8 +13,12 @@ export type Highlights = Uint8Array;
 /** Highlights the steps of a failure's explanation, the events that its violation refers to, and their causal chains. */
 export function highlightFailure(run: Run, { assertion, explanation }: Failure): Highlights | null {
   const highlights = new Uint8Array(run.count);
-  const rows = (explanation?.short.rows ?? []).map((row) => run.indexOf(row.event ?? 0)).filter((event) => event !== NONE);
-  const outputs = rows.flatMap((event) => run.effects(event)).filter((event) => run.kindOf(event) === "deliver");
+  const rows = (explanation?.short.rows ?? [])
+    .map((row) => run.indexOf(row.event ?? 0))
+    .filter((event) => event !== NONE);
+  const outputs = rows
+    .flatMap((event) => run.effects(event))
+    .filter((event) => run.kindOf(event) === "deliver");
   const named = namedEvents(run, assertion).map((it) => it.event);
   const keyEvents = [...rows, ...outputs, ...named, ...lastDeliveries(run, assertion)];
   if (keyEvents.length === 0) return null;
@@ -26,7 +30,12 @@ export function highlightFailure(run: Run, { assertion, explanation }: Failure):
   const [steps, drop] = [new Set(keyEvents), run.metadata.kinds.indexOf("drop")];
   for (let event = 0; event < run.count; event++) {
     const send = run.kind[event] === drop ? run.sendOf(event) : NONE;
-    if (send !== NONE && steps.has(run.cause[send]) && assertion?.violation?.nodes.includes(run.peer[send])) [highlights[send], highlights[event]] = [highlights[send] || 1, 1];
+    if (
+      send !== NONE &&
+      steps.has(run.cause[send]) &&
+      assertion?.violation?.nodes.includes(run.peer[send])
+    )
+      [highlights[send], highlights[event]] = [highlights[send] || 1, 1];
   }
   return highlights;
 }
@@ -56,7 +65,14 @@ export function highlightRelated(run: Run, event: number, mode: HighlightMode): 
   }
   const highlights = new Uint8Array(run.count);
   const affected = run.affectedBy(event).flatMap((one) => [run.cause[one], one]);
-  const related = mode === "chain" ? run.chain(event) : [run.cause[event], ...run.group(event).flatMap((one) => [one, ...run.effects(one)]), ...affected];
+  const related =
+    mode === "chain"
+      ? run.chain(event)
+      : [
+          run.cause[event],
+          ...run.group(event).flatMap((one) => [one, ...run.effects(one)]),
+          ...affected,
+        ];
   for (const other of related) if (other !== NONE) highlights[other] = 2;
   highlights[event] = 2;
   return highlights;

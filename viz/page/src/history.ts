@@ -32,7 +32,8 @@ class History {
   private readonly states = new Map<number, StateChange[]>();
 
   constructor(private readonly run: Run) {
-    for (const change of run.metadata.status_changes) add(this.statusChanges, change.assertion, change);
+    for (const change of run.metadata.status_changes)
+      add(this.statusChanges, change.assertion, change);
     for (const state of run.metadata.states) add(this.states, state.node, state);
   }
 
@@ -45,11 +46,15 @@ class History {
   /** Returns the half-open event intervals in which an assertion was pending or violated. */
   unmetIntervals(assertion: string): { from: number; to: number; status: Status }[] {
     const changes = this.statusChanges.get(assertion) ?? [];
-    return changes.map((change, i) => ({
-      from: this.run.indexOf(change.event),
-      to: i + 1 < changes.length ? this.run.indexOf(changes[i + 1].event) : this.run.count,
-      status: change.status,
-    })).filter(({ from, status }) => from !== NONE && (status === "pending" || status === "violated"));
+    return changes
+      .map((change, i) => ({
+        from: this.run.indexOf(change.event),
+        to: i + 1 < changes.length ? this.run.indexOf(changes[i + 1].event) : this.run.count,
+        status: change.status,
+      }))
+      .filter(
+        ({ from, status }) => from !== NONE && (status === "pending" || status === "violated"),
+      );
   }
 
   /** Returns the state of an event's node before and after the event, or null if it was not recorded. */
@@ -66,7 +71,9 @@ class History {
 
 /** Returns the input whose handler produced an event. */
 export function stepStart(run: Run, event: number): number {
-  return INPUT_KINDS.includes(run.kindOf(event)) || run.cause[event] === NONE ? event : run.cause[event];
+  return INPUT_KINDS.includes(run.kindOf(event)) || run.cause[event] === NONE
+    ? event
+    : run.cause[event];
 }
 
 /** Reconstructs a state by applying the changes up to and including index `index`. */
@@ -102,8 +109,10 @@ export function diffLines(before: string, after: string): DiffLine[] {
   const common = new Uint16Array((a.length + 1) * width);
   for (let i = a.length - 1; i >= 0; i--) {
     for (let j = b.length - 1; j >= 0; j--) {
-      common[i * width + j] = a[i] === b[j] ? common[(i + 1) * width + j + 1] + 1
-        : Math.max(common[(i + 1) * width + j], common[i * width + j + 1]);
+      common[i * width + j] =
+        a[i] === b[j]
+          ? common[(i + 1) * width + j + 1] + 1
+          : Math.max(common[(i + 1) * width + j], common[i * width + j + 1]);
     }
   }
   const lines: DiffLine[] = [];
@@ -111,7 +120,10 @@ export function diffLines(before: string, after: string): DiffLine[] {
     if (i < a.length && j < b.length && a[i] === b[j]) {
       lines.push({ text: a[i++], sign: " " });
       j++;
-    } else if (j >= b.length || i < a.length && common[(i + 1) * width + j] >= common[i * width + j + 1]) {
+    } else if (
+      j >= b.length ||
+      (i < a.length && common[(i + 1) * width + j] >= common[i * width + j + 1])
+    ) {
       lines.push({ text: a[i++], sign: "-" });
     } else {
       lines.push({ text: b[j++], sign: "+" });

@@ -30,11 +30,13 @@ export function lanes(run: Run, nodes: number[]): Lanes {
 export function initialNodes(run: Run, preferred: Iterable<number>): number[] {
   if (run.nodes <= LANES_MAX) return Array.from({ length: run.nodes }, (_, node) => node);
   const selected = new Set<number>();
-  const take = (node: number) => node !== NONE && selected.size < LANES_MAX / 2 && selected.add(node);
+  const take = (node: number) =>
+    node !== NONE && selected.size < LANES_MAX / 2 && selected.add(node);
   for (const node of preferred) take(node);
   const { node } = run;
   const isActivity = run.metadata.kinds.map((kind) => kind !== "crash" && kind !== "absent");
-  for (let event = 0; event < run.count && selected.size < LANES_MAX / 2; event++) if (isActivity[run.kind[event]]) take(node[event]);
+  for (let event = 0; event < run.count && selected.size < LANES_MAX / 2; event++)
+    if (isActivity[run.kind[event]]) take(node[event]);
   return [...selected].sort((a, b) => a - b);
 }
 
@@ -45,7 +47,8 @@ export function parseNodes(text: string, count: number): number[] {
     const range = /^n?(\d+)(?:(?:-|–|\.\.)n?(\d+))?$/.exec(part);
     if (!range) continue;
     const from = Number(range[1]);
-    for (let node = from; node <= Math.min(Number(range[2] ?? from), count - 1); node++) all.add(node);
+    for (let node = from; node <= Math.min(Number(range[2] ?? from), count - 1); node++)
+      all.add(node);
   }
   return [...all].sort((a, b) => a - b);
 }

@@ -18,14 +18,24 @@ export interface Link {
 
 /** The type of each parameter. */
 const TYPES: Record<keyof Link, "number" | "boolean" | "string"> = {
-  run: "number", event: "number", highlight: "string", assertion: "number", only: "boolean", axis: "string", text: "string",
-  nodes: "string", hidden: "string", link_traffic: "boolean", of: "string",
+  run: "number",
+  event: "number",
+  highlight: "string",
+  assertion: "number",
+  only: "boolean",
+  axis: "string",
+  text: "string",
+  nodes: "string",
+  hidden: "string",
+  link_traffic: "boolean",
+  of: "string",
 };
 
 /** Serializes a link, omitting undefined parameters. */
 export function formatLink(link: Partial<Link>): string {
   const params = new URLSearchParams();
-  for (const [name, value] of Object.entries(link)) if (value !== undefined) params.set(name, String(value));
+  for (const [name, value] of Object.entries(link))
+    if (value !== undefined) params.set(name, String(value));
   return `#${params}`;
 }
 

@@ -7,7 +7,9 @@ import { Run } from "./run.ts";
 
 async function open(): Promise<void> {
   const start = performance.now();
-  const data = [...document.querySelectorAll("script.run")].map((element) => element.textContent ?? "");
+  const data = [...document.querySelectorAll("script.run")].map(
+    (element) => element.textContent ?? "",
+  );
   const runs = (await Promise.all(data.map(decode))).map((decoded) => new Run(decoded));
   document.title = `${runs[0].result.scenario} – Stormglass`;
   new Page(runs);
@@ -17,6 +19,7 @@ async function open(): Promise<void> {
 }
 
 open().catch((error: unknown) => {
-  byId("note").textContent = `Failed to load the trace: ${error instanceof Error ? error.message : error}`;
+  byId("note").textContent =
+    `Failed to load the trace: ${error instanceof Error ? error.message : error}`;
   byId("note").hidden = false;
 });

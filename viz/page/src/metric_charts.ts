@@ -34,40 +34,77 @@ function valueTicks(max: number): number[] {
 /** Renders the labels of a time axis from 0 to `end`, at about `count` round times. */
 export function renderAxis(end: number, count: number): HTMLElement {
   const step = Math.max(1, roundStep(end, count));
-  return el("div", { class: "axis" }, ...Array.from({ length: Math.ceil((0.9 * end) / step) }, (_, index) => {
-    const label = el("span", {}, index === 0 ? "0" : formatDuration(index * step));
-    label.style.left = `${(100 * index * step) / end}%`;
-    return label;
-  }));
+  return el(
+    "div",
+    { class: "axis" },
+    ...Array.from({ length: Math.ceil((0.9 * end) / step) }, (_, index) => {
+      const label = el("span", {}, index === 0 ? "0" : formatDuration(index * step));
+      label.style.left = `${(100 * index * step) / end}%`;
+      return label;
+    }),
+  );
 }
 
 /** Draws a run's charts. `seek` receives the time of a click. */
 export function drawCharts(run: Run, palette: Palette, seek: (time: number) => void): void {
   const [container, metrics] = [byId("series"), run.metadata.metrics ?? []];
-  const [width, end] = [container.clientWidth - AXIS_WIDTH, Math.max(1, ...metrics.map((it) => it.points.at(-1)?.[0] ?? 0))];
+  const [width, end] = [
+    container.clientWidth - AXIS_WIDTH,
+    Math.max(1, ...metrics.map((it) => it.points.at(-1)?.[0] ?? 0)),
+  ];
   const x = (time: number) => (time / end) * width;
   const charts = metrics.map((series) => {
     const samples = series.points.filter((point): point is [number, number] => point[1] !== null);
     const max = Math.max(...samples.map(([, value]) => value), 0);
     const summary = samples.length === 0 ? "no data" : `0 to ${formatValue(max, series.unit)}`;
     const label = el("small", {}, summary);
-    const canvas = el("canvas", { role: "img", "aria-label": `${series.name} over time: ${summary}` });
+    const canvas = el("canvas", {
+      role: "img",
+      "aria-label": `${series.name} over time: ${summary}`,
+    });
     canvas.onmousemove = (move) => {
-      const nearest = samples.reduce((one, other) => (Math.abs(x(other[0]) - move.offsetX) < Math.abs(x(one[0]) - move.offsetX) ? other : one), samples[0]);
-      if (nearest) label.textContent = `${formatValue(nearest[1], series.unit)} at ${formatDuration(nearest[0])}`;
+      const nearest = samples.reduce(
+        (one, other) =>
+          Math.abs(x(other[0]) - move.offsetX) < Math.abs(x(one[0]) - move.offsetX) ? other : one,
+        samples[0],
+      );
+      if (nearest)
+        label.textContent = `${formatValue(nearest[1], series.unit)} at ${formatDuration(nearest[0])}`;
     };
     canvas.onmouseleave = () => (label.textContent = summary);
     canvas.onclick = (click) => seek((click.offsetX / width) * end);
     const ticks = valueTicks(max);
     drawSeries(canvas, run, series, ticks, x, width, palette);
-    const valueAxis = el("div", { class: "value-axis" }, ...ticks.map((it) => el("span", {}, it === 0 ? "0" : formatValue(it, series.unit))));
-    return el("div", { class: "chart" }, el("p", {}, el("b", {}, series.name), " ", label), valueAxis, canvas, renderAxis(end, width / 100));
+    const valueAxis = el(
+      "div",
+      { class: "value-axis" },
+      ...ticks.map((it) => el("span", {}, it === 0 ? "0" : formatValue(it, series.unit))),
+    );
+    return el(
+      "div",
+      { class: "chart" },
+      el("p", {}, el("b", {}, series.name), " ", label),
+      valueAxis,
+      canvas,
+      renderAxis(end, width / 100),
+    );
   });
-  const legend = charts.length > 0 && run.intervals.length > 0 ? [el("p", { class: "facts" }, "A fault is active in the shaded periods.")] : [];
+  const legend =
+    charts.length > 0 && run.intervals.length > 0
+      ? [el("p", { class: "facts" }, "A fault is active in the shaded periods.")]
+      : [];
   container.replaceChildren(...charts, ...legend);
 }
 
-function drawSeries(canvas: HTMLCanvasElement, run: Run, { points }: MetricSeries, ticks: number[], x: (time: number) => number, width: number, palette: Palette): void {
+function drawSeries(
+  canvas: HTMLCanvasElement,
+  run: Run,
+  { points }: MetricSeries,
+  ticks: number[],
+  x: (time: number) => number,
+  width: number,
+  palette: Palette,
+): void {
   const pixelRatio = window.devicePixelRatio || 1;
   [canvas.width, canvas.height] = [width * pixelRatio, HEIGHT * pixelRatio];
   canvas.style.height = `${HEIGHT}px`;
@@ -77,7 +114,10 @@ function drawSeries(canvas: HTMLCanvasElement, run: Run, { points }: MetricSerie
   ctx.beginPath();
   for (const interval of run.intervals) {
     if (interval.from === 0 && interval.to === run.count) continue;
-    const [from, to] = [x(run.at[interval.from]), interval.to < run.count ? x(run.at[interval.to]) : width];
+    const [from, to] = [
+      x(run.at[interval.from]),
+      interval.to < run.count ? x(run.at[interval.to]) : width,
+    ];
     ctx.rect(from, 0, Math.max(1, to - from), HEIGHT);
   }
   ctx.fillStyle = palette.shade;

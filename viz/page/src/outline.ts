@@ -16,7 +16,17 @@ const COMPOSITE_TYPES = ["Stack", "Byzantine", "AssumedLink", "RoutingLayer", "B
 /** Fields of those types whose names are omitted. */
 const LAYER_FIELDS = ["upper", "lower", "honest", "link", "frame"];
 /** Wrapper types that are replaced by their inner value. */
-const WRAPPER_TYPES = ["Some", "Left", "Right", "Text", "MessageBody", "ReceiverState", "SeenSet", "One", "RttEstimator"];
+const WRAPPER_TYPES = [
+  "Some",
+  "Left",
+  "Right",
+  "Text",
+  "MessageBody",
+  "ReceiverState",
+  "SeenSet",
+  "One",
+  "RttEstimator",
+];
 /** Maximum length of a branch that is printed on one line. */
 const LINE_MAX = 56;
 
@@ -37,12 +47,19 @@ export function outline(state: string): string {
 
 /** Puts each item and each closing bracket on its own line, as `{:#?}` does. */
 function splitAtBrackets(state: string): string[] {
-  const separate = (token: string) => (token.length > 1 ? token : "{([,".includes(token) ? `${token}\n` : `\n${token}`);
+  const separate = (token: string) =>
+    token.length > 1 ? token : "{([,".includes(token) ? `${token}\n` : `\n${token}`;
   // The type of a marker can contain any brackets.
   let plain = state.replaceAll("fn() -> ", "");
-  for (let before = ""; before !== plain;) plain = (before = plain).replace(/(PhantomData<[^<>]*)<[^<>]*>/g, "$1");
-  const text = plain.replace(/PhantomData<[^<>]*>/g, "PhantomData").replace(/"(?:\\.|[^"\\])*"|(?<!\w)'(?:\\.|[^'\\])*'|\{\}|\(\)|\[\]|[{}()[\],]/g, separate);
-  return text.split("\n").map((line) => line.trim()).filter(Boolean);
+  for (let before = ""; before !== plain;)
+    plain = (before = plain).replace(/(PhantomData<[^<>]*)<[^<>]*>/g, "$1");
+  const text = plain
+    .replace(/PhantomData<[^<>]*>/g, "PhantomData")
+    .replace(/"(?:\\.|[^"\\])*"|(?<!\w)'(?:\\.|[^'\\])*'|\{\}|\(\)|\[\]|[{}()[\],]/g, separate);
+  return text
+    .split("\n")
+    .map((line) => line.trim())
+    .filter(Boolean);
 }
 
 /** Parses the branch at line `start`. Returns the branch and the index of the next line. */
@@ -67,18 +84,31 @@ function parseBranch(lines: string[], start: number): { branch: Branch; next: nu
 
 /** Removes wrappers. Returns several branches for a composite layer, and none for a branch without content. */
 function simplify(branch: Branch): Branch[] {
-  const [, name, type] = /^(?:disk |(\w+): )?(.*)$/s.exec(branch.head) as unknown as [string, string | undefined, string];
+  const [, name, type] = /^(?:disk |(\w+): )?(.*)$/s.exec(branch.head) as unknown as [
+    string,
+    string | undefined,
+    string,
+  ];
   if (/^PhantomData|^\(\)$/.test(type)) return [];
   const children = branch.children.flatMap(simplify);
-  if (COMPOSITE_TYPES.includes(type)) return children.filter((part) => !/^(attack|flooding): None$/.test(part.head));
+  if (COMPOSITE_TYPES.includes(type))
+    return children.filter((part) => !/^(attack|flooding): None$/.test(part.head));
   const label = name === undefined || LAYER_FIELDS.includes(name) ? "" : `${name}: `;
   if (!branch.open) return [{ ...branch, head: label + formatScalar(type) }];
   if (type === "NodeId") return [{ head: `${label}n${children[0].head}`, open: "", children: [] }];
-  if (type === "LocalTime" || type === "SimDuration" || type === "SimTime") return [{ head: label + formatTime(children[0].head), open: "", children: [] }];
-  if (WRAPPER_TYPES.includes(type) && children.length === 1) return [{ ...children[0], head: label + children[0].head }];
+  if (type === "LocalTime" || type === "SimDuration" || type === "SimTime")
+    return [{ head: label + formatTime(children[0].head), open: "", children: [] }];
+  if (WRAPPER_TYPES.includes(type) && children.length === 1)
+    return [{ ...children[0], head: label + children[0].head }];
   if (children.length === 0 && branch.children.length > 0) return [];
   // Omit the type of a named field.
-  return [{ head: label && branch.open === "{" ? label.trimEnd() : label + type, open: branch.open, children }];
+  return [
+    {
+      head: label && branch.open === "{" ? label.trimEnd() : label + type,
+      open: branch.open,
+      children,
+    },
+  ];
 }
 
 /** Formats a scalar. The maximum integer means "never" and is shown as infinity. */

@@ -44,7 +44,9 @@ export class Overview {
     }
     this.row = new Int32Array(run.nodes);
     this.order.forEach((node, row) => (this.row[node] = row));
-    this.caption = this.dissemination ? describeDissemination(run, this.dissemination) : `Event density ${run.metadata.window ? "in the excerpt" : "over time"}: ${formatCount(run.nodes)} nodes, one per row`;
+    this.caption = this.dissemination
+      ? describeDissemination(run, this.dissemination)
+      : `Event density ${run.metadata.window ? "in the excerpt" : "over time"}: ${formatCount(run.nodes)} nodes, one per row`;
   }
 
   /** Returns the horizontal position of an event, from 0 to 1. */
@@ -68,7 +70,9 @@ export class Overview {
 
   /** Returns the node at a vertical position from 0 to 1. */
   node(position: number): number {
-    return this.order[Math.max(0, Math.min(this.order.length - 1, Math.floor(position * this.order.length)))];
+    return this.order[
+      Math.max(0, Math.min(this.order.length - 1, Math.floor(position * this.order.length)))
+    ];
   }
 
   draw(ctx: CanvasRenderingContext2D, width: number, palette: Palette): void {
@@ -76,21 +80,46 @@ export class Overview {
     const rowHeight = this.height / this.run.nodes;
     const bar = (node: number, from: number, to: number, color: string) => {
       ctx.fillStyle = color;
-      const [left, right] = [this.eventPosition(from) * width, to >= this.run.count ? width : this.eventPosition(to) * width];
+      const [left, right] = [
+        this.eventPosition(from) * width,
+        to >= this.run.count ? width : this.eventPosition(to) * width,
+      ];
       const top = this.row[node] * rowHeight;
-      ctx.fillRect(left, rowHeight < 1 ? Math.floor(top) : top, Math.max(1, right - left), Math.max(1, rowHeight - (rowHeight > 3 ? 1 : 0)));
+      ctx.fillRect(
+        left,
+        rowHeight < 1 ? Math.floor(top) : top,
+        Math.max(1, right - left),
+        Math.max(1, rowHeight - (rowHeight > 3 ? 1 : 0)),
+      );
     };
-    const partitionCount = this.run.intervals.filter((interval) => this.run.partitionOf(interval.fault)).length;
+    const partitionCount = this.run.intervals.filter((interval) =>
+      this.run.partitionOf(interval.fault),
+    ).length;
     for (const interval of this.run.intervals) {
-      const partition = partitionCount * this.run.nodes <= PARTITION_CELLS_MAX ? this.run.partitionOf(interval.fault) : undefined;
+      const partition =
+        partitionCount * this.run.nodes <= PARTITION_CELLS_MAX
+          ? this.run.partitionOf(interval.fault)
+          : undefined;
       if (partition) {
         ctx.globalAlpha = 0.25;
-        partition.groups.forEach((group, node) => group !== null && bar(node, interval.from, interval.to, palette.groups[group % palette.groups.length]));
+        partition.groups.forEach(
+          (group, node) =>
+            group !== null &&
+            bar(node, interval.from, interval.to, palette.groups[group % palette.groups.length]),
+        );
         ctx.globalAlpha = 1;
       } else if (!interval.down && interval.node === NONE) {
         ctx.fillStyle = palette.shade;
         const left = this.eventPosition(interval.from) * width;
-        ctx.fillRect(left, 0, Math.max(1, (interval.to < this.run.count ? this.eventPosition(interval.to) * width : width) - left), this.height);
+        ctx.fillRect(
+          left,
+          0,
+          Math.max(
+            1,
+            (interval.to < this.run.count ? this.eventPosition(interval.to) * width : width) - left,
+          ),
+          this.height,
+        );
       }
     }
     if (this.dissemination) {
@@ -110,7 +139,8 @@ export class Overview {
       this.drawDensity(ctx, width, palette.muted);
     }
     ctx.globalAlpha = 0.4;
-    for (const interval of this.run.intervals) if (interval.down) bar(interval.node, interval.from, interval.to, palette.bad);
+    for (const interval of this.run.intervals)
+      if (interval.down) bar(interval.node, interval.from, interval.to, palette.bad);
     ctx.globalAlpha = 1;
   }
 
@@ -133,7 +163,12 @@ export class Overview {
     counts.forEach((count, cell) => {
       if (count === 0) return;
       ctx.globalAlpha = 0.2 + 0.8 * (Math.log(count) / Math.log(max + 1));
-      ctx.fillRect((cell % columns) * 2, Math.floor(cell / columns) * rowHeight, 2, Math.max(1, rowHeight - 1));
+      ctx.fillRect(
+        (cell % columns) * 2,
+        Math.floor(cell / columns) * rowHeight,
+        2,
+        Math.max(1, rowHeight - 1),
+      );
     });
     ctx.globalAlpha = 1;
   }
@@ -151,7 +186,9 @@ function findDissemination(run: Run): Dissemination | null {
   if (count("request") !== 1 || count("deliver") === 0) return null;
   const received = new Int32Array(run.nodes).fill(run.count);
   const delivered = new Int32Array(run.nodes).fill(run.count);
-  const [recv, deliver, request] = ["recv", "deliver", "request"].map((kind) => run.metadata.kinds.indexOf(kind));
+  const [recv, deliver, request] = ["recv", "deliver", "request"].map((kind) =>
+    run.metadata.kinds.indexOf(kind),
+  );
   for (let event = run.count - 1; event >= 0; event--) {
     const kind = run.kind[event];
     const node = run.node[event];

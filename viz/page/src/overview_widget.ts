@@ -19,7 +19,11 @@ export class OverviewWidget {
   private rows: Rows | null = null;
 
   /** `add` is called with the clicked node, to give that node a lane. `load` requests the events at a time outside the excerpt. */
-  constructor(private readonly diagram: () => Diagram, add: (node: number) => void, private readonly load?: (time: number) => void) {
+  constructor(
+    private readonly diagram: () => Diagram,
+    add: (node: number) => void,
+    private readonly load?: (time: number) => void,
+  ) {
     const { map } = this;
     map.addEventListener("pointerdown", (pointer) => {
       map.setPointerCapture(pointer.pointerId);
@@ -57,7 +61,9 @@ export class OverviewWidget {
     const { overview } = this;
     const { first } = rows;
     if (!overview || first.length === 0) return;
-    const [from, to] = this.diagram().visibleRows().map((row) => overview.eventPosition(first[Math.min(row, first.length - 1)]));
+    const [from, to] = this.diagram()
+      .visibleRows()
+      .map((row) => overview.eventPosition(first[Math.min(row, first.length - 1)]));
     const { style } = byId("frame");
     [style.left, style.width] = [`${from * 100}%`, `${(to - from) * 100}%`];
   }
@@ -75,7 +81,9 @@ export class OverviewWidget {
     ctx.scale(pixelRatio, pixelRatio);
     overview.draw(ctx, width, this.diagram().palette);
     // Outside an excerpt, the map is empty although the system is not idle.
-    const [from, until] = (run.metadata.window ?? [0, Infinity]).map((it) => Math.min(100, (100 * it) / (run.at[run.count - 1] || 1)));
+    const [from, until] = (run.metadata.window ?? [0, Infinity]).map((it) =>
+      Math.min(100, (100 * it) / (run.at[run.count - 1] || 1)),
+    );
     map.style.background = `linear-gradient(90deg, transparent ${from}%, var(--paper) ${from}% ${until}%, transparent ${until}%), repeating-linear-gradient(135deg, var(--grid) 0 2px, var(--paper) 2px 7px)`;
     byId("caption").textContent = overview.caption;
     map.setAttribute("aria-label", overview.caption);
@@ -85,7 +93,10 @@ export class OverviewWidget {
   private seek(pointer: PointerEvent): void {
     const [{ run, overview }, position] = [this, pointer.offsetX / this.map.clientWidth];
     if (!run || !overview) return;
-    const [time, window] = [Math.max(0, Math.min(1, position)) * run.at[run.count - 1], run.metadata.window];
+    const [time, window] = [
+      Math.max(0, Math.min(1, position)) * run.at[run.count - 1],
+      run.metadata.window,
+    ];
     if (this.load && window && (time < window[0] || time > window[1])) this.load(time);
     else this.diagram().reveal(overview.event(position), true);
   }

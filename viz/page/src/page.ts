@@ -5,7 +5,12 @@ import { Diagram, type DiagramContent } from "./diagram.ts";
 import { el, byId, querySelector } from "./dom.ts";
 import { failureOf } from "./failure.ts";
 import { type Lanes, lanes } from "./lanes.ts";
-import { type HighlightMode, type Highlights, highlightRelated, highlightFailure } from "./highlight.ts";
+import {
+  type HighlightMode,
+  type Highlights,
+  highlightRelated,
+  highlightFailure,
+} from "./highlight.ts";
 import { type Link, parseLink } from "./link.ts";
 import * as panel from "./panel.ts";
 import { rows } from "./rows.ts";
@@ -28,7 +33,8 @@ const SIDE_BY_SIDE_WIDTH_MIN = 860;
 type VisibleRun = DiagramContent & { visibleCount: number; view: View };
 
 /** The owner of a page whose runs come from a backend. It also owns the URL. */
-export interface PageHost extends Pick<AnimationHost, "load" | "pick">, Pick<panel.Actions, "inspect"> {
+export interface PageHost
+  extends Pick<AnimationHost, "load" | "pick">, Pick<panel.Actions, "inspect"> {
   /** Called when the tab changes. */
   opened(tab: Tab): void;
 }
@@ -52,25 +58,42 @@ export class Page {
   /** The animation of the active run, if it is shown. */
   private animation: RunAnimation | null = null;
 
-  constructor(private readonly runs: Run[], private readonly host?: PageHost) {
+  constructor(
+    private readonly runs: Run[],
+    private readonly host?: PageHost,
+  ) {
     this.actions.inspect = host?.inspect;
     this.initialViews = runs.map(initialView);
     this.views = [...this.initialViews];
     this.expanded = runs.map((run) => new Uint8Array(run.count));
     this.view = this.views[0];
     // Never collapse the divergence point.
-    runs.forEach((run, index) => this.divergence(run) !== NONE && (this.expanded[index][this.divergence(run)] = 1));
+    runs.forEach(
+      (run, index) =>
+        this.divergence(run) !== NONE && (this.expanded[index][this.divergence(run)] = 1),
+    );
     const elements = [byId("diagrams").children[0] as HTMLElement];
     if (runs.length === 2) {
       elements.push(elements[0].cloneNode(true) as HTMLElement);
       byId("diagrams").append(elements[1]);
       querySelector(elements[1], ".scroll").setAttribute("aria-label", "Events of the other run");
     }
-    this.diagrams = elements.map((element, number) => new Diagram(element, number === 0 ? "" : "other-", this.actionsFor(number)));
-    this.overview = new OverviewWidget(() => this.diagram, (node) => this.addLane(node), host?.load);
+    this.diagrams = elements.map(
+      (element, number) =>
+        new Diagram(element, number === 0 ? "" : "other-", this.actionsFor(number)),
+    );
+    this.overview = new OverviewWidget(
+      () => this.diagram,
+      (node) => this.addLane(node),
+      host?.load,
+    );
     new ResizeObserver(() => this.arrange()).observe(byId("diagrams"));
     this.arrange();
-    toolbar.listen(() => this.run, () => this.view, (change) => this.change(change));
+    toolbar.listen(
+      () => this.run,
+      () => this.view,
+      (change) => this.change(change),
+    );
     byId("out").addEventListener("click", () => this.zoom(-1));
     byId("in").addEventListener("click", () => this.zoom(1));
     listenToTabs((tab) => this.openTab(tab));
@@ -94,8 +117,9 @@ export class Page {
       this.openTab("diagram");
       this.diagram.jump(-Infinity);
     }
-    const time = isEdit && animation && !run.metadata.window ? animation.time : run.metadata.opens_at;
-    if (time || time === 0 && animation?.event !== NONE) this.animation?.seek(time);
+    const time =
+      isEdit && animation && !run.metadata.window ? animation.time : run.metadata.opens_at;
+    if (time || (time === 0 && animation?.event !== NONE)) this.animation?.seek(time);
     this.openAll();
   }
 
@@ -127,30 +151,46 @@ export class Page {
       },
       pickNode: (node: number, anchor: Picked["anchor"]) => {
         activate();
-        const hideLane = () => this.change({ nodes: this.view.nodes.filter((other) => other !== node) });
-        if (this.host?.pick) this.host.pick({ ...this.pickedAt(this.view.selected, anchor), node, hideLane });
+        const hideLane = () =>
+          this.change({ nodes: this.view.nodes.filter((other) => other !== node) });
+        if (this.host?.pick)
+          this.host.pick({ ...this.pickedAt(this.view.selected, anchor), node, hideLane });
         else hideLane();
       },
-      pickEvent: (event: number, anchor: Picked["anchor"]) => this.run.node[event] !== NONE && this.host?.pick?.(this.pickedAt(event, anchor)),
+      pickEvent: (event: number, anchor: Picked["anchor"]) =>
+        this.run.node[event] !== NONE && this.host?.pick?.(this.pickedAt(event, anchor)),
       moved: () => this.diagrams[index] === this.diagram && this.overview.frame(this.visible.rows),
-      scrolled: () => this.isSideBySide && this.diagrams[1 - index].follow(this.diagrams[index].time()),
+      scrolled: () =>
+        this.isSideBySide && this.diagrams[1 - index].follow(this.diagrams[index].time()),
     };
   }
 
   /** Returns the node and the message of an event. */
   private pickedAt(event: number, anchor: Picked["anchor"]): Picked {
     const { run } = this;
-    return { run, anchor, event, time: run.at[event] ?? 0, node: run.node[event], send: run.sendOf(event) };
+    return {
+      run,
+      anchor,
+      event,
+      time: run.at[event] ?? 0,
+      node: run.node[event],
+      send: run.sendOf(event),
+    };
   }
 
   /** Lays out two runs side by side if they fit. */
   private arrange(): void {
-    const isSideBySide = this.runs.length === 2 && byId("diagrams").clientWidth >= SIDE_BY_SIDE_WIDTH_MIN;
-    (byId("diagrams").children[1] as HTMLElement | undefined)?.toggleAttribute("hidden", !isSideBySide);
+    const isSideBySide =
+      this.runs.length === 2 && byId("diagrams").clientWidth >= SIDE_BY_SIDE_WIDTH_MIN;
+    (byId("diagrams").children[1] as HTMLElement | undefined)?.toggleAttribute(
+      "hidden",
+      !isSideBySide,
+    );
     if (isSideBySide === this.isSideBySide) return;
     this.isSideBySide = isSideBySide;
     this.update();
-    if (isSideBySide) this.diagrams.forEach((diagram, index) => diagram.show(this.visibleFor(this.views[index])));
+    if (isSideBySide)
+      this.diagrams.forEach((diagram, index) => diagram.show(this.visibleFor(this.views[index])));
     this.openAll();
   }
 
@@ -160,8 +200,17 @@ export class Page {
     else this.align();
     const { run, focusedEvent } = this;
     const time = run.metadata.opens_at;
-    if (time === undefined || this.view.selected !== NONE || run.at[focusedEvent] === time || run.count === 0) return;
-    this.diagram.reveal(partitionPoint(run.count - 1, (event) => run.at[event] < time), true);
+    if (
+      time === undefined ||
+      this.view.selected !== NONE ||
+      run.at[focusedEvent] === time ||
+      run.count === 0
+    )
+      return;
+    this.diagram.reveal(
+      partitionPoint(run.count - 1, (event) => run.at[event] < time),
+      true,
+    );
   }
 
   /** Centers each diagram on the divergence point. A run without a diverging event is centered on the same virtual time. */
@@ -182,7 +231,9 @@ export class Page {
   /** The selected event, or else the last labeled step of the failure. */
   private get focusedEvent(): number {
     const { selected, failure } = this.visible;
-    return selected !== NONE ? selected : failure?.steps.findLast((step) => step.event !== NONE)?.event ?? NONE;
+    return selected !== NONE
+      ? selected
+      : (failure?.steps.findLast((step) => step.event !== NONE)?.event ?? NONE);
   }
 
   /** Restores the view from a link, and warns if the link does not match the run. */
@@ -192,8 +243,11 @@ export class Page {
     this.view = fromLink(run, link, this.initialViews[index]);
     const isMissing = link.event !== undefined && this.view.selected === NONE;
     const isOther = link.of !== undefined && link.of !== run.result.fingerprint;
-    const note = isMissing ? `The link refers to event ${link.event}, which does not exist in this run.`
-      : isOther ? "The link was created for a different run of this scenario. Its event IDs may refer to different events in this run." : "";
+    const note = isMissing
+      ? `The link refers to event ${link.event}, which does not exist in this run.`
+      : isOther
+        ? "The link was created for a different run of this scenario. Its event IDs may refer to different events in this run."
+        : "";
     byId("note").textContent = note;
     byId("note").hidden = note === "";
     this.start();
@@ -210,8 +264,15 @@ export class Page {
     if (this.view.nodes.length === 0) this.view.nodes = this.initialViews[this.view.run].nodes;
     this.update(anchor);
     try {
-      if (!this.host) history.replaceState(null, "", toLink(this.run, this.view, this.initialViews[this.view.run]));
-    } catch { /* Some browsers forbid this in local files and frames. The URL then remains unchanged. */ }
+      if (!this.host)
+        history.replaceState(
+          null,
+          "",
+          toLink(this.run, this.view, this.initialViews[this.view.run]),
+        );
+    } catch {
+      /* Some browsers forbid this in local files and frames. The URL then remains unchanged. */
+    }
   }
 
   private update(anchor = NONE): void {
@@ -240,10 +301,20 @@ export class Page {
     [this.tab, this.stagedRun] = [tab, run];
     showTab(tab, empty);
     animation?.pause();
-    this.animation = tab !== "animation" ? null : new RunAnimation(run, { ...this.host, palette: () => this.diagram.palette, select: (event) => this.goTo(event), reveal: (event) => this.diagram.reveal(event, true) });
+    this.animation =
+      tab !== "animation"
+        ? null
+        : new RunAnimation(run, {
+            ...this.host,
+            palette: () => this.diagram.palette,
+            select: (event) => this.goTo(event),
+            reveal: (event) => this.diagram.reveal(event, true),
+          });
     this.animation?.goTo(view.selected);
-    if (view.selected === NONE && run.metadata.opens_at) this.animation?.seek(run.metadata.opens_at);
-    if (tab === "waterfall") renderWaterfall(run, view.selected, (event) => this.showInDiagram(event));
+    if (view.selected === NONE && run.metadata.opens_at)
+      this.animation?.seek(run.metadata.opens_at);
+    if (tab === "waterfall")
+      renderWaterfall(run, view.selected, (event) => this.showInDiagram(event));
     this.redraw();
     if (tab !== previous) this.host?.opened(tab);
   }
@@ -275,16 +346,37 @@ export class Page {
     const run = this.runs[view.run];
     const failure = failureOf(run, view.assertion);
     const violationHighlights = failure && highlightFailure(run, failure);
-    const highlights = view.selected !== NONE ? highlightRelated(run, view.selected, view.highlight) : violationHighlights;
+    const highlights =
+      view.selected !== NONE
+        ? highlightRelated(run, view.selected, view.highlight)
+        : violationHighlights;
     const visibleLanes = lanes(run, view.nodes);
-    const { filterEvents: shown, visibleCount } = this.filterEvents(run, view, highlights, visibleLanes);
+    const { filterEvents: shown, visibleCount } = this.filterEvents(
+      run,
+      view,
+      highlights,
+      visibleLanes,
+    );
     const expanded = this.expanded[view.run];
     // The violation's events remain expanded regardless of the current highlight.
     const only = view.only && highlights ? highlights.slice() : null;
-    for (let event = 0; only && event < run.count; event++) if (expanded[event] !== 0 || violationHighlights !== null && violationHighlights[event] !== 0) only[event] = 1;
+    for (let event = 0; only && event < run.count; event++)
+      if (
+        expanded[event] !== 0 ||
+        (violationHighlights !== null && violationHighlights[event] !== 0)
+      )
+        only[event] = 1;
     return {
-      view, run, rows: rows(run, shown, only, view.axis, failure?.deadline?.at), lanes: visibleLanes, highlights, selected: view.selected,
-      line: ZOOM[view.zoom], failure, divergence: this.divergence(run), visibleCount,
+      view,
+      run,
+      rows: rows(run, shown, only, view.axis, failure?.deadline?.at),
+      lanes: visibleLanes,
+      highlights,
+      selected: view.selected,
+      line: ZOOM[view.zoom],
+      failure,
+      divergence: this.divergence(run),
+      visibleCount,
     };
   }
 
@@ -292,7 +384,12 @@ export class Page {
    * Returns the events that pass the filters. Highlighted events and the divergence point bypass all filters except the search. Hidden link
    * traffic needs a primary highlight, because most causal chains contain some.
    */
-  private filterEvents(run: Run, view: View, highlights: Highlights | null, lanes: Lanes): { filterEvents: Uint8Array; visibleCount: number } {
+  private filterEvents(
+    run: Run,
+    view: View,
+    highlights: Highlights | null,
+    lanes: Lanes,
+  ): { filterEvents: Uint8Array; visibleCount: number } {
     const shown = new Uint8Array(run.count);
     let visibleCount = 0;
     const divergence = this.divergence(run);
@@ -303,7 +400,9 @@ export class Page {
     for (let event = 0; event < run.count; event++) {
       const highlight = highlights?.[event] ?? 0;
       const isHiddenTraffic = !view.linkTraffic && linkTraffic[event] !== 0;
-      const wanted = isHiddenTraffic ? highlight === 2 : highlight !== 0 || kinds[run.kind[event]] && hasLane(run.node[event]);
+      const wanted = isHiddenTraffic
+        ? highlight === 2
+        : highlight !== 0 || (kinds[run.kind[event]] && hasLane(run.node[event]));
       if (!wanted && event !== divergence) continue;
       if (terms.length > 0) {
         const text = describeAsText(run, event).toLowerCase();
@@ -333,7 +432,10 @@ export class Page {
   private select(event: number): void {
     // A second click highlights the causal past.
     const isSecondClick = event === this.view.selected;
-    this.goTo(event, isSecondClick ? (this.view.highlight === "direct" ? "past" : "direct") : this.view.highlight);
+    this.goTo(
+      event,
+      isSecondClick ? (this.view.highlight === "direct" ? "past" : "direct") : this.view.highlight,
+    );
   }
 
   private goTo(event: number | undefined, mode = this.view.highlight): void {
@@ -367,7 +469,12 @@ export class Page {
   private zoom(by: number): void {
     const zoom = Math.max(0, Math.min(ZOOM.length - 1, this.view.zoom + by));
     const [first, last] = this.diagram.visibleRows();
-    this.change({ zoom }, this.view.selected !== NONE ? this.view.selected : this.visible.rows.first[(first + last) >> 1]);
+    this.change(
+      { zoom },
+      this.view.selected !== NONE
+        ? this.view.selected
+        : this.visible.rows.first[(first + last) >> 1],
+    );
   }
 
   /** Renders the run selector and the link to the divergence point. */
@@ -378,15 +485,40 @@ export class Page {
     if (nav.hidden) return;
     const tab = (run: Run, index: number) => {
       const { scenario, variant, seed, verdict } = run.result;
-      return el("button", { type: "button", "aria-pressed": run === this.run, on: { click: () => this.switchRun(index) } },
-        el("b", {}, variant === null ? scenario : `${scenario} / ${variant}`), ` seed ${seed}, ${panel.VERDICTS[verdict]?.toLowerCase() ?? verdict}, ${formatCount(run.count)} events`);
+      return el(
+        "button",
+        {
+          type: "button",
+          "aria-pressed": run === this.run,
+          on: { click: () => this.switchRun(index) },
+        },
+        el("b", {}, variant === null ? scenario : `${scenario} / ${variant}`),
+        ` seed ${seed}, ${panel.VERDICTS[verdict]?.toLowerCase() ?? verdict}, ${formatCount(run.count)} events`,
+      );
     };
     const { diverges_at: divergesAt } = this.run.metadata;
     const same = this.runs.every((run) => run.metadata.diverges_at === null);
     const focusedEvent = this.runs.findIndex((other) => other.metadata.diverges_at !== null);
-    const assertion = this.isSideBySide && focusedEvent !== -1 ? el("button", { type: "button", class: "copy", on: { click: () => this.goToDivergence() } }, "Go to first difference")
-      : divergesAt === null ? el("span", { class: "facts" }, same ? "No node observes a difference." : "The diverging node has no further events in this run.")
-      : el("button", { type: "button", class: "copy", on: { click: () => this.goToDivergence() } }, `First difference: event ${divergesAt}`);
+    const assertion =
+      this.isSideBySide && focusedEvent !== -1
+        ? el(
+            "button",
+            { type: "button", class: "copy", on: { click: () => this.goToDivergence() } },
+            "Go to first difference",
+          )
+        : divergesAt === null
+          ? el(
+              "span",
+              { class: "facts" },
+              same
+                ? "No node observes a difference."
+                : "The diverging node has no further events in this run.",
+            )
+          : el(
+              "button",
+              { type: "button", class: "copy", on: { click: () => this.goToDivergence() } },
+              `First difference: event ${divergesAt}`,
+            );
     nav.replaceChildren(el("span", { class: "choice" }, ...this.runs.map(tab)), assertion);
   }
 
@@ -398,7 +530,8 @@ export class Page {
 
   /** Switches to another run. If the divergence point is selected, selects the other run's divergence point. */
   private switchRun(index: number): void {
-    const isAtDivergence = this.view.selected !== NONE && this.view.selected === this.divergence(this.run);
+    const isAtDivergence =
+      this.view.selected !== NONE && this.view.selected === this.divergence(this.run);
     this.view = this.views[index];
     this.change(isAtDivergence ? { selected: this.divergence(this.run) } : {});
     if (!this.isSideBySide) this.diagram.open(this.focusedEvent);
@@ -406,13 +539,24 @@ export class Page {
 
   private key(key: KeyboardEvent): void {
     const keys = byId<HTMLDialogElement>("keys");
-    if (key.ctrlKey || key.metaKey || key.altKey || document.querySelector("dialog[open]") || (key.target as HTMLElement).closest("[contenteditable], [role=dialog]")) return;
-    if (key.target instanceof HTMLSelectElement || key.target instanceof HTMLInputElement && key.target.type !== "checkbox") {
+    if (
+      key.ctrlKey ||
+      key.metaKey ||
+      key.altKey ||
+      document.querySelector("dialog[open]") ||
+      (key.target as HTMLElement).closest("[contenteditable], [role=dialog]")
+    )
+      return;
+    if (
+      key.target instanceof HTMLSelectElement ||
+      (key.target instanceof HTMLInputElement && key.target.type !== "checkbox")
+    ) {
       if (key.key === "Escape" || key.key === "Enter") key.target.blur();
       return;
     }
     const { run, view } = this;
-    const mode = (mode: HighlightMode) => this.change({ highlight: view.highlight === mode ? "direct" : mode });
+    const mode = (mode: HighlightMode) =>
+      this.change({ highlight: view.highlight === mode ? "direct" : mode });
     const actions: Record<string, () => void> = {
       ArrowDown: () => this.step(1),
       ArrowUp: () => this.step(-1),

@@ -12,17 +12,27 @@ const groupCache = new WeakMap<Lanes, Map<Partition, (number | null)[]>>();
 function groupsOf(lanes: Lanes, partition: Partition): (number | null)[] {
   const cached = groupCache.get(lanes) ?? new Map();
   groupCache.set(lanes, cached);
-  const groups = cached.get(partition) ?? lanes.node.map((node) => {
-    if (node !== NONE) return partition.groups[node];
-    const hidden = new Set(partition.groups.filter((_, other) => lanes.node[lanes.laneOf[other]] === NONE));
-    return hidden.size === 1 ? [...hidden][0] : null;
-  });
+  const groups =
+    cached.get(partition) ??
+    lanes.node.map((node) => {
+      if (node !== NONE) return partition.groups[node];
+      const hidden = new Set(
+        partition.groups.filter((_, other) => lanes.node[lanes.laneOf[other]] === NONE),
+      );
+      return hidden.size === 1 ? [...hidden][0] : null;
+    });
   cached.set(partition, groups);
   return groups;
 }
 
 /** Draws a box around adjacent lanes of the same group, from `top` to `bottom`. */
-export function drawPartition(ctx: CanvasRenderingContext2D, scene: Scene, partition: Partition, top: number, bottom: number): void {
+export function drawPartition(
+  ctx: CanvasRenderingContext2D,
+  scene: Scene,
+  partition: Partition,
+  top: number,
+  bottom: number,
+): void {
   const { lanes, palette } = scene;
   const groups = groupsOf(lanes, partition);
   for (let first = 0, end; first < groups.length; first = end) {
@@ -45,7 +55,12 @@ export function drawPartition(ctx: CanvasRenderingContext2D, scene: Scene, parti
 }
 
 /** Returns the position, in lanes from the left, at which a dropped message ends: the boundary of its sender's group. */
-export function partitionBoundary(lanes: Lanes, partition: Partition, from: number, to: number): number {
+export function partitionBoundary(
+  lanes: Lanes,
+  partition: Partition,
+  from: number,
+  to: number,
+): number {
   const groups = groupsOf(lanes, partition);
   const step = Math.sign(to - from);
   let lane = from;

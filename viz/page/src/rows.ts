@@ -31,10 +31,20 @@ export interface Rows {
  * Lays out the events in `shown`. If `only` is given, consecutive events outside it are collapsed into one row. The events after the time
  * `deadline` are placed below that deadline.
  */
-export function rows(run: Run, shown: Uint8Array, only: Uint8Array | null, axis: Axis, deadline: number | null = null): Rows {
+export function rows(
+  run: Run,
+  shown: Uint8Array,
+  only: Uint8Array | null,
+  axis: Axis,
+  deadline: number | null = null,
+): Rows {
   let count = 0;
   for (let i = 0; i < shown.length; i++) count += shown[i];
-  const [event, first, collapsed] = [new Int32Array(count), new Int32Array(count), new Int32Array(count)];
+  const [event, first, collapsed] = [
+    new Int32Array(count),
+    new Int32Array(count),
+    new Int32Array(count),
+  ];
   const [rowOf, visible] = [new Int32Array(run.count), new Uint8Array(run.count)];
   const expanded = only && includeMulticasts(run, only);
   const isLate = (event: number) => deadline !== null && run.at[event] > deadline;
@@ -45,7 +55,11 @@ export function rows(run: Run, shown: Uint8Array, only: Uint8Array | null, axis:
     if (expanded === null || expanded[run.firstSend[i]] !== 0) {
       visible[i] = 1;
       // A multicast occupies one row.
-      if (count > 0 && event[count - 1] !== NONE && run.firstSend[event[count - 1]] === run.firstSend[i]) {
+      if (
+        count > 0 &&
+        event[count - 1] !== NONE &&
+        run.firstSend[event[count - 1]] === run.firstSend[i]
+      ) {
         rowOf[i] -= 1;
         continue;
       }
@@ -67,7 +81,18 @@ export function rows(run: Run, shown: Uint8Array, only: Uint8Array | null, axis:
     [event[row], collapsed[row]] = [first[row], 0];
     visible[first[row]] = 1;
   }
-  return positionRows(run, { event: event.subarray(0, count), first: first.subarray(0, count), collapsed: collapsed.subarray(0, count), rowOf, visible }, axis, deadline);
+  return positionRows(
+    run,
+    {
+      event: event.subarray(0, count),
+      first: first.subarray(0, count),
+      collapsed: collapsed.subarray(0, count),
+      rowOf,
+      visible,
+    },
+    axis,
+    deadline,
+  );
 }
 
 /** Extends `only` so that each multicast is either fully shown or fully collapsed. */
@@ -81,7 +106,8 @@ function includeMulticasts(run: Run, only: Uint8Array): Uint8Array {
 export function eventsOf(rows: Rows, row: number): number[] {
   const events = [];
   const end = row + 1 < rows.first.length ? rows.first[row + 1] : rows.rowOf.length;
-  for (let event = rows.first[row]; event < end; event++) if (rows.visible[event] !== 0 && rows.rowOf[event] === row) events.push(event);
+  for (let event = rows.first[row]; event < end; event++)
+    if (rows.visible[event] !== 0 && rows.rowOf[event] === row) events.push(event);
   return events;
 }
 
@@ -90,11 +116,18 @@ export function topOf(run: Run, rows: Rows, event: number): number {
   const top = rows.top[Math.min(rows.rowOf[event], rows.event.length - 1)];
   const { deadline } = rows;
   if (!deadline) return top;
-  return run.at[event] <= deadline.at ? Math.min(top, deadline.top - 0.5) : Math.max(top, deadline.top + 0.5);
+  return run.at[event] <= deadline.at
+    ? Math.min(top, deadline.top - 0.5)
+    : Math.max(top, deadline.top + 0.5);
 }
 
 /** Computes the vertical position of each row. */
-function positionRows(run: Run, lines: Omit<Rows, "top" | "idle" | "deadline">, axis: Axis, deadlineAt: number | null): Rows {
+function positionRows(
+  run: Run,
+  lines: Omit<Rows, "top" | "idle" | "deadline">,
+  axis: Axis,
+  deadlineAt: number | null,
+): Rows {
   const { first } = lines;
   const count = first.length;
   const idle = new Float64Array(count);
@@ -105,7 +138,11 @@ function positionRows(run: Run, lines: Omit<Rows, "top" | "idle" | "deadline">, 
   let previous: number | null = null;
   const place = (at: number) => {
     const elapsed = at - (previous ?? at);
-    const placed = { at, top: bottom + Math.min(GAP_MAX, elapsed / unit), idle: elapsed / unit > GAP_MAX ? elapsed : 0 };
+    const placed = {
+      at,
+      top: bottom + Math.min(GAP_MAX, elapsed / unit),
+      idle: elapsed / unit > GAP_MAX ? elapsed : 0,
+    };
     bottom = placed.top + 1;
     previous = at;
     return placed;

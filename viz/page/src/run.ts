@@ -74,14 +74,22 @@ export class Run {
     this.result = metadata.result;
     this.count = count;
     ({
-      id: this.id, at: this.at, node: this.node, kind: this.kind, text: this.text, msg: this.msg, peer: this.peer, fault: this.fault,
-      dropReason: this.dropReason, duration: this.duration,
+      id: this.id,
+      at: this.at,
+      node: this.node,
+      kind: this.kind,
+      text: this.text,
+      msg: this.msg,
+      peer: this.peer,
+      fault: this.fault,
+      dropReason: this.dropReason,
+      duration: this.duration,
     } = columns);
     this.nodes = metadata.result.nodes;
     this.counts = new Array(metadata.kinds.length).fill(0);
     this.cause = new Int32Array(count).fill(NONE);
     this.firstSend = new Int32Array(count);
-    const send = this.send = metadata.kinds.indexOf("send");
+    const send = (this.send = metadata.kinds.indexOf("send"));
     const { id, at, node, kind, text, peer, counts, cause, firstSend } = this;
     let maxArrowLength = 0;
     // A complete trace has no gaps, so indexes can be computed from IDs.
@@ -89,17 +97,29 @@ export class Run {
     for (let i = 0; i < count; i++) {
       counts[kind[i]] += 1;
       const back = columns.cause[i];
-      const from = back === 0 ? NONE : isComplete ? Math.max(NONE, i - back) : this.indexOf(id[i] - back, i);
+      const from =
+        back === 0 ? NONE : isComplete ? Math.max(NONE, i - back) : this.indexOf(id[i] - back, i);
       cause[i] = from;
-      if (i - from > maxArrowLength && from !== NONE && peer[i] !== NONE && kind[i] !== send) maxArrowLength = i - from;
+      if (i - from > maxArrowLength && from !== NONE && peer[i] !== NONE && kind[i] !== send)
+        maxArrowLength = i - from;
       // Consecutive sends with the same payload and cause form a multicast.
-      const isSameMulticast = i > 0 && kind[i] === send && kind[i - 1] === send && cause[i - 1] === from && at[i - 1] === at[i]
-        && text[i - 1] === text[i] && node[i - 1] === node[i];
+      const isSameMulticast =
+        i > 0 &&
+        kind[i] === send &&
+        kind[i - 1] === send &&
+        cause[i - 1] === from &&
+        at[i - 1] === at[i] &&
+        text[i - 1] === text[i] &&
+        node[i - 1] === node[i];
       firstSend[i] = isSameMulticast ? firstSend[i - 1] : i;
     }
     this.maxArrowLength = maxArrowLength;
     this.intervals = this.findIntervals();
-    this.partitions = new Map((metadata.partitions ?? []).filter((partition) => partition.groups.length > 0).map((partition) => [partition.fault, partition]));
+    this.partitions = new Map(
+      (metadata.partitions ?? [])
+        .filter((partition) => partition.groups.length > 0)
+        .map((partition) => [partition.fault, partition]),
+    );
   }
 
   /** Returns the name of an event's type. */
@@ -124,7 +144,9 @@ export class Run {
 
   /** Returns whether the node of an event is down after it. */
   isAtDownNode(event: number): boolean {
-    return this.intervals.some((it) => it.down && it.node === this.node[event] && it.from <= event && event < it.to);
+    return this.intervals.some(
+      (it) => it.down && it.node === this.node[event] && it.from <= event && event < it.to,
+    );
   }
 
   /** Returns the fault interval that starts at this event, if any. */
@@ -185,7 +207,10 @@ export class Run {
   /** Effects as linked lists: each event's first effect and each effect's next sibling. */
   private get effectLists(): { first: Int32Array; next: Int32Array } {
     if (this.effectListCache) return this.effectListCache;
-    const [first, next] = [new Int32Array(this.count).fill(NONE), new Int32Array(this.count).fill(NONE)];
+    const [first, next] = [
+      new Int32Array(this.count).fill(NONE),
+      new Int32Array(this.count).fill(NONE),
+    ];
     // Iterate backward and prepend, so that each list is in event order.
     for (let i = this.count - 1; i >= 0; i--) {
       const cause = this.cause[i];
@@ -207,7 +232,12 @@ export class Run {
   /** Returns all sends of the event's multicast, or only the event itself. */
   group(event: number): number[] {
     const all = [];
-    for (let i = this.firstSend[event]; i < this.count && this.firstSend[i] === this.firstSend[event]; i++) all.push(i);
+    for (
+      let i = this.firstSend[event];
+      i < this.count && this.firstSend[i] === this.firstSend[event];
+      i++
+    )
+      all.push(i);
     return all;
   }
 
@@ -217,7 +247,11 @@ export class Run {
     let send = event;
     while (send !== NONE && this.kind[send] !== this.send) send = this.cause[send];
     if (send === NONE || this.msg[send] !== this.msg[event]) return NONE;
-    return (send === event ? this.group(send) : [send]).find((it) => it >= send && this.peer[it] !== this.node[it]) ?? NONE;
+    return (
+      (send === event ? this.group(send) : [send]).find(
+        (it) => it >= send && this.peer[it] !== this.node[it],
+      ) ?? NONE
+    );
   }
 
   /** Returns the causal chain that ends at an event, oldest first. */
@@ -263,12 +297,21 @@ export class Run {
       const down = kind === "crash" || kind === "recover" || kind === "absent" || kind === "join";
       const key = `${down} ${this.node[i]} ${down ? 0 : this.fault[i]}`;
       if ((kind === "crash" || kind === "absent" || kind === "fault") && !open.has(key)) {
-        const interval = { fault: this.fault[i], node: this.node[i], from: i, to: this.count, down };
+        const interval = {
+          fault: this.fault[i],
+          node: this.node[i],
+          from: i,
+          to: this.count,
+          down,
+        };
         open.set(key, interval);
         intervals.push(interval);
       } else if (kind === "recover" || kind === "join" || kind === "fault_end") {
         // A partition with a `Marked` target begins at that node, but ends at the network.
-        const keys = this.node[i] === NONE ? [...open].filter(([, it]) => it.fault === this.fault[i]).map(([it]) => it) : [key];
+        const keys =
+          this.node[i] === NONE
+            ? [...open].filter(([, it]) => it.fault === this.fault[i]).map(([it]) => it)
+            : [key];
         for (const ended of keys) {
           const interval = open.get(ended);
           if (interval) interval.to = i;

@@ -7,9 +7,24 @@ import type { Rows } from "./rows.ts";
 import type { Run } from "./run.ts";
 
 /** Colors, keyed by their names in the style sheet. */
-export type Palette = Record<"paper" | "text" | "muted" | "faint" | "grid" | "accent" | "bad" | "good" | "unsure" | "shade" | "wash" | "known" | "wrong", string>
+export type Palette = Record<
+  | "paper"
+  | "text"
+  | "muted"
+  | "faint"
+  | "grid"
+  | "accent"
+  | "bad"
+  | "good"
+  | "unsure"
+  | "shade"
+  | "wash"
+  | "known"
+  | "wrong",
+  string
+> &
   /** Colors of partition groups. */
-  & { groups: string[] };
+  { groups: string[] };
 
 /** All inputs for drawing a frame. */
 export interface Scene {

@@ -3,13 +3,14 @@
 import { byId } from "./dom.ts";
 
 const TABS = ["diagram", "animation", "waterfall", "charts"] as const;
-export type Tab = typeof TABS[number];
+export type Tab = (typeof TABS)[number];
 
 /** Registers the listeners of the tabs and the menus. */
 export function listenToTabs(select: (tab: Tab) => void): void {
   for (const tab of TABS) byId(`${tab}-tab`).onclick = () => select(tab);
   document.addEventListener("pointerdown", ({ target }) => {
-    for (const menu of document.querySelectorAll<HTMLDetailsElement>(".menu")) menu.open &&= menu.contains(target as Node);
+    for (const menu of document.querySelectorAll<HTMLDetailsElement>(".menu"))
+      menu.open &&= menu.contains(target as Node);
   });
 }
 

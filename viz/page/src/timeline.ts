@@ -54,12 +54,23 @@ export class Timeline {
     // An excerpt does not determine how many deliveries a node has made.
     const summaries = run.metadata.summaries ?? (run.metadata.window && []);
     this.changes = Array.from({ length: run.nodes }, () => []);
-    for (const [id, node, summary, at] of summaries ?? []) this.changes[node]?.push({ ...summary, at, event: id === 0 ? NONE : partitionPoint(run.count, (index) => run.id[index] < id) });
+    for (const [id, node, summary, at] of summaries ?? [])
+      this.changes[node]?.push({
+        ...summary,
+        at,
+        event: id === 0 ? NONE : partitionPoint(run.count, (index) => run.id[index] < id),
+      });
     const sent = new Map<number, Flight>();
     for (let event = 0; event < run.count; event++) {
       const [kind, node, flight] = [run.kindOf(event), run.node[event], sent.get(run.msg[event])];
       if (kind === "send" && run.peer[event] !== node && run.peer[event] !== NONE) {
-        const started = { from: node, to: run.peer[event], send: event, end: run.count, isLost: false };
+        const started = {
+          from: node,
+          to: run.peer[event],
+          send: event,
+          end: run.count,
+          isLost: false,
+        };
         sent.set(run.msg[event], started);
         this.flights.push(started);
       } else if (flight && (kind === "recv" || kind === "drop")) {
@@ -68,12 +79,22 @@ export class Timeline {
         if (flight.end === run.count) Object.assign(flight, outcome);
         else this.flights.push({ ...flight, ...outcome });
       } else if (kind === "deliver" && !summaries) {
-        this.changes[node].push({ event, at: run.at[event], phase: "has delivered", detail: `${this.changes[node].length + 1} delivered` });
+        this.changes[node].push({
+          event,
+          at: run.at[event],
+          phase: "has delivered",
+          detail: `${this.changes[node].length + 1} delivered`,
+        });
       }
     }
-    this.phases = [...new Set(summaries?.map(([, , { phase }]) => phase) ?? ["has delivered"])].filter(Boolean);
+    this.phases = [
+      ...new Set(summaries?.map(([, , { phase }]) => phase) ?? ["has delivered"]),
+    ].filter(Boolean);
     this.duration = run.at[run.count - 1] || 1;
-    const latencies = Float64Array.from(this.flights.filter((it) => !it.isLost && it.end < run.count), (it) => run.at[it.end] - run.at[it.send]).sort();
+    const latencies = Float64Array.from(
+      this.flights.filter((it) => !it.isLost && it.end < run.count),
+      (it) => run.at[it.end] - run.at[it.send],
+    ).sort();
     this.latency = latencies[latencies.length >> 1] || this.duration / 10;
   }
 
@@ -84,7 +105,7 @@ export class Timeline {
 
   /** Returns the time of an event. Indexes outside the run stand for its start and its end. */
   timeOf(event: number): number {
-    return event < 0 ? 0 : this.run.at[event] ?? this.duration;
+    return event < 0 ? 0 : (this.run.at[event] ?? this.duration);
   }
 
   /** Returns the summary of a node after an event. */

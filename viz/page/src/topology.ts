@@ -34,20 +34,37 @@ export interface Surface {
 export function phaseColor({ phases }: Timeline, palette: Palette, phase = ""): string {
   const index = phases.indexOf(phase);
   // Successive multiples of the golden angle are distinct hues.
-  return index === -1 ? palette.wash : palette.groups[index] ?? `hsl(${index * 137.5} 50% 55%)`;
+  return index === -1 ? palette.wash : (palette.groups[index] ?? `hsl(${index * 137.5} 50% 55%)`);
 }
 
 /** Draws the system after `event`, at a time before the next event. Returns the objects that it has drawn. */
-export function drawFrame(surface: Surface, timeline: Timeline, positions: Point[], event: number, time: number): Target[] {
+export function drawFrame(
+  surface: Surface,
+  timeline: Timeline,
+  positions: Point[],
+  event: number,
+  time: number,
+): Target[] {
   const [{ ctx, width, height, palette }, { run }] = [surface, timeline];
   const isLabeled = run.nodes <= LABELED_NODES_MAX;
-  const radius = isLabeled ? Math.min(22, Math.max(15, Math.min(width, height) / 24)) : Math.max(1, Math.min(run.metadata.edges ? 16 : 9, height / 4 / Math.sqrt(run.nodes)));
-  const [rx, ry] = [width / 2 - (isLabeled ? 64 : radius + 8), height / 2 - (isLabeled ? radius + 58 : radius + 8)];
+  const radius = isLabeled
+    ? Math.min(22, Math.max(15, Math.min(width, height) / 24))
+    : Math.max(1, Math.min(run.metadata.edges ? 16 : 9, height / 4 / Math.sqrt(run.nodes)));
+  const [rx, ry] = [
+    width / 2 - (isLabeled ? 64 : radius + 8),
+    height / 2 - (isLabeled ? radius + 58 : radius + 8),
+  ];
   // A topology keeps its proportions.
   const [extentX, extentY] = extentOf(positions);
   const scale = Math.min(rx / extentX, ry / extentY);
-  const [scaleX, scaleY] = run.metadata.edges && !isLabeled ? [scale, scale] : [Math.min(rx, height), Math.min(ry / extentY, height)];
-  const points = positions.map(([x, y]): Point => [width / 2 + x * scaleX, height / 2 + y * scaleY]);
+  const [scaleX, scaleY] =
+    run.metadata.edges && !isLabeled
+      ? [scale, scale]
+      : [Math.min(rx, height), Math.min(ry / extentY, height)];
+  const points = positions.map(([x, y]): Point => [
+    width / 2 + x * scaleX,
+    height / 2 + y * scaleY,
+  ]);
   const faults = run.intervals.filter(({ from, to }) => from <= event && event < to);
   ctx.textAlign = "center";
   drawEdges(surface, run.metadata.edges ?? [], points);
@@ -62,17 +79,27 @@ export function drawFrame(surface: Surface, timeline: Timeline, positions: Point
     ctx.arc(x, y, radius, 0, 2 * Math.PI);
     ctx.fillStyle = down.has(node) ? palette.faint : phaseColor(timeline, palette, summary?.phase);
     ctx.fill();
-    [ctx.strokeStyle, ctx.lineWidth] = [outline ?? "", Math.min(faulty.has(node) ? 3 : 1.5, radius / 2)];
+    [ctx.strokeStyle, ctx.lineWidth] = [
+      outline ?? "",
+      Math.min(faulty.has(node) ? 3 : 1.5, radius / 2),
+    ];
     if (down.has(node)) drawCross(ctx, [x, y], radius);
     else if (outline) ctx.stroke();
     ctx.fillStyle = summary?.phase ? palette.paper : palette.text;
     if (radius >= NAMED_RADIUS_MIN && !down.has(node)) ctx.fillText(nodeName(node), x, y);
     if (!isLabeled) return;
-    const state = down.has(node) ? `${nodeName(node)} is down` : run.metadata.summaries && summary?.phase;
-    const lines = [run.metadata.roles?.[node] ?? "", state || "", summary?.detail ?? ""].filter(Boolean);
+    const state = down.has(node)
+      ? `${nodeName(node)} is down`
+      : run.metadata.summaries && summary?.phase;
+    const lines = [run.metadata.roles?.[node] ?? "", state || "", summary?.detail ?? ""].filter(
+      Boolean,
+    );
     const all = summary?.items ?? [];
     const items = width < 600 && all.length > 4 ? ["…", ...all.slice(-3)] : all;
-    const top = y < height / 2 - 1 ? y - radius + 3 - 14 * lines.length - (items.length > 0 ? 20 : 0) : y + radius + 12;
+    const top =
+      y < height / 2 - 1
+        ? y - radius + 3 - 14 * lines.length - (items.length > 0 ? 20 : 0)
+        : y + radius + 12;
     drawItems(surface, items, [x, top + 14 * lines.length + 3]);
     lines.forEach((line, index) => drawLabel(surface, line, [x, top + 14 * index], palette.text));
   });
@@ -109,14 +136,22 @@ function drawEdges({ ctx, palette }: Surface, edges: [number, number][], points:
 }
 
 /** Draws the links that a partition cuts. */
-function drawCuts({ ctx, palette }: Surface, { run }: Timeline, points: Point[], faults: FaultInterval[]): void {
+function drawCuts(
+  { ctx, palette }: Surface,
+  { run }: Timeline,
+  points: Point[],
+  faults: FaultInterval[],
+): void {
   ctx.save();
   ctx.beginPath();
-  const links = run.metadata.edges ?? points.flatMap((_, from) => points.slice(0, from).map((_, to) => [from, to]));
+  const links =
+    run.metadata.edges ??
+    points.flatMap((_, from) => points.slice(0, from).map((_, to) => [from, to]));
   for (const { fault } of faults) {
     const groups = run.partitionOf(fault)?.groups ?? [];
     for (const [from, to] of links) {
-      if (groups[from] !== null && groups[to] !== null && groups[from] !== groups[to]) addLine(ctx, points[from], points[to]);
+      if (groups[from] !== null && groups[to] !== null && groups[from] !== groups[to])
+        addLine(ctx, points[from], points[to]);
     }
   }
   [ctx.strokeStyle, ctx.lineWidth] = [palette.bad, 1.5];
@@ -125,33 +160,60 @@ function drawCuts({ ctx, palette }: Surface, { run }: Timeline, points: Point[],
   ctx.restore();
 }
 
-function drawMessages(surface: Surface, timeline: Timeline, points: Point[], event: number, time: number): Target[] {
+function drawMessages(
+  surface: Surface,
+  timeline: Timeline,
+  points: Point[],
+  event: number,
+  time: number,
+): Target[] {
   const [{ ctx, palette }, { run, latency }] = [surface, timeline];
   // A loss is instantaneous, so it remains visible for a while.
-  const flights = timeline.flights.filter(({ send, end, isLost }) => send <= event && (event < end || isLost && time <= run.at[end] + latency));
+  const flights = timeline.flights.filter(
+    ({ send, end, isLost }) =>
+      send <= event && (event < end || (isLost && time <= run.at[end] + latency)),
+  );
   const isLabeled = run.nodes <= (run.metadata.edges ? DOTTED_NODES_MAX : LABELED_NODES_MAX);
-  const [paths, dots, crosses, size] = [new Path2D(), new Path2D(), new Path2D(), isLabeled ? 4 : 1.5];
+  const [paths, dots, crosses, size] = [
+    new Path2D(),
+    new Path2D(),
+    new Path2D(),
+    isLabeled ? 4 : 1.5,
+  ];
   const places = flights.map(({ from, to, send, end }): Point => {
     const elapsed = time - run.at[send];
     const total = end === run.count ? elapsed + latency : run.at[end] - run.at[send];
     // Messages stay clear of the nodes, which would hide them.
     const progress = 0.12 + 0.76 * (total === 0 ? 0.2 : Math.min(1, elapsed / total));
-    const [x, y] = [0, 1].map((axis) => points[from][axis] + progress * (points[to][axis] - points[from][axis]));
+    const [x, y] = [0, 1].map(
+      (axis) => points[from][axis] + progress * (points[to][axis] - points[from][axis]),
+    );
     if (isLabeled) addLine(paths, points[from], [x, y]);
-    if (end <= event) for (const dy of [size, -size]) addLine(crosses, [x - size, y - dy], [x + size, y + dy]);
+    if (end <= event)
+      for (const dy of [size, -size]) addLine(crosses, [x - size, y - dy], [x + size, y + dy]);
     else if (isLabeled) dots.roundRect(x - size, y - size, 2 * size, 2 * size, size);
     else dots.rect(x - 1, y - 1, 2, 2);
     return [x, y - 12];
   });
-  [ctx.strokeStyle, ctx.fillStyle] = [run.metadata.edges ? palette.muted : palette.faint, palette.text];
+  [ctx.strokeStyle, ctx.fillStyle] = [
+    run.metadata.edges ? palette.muted : palette.faint,
+    palette.text,
+  ];
   ctx.stroke(paths);
   ctx.fill(dots);
   [ctx.strokeStyle, ctx.lineWidth] = [palette.bad, size / 2];
   ctx.stroke(crosses);
-  const targets = places.map(([x, y], index): Target => ({ kind: "message", index: flights[index].send, point: [x, y + 12] }));
+  const targets = places.map(([x, y], index): Target => ({
+    kind: "message",
+    index: flights[index].send,
+    point: [x, y + 12],
+  }));
   if (flights.length > LABELED_MESSAGES_MAX) return targets;
   // The copies of a multicast share one label.
-  for (const [text, place] of new Map(flights.map(({ send }, index) => [run.textOf(send), places[index]]))) drawLabel(surface, text, place, palette.muted);
+  for (const [text, place] of new Map(
+    flights.map(({ send }, index) => [run.textOf(send), places[index]]),
+  ))
+    drawLabel(surface, text, place, palette.muted);
   return targets;
 }
 
@@ -163,18 +225,31 @@ export function drawBands({ ctx, width, height, palette }: Surface, timeline: Ti
   const fill = (color: string, from: number, to: number, top: number, rows: number) => {
     ctx.fillStyle = color;
     // The final state remains visible even if the run's last event caused it.
-    if (to === timeline.duration) ctx.fillRect(Math.min(x(from), width - 6), top * row, width, rows * row);
+    if (to === timeline.duration)
+      ctx.fillRect(Math.min(x(from), width - 6), top * row, width, rows * row);
     else ctx.fillRect(x(from), top * row, Math.max(1, x(to) - x(from)), rows * row);
   };
   const thickness = isLabeled ? 0.75 : 1;
   changes.forEach((all, node) => {
-    const starts = [{ at: 0, phase: "" }, ...all.filter((change, index) => change.phase !== all[index - 1]?.phase)];
-    starts.forEach(({ at, phase }, index) => fill(phaseColor(timeline, palette, phase), at, starts[index + 1]?.at ?? timeline.duration, node, thickness));
+    const starts = [
+      { at: 0, phase: "" },
+      ...all.filter((change, index) => change.phase !== all[index - 1]?.phase),
+    ];
+    starts.forEach(({ at, phase }, index) =>
+      fill(
+        phaseColor(timeline, palette, phase),
+        at,
+        starts[index + 1]?.at ?? timeline.duration,
+        node,
+        thickness,
+      ),
+    );
   });
   for (const { node, down, fault, ...events } of run.intervals) {
     const [from, to] = [timeline.timeOf(events.from), timeline.timeOf(events.to)];
     if (down) fill(palette.faint, from, to, node, thickness);
-    for (const it of node === NONE ? separatedNodes(timeline, fault) : [node]) fill(palette.bad, from, to, it + 0.75, 0.2);
+    for (const it of node === NONE ? separatedNodes(timeline, fault) : [node])
+      fill(palette.bad, from, to, it + 0.75, 0.2);
   }
 }
 
@@ -184,7 +259,9 @@ function separatedNodes({ run, changes }: Timeline, fault: number): number[] {
   if (!groups) return [...changes.keys()];
   const sizes = new Map<number | null, number>();
   for (const group of groups) sizes.set(group, (sizes.get(group) ?? 0) + 1);
-  return [...groups.keys()].filter((node) => groups[node] !== null && 2 * (sizes.get(groups[node]) ?? 0) <= run.nodes);
+  return [...groups.keys()].filter(
+    (node) => groups[node] !== null && 2 * (sizes.get(groups[node]) ?? 0) <= run.nodes,
+  );
 }
 
 function addLine(path: CanvasPath, from: Point, to: Point): void {
@@ -193,10 +270,20 @@ function addLine(path: CanvasPath, from: Point, to: Point): void {
 }
 
 /** Draws centered text that stays inside the canvas and is legible on top of lines. */
-function drawLabel({ ctx, width, palette }: Surface, text: string, [x, y]: Point, color: string): void {
+function drawLabel(
+  { ctx, width, palette }: Surface,
+  text: string,
+  [x, y]: Point,
+  color: string,
+): void {
   const half = ctx.measureText(text).width / 2;
   const center = Math.max(half, Math.min(width - half, x));
-  [ctx.strokeStyle, ctx.fillStyle, ctx.lineWidth, ctx.lineJoin] = [palette.paper, color, 3, "round"];
+  [ctx.strokeStyle, ctx.fillStyle, ctx.lineWidth, ctx.lineJoin] = [
+    palette.paper,
+    color,
+    3,
+    "round",
+  ];
   ctx.strokeText(text, center, y);
   ctx.fillText(text, center, y);
 }

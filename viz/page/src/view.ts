@@ -43,17 +43,30 @@ export function initialView(run: Run, runIndex: number): View {
   const failure = failureOf(run, assertionIndex);
   const highlights = failure && highlightFailure(run, failure);
   // Prefer nodes with highlighted events, then nodes named in the violation.
-  const preferred = [...(highlights ? highlightedNodes(run, highlights) : []), ...(failure?.assertion?.violation?.nodes ?? [])];
+  const preferred = [
+    ...(highlights ? highlightedNodes(run, highlights) : []),
+    ...(failure?.assertion?.violation?.nodes ?? []),
+  ];
   return {
-    run: runIndex, selected: NONE, highlight: "direct", assertion: assertionIndex, only: highlights !== null && run.count > COLLAPSE_THRESHOLD, axis: "order", text: "",
-    hidden: LOCAL_KINDS, linkTraffic: false, nodes: initialNodes(run, preferred), zoom: ZOOM.indexOf(run.count <= SHORT_RUN_EVENTS || innerWidth <= PHONE_WIDTH_MAX ? 36 : 24),
+    run: runIndex,
+    selected: NONE,
+    highlight: "direct",
+    assertion: assertionIndex,
+    only: highlights !== null && run.count > COLLAPSE_THRESHOLD,
+    axis: "order",
+    text: "",
+    hidden: LOCAL_KINDS,
+    linkTraffic: false,
+    nodes: initialNodes(run, preferred),
+    zoom: ZOOM.indexOf(run.count <= SHORT_RUN_EVENTS || innerWidth <= PHONE_WIDTH_MAX ? 36 : 24),
   };
 }
 
 /** Returns the nodes with highlighted events, most recent first. */
 function highlightedNodes(run: Run, highlights: Highlights): Set<number> {
   const nodes = new Set<number>();
-  for (let event = run.count - 1; event >= 0; event--) if (highlights[event] !== 0) nodes.add(run.node[event]);
+  for (let event = run.count - 1; event >= 0; event--)
+    if (highlights[event] !== 0) nodes.add(run.node[event]);
   return nodes;
 }
 
@@ -81,7 +94,9 @@ export function fromLink(run: Run, link: Partial<Link>, initial: View): View {
   return {
     ...initial,
     selected: link.event === undefined ? NONE : run.indexOf(link.event),
-    highlight: (["direct", "chain", "past", "future"] as const).find((mode) => mode === link.highlight) ?? initial.highlight,
+    highlight:
+      (["direct", "chain", "past", "future"] as const).find((mode) => mode === link.highlight) ??
+      initial.highlight,
     assertion: link.assertion ?? initial.assertion,
     only: link.only ?? initial.only,
     axis: link.axis === "time" ? "time" : initial.axis,

@@ -24,18 +24,47 @@ const LINES: TraceLine[] = [
 ];
 
 const RESULT: Partial<Result> = {
-  scenario: HOSTILE, verdict: "fail", reproduce: "stormglass run x.ron --seed 7", nodes: 3,
-  summary: "the reason", faults: [{ id: "faults[0]", description: "crash", fired: 24, line: 9 }, { id: "faults[1]", description: "pause", fired: 0, line: 10 }],
-  properties: [violated(
-    { expect: "eventually agreement within 1s", kind: "eventually", name: "agreement", number: "RB4", detail: HOSTILE, line: 3 },
-    { message: `node 1 delivered; node 2 did not ${HOSTILE}`, since_event: 6, nodes: [2], wait: { start_event: 6, deadline_ns: 1003 * MS, met_event: null } },
-  )],
+  scenario: HOSTILE,
+  verdict: "fail",
+  reproduce: "stormglass run x.ron --seed 7",
+  nodes: 3,
+  summary: "the reason",
+  faults: [
+    { id: "faults[0]", description: "crash", fired: 24, line: 9 },
+    { id: "faults[1]", description: "pause", fired: 0, line: 10 },
+  ],
+  properties: [
+    violated(
+      {
+        expect: "eventually agreement within 1s",
+        kind: "eventually",
+        name: "agreement",
+        number: "RB4",
+        detail: HOSTILE,
+        line: 3,
+      },
+      {
+        message: `node 1 delivered; node 2 did not ${HOSTILE}`,
+        since_event: 6,
+        nodes: [2],
+        wait: { start_event: 6, deadline_ns: 1003 * MS, met_event: null },
+      },
+    ),
+  ],
   explanation: {
-    assertion: 0, critical_path: [], notes: [{ text: "this run's failure needs faults[0] (line 9)" }],
+    assertion: 0,
+    critical_path: [],
+    notes: [{ text: "this run's failure needs faults[0] (line 9)" }],
     short: {
       rows: [
         row({ kind: "fault", event: 4, at_ns: MS, node: "n0", text: "faults[0] Crash" }),
-        row({ event: 5, at_ns: 3 * MS, node: "n1", text: "gets Data", label: "the wait starts here" }),
+        row({
+          event: 5,
+          at_ns: 3 * MS,
+          node: "n1",
+          text: "gets Data",
+          label: "the wait starts here",
+        }),
         row({ kind: "deadline", at_ns: 1003 * MS, text: "deadline: 1s after the wait starts" }),
       ],
     },
@@ -47,7 +76,9 @@ function findChromium(): string | undefined {
   for (const name of [process.env.CHROMIUM, "chromium", "chromium-browser", "google-chrome"]) {
     try {
       if (name) return execFileSync("which", [name], { encoding: "utf8" }).trim();
-    } catch { /* Not installed; try the next name. */ }
+    } catch {
+      /* Not installed; try the next name. */
+    }
   }
   return undefined;
 }
@@ -59,7 +90,13 @@ let browser: Browser;
 const errors: string[] = [];
 
 before(async () => {
-  const args = ["--disable-gpu", "--disable-quic", "--disable-background-networking", "--disable-component-update", "--disable-sync"];
+  const args = [
+    "--disable-gpu",
+    "--disable-quic",
+    "--disable-background-networking",
+    "--disable-component-update",
+    "--disable-sync",
+  ];
   if (program) browser = await chromium.launch({ executablePath: program, args });
 });
 
@@ -76,14 +113,19 @@ async function open(name: string, runs: Buffer[], hash = ""): Promise<Page> {
   const tab = await browser.newPage({ viewport: { width: 1280, height: 800 } });
   tab.on("console", (message) => errors.push(message.text()));
   tab.on("pageerror", (error) => errors.push(String(error)));
-  tab.on("request", (request) => request.url().startsWith("file:") || errors.push(`request: ${request.url()}`));
+  tab.on(
+    "request",
+    (request) => request.url().startsWith("file:") || errors.push(`request: ${request.url()}`),
+  );
   await tab.goto(`file://${file}${hash}`);
   await tab.waitForFunction(() => document.body.dataset.ready !== undefined);
   return tab;
 }
 
 test("opens at the failure and renders malicious payloads as text", { skip }, async () => {
-  const tab = await open("failure", [data(RESULT, LINES, [{ id: "faults[0]", description: "crash" }])]);
+  const tab = await open("failure", [
+    data(RESULT, LINES, [{ id: "faults[0]", description: "crash" }]),
+  ]);
   assert.match(await tab.innerText(".violation h2"), /eventually agreement within 1s/);
   assert.match(await tab.innerText(".command"), /stormglass run x.ron --seed 7/);
   assert.equal(await tab.innerText("h1"), HOSTILE);
@@ -97,25 +139,48 @@ test("opens at the failure and renders malicious payloads as text", { skip }, as
   await tab.close();
 });
 
-test("the panel shows the claim, the cause, the notes and links to the labeled steps", { skip }, async () => {
-  const notes: Result["notes"] = [{ kind: "a", level: "warning", text: HOSTILE }, { kind: "b", level: "note", text: "raise `stop.at`" }];
-  const tab = await open("panel", [data({ ...RESULT, notes }, LINES)]);
-  assert.match(await tab.innerText(".verdict"), /^Failed\s*the reason$/);
-  assert.deepEqual(await tab.locator(".run-note").allInnerTexts(), [`warning: ${HOSTILE}`, "note: raise stop.at"]);
-  assert.match(await tab.innerText(".violation"), /node 2 did not[^]*needs faults\[0\][^]*n1 the wait starts here[^]*deadline: 1s after/);
-  assert.doesNotMatch(await tab.innerText(".violation"), /gets Data|Crash/);
-  assert.deepEqual(await tab.locator(".faults small").allTextContents(), [" faults[0], scenario line 9", " faults[1], scenario line 10, had no effect"]);
-  assert.equal(await tab.innerText("#event-6 mark"), "the wait starts here");
-  await tab.click(".steps button");
-  assert.match(await tab.innerText("#event h2"), /Event 6/);
-  assert.deepEqual(errors, []);
-  await tab.close();
-});
+test(
+  "the panel shows the claim, the cause, the notes and links to the labeled steps",
+  { skip },
+  async () => {
+    const notes: Result["notes"] = [
+      { kind: "a", level: "warning", text: HOSTILE },
+      { kind: "b", level: "note", text: "raise `stop.at`" },
+    ];
+    const tab = await open("panel", [data({ ...RESULT, notes }, LINES)]);
+    assert.match(await tab.innerText(".verdict"), /^Failed\s*the reason$/);
+    assert.deepEqual(await tab.locator(".run-note").allInnerTexts(), [
+      `warning: ${HOSTILE}`,
+      "note: raise stop.at",
+    ]);
+    assert.match(
+      await tab.innerText(".violation"),
+      /node 2 did not[^]*needs faults\[0\][^]*n1 the wait starts here[^]*deadline: 1s after/,
+    );
+    assert.doesNotMatch(await tab.innerText(".violation"), /gets Data|Crash/);
+    assert.deepEqual(await tab.locator(".faults small").allTextContents(), [
+      " faults[0], scenario line 9",
+      " faults[1], scenario line 10, had no effect",
+    ]);
+    assert.equal(await tab.innerText("#event-6 mark"), "the wait starts here");
+    await tab.click(".steps button");
+    assert.match(await tab.innerText("#event h2"), /Event 6/);
+    assert.deepEqual(errors, []);
+    await tab.close();
+  },
+);
 
 test("opens at a panic, which precedes a violation", { skip }, async () => {
   const panic = { message: HOSTILE, location: "src/lib.rs:3", event: 6 };
-  const explanation = { assertion: null, short: { rows: [row({ event: 5, label: "the panic" })] }, critical_path: [], notes: [] };
-  const tab = await open("panic", [data({ ...RESULT, verdict: "panicked", panic, explanation }, LINES)]);
+  const explanation = {
+    assertion: null,
+    short: { rows: [row({ event: 5, label: "the panic" })] },
+    critical_path: [],
+    notes: [],
+  };
+  const tab = await open("panic", [
+    data({ ...RESULT, verdict: "panicked", panic, explanation }, LINES),
+  ]);
   assert.match(await tab.innerText(".violation"), /src\/lib.rs:3[^]*the panic/);
   assert.deepEqual(await tab.locator("mark").allInnerTexts(), ["the panic"]);
   await tab.click(".assertions button");
@@ -125,11 +190,26 @@ test("opens at a panic, which precedes a violation", { skip }, async () => {
 });
 
 test("marks a deadline after the last event, and scrolls to it", { skip }, async () => {
-  const tab = await open("deadline", [data(RESULT, [...LINES, ...generateLongTrace(200).slice(8).map((line) => ({ ...line, node: 0, to: 1, from: 1, t: 5 * MS }))])], "#only=false");
+  const tab = await open(
+    "deadline",
+    [
+      data(RESULT, [
+        ...LINES,
+        ...generateLongTrace(200)
+          .slice(8)
+          .map((line) => ({ ...line, node: 0, to: 1, from: 1, t: 5 * MS })),
+      ]),
+    ],
+    "#only=false",
+  );
   assert.equal(await tab.locator(".deadline").count(), 0);
   await tab.click(".steps >> text=deadline");
   assert.match(await tab.innerText(".deadline"), /1003.000\s*deadline: 1s after the wait starts/);
-  assert.ok(await tab.locator(".deadline").evaluate((it) => it.getBoundingClientRect().bottom <= innerHeight));
+  assert.ok(
+    await tab
+      .locator(".deadline")
+      .evaluate((it) => it.getBoundingClientRect().bottom <= innerHeight),
+  );
   assert.deepEqual(errors, []);
   await tab.close();
 });
@@ -137,7 +217,17 @@ test("marks a deadline after the last event, and scrolls to it", { skip }, async
 test("hides link traffic unless it is requested or selected", { skip }, async () => {
   const acknowledgment: TraceLine[] = [
     { id: 8, cause: 5, t: 4 * MS, node: 1, kind: "send", msg: 3, to: 0, text: "Ack" },
-    { id: 9, cause: 8, t: 5 * MS, node: 0, kind: "drop", msg: 3, from: 1, text: "Ack", reason: "down" },
+    {
+      id: 9,
+      cause: 8,
+      t: 5 * MS,
+      node: 0,
+      kind: "drop",
+      msg: 3,
+      from: 1,
+      text: "Ack",
+      reason: "down",
+    },
   ];
   const runs = [data(RESULT, [...LINES, ...acknowledgment], [], { link_traffic: [8, 9] })];
   const visible = (tab: Page) => tab.locator("#event-8, #event-9").count();
@@ -156,25 +246,43 @@ test("hides link traffic unless it is requested or selected", { skip }, async ()
   for (const page of [tab, reopened, linked, without]) await page.close();
 });
 
-test("shows a violated bound with its critical path, and lists the other bounds", { skip }, async () => {
-  const bound = (expect: string) => violated({ expect, kind: "metric", detail: "0.5", breakdown: [`parts of ${expect}`] }, null);
-  const properties = [bound("success_ratio >= 0.99"), bound("success_ratio >= 0.9")];
-  const explanation = { assertion: 0, short: { rows: [] }, critical_path: ["web.page", "  db.query"], notes: [] };
-  const tab = await open("bounds", [data({ ...RESULT, properties, explanation }, LINES)]);
-  assert.match(await tab.innerText(".violation"), /0\.5[^]*parts of success_ratio >= 0.99[^]*db.query/);
-  await tab.click(".assertions li.bad button");
-  assert.match(await tab.innerText(".violation"), /parts of success_ratio >= 0.9\s*$/);
-  assert.deepEqual(errors, []);
-  await tab.close();
-});
+test(
+  "shows a violated bound with its critical path, and lists the other bounds",
+  { skip },
+  async () => {
+    const bound = (expect: string) =>
+      violated({ expect, kind: "metric", detail: "0.5", breakdown: [`parts of ${expect}`] }, null);
+    const properties = [bound("success_ratio >= 0.99"), bound("success_ratio >= 0.9")];
+    const explanation = {
+      assertion: 0,
+      short: { rows: [] },
+      critical_path: ["web.page", "  db.query"],
+      notes: [],
+    };
+    const tab = await open("bounds", [data({ ...RESULT, properties, explanation }, LINES)]);
+    assert.match(
+      await tab.innerText(".violation"),
+      /0\.5[^]*parts of success_ratio >= 0.99[^]*db.query/,
+    );
+    await tab.click(".assertions li.bad button");
+    assert.match(await tab.innerText(".violation"), /parts of success_ratio >= 0.9\s*$/);
+    assert.deepEqual(errors, []);
+    await tab.close();
+  },
+);
 
 test("mouse and keyboard navigate from an event to its causes", { skip }, async () => {
-  const tab = await open("keys", [data(RESULT, LINES, [{ id: "faults[0]", description: "crash" }])]);
+  const tab = await open("keys", [
+    data(RESULT, LINES, [{ id: "faults[0]", description: "crash" }]),
+  ]);
   await tab.click("#event-6");
   assert.match(await tab.innerText("#event"), /Event 6[^]*Cause[^]*n1 receives from n0/);
   assert.equal(await tab.locator(".line:not(.dim)").count(), 2);
   await tab.click("#event-6");
-  assert.equal(await tab.getAttribute("#event [aria-pressed=true]", "title"), "Highlight all events that could have influenced this event");
+  assert.equal(
+    await tab.getAttribute("#event [aria-pressed=true]", "title"),
+    "Highlight all events that could have influenced this event",
+  );
   assert.equal(await tab.locator(".line:not(.dim)").count(), 4);
   await tab.keyboard.press("ArrowLeft");
   assert.equal(await tab.getAttribute(".scroll", "aria-activedescendant"), "event-5");
@@ -187,7 +295,11 @@ test("mouse and keyboard navigate from an event to its causes", { skip }, async 
   await tab.keyboard.type("crashes");
   await tab.waitForFunction(() => document.querySelectorAll(".line").length === 1);
   await tab.close();
-  const reopened = await open("keys", [data(RESULT, LINES, [{ id: "faults[0]", description: "crash" }])], link);
+  const reopened = await open(
+    "keys",
+    [data(RESULT, LINES, [{ id: "faults[0]", description: "crash" }])],
+    link,
+  );
   assert.match(await reopened.innerText("#event"), /Event 4/);
   assert.deepEqual(errors, []);
   await reopened.close();
@@ -201,14 +313,21 @@ test("warns about a link to a missing event", { skip }, async () => {
 });
 
 test("messages to hidden lanes remain visible", { skip }, async () => {
-  const tab = await open("lanes", [data({ nodes: 3 }, LINES, [{ id: "faults[0]", description: "crash" }])]);
+  const tab = await open("lanes", [
+    data({ nodes: 3 }, LINES, [{ id: "faults[0]", description: "crash" }]),
+  ]);
   await tab.click(".names button:text('n1')");
   assert.deepEqual(await tab.locator(".names > :not(.unit)").allInnerTexts(), ["n0", "n2", "+1"]);
   // The receive event has no row, but its arrow is still drawn.
   assert.equal(await tab.locator("#event-5").count(), 0);
   const blue = await tab.evaluate(() => {
     const canvas = document.querySelector(".window canvas") as HTMLCanvasElement;
-    const { data } = (canvas.getContext("2d") as CanvasRenderingContext2D).getImageData(canvas.width * 0.7, 0, canvas.width * 0.1, canvas.height);
+    const { data } = (canvas.getContext("2d") as CanvasRenderingContext2D).getImageData(
+      canvas.width * 0.7,
+      0,
+      canvas.width * 0.1,
+      canvas.height,
+    );
     return data.some((byte, index) => index % 4 === 3 && byte > 0);
   });
   assert.ok(blue);
@@ -217,16 +336,25 @@ test("messages to hidden lanes remain visible", { skip }, async () => {
 
 test("the event card shows state changes and property statuses", { skip }, async () => {
   const assertion = "eventually agreement within 1s";
-  const tab = await open("states", [data(RESULT, LINES, [], {
-    status_changes: [{ event: 0, assertion, status: "not_exercised" }, { event: 5, assertion, status: "pending" }],
-    states: [
-      { event: 0, node: 1, steps: [[0, 0, ["Eager { first: 0", "next: 0", "last: 0 }"]]] },
-      { event: 5, node: 1, steps: [[1, 1, [`next: ${JSON.stringify(HOSTILE)}`]]] },
-    ],
-  })]);
+  const tab = await open("states", [
+    data(RESULT, LINES, [], {
+      status_changes: [
+        { event: 0, assertion, status: "not_exercised" },
+        { event: 5, assertion, status: "pending" },
+      ],
+      states: [
+        { event: 0, node: 1, steps: [[0, 0, ["Eager { first: 0", "next: 0", "last: 0 }"]]] },
+        { event: 5, node: 1, steps: [[1, 1, [`next: ${JSON.stringify(HOSTILE)}`]]] },
+      ],
+    }),
+  ]);
   await tab.click("#event-6");
   assert.match(await tab.innerText(".statuses"), /agreement pending/);
-  assert.ok((await tab.locator("#event ins").allInnerTexts()).some((line) => line.includes(`next: ${JSON.stringify(HOSTILE)}`)));
+  assert.ok(
+    (await tab.locator("#event ins").allInnerTexts()).some((line) =>
+      line.includes(`next: ${JSON.stringify(HOSTILE)}`),
+    ),
+  );
   assert.equal(await tab.locator("img").count(), 0);
   await tab.click(".statuses button");
   assert.match(await tab.innerText("#event h2"), /Event 5/);
@@ -234,9 +362,15 @@ test("the event card shows state changes and property statuses", { skip }, async
 });
 
 test("zooms out and back in", { skip }, async () => {
-  const tab = await open("zoom", [data(RESULT, LINES, [{ id: "faults[0]", description: "crash" }])]);
+  const tab = await open("zoom", [
+    data(RESULT, LINES, [{ id: "faults[0]", description: "crash" }]),
+  ]);
   for (const key of "-----") await tab.keyboard.press(key);
-  assert.equal(await tab.locator(".description").count(), 0, "descriptions are hidden when zoomed out");
+  assert.equal(
+    await tab.locator(".description").count(),
+    0,
+    "descriptions are hidden when zoomed out",
+  );
   for (const key of "+++++++") await tab.keyboard.press(key);
   assert.equal(await tab.locator(".line").count(), 6);
   assert.deepEqual(errors, []);
@@ -270,11 +404,21 @@ test("shows two runs side by side and marks their divergence", { skip }, async (
 });
 
 test("draws metric charts", { skip }, async () => {
-  const metrics = [{ name: "p99(call_latency)", unit: "ns", points: [[MS, 2 * MS], [2 * MS, null], [3 * MS, 5 * MS]] as [number, number | null][] }];
+  const metrics = [
+    {
+      name: "p99(call_latency)",
+      unit: "ns",
+      points: [
+        [MS, 2 * MS],
+        [2 * MS, null],
+        [3 * MS, 5 * MS],
+      ] as [number, number | null][],
+    },
+  ];
   const tab = await open("metrics", [data(RESULT, LINES, [], { metrics })]);
   await tab.click("#charts-tab");
   assert.match(await tab.innerText(".chart"), /p99\(call_latency\) 0 to 5 ms/);
-  const { width = 0 } = await tab.locator(".chart canvas").boundingBox() ?? {};
+  const { width = 0 } = (await tab.locator(".chart canvas").boundingBox()) ?? {};
   await tab.hover(".chart canvas", { position: { x: width / 4, y: 9 } });
   assert.match(await tab.innerText(".chart"), /2 ms at 1 ms/);
   assert.deepEqual(errors, []);
@@ -300,8 +444,26 @@ function generateLongTrace(count: number): TraceLine[] {
   const lines: TraceLine[] = [];
   for (let id = 1; lines.length < count; id += 2) {
     const node = id % 32;
-    const recv: TraceLine = { id, cause: id > 100 ? id - 99 : null, t: id * 1000, node, kind: "recv", msg: id, from: (id + 31) % 32, text: `Push{${id % 999}}` };
-    lines.push(recv, { id: id + 1, cause: id, t: id * 1000, node, kind: "send", msg: id + 1, to: (id + 1) % 32, text: `Push{${id % 999}}` });
+    const recv: TraceLine = {
+      id,
+      cause: id > 100 ? id - 99 : null,
+      t: id * 1000,
+      node,
+      kind: "recv",
+      msg: id,
+      from: (id + 31) % 32,
+      text: `Push{${id % 999}}`,
+    };
+    lines.push(recv, {
+      id: id + 1,
+      cause: id,
+      t: id * 1000,
+      node,
+      kind: "send",
+      msg: id + 1,
+      to: (id + 1) % 32,
+      text: `Push{${id % 999}}`,
+    });
   }
   return lines;
 }
@@ -321,7 +483,9 @@ test("loads and scrolls 100,000 events quickly", { skip }, async (context) => {
     Float64Array.from({ length: 1_000_000 }, (_, i) => (i * 7919) % 1_000_003).sort();
     return [(scrolled - start) / 20, performance.now() - scrolled];
   });
-  context.diagnostic(`${Math.round(took)} ms to load, ${Math.round(frameTime)} ms per frame, where sorting a million numbers takes ${Math.round(unit)} ms`);
+  context.diagnostic(
+    `${Math.round(took)} ms to load, ${Math.round(frameTime)} ms per frame, where sorting a million numbers takes ${Math.round(unit)} ms`,
+  );
   assert.ok(took < 4 * unit, `${took} ms`);
   assert.ok(frameTime < 2 * unit, `${frameTime} ms`);
   assert.ok((await tab.locator(".line").count()) > 5);
@@ -330,8 +494,11 @@ test("loads and scrolls 100,000 events quickly", { skip }, async (context) => {
 });
 
 test("animates with the keyboard, and follows the selection", { skip }, async () => {
-  const tab = await open("animation", [data(RESULT, LINES, [], { summaries: [[5, 1, { phase: HOSTILE, detail: "term 1" }, 3 * MS]] })]);
-  const picture = () => tab.locator("#topology").evaluate((canvas: HTMLCanvasElement) => canvas.toDataURL());
+  const tab = await open("animation", [
+    data(RESULT, LINES, [], { summaries: [[5, 1, { phase: HOSTILE, detail: "term 1" }, 3 * MS]] }),
+  ]);
+  const picture = () =>
+    tab.locator("#topology").evaluate((canvas: HTMLCanvasElement) => canvas.toDataURL());
   assert.ok(await tab.isHidden("#animation"));
   await tab.keyboard.press("a");
   assert.ok((await tab.innerText("#legend")).includes(HOSTILE));

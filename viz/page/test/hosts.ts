@@ -31,14 +31,23 @@ export async function serveSite(): Promise<Host> {
     const name = url === "/" ? "index.html" : url;
     requests.push(name);
     if (!existsSync(`${root}target/book/playground/${name}`)) response.writeHead(404).end();
-    else response.setHeader("content-type", CONTENT_TYPES[extname(name)] ?? "application/octet-stream").end(siteFile(name));
+    else
+      response
+        .setHeader("content-type", CONTENT_TYPES[extname(name)] ?? "application/octet-stream")
+        .end(siteFile(name));
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
-  return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/`, requests, stop: () => server.close().closeAllConnections() };
+  return {
+    url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/`,
+    requests,
+    stop: () => server.close().closeAllConnections(),
+  };
 }
 
 /** Starts `view --live`. */
 export async function serveLive(...args: string[]): Promise<Host> {
-  const child = spawn(command, ["view", "--live", ...args], { stdio: ["ignore", "pipe", "ignore"] });
+  const child = spawn(command, ["view", "--live", ...args], {
+    stdio: ["ignore", "pipe", "ignore"],
+  });
   return { url: String(await once(child.stdout, "data")).trim(), stop: () => child.kill() };
 }

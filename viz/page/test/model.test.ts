@@ -30,26 +30,35 @@ const EVENTS: TraceLine[] = [
   { id: 6, cause: 5, t: 900e6, node: 2, kind: "recv", msg: 2, from: 1, text: "Data" },
 ];
 const run = (lines: TraceLine[]) => new Run(unpack(data({}, lines)));
-const highlighted = (events: Uint8Array) => [...events.keys()].filter((event) => events[event] !== 0);
+const highlighted = (events: Uint8Array) =>
+  [...events.keys()].filter((event) => events[event] !== 0);
 const all = (run: Run) => new Uint8Array(run.count).fill(1);
 
 /** The Rust code generates this snapshot and verifies it in its own test. */
 test("decodes the data that the CLI embeds", () => {
-  const snapshot = readFileSync(new URL("../../tests/snapshots/view__embedded_run_contains_no_markup.snap", import.meta.url), "utf8");
-  const run = new Run(unpack(inflateSync(Buffer.from(snapshot.trim().split("\n").at(-1) as string, "base64"))));
+  const snapshot = readFileSync(
+    new URL("../../tests/snapshots/view__embedded_run_contains_no_markup.snap", import.meta.url),
+    "utf8",
+  );
+  const run = new Run(
+    unpack(inflateSync(Buffer.from(snapshot.trim().split("\n").at(-1) as string, "base64"))),
+  );
   assert.equal(run.result.seed, "18446744073709551615");
   assert.equal(run.at[8], 9e9);
   assert.deepEqual([...run.node], [0, 0, 0, 0, 0, 1, NONE, 1, 0]);
   assert.deepEqual([...run.cause], [NONE, 0, 0, 2, 0, 1, NONE, NONE, 4]);
   const hostile = "</script><img src=x onerror=alert(1)>";
-  assert.deepEqual([0, 3, 4, 5, 6, 7].map((event) => describeAsText(run, event)), [
-    `n0 receives request ${hostile}`,
-    `n0's message to n1 is lost in transit ${hostile} (#2)`,
-    "n0 sets timer call (for 10 s)",
-    `n1 receives from n0 ${hostile} (#1, 4 s later)`,
-    "The network is affected by a fault: partition (faults[0])",
-    "n1 crashes (faults[1]: crash)",
-  ]);
+  assert.deepEqual(
+    [0, 3, 4, 5, 6, 7].map((event) => describeAsText(run, event)),
+    [
+      `n0 receives request ${hostile}`,
+      `n0's message to n1 is lost in transit ${hostile} (#2)`,
+      "n0 sets timer call (for 10 s)",
+      `n1 receives from n0 ${hostile} (#1, 4 s later)`,
+      "The network is affected by a fault: partition (faults[0])",
+      "n1 crashes (faults[1]: crash)",
+    ],
+  );
   assert.equal(historyOf(run).statusAt("always no_creation", 0), undefined);
   assert.equal(historyOf(run).statusAt("always no_creation", 5)?.status, "held");
   assert.match(historyOf(run).stateAt(5)?.after ?? "", /Eager/);
@@ -80,32 +89,76 @@ test("the deadline is below every earlier event and above every later one", () =
   const random = (bound: number) => (state = (state * 48271) % 2147483647) % bound;
   for (let round = 0; round < 500; round++) {
     let time = random(3);
-    const lines = Array.from({ length: random(12) }, (_, index) => ({ id: index + 1, cause: null, t: time += random(4) ** 3, node: 0, kind: "mark", text: "" }));
+    const lines = Array.from({ length: random(12) }, (_, index) => ({
+      id: index + 1,
+      cause: null,
+      t: (time += random(4) ** 3),
+      node: 0,
+      kind: "mark",
+      text: "",
+    }));
     const end = time + random(10);
     const example = new Run(unpack(data({ metrics: { virtual_time_ns: end } }, lines)));
     const flags = () => Uint8Array.from(lines, () => Math.min(1, random(3)));
     const shown = flags();
     const at = random(end + 10);
-    const layout = rows(example, shown, random(2) === 0 ? null : flags().map((it) => 1 - it), random(2) === 0 ? "order" : "time", at);
+    const layout = rows(
+      example,
+      shown,
+      random(2) === 0 ? null : flags().map((it) => 1 - it),
+      random(2) === 0 ? "order" : "time",
+      at,
+    );
     const { top, rowOf, deadline } = layout;
     assert.ok(deadline);
     const isAbove = (a: number, b: number) => a + 0.999 < b;
-    const isOrdered = (position: number, isEarlier: boolean) => (isEarlier ? isAbove(position, deadline.top) : isAbove(deadline.top, position));
-    for (const event of highlighted(shown)) assert.ok(isOrdered(top[rowOf[event]], lines[event].t <= at), `round ${round}, event ${event}`);
+    const isOrdered = (position: number, isEarlier: boolean) =>
+      isEarlier ? isAbove(position, deadline.top) : isAbove(deadline.top, position);
+    for (const event of highlighted(shown))
+      assert.ok(
+        isOrdered(top[rowOf[event]], lines[event].t <= at),
+        `round ${round}, event ${event}`,
+      );
     assert.ok(isOrdered(top[top.length - 1], end < at), `round ${round}, end`);
-    if (shown.includes(1)) lines.forEach((line, event) => assert.equal(topOf(example, layout, event) < deadline.top, line.t <= at));
+    if (shown.includes(1))
+      lines.forEach((line, event) =>
+        assert.equal(topOf(example, layout, event) < deadline.top, line.t <= at),
+      );
   }
 });
 
 test("an explanation applies only to its own failure", () => {
   const wait = { start_event: 0, deadline_ns: 7e6, met_event: 6 };
-  const properties = [violated({}, { wait }), violated({}, { wait }), violated({ verdict: "held" }, null)];
-  const short = { rows: [row({ event: 3 }), row({ kind: "deadline", text: "deadline: 7ms" }), row({ event: 99, label: "893ms late" })] };
-  const example = new Run(unpack(data({ properties, explanation: { assertion: 1, short, critical_path: [], notes: [] } }, EVENTS)));
+  const properties = [
+    violated({}, { wait }),
+    violated({}, { wait }),
+    violated({ verdict: "held" }, null),
+  ];
+  const short = {
+    rows: [
+      row({ event: 3 }),
+      row({ kind: "deadline", text: "deadline: 7ms" }),
+      row({ event: 99, label: "893ms late" }),
+    ],
+  };
+  const example = new Run(
+    unpack(
+      data(
+        { properties, explanation: { assertion: 1, short, critical_path: [], notes: [] } },
+        EVENTS,
+      ),
+    ),
+  );
   assert.equal(primaryAssertion(example.result), 1);
   const outline = (index: number) => {
     const failure = failureOf(example, index);
-    return failure && [failure.deadline?.label, failure.steps.map((step) => [step.event, step.label]), highlightFailure(example, failure)?.[2]];
+    return (
+      failure && [
+        failure.deadline?.label,
+        failure.steps.map((step) => [step.event, step.label]),
+        highlightFailure(example, failure)?.[2],
+      ]
+    );
   };
   assert.deepEqual(outline(1), ["deadline: 7ms", [[NONE, "893ms late"]], 2]);
   assert.deepEqual(outline(0), ["deadline", [[5, "the late result"]], 0]);
@@ -113,8 +166,11 @@ test("an explanation applies only to its own failure", () => {
 });
 
 test("finds arrows that span the entire viewport", () => {
-  const lines: TraceLine[] = [{ id: 1, cause: null, t: 0, node: 0, kind: "send", msg: 1, to: 1, text: "" }];
-  for (let id = 2; id < 2000; id++) lines.push({ id, cause: null, t: id, node: 2, kind: "mark", text: "" });
+  const lines: TraceLine[] = [
+    { id: 1, cause: null, t: 0, node: 0, kind: "send", msg: 1, to: 1, text: "" },
+  ];
+  for (let id = 2; id < 2000; id++)
+    lines.push({ id, cause: null, t: id, node: 2, kind: "mark", text: "" });
   lines.push({ id: 2000, cause: 1, t: 2000, node: 1, kind: "recv", msg: 1, from: 0, text: "" });
   assert.deepEqual(new Arrows(run(lines)).overlapping(900, 950, 10), [1999]);
 });
@@ -129,18 +185,47 @@ test("hidden nodes share a lane", () => {
 test("a partition lists its groups and drops messages at their boundary", () => {
   const partition = { fault: 0, groups: [0, 0, 1, 1, null], one_way: false };
   assert.equal(formatPartition(partition), "n0, n1 | n2, n3");
-  assert.equal(formatPartition({ ...partition, groups: [0, 1, 1, 1, 1], one_way: true }), "n0 ↛ n1-n4");
-  const partitioned = new Run(unpack(data({ nodes: 5 }, [
-    { id: 1, cause: null, t: 0, node: null, kind: "fault", fault: 0 },
-    { id: 2, cause: null, t: 1e6, node: 0, kind: "send", msg: 1, to: 3, text: "Data" },
-    { id: 3, cause: 2, t: 1e6, node: 0, kind: "drop", msg: 1, to: 3, text: "Data", reason: "partitioned", fault: 0 },
-    { id: 4, cause: null, t: 5e6, node: null, kind: "fault_end", fault: 0 },
-    { id: 5, cause: null, t: 6e6, node: 0, kind: "send", msg: 2, to: 3, text: "Data" },
-  ], [{ id: "faults[0]", description: "partition at 0s" }], { partitions: [partition] })));
+  assert.equal(
+    formatPartition({ ...partition, groups: [0, 1, 1, 1, 1], one_way: true }),
+    "n0 ↛ n1-n4",
+  );
+  const partitioned = new Run(
+    unpack(
+      data(
+        { nodes: 5 },
+        [
+          { id: 1, cause: null, t: 0, node: null, kind: "fault", fault: 0 },
+          { id: 2, cause: null, t: 1e6, node: 0, kind: "send", msg: 1, to: 3, text: "Data" },
+          {
+            id: 3,
+            cause: 2,
+            t: 1e6,
+            node: 0,
+            kind: "drop",
+            msg: 1,
+            to: 3,
+            text: "Data",
+            reason: "partitioned",
+            fault: 0,
+          },
+          { id: 4, cause: null, t: 5e6, node: null, kind: "fault_end", fault: 0 },
+          { id: 5, cause: null, t: 6e6, node: 0, kind: "send", msg: 2, to: 3, text: "Data" },
+        ],
+        [{ id: "faults[0]", description: "partition at 0s" }],
+        { partitions: [partition] },
+      ),
+    ),
+  );
   assert.deepEqual(partitioned.affectedBy(0), [2]);
-  assert.equal(describeAsText(partitioned, 0), "The network is partitioned: n0, n1 | n2, n3 (faults[0], for 5 ms)");
+  assert.equal(
+    describeAsText(partitioned, 0),
+    "The network is partitioned: n0, n1 | n2, n3 (faults[0], for 5 ms)",
+  );
   const all = lanes(partitioned, [0, 1, 2, 3, 4]);
-  assert.deepEqual([partitionBoundary(all, partition, 0, 3), partitionBoundary(all, partition, 3, 0)], [2, 2]);
+  assert.deepEqual(
+    [partitionBoundary(all, partition, 0, 3), partitionBoundary(all, partition, 3, 0)],
+    [2, 2],
+  );
   const few = lanes(partitioned, [0, 3]);
   assert.equal(partitionBoundary(few, partition, 0, 1), 1);
 });
@@ -154,17 +239,38 @@ test("links round-trip and invalid parameters are ignored", () => {
 test("reconstructs a state from its diffs", () => {
   const states: StateChange[] = [
     { event: 0, node: 0, steps: [[0, 0, ["a", "b", "c"]]] },
-    { event: 1, node: 0, steps: [[1, 1, ["x"]], [1, 0, ["d"]]] },
+    {
+      event: 1,
+      node: 0,
+      steps: [
+        [1, 1, ["x"]],
+        [1, 0, ["d"]],
+      ],
+    },
   ];
   const example = new Run(unpack(data({}, EVENTS, [], { states })));
   assert.deepEqual(historyOf(example).stateAt(0), { before: "a, b, c", after: "a, x, c, d" });
   const truncated = new Run(unpack(data({}, EVENTS, [], { states, states_end: 2 })));
-  assert.ok(historyOf(truncated).stateAt(0) && !historyOf(truncated).stateAt(1), "no old state stands in for a missing one");
+  assert.ok(
+    historyOf(truncated).stateAt(0) && !historyOf(truncated).stateAt(1),
+    "no old state stands in for a missing one",
+  );
 });
 
 test("highlights both nodes in a mutual exclusion violation", () => {
-  const inside = EVENTS.concat([0, 1].map((node) => ({ id: 7 + node, cause: null, t: 1e9, node, kind: "deliver", text: "Entered" })));
-  const example = new Run(unpack(data({ properties: [violated({}, { since_event: 8, nodes: [0, 1] })] }, inside)));
+  const inside = EVENTS.concat(
+    [0, 1].map((node) => ({
+      id: 7 + node,
+      cause: null,
+      t: 1e9,
+      node,
+      kind: "deliver",
+      text: "Entered",
+    })),
+  );
+  const example = new Run(
+    unpack(data({ properties: [violated({}, { since_event: 8, nodes: [0, 1] })] }, inside)),
+  );
   const both = highlightFailure(example, failureOf(example, 0) as Failure);
   assert.deepEqual(both && highlighted(both), [6, 7]);
 });
@@ -202,29 +308,66 @@ const STATE = `Stack {
 
 test("outlines a state and extracts its changes", () => {
   const before = outline(STATE);
-  assert.equal(before, "Bank\n  balances: {\"ann\": 10}\n  clients: {n1: {below: 1}}\n  last: None");
+  assert.equal(before, 'Bank\n  balances: {"ann": 10}\n  clients: {n1: {below: 1}}\n  last: None');
   const changed = changedLines(diffLines(before, outline(STATE.replace("10,", "20,"))));
-  assert.deepEqual(changed.map(({ sign, text }) => sign + text), [" Bank", '-  balances: {"ann": 10}', '+  balances: {"ann": 20}']);
+  assert.deepEqual(
+    changed.map(({ sign, text }) => sign + text),
+    [" Bank", '-  balances: {"ann": 10}', '+  balances: {"ann": 20}'],
+  );
 });
 
 test("a partition of a marked node ends when the network heals", () => {
-  const events = [[1, "fault", 0], [1, "fault", 1], [null, "fault_end", 0], [0, "fault", 0], [null, "fault_end", 0]] as const;
-  const lines = events.map(([node, kind, fault], index) => ({ id: index + 1, cause: null, t: index, node, kind, fault }));
-  assert.deepEqual(run(lines).intervals.map(({ from, to }) => [from, to]), [[0, 2], [1, 5], [3, 4]]);
+  const events = [
+    [1, "fault", 0],
+    [1, "fault", 1],
+    [null, "fault_end", 0],
+    [0, "fault", 0],
+    [null, "fault_end", 0],
+  ] as const;
+  const lines = events.map(([node, kind, fault], index) => ({
+    id: index + 1,
+    cause: null,
+    t: index,
+    node,
+    kind,
+    fault,
+  }));
+  assert.deepEqual(
+    run(lines).intervals.map(({ from, to }) => [from, to]),
+    [
+      [0, 2],
+      [1, 5],
+      [3, 4],
+    ],
+  );
 });
 
 test("a grid is laid out as upright rows and columns", () => {
-  for (const [columns, rows] of [[2, 2], [3, 3], [4, 2], [6, 6], [7, 3], [10, 1], [12, 12], [30, 30]]) {
+  for (const [columns, rows] of [
+    [2, 2],
+    [3, 3],
+    [4, 2],
+    [6, 6],
+    [7, 3],
+    [10, 1],
+    [12, 12],
+    [30, 30],
+  ]) {
     const nodes = Array.from({ length: columns * rows }, (_, it) => it);
     const across = nodes.filter((it) => it % columns < columns - 1).map((it) => [it, it + 1]);
     const down = nodes.slice(0, -columns).map((it) => [it, it + columns]);
     const edges = [...across, ...down].sort(([a], [b]) => a - b);
-    const points = layout({ run: { nodes: nodes.length, metadata: { edges } } } as unknown as Timeline);
+    const points = layout({
+      run: { nodes: nodes.length, metadata: { edges } },
+    } as unknown as Timeline);
     for (const [axis, all] of [across, down].entries()) {
       for (const [a, b] of all) {
         const [along, aside] = [axis, 1 - axis].map((it) => points[b][it] - points[a][it]);
         // A large grid has fewer iterations and pivots per node, so its lines are less straight.
-        assert.ok(along > (nodes.length < 200 ? 2 : 1) * Math.abs(aside), `${columns} × ${rows}: the edge from ${a} to ${b}`);
+        assert.ok(
+          along > (nodes.length < 200 ? 2 : 1) * Math.abs(aside),
+          `${columns} × ${rows}: the edge from ${a} to ${b}`,
+        );
       }
     }
   }

@@ -9,7 +9,22 @@ import { after, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import type { Page } from "playwright-core";
 import { command, root, serveLive, serveSite, siteFile } from "./hosts.ts";
-import { click, fingerprintOf, follow, link, median, rerun, sees, set, skip, testBoth, testOn, textOf, type, visit } from "./steps.ts";
+import {
+  click,
+  fingerprintOf,
+  follow,
+  link,
+  median,
+  rerun,
+  sees,
+  set,
+  skip,
+  testBoth,
+  testOn,
+  textOf,
+  type,
+  visit,
+} from "./steps.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "stormglass-playground-"));
 const file = join(directory, "scenario.ron");
@@ -20,12 +35,15 @@ after(() => rmSync(directory, { recursive: true }));
 /** Checks that `stormglass run` reproduces the run on screen from the editor's text. */
 async function assertReproduces(tab: Page): Promise<void> {
   writeFileSync(file, await textOf(tab));
-  assert.match(spawnSync(command, ["run", file], { cwd: directory, encoding: "utf8" }).stdout, new RegExp(`fingerprint ${await fingerprintOf(tab)}`));
+  assert.match(
+    spawnSync(command, ["run", file], { cwd: directory, encoding: "utf8" }).stdout,
+    new RegExp(`fingerprint ${await fingerprintOf(tab)}`),
+  );
 }
 
 testBoth("breaks a multicast, fixes it and compares the costs, with a keyboard", async (tab) => {
   const tabTo = async (selector: string) => {
-    for (let presses = 0; await tab.locator(`${selector}:focus`).count() === 0; presses++) {
+    for (let presses = 0; (await tab.locator(`${selector}:focus`).count()) === 0; presses++) {
       assert.ok(presses < 100, `${selector} is unreachable`);
       await tab.keyboard.press("Tab");
     }
@@ -40,27 +58,35 @@ testBoth("breaks a multicast, fixes it and compares the costs, with a keyboard",
   assert.match(await tab.innerText("#summary"), /EagerMulticast[^]*Passed/);
   await tabTo("#charts-tab");
   await tab.keyboard.press("Enter");
-  const chart = decodeURIComponent(await tab.getAttribute("#chart img", "src") ?? "");
-  for (const text of ["BestEffortMulticast", "EagerMulticast", "per request"]) assert.ok(chart.includes(text), text);
+  const chart = decodeURIComponent((await tab.getAttribute("#chart img", "src")) ?? "");
+  for (const text of ["BestEffortMulticast", "EagerMulticast", "per request"])
+    assert.ok(chart.includes(text), text);
 });
 
-testBoth("reruns after a change of the scenario, a parameter, the seed or the text", async (tab) => {
-  await tab.click("#browse");
-  await click(tab, "#scenarios button:has(b:text-is('push'))");
-  const seen = new Set([await fingerprintOf(tab)]);
-  for (const change of [() => set(tab, "n", "12"), () => set(tab, "Seed", "5"), () => rerun(tab, () => type(tab, STARTER))]) {
-    await change();
-    await assertReproduces(tab);
-    seen.add(await fingerprintOf(tab));
-  }
-  assert.equal(seen.size, 4);
-});
+testBoth(
+  "reruns after a change of the scenario, a parameter, the seed or the text",
+  async (tab) => {
+    await tab.click("#browse");
+    await click(tab, "#scenarios button:has(b:text-is('push'))");
+    const seen = new Set([await fingerprintOf(tab)]);
+    for (const change of [
+      () => set(tab, "n", "12"),
+      () => set(tab, "Seed", "5"),
+      () => rerun(tab, () => type(tab, STARTER)),
+    ]) {
+      await change();
+      await assertReproduces(tab);
+      seen.add(await fingerprintOf(tab));
+    }
+    assert.equal(seen.size, 4);
+  },
+);
 
 testBoth("a plot waits for an edit, and a link keeps the draft", async (tab) => {
   await tab.fill("[name=n]", "9");
   await tab.click("#charts-tab");
   await tab.waitForSelector("#chart img");
-  assert.match(await tab.textContent("#summary") ?? "", /9 nodes/);
+  assert.match((await tab.textContent("#summary")) ?? "", /9 nodes/);
   await visit(tab, "#scenario=push");
   await rerun(tab, () => tab.reload());
   await tab.click("#browse");
@@ -96,11 +122,19 @@ testBoth("plays, steps, and shows the roles and the state of nodes", async (tab)
 testBoth("each action is an edit that can be reproduced, shared and undone", async (tab) => {
   await visit(tab, link(STARTER));
   const actions = Object.entries({
-    "#drop": /late: \["0->\d .*lost"\]/, "#delay": /late: .*0ms/, "#request": /Multicast.*Multicast/, "#crash": /Crash\(node: 0/, "#cut": /Partition/,
+    "#drop": /late: \["0->\d .*lost"\]/,
+    "#delay": /late: .*0ms/,
+    "#request": /Multicast.*Multicast/,
+    "#crash": /Crash\(node: 0/,
+    "#cut": /Partition/,
   });
   const [text, fingerprint] = [await textOf(tab), await fingerprintOf(tab)];
   for (const [button, edit] of actions) {
-    await tab.click(["#drop", "#delay"].includes(button) ? ".line.send .description:has-text('n1')" : ".names button");
+    await tab.click(
+      ["#drop", "#delay"].includes(button)
+        ? ".line.send .description:has-text('n1')"
+        : ".names button",
+    );
     await click(tab, button);
     assert.match(await textOf(tab), edit);
     assert.notEqual(await fingerprintOf(tab), fingerprint);
@@ -108,7 +142,8 @@ testBoth("each action is an edit that can be reproduced, shared and undone", asy
     await click(tab, "#undo");
     assert.deepEqual([await textOf(tab), await fingerprintOf(tab)], [text, fingerprint]);
   }
-  for (const button of ["#cut", "#heal", "#crash", "#restart"]) await tab.click(".names button").then(() => click(tab, button));
+  for (const button of ["#cut", "#heal", "#crash", "#restart"])
+    await tab.click(".names button").then(() => click(tab, button));
   assert.match(await textOf(tab), /Partition.*for.*Crash.*for/);
   const shared = await fingerprintOf(tab);
   await tab.evaluate(() => localStorage.clear());
@@ -121,22 +156,32 @@ testBoth("the first screen is calm, and one of its messages can be dropped", asy
   await rerun(tab, () => tab.reload());
   assert.ok(await tab.isVisible("#write"));
   // A drop must replace assumed links, which lose nothing.
-  await rerun(tab, () => type(tab, STARTER.replace("workload:", "links: Assumed(Reliable), workload:")));
+  await rerun(tab, () =>
+    type(tab, STARTER.replace("workload:", "links: Assumed(Reliable), workload:")),
+  );
   await tab.click(".line.send .description:has-text('n1')");
   await click(tab, "#drop");
   assert.match(await textOf(tab), /links: Reliable[^]*lost|lost[^]*links: Reliable/);
   await assertReproduces(tab);
   for (const name of ["raft", "checkout"]) {
     await visit(tab, `#scenario=${name}`);
-    const rows = await tab.locator(".line").evaluateAll((all) => all.filter((it) => it.getBoundingClientRect().bottom <= innerHeight).length);
+    const rows = await tab
+      .locator(".line")
+      .evaluateAll(
+        (all) => all.filter((it) => it.getBoundingClientRect().bottom <= innerHeight).length,
+      );
     assert.ok(rows >= 15, `${name}: ${rows} rows`);
-    const controls = await tab.locator(":is(#bar, #stage-bar) :is(button, select, summary):visible").count();
+    const controls = await tab
+      .locator(":is(#bar, #stage-bar) :is(button, select, summary):visible")
+      .count();
     assert.ok(controls <= 14, `${name}: ${controls} controls`);
   }
 });
 
 testBoth("every entry of the Protocol menu runs", async (tab) => {
-  const protocols = await tab.locator("[name=Protocol] option:not(:checked)").evaluateAll((all) => all.map((it) => (it as HTMLOptionElement).value));
+  const protocols = await tab
+    .locator("[name=Protocol] option:not(:checked)")
+    .evaluateAll((all) => all.map((it) => (it as HTMLOptionElement).value));
   assert.ok(protocols.length >= 20 && protocols.includes("Bracha"));
   for (const protocol of protocols) {
     await rerun(tab, () => tab.selectOption("[name=Protocol]", protocol));
@@ -144,30 +189,53 @@ testBoth("every entry of the Protocol menu runs", async (tab) => {
   }
 });
 
-testOn(serveSite, "site: the Filter menu and the names of the lanes fit a small screen", async (tab) => {
-  await tab.setViewportSize({ width: 1366, height: 657 });
-  for (const nodes of ["9", "11", "12", "14", "16"]) {
-    await set(tab, "n", nodes);
-    const boxes = await tab.locator(".names button").evaluateAll((all) => all.map((it) => ({ ...it.getBoundingClientRect().toJSON(), fits: it.scrollWidth <= it.clientWidth })));
-    const collide = (a: DOMRect, b: DOMRect) => a !== b && a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom;
-    assert.ok(boxes.every((a) => a.fits && !boxes.some((b) => collide(a, b))), `${nodes} nodes`);
-  }
-  await tab.click("#tools summary");
-  assert.ok(await tab.locator("#tools > div").evaluate((it) => it.scrollWidth <= it.clientWidth && it.getBoundingClientRect().right <= innerWidth));
-});
+testOn(
+  serveSite,
+  "site: the Filter menu and the names of the lanes fit a small screen",
+  async (tab) => {
+    await tab.setViewportSize({ width: 1366, height: 657 });
+    for (const nodes of ["9", "11", "12", "14", "16"]) {
+      await set(tab, "n", nodes);
+      const boxes = await tab.locator(".names button").evaluateAll((all) =>
+        all.map((it) => ({
+          ...it.getBoundingClientRect().toJSON(),
+          fits: it.scrollWidth <= it.clientWidth,
+        })),
+      );
+      const collide = (a: DOMRect, b: DOMRect) =>
+        a !== b && a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom;
+      assert.ok(
+        boxes.every((a) => a.fits && !boxes.some((b) => collide(a, b))),
+        `${nodes} nodes`,
+      );
+    }
+    await tab.click("#tools summary");
+    assert.ok(
+      await tab
+        .locator("#tools > div")
+        .evaluate(
+          (it) =>
+            it.scrollWidth <= it.clientWidth && it.getBoundingClientRect().right <= innerWidth,
+        ),
+    );
+  },
+);
 
-testBoth("a search opens its minimized failure, shows progress and can be canceled", async (tab) => {
-  await click(tab, "#search");
-  await sees(tab, "#search-result", /found a failure: 1 of \d+ runs? failed[^]*agreement/);
-  assert.match(await tab.innerText(".violation"), /agreement/);
-  assert.equal((await textOf(tab)).match(/Crash\(/g)?.length, 1);
-  await assertReproduces(tab);
-  await visit(tab, "#scenario=raft");
-  await tab.click("#search");
-  await sees(tab, "#activity", /run \d+ of/);
-  await tab.click("#cancel");
-  await sees(tab, "#status", /Stopped/);
-});
+testBoth(
+  "a search opens its minimized failure, shows progress and can be canceled",
+  async (tab) => {
+    await click(tab, "#search");
+    await sees(tab, "#search-result", /found a failure: 1 of \d+ runs? failed[^]*agreement/);
+    assert.match(await tab.innerText(".violation"), /agreement/);
+    assert.equal((await textOf(tab)).match(/Crash\(/g)?.length, 1);
+    await assertReproduces(tab);
+    await visit(tab, "#scenario=raft");
+    await tab.click("#search");
+    await sees(tab, "#activity", /run \d+ of/);
+    await tab.click("#cancel");
+    await sees(tab, "#status", /Stopped/);
+  },
+);
 
 testBoth("a long run opens at its problem, with metrics and waterfalls", async (tab) => {
   await visit(tab, link(readFileSync(`${root}viz/page/test/cache-outage.ron`, "utf8")));
@@ -195,14 +263,26 @@ testBoth("an endless run can be canceled, and keeps the text", async (tab) => {
 });
 
 testBoth("a hostile link runs no script, starts no program and reads no file", async (tab) => {
-  const [markup, marker, secret] = ["</script><img src=x onerror=alert(1)>", join(directory, "started"), join(directory, "secret.csv")];
+  const [markup, marker, secret] = [
+    "</script><img src=x onerror=alert(1)>",
+    join(directory, "started"),
+    join(directory, "secret.csv"),
+  ];
   await visit(tab, link(STARTER.replace("hello", markup).replace("A basic", markup)));
   assert.equal(await tab.locator("img").count(), 0);
   writeFileSync(secret, "classified");
   const fragments = [
-    "#%", "#scenario=../../etc/passwd", link("(".repeat(50_000)), link(STARTER.replace('"n": 5', '"n": 1000000')),
+    "#%",
+    "#scenario=../../etc/passwd",
+    link("(".repeat(50_000)),
+    link(STARTER.replace('"n": 5', '"n": 1000000')),
     link(STARTER.replace("faults: []", `topology: File("${secret}")`)),
-    link(STARTER.replace("BestEffortMulticast", `Maelstrom(workload: Echo, program: "touch", args: ["${marker}"], mode: Library)`)),
+    link(
+      STARTER.replace(
+        "BestEffortMulticast",
+        `Maelstrom(workload: Echo, program: "touch", args: ["${marker}"], mode: Library)`,
+      ),
+    ),
   ];
   for (const fragment of fragments) {
     await visit(tab, link(STARTER));
@@ -215,14 +295,24 @@ testBoth("a hostile link runs no script, starts no program and reads no file", a
   assert.equal(await textOf(tab), STARTER);
 });
 
-testOn(() => (writeFileSync(file, STARTER), serveLive(file)), "live: reruns when the file changes", async (tab) => {
-  await rerun(tab, async () => writeFileSync(file, STARTER.replace('"n": 5', '"n": 7')));
-  assert.match(await tab.innerText("#summary"), /7 nodes/);
-});
+testOn(
+  () => (writeFileSync(file, STARTER), serveLive(file)),
+  "live: reruns when the file changes",
+  async (tab) => {
+    await rerun(tab, async () => writeFileSync(file, STARTER.replace('"n": 5', '"n": 7')));
+    assert.match(await tab.innerText("#summary"), /7 nodes/);
+  },
+);
 
 // No built-in protocol panics, so the test corrupts the worker, which traps as it does after a panic.
 testOn(serveSite, "site: recovers from a trap", async (tab) => {
-  for (const worker of tab.workers()) await worker.evaluate(() => void (TextDecoder.prototype.decode = () => { throw new WebAssembly.RuntimeError("unreachable"); }));
+  for (const worker of tab.workers())
+    await worker.evaluate(
+      () =>
+        void (TextDecoder.prototype.decode = () => {
+          throw new WebAssembly.RuntimeError("unreachable");
+        }),
+    );
   await type(tab, `${STARTER}// mine`);
   await sees(tab, "#status.error", /crashed/);
   await click(tab, "#rerun");
@@ -230,20 +320,27 @@ testOn(serveSite, "site: recovers from a trap", async (tab) => {
 });
 
 test("the first load is at most 4 MB compressed", { skip }, (context) => {
-  const bytes = gzipSync(siteFile("index.html")).length + gzipSync(siteFile("stormglass.wasm")).length;
+  const bytes =
+    gzipSync(siteFile("index.html")).length + gzipSync(siteFile("stormglass.wasm")).length;
   context.diagnostic(`${bytes} bytes`);
   assert.ok(bytes <= 4e6);
 });
 
 // The times depend on the machine, so the last two tests only print them.
 testOn(serveSite, "library: every variant has its native fingerprint", async (tab) => {
-  const tables = ["fingerprints", "fingerprints_of_long_runs"].map((it) => readFileSync(`${root}tests/suite/golden/${it}.snap`, "utf8"));
+  const tables = ["fingerprints", "fingerprints_of_long_runs"].map((it) =>
+    readFileSync(`${root}tests/suite/golden/${it}.snap`, "utf8"),
+  );
   const times = [];
-  for (const [, name, variant, fingerprint] of tables.join("").matchAll(/^([\w-]+)(?:\/(\S+))? +\d+ +(\S+)$/gm)) {
+  for (const [, name, variant, fingerprint] of tables
+    .join("")
+    .matchAll(/^([\w-]+)(?:\/(\S+))? +\d+ +(\S+)$/gm)) {
     if (name === "ten-thousand") continue; // It exceeds the limit on nodes.
     await visit(tab, `#scenario=${name}${variant ? `&variant=${variant}` : ""}`);
     assert.equal(await fingerprintOf(tab), fingerprint, `${name} ${variant}`);
-    times.push(await tab.evaluate(() => performance.getEntriesByName("update").at(-1)?.duration ?? NaN));
+    times.push(
+      await tab.evaluate(() => performance.getEntriesByName("update").at(-1)?.duration ?? NaN),
+    );
   }
   assert.ok(times.length > 300);
   console.log(`median update of ${times.length} variants: ${median(times).toFixed()} ms`);
@@ -256,9 +353,12 @@ testOn(serveSite, "site: animates gossip on 1,000 nodes", async (tab) => {
   await tab.click("#play");
   const frames = await tab.evaluate(async () => {
     const times = [];
-    while (document.getElementById("play")?.textContent === "Pause") times.push(await new Promise(requestAnimationFrame));
+    while (document.getElementById("play")?.textContent === "Pause")
+      times.push(await new Promise(requestAnimationFrame));
     return times.slice(1).map((it, index, all) => it - (all[index - 1] ?? it));
   });
   assert.equal(await tab.inputValue("#slider"), "1");
-  console.log(`median frame: ${median(frames).toFixed()} ms, longest: ${Math.max(...frames).toFixed()} ms`);
+  console.log(
+    `median frame: ${median(frames).toFixed()} ms, longest: ${Math.max(...frames).toFixed()} ms`,
+  );
 });

@@ -29,21 +29,49 @@ export function hideActions(): void {
 }
 
 /** Opens the menu next to a click. */
-export function showActions(picked: Picked, controls: Controls, apply: (action: Action) => void): void {
+export function showActions(
+  picked: Picked,
+  controls: Controls,
+  apply: (action: Action) => void,
+): void {
   const { run, node, send, time, anchor, hideLane } = picked;
   const role = run.metadata.roles?.[node];
-  const title = send === NONE
-    ? [`${nodeName(node)}${role ? ` (${role})` : ""}`, time === 0 ? "at the start of the run" : `at ${formatMs(time)} ms`]
-    : [`Message from ${nodeName(run.node[send])} to ${nodeName(run.peer[send])}`, `sent at ${formatMs(run.at[send])} ms`];
+  const title =
+    send === NONE
+      ? [
+          `${nodeName(node)}${role ? ` (${role})` : ""}`,
+          time === 0 ? "at the start of the run" : `at ${formatMs(time)} ms`,
+        ]
+      : [
+          `Message from ${nodeName(run.node[send])} to ${nodeName(run.peer[send])}`,
+          `sent at ${formatMs(run.at[send])} ms`,
+        ];
   const button = (id: string, label: string, act: () => void, disabled = false) =>
-    el("button", { id, type: "button", disabled, on: { click: () => (hideActions(), act()) } }, label);
+    el(
+      "button",
+      { id, type: "button", disabled, on: { click: () => (hideActions(), act()) } },
+      label,
+    );
   const render = ({ id, label, action, obstacle, note, input }: Item) => [
-    el("p", { class: "buttons" }, button(id, label, () => apply(action()), Boolean(obstacle)), ...(input && !obstacle ? [input] : [])),
+    el(
+      "p",
+      { class: "buttons" },
+      button(id, label, () => apply(action()), Boolean(obstacle)),
+      ...(input && !obstacle ? [input] : []),
+    ),
     ...[obstacle || note].flatMap((it) => (it ? [el("small", {}, it)] : [])),
   ];
   const items = send === NONE ? nodeItems(picked, controls) : messageItems(picked, controls);
-  const view = hideLane ? [el("p", { class: "buttons" }, button("hide-lane", "Hide this lane", hideLane))] : [];
-  menu.replaceChildren(el("h2", {}, title[0], el("small", {}, title[1])), ...items.toSorted((a, b) => Number(Boolean(a.obstacle)) - Number(Boolean(b.obstacle))).flatMap(render), ...view);
+  const view = hideLane
+    ? [el("p", { class: "buttons" }, button("hide-lane", "Hide this lane", hideLane))]
+    : [];
+  menu.replaceChildren(
+    el("h2", {}, title[0], el("small", {}, title[1])),
+    ...items
+      .toSorted((a, b) => Number(Boolean(a.obstacle)) - Number(Boolean(b.obstacle)))
+      .flatMap(render),
+    ...view,
+  );
   menu.hidden = false;
   menu.style.left = `${Math.max(4, Math.min(anchor.x + 8, byId("stage").getBoundingClientRect().right - menu.offsetWidth - 4))}px`;
   menu.style.top = `${anchor.y + 12 + menu.offsetHeight < innerHeight ? anchor.y + 12 : Math.max(4, anchor.y - 12 - menu.offsetHeight)}px`;
@@ -56,41 +84,105 @@ function messageItems({ run, send }: Picked, controls: Controls): Item[] {
   const flights = timelineOf(run).flights.filter((it) => it.send === send);
   const lost = flights.every((it) => it.isLost) && "This message already does not arrive.";
   const assumed = controls.are_links_assumed && "The links are then simulated, and retransmit it.";
-  const delay = el("input", { value: formatDuration(pause(run)).replace(" ", ""), "aria-label": "Extra delay" });
+  const delay = el("input", {
+    value: formatDuration(pause(run)).replace(" ", ""),
+    "aria-label": "Extra delay",
+  });
   return [
-    { id: "drop", label: "Drop it", obstacle: lost, note: assumed, action: () => ({ drop: { send: id } }) },
-    { id: "delay", label: "Delay it by", obstacle: lost, input: delay, action: () => ({ delay: { send: id, by: delay.value } }) },
-    { id: "crash-after", label: `Crash ${nodeName(from)} just after sending it`, action: () => ({ crash_after: { send: id } }) },
-    { id: "cut", label: "Cut the link before it is sent", obstacle: lost, action: () => ({ cut: { nodes: [from, to], at_ns: Math.max(0, Math.ceil(run.at[send] / 1000) - 1) * 1000 } }) },
+    {
+      id: "drop",
+      label: "Drop it",
+      obstacle: lost,
+      note: assumed,
+      action: () => ({ drop: { send: id } }),
+    },
+    {
+      id: "delay",
+      label: "Delay it by",
+      obstacle: lost,
+      input: delay,
+      action: () => ({ delay: { send: id, by: delay.value } }),
+    },
+    {
+      id: "crash-after",
+      label: `Crash ${nodeName(from)} just after sending it`,
+      action: () => ({ crash_after: { send: id } }),
+    },
+    {
+      id: "cut",
+      label: "Cut the link before it is sent",
+      obstacle: lost,
+      action: () => ({
+        cut: { nodes: [from, to], at_ns: Math.max(0, Math.ceil(run.at[send] / 1000) - 1) * 1000 },
+      }),
+    },
   ];
 }
 
 function nodeItems({ run, node, event, time }: Picked, controls: Controls): Item[] {
   // The next whole microsecond is readable in the text, and follows the events on screen.
   const at_ns = time === 0 && event === NONE ? 0 : (Math.floor(time / 1000) + 1) * 1000;
-  const active = run.intervals.filter(({ from, to }) => run.at[from] <= at_ns && (to === run.count || at_ns < run.at[to]));
+  const active = run.intervals.filter(
+    ({ from, to }) => run.at[from] <= at_ns && (to === run.count || at_ns < run.at[to]),
+  );
   const outage = active.find((it) => it.down && it.node === node);
-  const partition = active.find(({ fault }) => (run.partitionOf(fault)?.groups[node] ?? null) !== null);
+  const partition = active.find(
+    ({ fault }) => (run.partitionOf(fault)?.groups[node] ?? null) !== null,
+  );
   // A fault that has just started would have no effect if it ended now.
   const isNew = ({ from }: FaultInterval) => at_ns - run.at[from] <= 1000;
   const end = (id: string, verb: string, it: FaultInterval): Item => ({
     id,
     label: `${verb} ${isNew(it) ? `after ${formatDuration(pause(run))}` : "now"}`,
     obstacle: run.kindOf(it.from) === "absent" && "This node has not joined yet.",
-    action: () => ({ end_fault: { fault: it.fault, after_ns: isNew(it) ? pause(run) : Math.floor((at_ns - run.at[it.from]) / 1000) * 1000 } }),
+    action: () => ({
+      end_fault: {
+        fault: it.fault,
+        after_ns: isNew(it) ? pause(run) : Math.floor((at_ns - run.at[it.from]) / 1000) * 1000,
+      },
+    }),
   });
-  const victims = new Set(run.intervals.filter((it) => it.fault === outage?.fault).map((it) => it.node)).size;
+  const victims = new Set(
+    run.intervals.filter((it) => it.fault === outage?.fault).map((it) => it.node),
+  ).size;
   const next = timelineOf(run).flights.find((it) => it.from === node && it.send > event);
   const others = Array.from({ length: run.nodes }, (_, it) => it).filter((it) => it !== node);
-  const peer = el("select", { "aria-label": "Other node" }, ...others.map((it) => new Option(nodeName(it), String(it))));
-  const operation = el("input", { value: controls.operation ?? "", "aria-label": "Operation", spellcheck: "false" });
+  const peer = el(
+    "select",
+    { "aria-label": "Other node" },
+    ...others.map((it) => new Option(nodeName(it), String(it))),
+  );
+  const operation = el("input", {
+    value: controls.operation ?? "",
+    "aria-label": "Operation",
+    spellcheck: "false",
+  });
   const down = outage !== undefined && "This node is down.";
   return [
-    outage ? end("restart", victims > 1 ? `Restart all ${victims} nodes` : "Restart", outage) : { id: "crash", label: "Crash", action: () => ({ crash: { node, at_ns } }) },
-    { id: "crash-after", label: "Crash after its next message", obstacle: down || !next && "It sends no more messages.", action: () => ({ crash_after: { send: run.id[next?.send ?? 0] } }) },
-    { id: "cut", label: "Cut its link to", input: peer, obstacle: run.nodes === 1 && "There is no other node.", action: () => ({ cut: { nodes: [node, Number(peer.value)], at_ns } }) },
+    outage
+      ? end("restart", victims > 1 ? `Restart all ${victims} nodes` : "Restart", outage)
+      : { id: "crash", label: "Crash", action: () => ({ crash: { node, at_ns } }) },
+    {
+      id: "crash-after",
+      label: "Crash after its next message",
+      obstacle: down || (!next && "It sends no more messages."),
+      action: () => ({ crash_after: { send: run.id[next?.send ?? 0] } }),
+    },
+    {
+      id: "cut",
+      label: "Cut its link to",
+      input: peer,
+      obstacle: run.nodes === 1 && "There is no other node.",
+      action: () => ({ cut: { nodes: [node, Number(peer.value)], at_ns } }),
+    },
     ...(partition ? [end("heal", "Heal the partition", partition)] : []),
-    { id: "request", label: "Request", input: operation, obstacle: down || controls.operation === null && "This protocol takes no requests.", action: () => ({ request: { node, at_ns, operation: operation.value } }) },
+    {
+      id: "request",
+      label: "Request",
+      input: operation,
+      obstacle: down || (controls.operation === null && "This protocol takes no requests."),
+      action: () => ({ request: { node, at_ns, operation: operation.value } }),
+    },
   ];
 }
 
@@ -99,8 +191,12 @@ function pause(run: Picked["run"]): number {
   return Math.ceil(timelineOf(run).latency / 1e6) * 1e7;
 }
 
-document.addEventListener("pointerdown", ({ target }) => menu.contains(target as Node) || hideActions());
+document.addEventListener(
+  "pointerdown",
+  ({ target }) => menu.contains(target as Node) || hideActions(),
+);
 document.addEventListener("wheel", hideActions, { passive: true });
 document.addEventListener("keydown", ({ key, target }) => {
-  if (key === "Escape" || key.startsWith("Arrow") && !menu.contains(target as Node)) hideActions();
+  if (key === "Escape" || (key.startsWith("Arrow") && !menu.contains(target as Node)))
+    hideActions();
 });

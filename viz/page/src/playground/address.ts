@@ -32,9 +32,20 @@ export interface Draft extends Saved {
 }
 
 /** Returns the fragment of a project. */
-export function toFragment({ path, variant, text, files, original }: Project, run?: RecordedRun): string {
+export function toFragment(
+  { path, variant, text, files, original }: Project,
+  run?: RecordedRun,
+): string {
   const code = Object.entries(files).map(([name, source]) => [FILE_PREFIX + name, source]);
-  const fields = { path, variant, ...run, text, original: original?.text, original_variant: original?.variant, edited: original?.isEdited ? "" : null };
+  const fields = {
+    path,
+    variant,
+    ...run,
+    text,
+    original: original?.text,
+    original_variant: original?.variant,
+    edited: original?.isEdited ? "" : null,
+  };
   return `#${new URLSearchParams([...Object.entries(fields).filter((it): it is [string, string] => typeof it[1] === "string"), ...code])}`;
 }
 
@@ -42,15 +53,33 @@ export function toFragment({ path, variant, text, files, original }: Project, ru
 async function fromFragment(fragment: string): Promise<Project> {
   if (fragment.length > LENGTH_MAX) throw new Error("The link is too long.");
   const params = new URLSearchParams(fragment.slice(1));
-  const [name, path, variant, text, original] = ["scenario", "path", "variant", "text", "original"].map((it) => params.get(it));
-  if (name !== null) return { ...await openBuiltIn(name), ...(variant !== null && { variant }) };
+  const [name, path, variant, text, original] = [
+    "scenario",
+    "path",
+    "variant",
+    "text",
+    "original",
+  ].map((it) => params.get(it));
+  if (name !== null) return { ...(await openBuiltIn(name)), ...(variant !== null && { variant }) };
   if (text === null) throw new Error("The link contains no scenario.");
-  const files = [...params].filter(([key]) => key.startsWith(FILE_PREFIX)).map(([key, source]) => [key.slice(FILE_PREFIX.length), source]);
-  if (!files.every(([it]) => isFileName(it))) throw new Error("The link contains a file that is not a Python file in the directory of the scenario.");
+  const files = [...params]
+    .filter(([key]) => key.startsWith(FILE_PREFIX))
+    .map(([key, source]) => [key.slice(FILE_PREFIX.length), source]);
+  if (!files.every(([it]) => isFileName(it)))
+    throw new Error(
+      "The link contains a file that is not a Python file in the directory of the scenario.",
+    );
   return {
     ...newProject({ path: path ?? "scenario.ron", variant, text }, Object.fromEntries(files)),
     link: files.length > 0 ? { isApproved: false } : null,
-    original: original === null ? null : { text: original, variant: params.get("original_variant"), isEdited: params.has("edited") },
+    original:
+      original === null
+        ? null
+        : {
+            text: original,
+            variant: params.get("original_variant"),
+            isEdited: params.has("edited"),
+          },
   };
 }
 
@@ -68,17 +97,24 @@ export async function fromAddress(): Promise<[Project, RecordedRun | null]> {
   const params = new URLSearchParams(location.hash.slice(1));
   const fingerprint = params.get("fingerprint");
   const run = fingerprint === null ? null : { fingerprint, interpreter: params.get("interpreter") };
-  return [await (saved?.fragment === location.hash ? restore(saved) : fromFragment(location.hash)), run];
+  return [
+    await (saved?.fragment === location.hash ? restore(saved) : fromFragment(location.hash)),
+    run,
+  ];
 }
 
 /** Returns a saved project. */
 export async function restore({ fragment, link, draftId }: Saved): Promise<Project> {
-  return { ...await fromFragment(fragment), link, draftId };
+  return { ...(await fromFragment(fragment)), link, draftId };
 }
 
 /** Shows a project in the address bar. */
 export function showInAddress(project: Project, run?: RecordedRun): void {
-  const saved: Saved = { fragment: toFragment(project, run), link: project.link, draftId: project.draftId };
+  const saved: Saved = {
+    fragment: toFragment(project, run),
+    link: project.link,
+    draftId: project.draftId,
+  };
   attempt(() => history.replaceState(saved, "", saved.fragment));
 }
 
@@ -87,8 +123,13 @@ export function saveDraft(project: Project): void {
   const { path, link, draftId } = project;
   const others = drafts().filter((it) => it.draftId !== draftId);
   // The latest edits of each exercise are kept regardless of their age.
-  const isLatestOfExercise = (draft: Draft) => findExercise(draft.path) && others.find((it) => it.path === draft.path && it.link === null) === draft;
-  const all = [{ fragment: toFragment(project), path, link, draftId, time: Date.now() }, ...others.filter((it, index) => index + 1 < DRAFTS_MAX || isLatestOfExercise(it))];
+  const isLatestOfExercise = (draft: Draft) =>
+    findExercise(draft.path) &&
+    others.find((it) => it.path === draft.path && it.link === null) === draft;
+  const all = [
+    { fragment: toFragment(project), path, link, draftId, time: Date.now() },
+    ...others.filter((it, index) => index + 1 < DRAFTS_MAX || isLatestOfExercise(it)),
+  ];
   attempt(() => localStorage.setItem(DRAFTS_KEY, JSON.stringify(all)));
 }
 

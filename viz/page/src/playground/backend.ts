@@ -36,10 +36,15 @@ interface Requests {
 }
 
 /** Whether `view --live` serves the page, whose path is then the server's token. */
-export const isLive = location.hostname === "127.0.0.1" && /^\/[0-9a-f]{32}\/$/.test(location.pathname);
+export const isLive =
+  location.hostname === "127.0.0.1" && /^\/[0-9a-f]{32}\/$/.test(location.pathname);
 
 /** Sends a request. Throws an error with a message for the user if it fails. */
-export async function call<K extends keyof Requests>(name: K, parameters: Requests[K], job: Job = new AbortController()): Promise<Result<K>> {
+export async function call<K extends keyof Requests>(
+  name: K,
+  parameters: Requests[K],
+  job: Job = new AbortController(),
+): Promise<Result<K>> {
   job.signal.throwIfAborted();
   const { result, error, crash } = await send(name, parameters as Partial<About>, job);
   job.signal.throwIfAborted();
@@ -50,13 +55,23 @@ export async function call<K extends keyof Requests>(name: K, parameters: Reques
 /** Chooses the transport. A request never contains the Python files, and only the sandbox receives them. */
 function send(name: string, parameters: Partial<About>, job: Job): Promise<Reply> {
   const project = parameters.document;
-  const encode = (path?: string) => JSON.stringify({ [name]: { ...parameters, document: project && { path, variant: project.variant, text: project.text } } });
+  const encode = (path?: string) =>
+    JSON.stringify({
+      [name]: {
+        ...parameters,
+        document: project && { path, variant: project.variant, text: project.text },
+      },
+    });
   if (isLive && project && hasCode(project)) {
-    throw new Error("“view --live” runs only the Python files that you name on the command line. To run this code, read it, choose Share › Download, and pass the scenario to “view --live”.");
+    throw new Error(
+      "“view --live” runs only the Python files that you name on the command line. To run this code, read it, choose Share › Download, and pass the scenario to “view --live”.",
+    );
   }
   if (isLive) return callServer(encode(project?.path), job);
   // The files of the sandbox are in the directory of the scenario.
-  return project && mentionsPython(project) ? callSandbox(project, encode("scenario.ron"), job) : callWorker(encode(project?.path), job);
+  return project && mentionsPython(project)
+    ? callSandbox(project, encode("scenario.ron"), job)
+    : callWorker(encode(project?.path), job);
 }
 
 let module: Promise<WebAssembly.Module> | undefined;
@@ -64,16 +79,19 @@ const workerUrl = URL.createObjectURL(new Blob([WORKER_SOURCE], { type: "text/ja
 const idleWorkers: Worker[] = [];
 
 async function callWorker(request: string, { signal, progress }: Job): Promise<Reply> {
-  const compiled = await (module ??= WebAssembly.compileStreaming(fetch("stormglass.wasm")).catch((error) => {
-    module = undefined;
-    throw new Error(`Cannot load the simulator, which needs a web server: ${error.message}`);
-  }));
+  const compiled = await (module ??= WebAssembly.compileStreaming(fetch("stormglass.wasm")).catch(
+    (error) => {
+      module = undefined;
+      throw new Error(`Cannot load the simulator, which needs a web server: ${error.message}`);
+    },
+  ));
   signal.throwIfAborted();
   const worker = idleWorkers.pop() ?? new Worker(workerUrl);
   const reply = await new Promise<Reply>((resolve) => {
     signal.addEventListener("abort", () => resolve({ crash: "canceled" }));
     worker.onerror = (error) => resolve({ crash: error.message ?? "its worker did not start" });
-    worker.onmessage = ({ data }: MessageEvent<Reply>) => (data.progress ? progress?.(data.progress) : resolve(data));
+    worker.onmessage = ({ data }: MessageEvent<Reply>) =>
+      data.progress ? progress?.(data.progress) : resolve(data);
     worker.postMessage([compiled, request]);
   });
   // A worker never returns its memory, so only a few are kept.
@@ -85,7 +103,11 @@ async function callWorker(request: string, { signal, progress }: Job): Promise<R
 /** Sends an HTTP request to the server of `view --live`. */
 export async function fetchJson<T>(method: string, path: string, body?: string): Promise<T> {
   const response = await fetch(path, { method, body }).catch(() => null);
-  if (!response?.ok) throw new Error(await response?.text() ?? "The server of “view --live” has stopped. Use Download to keep your text.");
+  if (!response?.ok)
+    throw new Error(
+      (await response?.text()) ??
+        "The server of “view --live” has stopped. Use Download to keep your text.",
+    );
   return response.json();
 }
 

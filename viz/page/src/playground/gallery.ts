@@ -15,8 +15,18 @@ interface Entry {
 }
 
 async function listEntries(): Promise<Entry[]> {
-  const tasks = exercises.slice(1).map(({ name, title, summary }) => ({ topic: "exercises in Python", title, summary, load: () => openBuiltIn(name) }));
-  const scenarios = (await call("gallery", {})).map(({ name, topic, summary }) => ({ topic, title: name, summary, load: () => openBuiltIn(name) }));
+  const tasks = exercises.slice(1).map(({ name, title, summary }) => ({
+    topic: "exercises in Python",
+    title,
+    summary,
+    load: () => openBuiltIn(name),
+  }));
+  const scenarios = (await call("gallery", {})).map(({ name, topic, summary }) => ({
+    topic,
+    title: name,
+    summary,
+    load: () => openBuiltIn(name),
+  }));
   const edited = drafts().map((draft) => ({
     topic: "your edits",
     title: findExercise(draft.path)?.title ?? draft.path,
@@ -24,22 +34,40 @@ async function listEntries(): Promise<Entry[]> {
     load: () => restore(draft),
   }));
   const isFeatured = (it: Entry) => it.topic === scenarios[0].topic;
-  return [...tasks, ...scenarios.filter(isFeatured), ...edited, ...scenarios.filter((it) => !isFeatured(it))];
+  return [
+    ...tasks,
+    ...scenarios.filter(isFeatured),
+    ...edited,
+    ...scenarios.filter((it) => !isFeatured(it)),
+  ];
 }
 
 /** Opens the gallery. `open` receives the chosen project. */
 export async function showGallery(open: (project: Promise<Project>) => void): Promise<void> {
-  const [all, dialog, filter] = [await listEntries(), byId<HTMLDialogElement>("gallery"), byId<HTMLInputElement>("filter")];
+  const [all, dialog, filter] = [
+    await listEntries(),
+    byId<HTMLDialogElement>("gallery"),
+    byId<HTMLInputElement>("filter"),
+  ];
   const render = () => {
-    const matches = all.filter((it) => `${it.topic} ${it.title} ${it.summary}`.toLowerCase().includes(filter.value.toLowerCase()));
-    byId("scenarios").replaceChildren(...matches.flatMap(({ topic, title, summary, load }, index) => {
-      const click = () => {
-        dialog.close();
-        open(load());
-      };
-      const button = el("button", { type: "button", on: { click } }, el("b", {}, title), el("small", {}, ...withCode(summary)));
-      return topic === matches[index - 1]?.topic ? [button] : [el("h3", {}, topic), button];
-    }));
+    const matches = all.filter((it) =>
+      `${it.topic} ${it.title} ${it.summary}`.toLowerCase().includes(filter.value.toLowerCase()),
+    );
+    byId("scenarios").replaceChildren(
+      ...matches.flatMap(({ topic, title, summary, load }, index) => {
+        const click = () => {
+          dialog.close();
+          open(load());
+        };
+        const button = el(
+          "button",
+          { type: "button", on: { click } },
+          el("b", {}, title),
+          el("small", {}, ...withCode(summary)),
+        );
+        return topic === matches[index - 1]?.topic ? [button] : [el("h3", {}, topic), button];
+      }),
+    );
   };
   filter.oninput = render;
   filter.onkeydown = (key) => {

@@ -8,7 +8,16 @@ import { copyToClipboard } from "../panel.ts";
 import { Run } from "../run.ts";
 import { showPane } from "../stage.ts";
 import { hideActions, showActions } from "./actions.ts";
-import { type RecordedRun, drafts, fromAddress, openBuiltIn, restore, saveDraft, showInAddress, toFragment } from "./address.ts";
+import {
+  type RecordedRun,
+  drafts,
+  fromAddress,
+  openBuiltIn,
+  restore,
+  saveDraft,
+  showInAddress,
+  toFragment,
+} from "./address.ts";
 import { type Action, call, fetchJson, isLive } from "./backend.ts";
 import { clearCost, compared, showCost } from "./cost.ts";
 import { download } from "./download.ts";
@@ -49,7 +58,8 @@ let inspection = new AbortController();
 const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
 const host: PageHost = {
-  pick: (picked) => analysis.controls && !("stale" in dataset) && showActions(picked, analysis.controls, apply),
+  pick: (picked) =>
+    analysis.controls && !("stale" in dataset) && showActions(picked, analysis.controls, apply),
   opened: (tab) => {
     byId("hint").hidden = tab !== "diagram" && tab !== "animation";
     settle().then(plotIfShown);
@@ -58,7 +68,15 @@ const host: PageHost = {
   inspect: (run, event) => {
     inspection.abort();
     inspection = new AbortController();
-    return call("state", { document: shown?.project ?? editor.project, node: run.node[event], event: run.id[stepStart(run, event)] }, inspection);
+    return call(
+      "state",
+      {
+        document: shown?.project ?? editor.project,
+        node: run.node[event],
+        event: run.id[stepStart(run, event)],
+      },
+      inspection,
+    );
   },
 };
 
@@ -66,7 +84,8 @@ const settingChanges: SettingChanges = {
   setVariant: (variant) => editor.update({ variant }),
   setProtocol: (protocol) => {
     // Comparing a protocol with the original one is the usual reason to plot.
-    if (compared.size === 0 && analysis.controls?.protocol) compared.add(analysis.controls.protocol);
+    if (compared.size === 0 && analysis.controls?.protocol)
+      compared.add(analysis.controls.protocol);
     if (analysis.controls) apply({ protocol });
     else settingChanges.set(["protocol"], protocol);
   },
@@ -85,7 +104,9 @@ function refresh(waits = false, at_ns?: number): void {
   showTask(project, startOver, openByName);
   showSearchResult(searched);
   byId("minimized").hidden = project.original === null;
-  byId("minimized-note").textContent = project.original?.isEdited ? "You have edited a minimized failure." : "This is the minimized run. Searches and charts use the full scenario.";
+  byId("minimized-note").textContent = project.original?.isEdited
+    ? "You have edited a minimized failure."
+    : "This is the minimized run. Searches and charts use the full scenario.";
   byId("consent").hidden = !needsApproval;
   byId<HTMLButtonElement>("search").disabled = needsApproval;
   pending = startTask("Running", async (job) => {
@@ -106,7 +127,11 @@ async function simulate(project: Project, at_ns: number | undefined, job: Job): 
   if (!analysis.controls) {
     showPane("source", true);
     const location = analysis.diagnostics.find((it) => it.code_location !== null)?.code_location;
-    throw new Error(location ? `The code has an error at ${location}.` : "The scenario has errors, which are listed below the editor.");
+    throw new Error(
+      location
+        ? `The code has an error at ${location}.`
+        : "The scenario has errors, which are listed below the editor.",
+    );
   }
   const { trace, panic } = await call("run", { document: project, at_ns }, job);
   editor.showDiagnostics(analysis.diagnostics, panic);
@@ -118,7 +143,8 @@ async function simulate(project: Project, at_ns: number | undefined, job: Job): 
 }
 
 function show(run: Run, project: Project): void {
-  const isEdit = !isOpening && shown?.project.path === project.path && shown.project.variant === project.variant;
+  const isEdit =
+    !isOpening && shown?.project.path === project.path && shown.project.variant === project.variant;
   isOpening = false;
   if (!isEdit) compared.clear();
   shown = { page: shown?.page ?? new Page([run], host), run, project };
@@ -126,22 +152,34 @@ function show(run: Run, project: Project): void {
   document.title = `${run.result.scenario} – Stormglass`;
   dataset.fingerprint = run.result.fingerprint;
   delete dataset.stale;
-  showSearchResult(searched, run.result.verdict === "pass" && Boolean(analysis.controls?.interpreter));
+  showSearchResult(
+    searched,
+    run.result.verdict === "pass" && Boolean(analysis.controls?.interpreter),
+  );
   const actual = recordedRun();
-  if (expected && actual && expected.fingerprint !== actual.fingerprint) showStatus(describeMismatch(expected, actual));
+  if (expected && actual && expected.fingerprint !== actual.fingerprint)
+    showStatus(describeMismatch(expected, actual));
   expected = null;
   showInAddress(project, actual);
 }
 
 /** Returns the run on screen, unless it is stale. */
 function recordedRun(): RecordedRun | undefined {
-  return shown && !("stale" in dataset) ? { fingerprint: shown.run.result.fingerprint, interpreter: analysis.controls?.interpreter ?? null } : undefined;
+  return shown && !("stale" in dataset)
+    ? {
+        fingerprint: shown.run.result.fingerprint,
+        interpreter: analysis.controls?.interpreter ?? null,
+      }
+    : undefined;
 }
 
 function describeMismatch(recorded: RecordedRun, actual: RecordedRun): string {
-  const cause = actual.interpreter === null ? "The link may come from another version of Stormglass."
-    : recorded.interpreter === actual.interpreter ? "The interpreter is the same, so the code may be nondeterministic, or the link may come from another version of Stormglass."
-    : `The link ran on ${recorded.interpreter ?? "another interpreter"}, and this run on ${actual.interpreter}. Sets of strings or tuples iterate in another order in a 32-bit interpreter, so iterate over sorted(..). Versions of Python can also differ.`;
+  const cause =
+    actual.interpreter === null
+      ? "The link may come from another version of Stormglass."
+      : recorded.interpreter === actual.interpreter
+        ? "The interpreter is the same, so the code may be nondeterministic, or the link may come from another version of Stormglass."
+        : `The link ran on ${recorded.interpreter ?? "another interpreter"}, and this run on ${actual.interpreter}. Sets of strings or tuples iterate in another order in a 32-bit interpreter, so iterate over sorted(..). Versions of Python can also differ.`;
   return `This is not the run that the link recorded: its fingerprint is ${actual.fingerprint}, not ${recorded.fingerprint}.\n${cause}`;
 }
 
@@ -164,13 +202,21 @@ async function settle(): Promise<void> {
 
 /** Plots the cost if its tab is open and has no other charts. */
 function plotIfShown(): void {
-  if (shown?.page.tab === "charts" && !shown.run.metadata.metrics && !("stale" in dataset) && !byId("chart").hasChildNodes()) plot();
+  if (
+    shown?.page.tab === "charts" &&
+    !shown.run.metadata.metrics &&
+    !("stale" in dataset) &&
+    !byId("chart").hasChildNodes()
+  )
+    plot();
 }
 
 /** Returns the project to search or plot. A fix must pass the full scenario, and not only its minimized failure. */
 function fullProject(): Project {
   const { project } = editor;
-  return project.original?.isEdited === false ? { ...project, text: project.original.text, variant: project.original.variant, original: null } : project;
+  return project.original?.isEdited === false
+    ? { ...project, text: project.original.text, variant: project.original.variant, original: null }
+    : project;
 }
 
 function plot(): void {
@@ -223,7 +269,11 @@ function approve(): void {
   refresh();
 }
 
-type Watched = { file: { path: string; text: string } | null; code: [name: string, text: string][]; build: string | null };
+type Watched = {
+  file: { path: string; text: string } | null;
+  code: [name: string, text: string][];
+  build: string | null;
+};
 
 /** Loads the files of `view --live` whenever they change, and reruns after the program is rebuilt. */
 async function watch(known: Watched): Promise<void> {
@@ -235,7 +285,12 @@ async function watch(known: Watched): Promise<void> {
       searched = null;
     }
     if (file && file.text !== known.file?.text) {
-      editor.update(newProject({ ...file, variant: file.path === editor.project.path ? fullProject().variant : null }));
+      editor.update(
+        newProject({
+          ...file,
+          variant: file.path === editor.project.path ? fullProject().variant : null,
+        }),
+      );
       showStatus("The file has changed. Undo restores the previous text.");
     } else if (build && build !== known.build) refresh();
     known = { file: file ?? known.file, code, build };
@@ -249,11 +304,16 @@ async function start(): Promise<void> {
   if (watched?.file) editor.showWatched(watched.file.path, Object.fromEntries(watched.code));
   if (location.hash) {
     await followLink();
-    if (watched?.file && watched.file.text.replaceAll("\r", "") !== editor.project.text) showStatus("This text is from the link, and differs from the file on disk.");
+    if (watched?.file && watched.file.text.replaceAll("\r", "") !== editor.project.text)
+      showStatus("This text is from the link, and differs from the file on disk.");
     return;
   }
   const [draft] = drafts();
-  open(watched?.file ? newProject({ ...watched.file, variant: null }) : await (draft ? restore(draft).catch(firstScenario) : firstScenario()));
+  open(
+    watched?.file
+      ? newProject({ ...watched.file, variant: null })
+      : await (draft ? restore(draft).catch(firstScenario) : firstScenario()),
+  );
 }
 
 async function firstScenario(): Promise<Project> {
@@ -268,7 +328,8 @@ byId("stage").before(byId("minimized"));
 byId("hint").textContent = "Click a node or a message to inject a fault.";
 byId("python-help").hidden = isLive;
 showPane("source", false);
-byId("browse").onclick = () => showGallery((project) => project.then(open, showStatus)).catch(showStatus);
+byId("browse").onclick = () =>
+  showGallery((project) => project.then(open, showStatus)).catch(showStatus);
 byId("write").onclick = () => openByName(exercises[0].name);
 byId("approve").onclick = approve;
 byId("full-scenario").onclick = showFullScenario;
@@ -276,9 +337,15 @@ byId("plot").onclick = () => settle().then(plot);
 byId("search").onclick = () => settle().then(() => startTask("Searching", search));
 byId("rerun").onclick = () => refresh();
 byId("download").onclick = () => download(editor.visibleProject, shown?.run.result.scenario ?? "");
-byId("share").onclick = () => copyToClipboard(byId("share"), new URL(toFragment(editor.visibleProject, recordedRun()), location.href).href);
-addEventListener("hashchange", () => followLink().catch((error) => {
-  showInAddress(editor.project);
-  showStatus(error);
-}));
+byId("share").onclick = () =>
+  copyToClipboard(
+    byId("share"),
+    new URL(toFragment(editor.visibleProject, recordedRun()), location.href).href,
+  );
+addEventListener("hashchange", () =>
+  followLink().catch((error) => {
+    showInAddress(editor.project);
+    showStatus(error);
+  }),
+);
 startTask("Loading", start);

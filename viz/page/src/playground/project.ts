@@ -26,7 +26,13 @@ export interface Project extends ScenarioDocument {
 
 /** Returns a new project. */
 export function newProject(document: ScenarioDocument, files: Project["files"] = {}): Project {
-  return { ...document, files, link: null, original: null, draftId: Math.random().toString(36).slice(2) };
+  return {
+    ...document,
+    files,
+    link: null,
+    original: null,
+    draftId: Math.random().toString(36).slice(2),
+  };
 }
 
 /** Returns whether a project has Python files. */

@@ -32,27 +32,57 @@ const PROBLEM = v.object({
 export const RESULTS = {
   gallery: v.array(v.object({ name: v.string(), topic: v.string(), summary: v.string() })),
   open: v.object({ path: v.string(), variant: optionalText, text: v.string() }),
-  complete: v.object({ ...range, options: v.array(v.object({ label: v.string(), is_field: v.boolean(), detail: v.string(), info: v.string() })) }),
+  complete: v.object({
+    ...range,
+    options: v.array(
+      v.object({ label: v.string(), is_field: v.boolean(), detail: v.string(), info: v.string() }),
+    ),
+  }),
   /** A document has controls if it is valid. */
-  validate: v.object({ diagnostics: v.array(PROBLEM), variants: v.array(v.string()), controls: v.nullable(CONTROLS) }),
+  validate: v.object({
+    diagnostics: v.array(PROBLEM),
+    variants: v.array(v.string()),
+    controls: v.nullable(CONTROLS),
+  }),
   /** A run has no trace if its code could not be simulated. */
-  run: v.object({ trace: optionalText, panic: v.nullable(v.object({ message: v.string(), location: optionalText })) }),
+  run: v.object({
+    trace: optionalText,
+    panic: v.nullable(v.object({ message: v.string(), location: optionalText })),
+  }),
   state: v.object({
     before: v.string(),
     after: v.string(),
-    statuses: v.array(v.tuple([v.string(), v.picklist(["held", "violated", "pending", "not_exercised", "does_not_apply"])])),
+    statuses: v.array(
+      v.tuple([
+        v.string(),
+        v.picklist(["held", "violated", "pending", "not_exercised", "does_not_apply"]),
+      ]),
+    ),
   }),
   set: v.string(),
   edit: v.string(),
   /** The chart in the light and in the dark theme. */
   sweep: v.tuple([v.string(), v.string()]),
-  search: v.object({ verdict: v.string(), reason: v.string(), findings: v.string(), details: optionalText, minimized: optionalText }),
+  search: v.object({
+    verdict: v.string(),
+    reason: v.string(),
+    findings: v.string(),
+    details: optionalText,
+    minimized: optionalText,
+  }),
 };
 
 /** Every reply except `progress` ends its request. Progress has an activity, its completed runs and its total runs. */
-const REPLY = v.partial(v.object({ progress: v.tuple([v.pipe(v.string(), v.maxLength(40)), count, v.nullable(count)]), result: v.unknown(), error: v.string(), crash: v.string() }));
+const REPLY = v.partial(
+  v.object({
+    progress: v.tuple([v.pipe(v.string(), v.maxLength(40)), count, v.nullable(count)]),
+    result: v.unknown(),
+    error: v.string(),
+    crash: v.string(),
+  }),
+);
 
-export type Result<K extends keyof typeof RESULTS> = v.InferOutput<typeof RESULTS[K]>;
+export type Result<K extends keyof typeof RESULTS> = v.InferOutput<(typeof RESULTS)[K]>;
 export type Reply = v.InferOutput<typeof REPLY>;
 export type Controls = v.InferOutput<typeof CONTROLS>;
 export type Problem = v.InferOutput<typeof PROBLEM>;

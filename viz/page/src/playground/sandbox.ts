@@ -13,14 +13,25 @@ const LOAD_MS = 15_000;
 
 /** A frame with one interpreter, which runs either the user's own code or that of one link. */
 class Sandbox {
-  private readonly frame = el("iframe", { sandbox: "allow-scripts", src: "python/sandbox.html", hidden: true });
+  private readonly frame = el("iframe", {
+    sandbox: "allow-scripts",
+    src: "python/sandbox.html",
+    hidden: true,
+  });
   private readonly channel = new MessageChannel();
   private receive = (_: Reply) => {};
   isClosed = false;
 
   constructor(readonly link: ReceivedLink | null) {
-    this.frame.addEventListener("load", () => this.frame.contentWindow?.postMessage(null, "*", [this.channel.port2]), { once: true });
-    const timer = setTimeout(() => this.close("its sandbox did not load. Check the connection, and run again."), LOAD_MS);
+    this.frame.addEventListener(
+      "load",
+      () => this.frame.contentWindow?.postMessage(null, "*", [this.channel.port2]),
+      { once: true },
+    );
+    const timer = setTimeout(
+      () => this.close("its sandbox did not load. Check the connection, and run again."),
+      LOAD_MS,
+    );
     this.channel.port1.onmessage = ({ data }) => {
       clearTimeout(timer);
       this.receive(parseReply(data));
@@ -57,11 +68,17 @@ let latestJob: Job;
 
 /** Handles a request for a project. */
 export function callSandbox(project: Project, request: string, job: Job): Promise<Reply> {
-  if (project.link?.isApproved === false) throw new Error("The code of this link has not been allowed to run.");
+  if (project.link?.isApproved === false)
+    throw new Error("The code of this link has not been allowed to run.");
   latestJob = job;
   const reply = queue.then(() => execute(project, request, job));
   queue = reply.catch(() => {});
-  return Promise.race([reply, new Promise<Reply>((resolve) => job.signal.addEventListener("abort", () => resolve({ crash: "canceled" })))]);
+  return Promise.race([
+    reply,
+    new Promise<Reply>((resolve) =>
+      job.signal.addEventListener("abort", () => resolve({ crash: "canceled" })),
+    ),
+  ]);
 }
 
 /** Discards the interpreter unless it belongs to this project, so that the code of a link does not outlive that link. */
@@ -95,7 +112,8 @@ async function execute(project: Project, request: string, job: Job): Promise<Rep
 async function download(): Promise<Start["assets"]> {
   const get = async (name: string) => {
     const response = await fetch(`python/${name}`).catch(() => null);
-    if (!response?.ok) throw new Error("Cannot download Python. Check the connection, and run again.");
+    if (!response?.ok)
+      throw new Error("Cannot download Python. Check the connection, and run again.");
     return response;
   };
   // The length in a response's header is that of the compressed file.
@@ -106,6 +124,11 @@ async function download(): Promise<Start["assets"]> {
     latestJob.progress?.(["Downloading Python", (done += chunk.length), total], "percent");
     output.enqueue(chunk);
   };
-  const read = async (name: string) => new Response((await get(name)).body?.pipeThrough(new TransformStream({ transform }))).arrayBuffer();
-  return Object.fromEntries(await Promise.all(Object.keys(sizes).map(async (name) => [name, await read(name)])));
+  const read = async (name: string) =>
+    new Response(
+      (await get(name)).body?.pipeThrough(new TransformStream({ transform })),
+    ).arrayBuffer();
+  return Object.fromEntries(
+    await Promise.all(Object.keys(sizes).map(async (name) => [name, await read(name)])),
+  );
 }

@@ -14,25 +14,60 @@ export interface SettingChanges {
 }
 
 /** Renders the controls. An invalid scenario keeps the previous ones. */
-export function showSettings({ variants, controls }: Analysis, variant: string | null, { setVariant, setProtocol, set }: SettingChanges): void {
-  const focused = document.querySelector<HTMLInputElement>(":is(#selection, #settings) :focus")?.name;
+export function showSettings(
+  { variants, controls }: Analysis,
+  variant: string | null,
+  { setVariant, setProtocol, set }: SettingChanges,
+): void {
+  const focused = document.querySelector<HTMLInputElement>(
+    ":is(#selection, #settings) :focus",
+  )?.name;
   const labels: Element[] = [];
-  const add = (name: string, value: string, change: (value: string) => void, options?: [value: string, label: string][]) => {
+  const add = (
+    name: string,
+    value: string,
+    change: (value: string) => void,
+    options?: [value: string, label: string][],
+  ) => {
     if (options?.every(([it]) => it !== value)) options.push([value, value]);
-    const control = options ? el("select", { name }, ...options.map(([it, label]) => new Option(label, it))) : el("input", { name, spellcheck: "false" });
+    const control = options
+      ? el("select", { name }, ...options.map(([it, label]) => new Option(label, it)))
+      : el("input", { name, spellcheck: "false" });
     control.value = value;
     control.onchange = () => change(control.value);
     labels.push(el("label", {}, `${name} `, control));
   };
-  if (variants.length > 0 || variant !== null) add("Variant", variant ?? "", (name) => setVariant(name || null), ["", ...variants].map((it) => [it, it || "none"]));
+  if (variants.length > 0 || variant !== null)
+    add(
+      "Variant",
+      variant ?? "",
+      (name) => setVariant(name || null),
+      ["", ...variants].map((it) => [it, it || "none"]),
+    );
   if (controls) {
-    if (controls.protocol && !controls.interpreter) add("Protocol", controls.protocol, setProtocol, controls.protocols.map(([it, description]) => [it, it === controls.protocol ? it : `${it}: ${description}`]));
+    if (controls.protocol && !controls.interpreter)
+      add(
+        "Protocol",
+        controls.protocol,
+        setProtocol,
+        controls.protocols.map(([it, description]) => [
+          it,
+          it === controls.protocol ? it : `${it}: ${description}`,
+        ]),
+      );
     add("Seed", controls.seed, (value) => set(["seed"], value));
     for (const [name, source] of controls.params.slice(0, PARAMS_MAX)) {
-      add(name, source?.replace(/^"|"$/g, "") ?? "", (value) => set(["params", name], /^(-?[\d.]+|true|false|".*")$/.test(value) ? value : JSON.stringify(value)));
+      add(name, source?.replace(/^"|"$/g, "") ?? "", (value) =>
+        set(
+          ["params", name],
+          /^(-?[\d.]+|true|false|".*")$/.test(value) ? value : JSON.stringify(value),
+        ),
+      );
     }
   } else {
-    labels.push(...document.querySelectorAll(":is(#selection, #settings) label:not(:has([name=Variant]))"));
+    labels.push(
+      ...document.querySelectorAll(":is(#selection, #settings) label:not(:has([name=Variant]))"),
+    );
   }
   byId("selection").replaceChildren(...labels.filter((it) => it.querySelector("select")));
   byId("settings").replaceChildren(...labels.filter((it) => !it.querySelector("select")));

@@ -22,10 +22,14 @@ export class Interpreter {
 
   /** Starts Pyodide from its files. */
   static async load(assets: Record<string, ArrayBuffer>): Promise<Interpreter> {
-    const importAsset = (name: string) => import(URL.createObjectURL(new Blob([assets[name]], { type: "text/javascript" })));
+    const importAsset = (name: string) =>
+      import(URL.createObjectURL(new Blob([assets[name]], { type: "text/javascript" })));
     // Pyodide fetches its binary files by URL.
     const { fetch } = globalThis;
-    globalThis.fetch = async (url) => new Response(assets[String(url).split("/").at(-1) ?? ""], { headers: { "content-type": "application/wasm" } });
+    globalThis.fetch = async (url) =>
+      new Response(assets[String(url).split("/").at(-1) ?? ""], {
+        headers: { "content-type": "application/wasm" },
+      });
     const pyodide = await ((await importAsset("pyodide.mjs")).loadPyodide as typeof loadPyodide)({
       indexURL: "https://assets.invalid/",
       lockFileContents: new TextDecoder().decode(assets["pyodide-lock.json"]),
@@ -37,10 +41,15 @@ export class Interpreter {
   }
 
   private constructor(private readonly pyodide: PyodideAPI) {
-    const globals = pyodide.toPy({ sources: PACKAGE, ask: (question: Uint8Array) => this.answer(question) });
+    const globals = pyodide.toPy({
+      sources: PACKAGE,
+      ask: (question: Uint8Array) => this.answer(question),
+    });
     this.serve = pyodide.runPython(SERVE, { globals, filename: "<serve>" });
     // Python polls this buffer for signals. No other thread can write to it without special HTTP headers, so it is computed.
-    pyodide.setInterruptBuffer(Object.defineProperty({}, 0, { get: () => this.pollSignal(), set: () => {} }) as Uint8Array);
+    pyodide.setInterruptBuffer(
+      Object.defineProperty({}, 0, { get: () => this.pollSignal(), set: () => {} }) as Uint8Array,
+    );
     this.initialMemory = this.memory.slice();
   }
 

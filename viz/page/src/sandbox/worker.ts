@@ -5,12 +5,19 @@ import { Interpreter } from "./interpreter.ts";
 import type { Start, Work } from "./messages.ts";
 
 /** Handles a request in a new simulator, which has loaded no earlier version of the files. */
-function handle(module: WebAssembly.Module, interpreter: Interpreter, { request, files }: Work): void {
+function handle(
+  module: WebAssembly.Module,
+  interpreter: Interpreter,
+  { request, files }: Work,
+): void {
   let [toPython, fromPython]: Uint8Array[] = [new Uint8Array(), new Uint8Array()];
   let host = 0;
   const answer = (context: number, question: Uint8Array) => {
     fromPython = question;
-    (simulator.exports.answer_question as (context: number, length: number) => void)(context, question.length);
+    (simulator.exports.answer_question as (context: number, length: number) => void)(
+      context,
+      question.length,
+    );
     return toPython;
   };
   const python = {
@@ -19,7 +26,8 @@ function handle(module: WebAssembly.Module, interpreter: Interpreter, { request,
       return ++host;
     },
     current_host: () => host,
-    write: (address: number, length: number) => (toPython = simulator.memory(address, length).slice()),
+    write: (address: number, length: number) =>
+      (toPython = simulator.memory(address, length).slice()),
     read: (address: number) => simulator.memory(address, fromPython.length).set(fromPython),
     call: (timeoutMs: number, context: number) => {
       fromPython = interpreter.call(toPython, timeoutMs, (question) => answer(context, question));
@@ -31,7 +39,10 @@ function handle(module: WebAssembly.Module, interpreter: Interpreter, { request,
 }
 
 async function start({ assets }: Start): Promise<void> {
-  const [module, interpreter] = await Promise.all([WebAssembly.compile(assets["stormglass.wasm"]), Interpreter.load(assets)]);
+  const [module, interpreter] = await Promise.all([
+    WebAssembly.compile(assets["stormglass.wasm"]),
+    Interpreter.load(assets),
+  ]);
   onmessage = ({ data }: MessageEvent<Work>) => {
     try {
       handle(module, interpreter, data);
@@ -41,4 +52,8 @@ async function start({ assets }: Start): Promise<void> {
   };
 }
 
-onmessage = ({ data }: MessageEvent<Start>) => start(data).then(() => postMessage({ result: null }), (error) => postMessage(toCrash(error)));
+onmessage = ({ data }: MessageEvent<Start>) =>
+  start(data).then(
+    () => postMessage({ result: null }),
+    (error) => postMessage(toCrash(error)),
+  );
