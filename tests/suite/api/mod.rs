@@ -1,0 +1,5 @@
+//! The public API of the `stormglass` crate, as the author of a protocol uses it.
+
+mod payload;
+mod public_api;
+mod tour;

@@ -1,0 +1,109 @@
+//! Tests the custom protocols from the guide. One runs in a scenario, and the other runs over UDP
+//! inside a user's program.
+
+use std::fs;
+use std::path::Path;
+
+use run::testing::runs;
+
+#[path = "../../tour/acked.rs"]
+mod acked;
+#[path = "../../tour/failover.rs"]
+mod failover;
+#[path = "../../../udp/runtime/examples/hello.rs"]
+mod hello;
+#[path = "../../tour/tickets.rs"]
+mod tickets;
+
+/// Shows how a user's crate can write a snapshot test for its own scenario.
+#[test]
+fn custom_protocol_runs_in_a_scenario() {
+    for run in runs(
+        &tickets::registry(),
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("../tour/tickets.ron"),
+    ) {
+        insta::with_settings!({ omit_expression => true }, {
+            insta::assert_snapshot!(run.title().replace('/', "."), run.snapshot());
+        });
+    }
+}
+
+/// The code in the guide matches the code tested here.
+#[test]
+fn guide_matches_its_sources() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let read =
+        |file: &str| fs::read_to_string(root.join(file)).expect("the file should be readable");
+    for (page, example) in [("custom-ports.md", "tickets"), ("scripted-tests.md", "failover")] {
+        for extension in ["rs", "ron"] {
+            let text = read(&format!("tour/{example}.{extension}")).replace("../tour/", "tests/");
+            assert!(
+                read(&format!("../docs/{page}")).contains(text.trim_end()),
+                "{page} does not match {example}.{extension}"
+            );
+        }
+    }
+}
+
+/// The code blocks of the tutorial form a protocol that passes its scenario and fails the variant
+/// with the bug.
+#[test]
+fn protocol_tutorial_works() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let read = |file: &str| {
+        let text = fs::read_to_string(root.join(file)).expect("the file should be readable");
+        text.replace("\r\n", "\n")
+    };
+    let page = read("../docs/writing-a-protocol.md");
+    for (fence, file) in [("```rust\n", "tour/acked.rs"), ("```ron\n", "tour/acked.ron")] {
+        let blocks = page.split(fence).skip(1).filter_map(|it| it.split("```").next());
+        assert_eq!(blocks.collect::<Vec<_>>().join("\n"), read(file));
+    }
+    // `runs` panics unless each variant has its expected verdict.
+    let runs = runs(&acked::registry(), root.join("tour/acked.ron"));
+    assert_eq!(runs.len(), 2);
+}
+
+#[test]
+fn layering_tutorial_quotes_its_template() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let read = |file: &str| {
+        fs::read_to_string(root.join(file))
+            .expect("the file should be readable")
+            .replace("\r\n", "\n")
+    };
+    let page = read("docs/tutorial-layers.md");
+    let template = read("commands/template/ports/consensus/lib.rs");
+    for block in page.split("```rust\n").skip(1).filter_map(|it| it.split("```").next()) {
+        assert!(template.contains(block), "the template lacks:\n{block}");
+    }
+}
+
+/// The hosted protocol example works as documented.
+#[test]
+fn custom_protocol_can_be_hosted() {
+    hello::main().expect("the two hosted nodes should exchange a message");
+}
+
+/// The hosting example matches the code in the guide.
+#[test]
+fn guide_matches_hosting_example() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let read =
+        |file: &str| fs::read_to_string(root.join(file)).expect("the file should be readable");
+    let page = read("docs/udp.md");
+    let example = read("udp/runtime/examples/hello.rs");
+    let strip_indentation =
+        |text: &str| -> String { text.lines().map(|line| line.trim().to_owned() + "\n").collect() };
+    let page = page.replace("\r\n", "\n");
+    let excerpt = page
+        .split("## Host a protocol in your program")
+        .nth(1)
+        .and_then(|rest| rest.split("```rust\n").nth(1))
+        .and_then(|rest| rest.split("```").next())
+        .expect("the guide should have a hosting example");
+    assert!(
+        strip_indentation(&example).contains(&strip_indentation(excerpt)),
+        "docs/udp.md does not match udp/runtime/examples/hello.rs"
+    );
+}

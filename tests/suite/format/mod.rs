@@ -1,0 +1,7 @@
+//! The scenario language and its editor support.
+
+mod editor;
+mod language;
+mod malformed;
+mod named_nodes;
+mod standard_ron;

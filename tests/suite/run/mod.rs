@@ -1,0 +1,11 @@
+//! A single run of a scenario: its plan, its report and the explanation of a failure.
+
+mod edits;
+mod environment_links;
+pub mod explanations;
+mod fault_reports;
+mod payloads;
+mod reports;
+mod runaway;
+pub mod runner;
+mod typed_values;
