@@ -18,89 +18,164 @@ pub(crate) fn complete(
     mut diagnostics: Vec<Diagnostic>,
     read: impl Fn(&Sources) -> Vec<Diagnostic>,
 ) -> Vec<Diagnostic> {
-    let mut fixed = Vec::new();
-    let mut history = Vec::<Edits>::new();
-    let mut text = sources.text(file).to_owned();
+    let mut draft = Draft { file, text: sources.text(file).to_owned(), rounds: Vec::new() };
+    let mut reported = Vec::new();
     for _ in 0..ROUNDS_MAX {
-        let mut edits = Edits::new();
-        for diagnostic in
-            diagnostics.iter().filter(|it| it.severity == Severity::Error && it.span.source == file)
-        {
-            let Some((_, own)) = diagnostic.help.as_ref().filter(|(_, it)| !it.is_empty()) else {
-                continue;
-            };
-            let is_free = |(range, _): &(Range<usize>, String)| {
-                text.get(range.clone()).is_some()
-                    && edits.iter().all(|(it, _)| it.end < range.start || range.end < it.start)
-            };
-            if own.iter().all(is_free) {
-                edits.extend_from_slice(own);
-                fixed.push(to_original(diagnostic.clone(), file, &history));
+        let mut round = Round::default();
+        for diagnostic in &diagnostics {
+            if let Some(fix) = draft.applicable_fix(diagnostic)
+                && !round.conflicts_with(fix)
+            {
+                round.add(fix);
+                reported.push(draft.original_diagnostic(diagnostic.clone()));
             }
         }
-        if edits.is_empty() {
+        if round.edits.is_empty() {
             break;
         }
-        edits.sort_by_key(|(range, _)| range.start);
-        edits
-            .iter()
-            .rev()
-            .for_each(|(range, replacement)| text.replace_range(range.clone(), replacement));
-        history.push(edits);
-        diagnostics = read(&sources.with_text(file, &text));
+        draft.apply(round);
+        diagnostics = read(&sources.with_text(file, &draft.text));
         // A warning could be about a wrong guess.
         diagnostics.retain(|it| it.severity == Severity::Error);
     }
-    for diagnostic in diagnostics.into_iter().map(|it| to_original(it, file, &history)) {
-        if !fixed.contains(&diagnostic) {
-            fixed.push(diagnostic);
+    for diagnostic in diagnostics {
+        let diagnostic = draft.original_diagnostic(diagnostic);
+        if !reported.contains(&diagnostic) {
+            reported.push(diagnostic);
         }
     }
-    fixed
+    reported
 }
 
-fn to_original(mut diagnostic: Diagnostic, file: SourceId, history: &[Edits]) -> Diagnostic {
-    let undo = |range: Range<usize>| {
-        history.iter().rev().fold((range, true), |(range, is_intact), edits| {
-            let [start, end] = [range.start, range.end].map(|it| before(it, edits));
-            (
-                start.clone().unwrap_or_else(|it| it.start)
-                    ..end.clone().unwrap_or_else(|it| it.end),
-                is_intact && start.is_ok() && end.is_ok(),
-            )
-        })
-    };
-    if diagnostic.span.source == file
-        && let Some((_, edits)) = &mut diagnostic.help
-    {
-        // A fix of an earlier fix does not apply to the original text.
-        *edits = edits
-            .iter()
-            .map(|(range, text)| {
-                Some(undo(range.clone())).filter(|it| it.1).map(|it| (it.0, text.clone()))
-            })
-            .collect::<Option<_>>()
-            .unwrap_or_default();
-    }
-    let spans =
-        diagnostic.secondary_labels.iter_mut().map(|it| &mut it.0).chain([&mut diagnostic.span]);
-    for span in spans.filter(|it| it.source == file) {
-        let (Range { start, end }, _) = undo(span.range());
-        *span = SourceSpan { start, end: end.max(start), ..*span };
-    }
-    diagnostic
+/// A copy of a file, with the fixes that have been applied to it.
+struct Draft {
+    file: SourceId,
+    text: String,
+    /// The rounds that turned the original into `text`, oldest first.
+    rounds: Vec<Round>,
 }
 
-/// Returns the offset before the sorted `edits` that corresponds to `offset`, or the replaced range
-/// if `offset` is inside a replacement.
-fn before(mut offset: usize, edits: &Edits) -> Result<usize, Range<usize>> {
-    for (range, replacement) in edits {
-        if offset <= range.start {
-            break;
-        } else if offset < range.start + replacement.len() {
-            return Err(range.clone());
+impl Draft {
+    /// Returns the fix of an error in this file, if it has one that is within the text.
+    fn applicable_fix<'d>(&self, diagnostic: &'d Diagnostic) -> Option<&'d Edits> {
+        if diagnostic.severity != Severity::Error || diagnostic.span.source != self.file {
+            return None;
         }
-        offset = offset - replacement.len() + range.len();
+        let (_, fix) = diagnostic.help.as_ref()?;
+        let is_within_text = fix.iter().all(|(range, _)| self.text.get(range.clone()).is_some());
+        if fix.is_empty() || !is_within_text {
+            return None;
+        }
+        Some(fix)
     }
-    Ok(offset)
+
+    fn apply(&mut self, mut round: Round) {
+        round.edits.sort_by_key(|edit| edit.range.start);
+        // In reverse order, no edit shifts the ranges of the remaining ones.
+        for edit in round.edits.iter().rev() {
+            self.text.replace_range(edit.range.clone(), &edit.replacement);
+        }
+        self.rounds.push(round);
+    }
+
+    /// Translates all locations of a diagnostic from the current text to the original.
+    fn original_diagnostic(&self, mut diagnostic: Diagnostic) -> Diagnostic {
+        if diagnostic.span.source == self.file
+            && let Some((_, fix)) = &mut diagnostic.help
+        {
+            *fix = self.original_fix(fix);
+        }
+        diagnostic.span = self.original_span(diagnostic.span);
+        for (span, _) in &mut diagnostic.secondary_labels {
+            *span = self.original_span(*span);
+        }
+        diagnostic
+    }
+
+    fn original_fix(&self, fix: &Edits) -> Edits {
+        let mut edits = Edits::new();
+        for (range, replacement) in fix {
+            let origin = self.origin(range.clone());
+            if !origin.is_exact {
+                // A fix of an earlier fix does not apply to the original text.
+                return Edits::new();
+            }
+            edits.push((origin.range, replacement.clone()));
+        }
+        edits
+    }
+
+    fn original_span(&self, span: SourceSpan) -> SourceSpan {
+        if span.source != self.file {
+            return span;
+        }
+        let Range { start, end } = self.origin(span.range()).range;
+        SourceSpan { start, end: end.max(start), ..span }
+    }
+
+    /// Returns the part of the original that became `range` of the current text.
+    fn origin(&self, mut range: Range<usize>) -> Origin {
+        let mut is_exact = true;
+        for round in self.rounds.iter().rev() {
+            let start = round.origin(range.start);
+            let end = round.origin(range.end);
+            range = start.range.start..end.range.end;
+            is_exact &= start.is_exact && end.is_exact;
+        }
+        Origin { range, is_exact }
+    }
+}
+
+/// The fixes that are applied together, between two reads.
+#[derive(Default)]
+struct Round {
+    /// The edits of all fixes. Applying the round sorts them by offset.
+    edits: Vec<Edit>,
+}
+
+impl Round {
+    /// Returns whether a fix overlaps or touches an edit of this round.
+    fn conflicts_with(&self, fix: &Edits) -> bool {
+        fix.iter().any(|(range, _)| self.edits.iter().any(|edit| edit.touches(range)))
+    }
+
+    fn add(&mut self, fix: &Edits) {
+        for (range, replacement) in fix.iter().cloned() {
+            self.edits.push(Edit { range, replacement });
+        }
+    }
+
+    /// Translates an offset in the text after this round to the text before it.
+    fn origin(&self, mut offset: usize) -> Origin {
+        for Edit { range, replacement } in &self.edits {
+            if offset <= range.start {
+                break;
+            }
+            if offset < range.start + replacement.len() {
+                return Origin { range: range.clone(), is_exact: false };
+            }
+            offset = offset - replacement.len() + range.len();
+        }
+        Origin { range: offset..offset, is_exact: true }
+    }
+}
+
+/// The replacement of a range of bytes.
+struct Edit {
+    range: Range<usize>,
+    replacement: String,
+}
+
+impl Edit {
+    const fn touches(&self, range: &Range<usize>) -> bool {
+        range.start <= self.range.end && self.range.start <= range.end
+    }
+}
+
+/// The bytes of an earlier text that correspond to a location in a later one.
+struct Origin {
+    range: Range<usize>,
+    /// Whether both ends of the location are outside all replacements. Otherwise, `range` is
+    /// widened to include the replaced bytes.
+    is_exact: bool,
 }
