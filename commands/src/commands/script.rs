@@ -7,6 +7,7 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
+use std::num::NonZeroUsize;
 use std::panic::resume_unwind;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -63,36 +64,52 @@ enum Action {
     /// Ends the fault with this number.
     End(usize),
     /// Returns an index below this number.
-    Choose(std::num::NonZeroUsize),
+    Choose(NonZeroUsize),
     /// Returns the traffic of a node, and the size of its state.
     Measure(NodeId),
-    /// Ends the test for this seed, with the message and the location of its failure if it has one.
-    Finish(Option<(String, Option<String>)>),
+    /// Ends the test for this seed, with its failure if it has one.
+    Finish(Option<TestFailure>),
+}
+
+/// The reason why a test failed. The client sends the fields as an array.
+#[derive(Deserialize)]
+struct TestFailure {
+    message: String,
+    /// The source location as `file:line`, if it is known.
+    location: Option<String>,
 }
 
 /// Serves one test.
 pub fn serve(registry: &Registry, args: &ScriptArgs) -> Result<Exit, Error> {
     let seeds: Vec<u64> = serde_json::from_str(&StandardStreams.read_line())
         .map_err(|it| Error::usage(format!("invalid seeds: {it}")))?;
-    let ScriptArgs { file: path, overrides, runs_dir, rerun } = args.clone();
     let source = ScenarioSource {
-        path,
-        overrides,
-        runs_dir,
-        rerun,
+        path: args.file.clone(),
+        overrides: args.overrides.clone(),
+        runs_dir: args.runs_dir.clone(),
+        rerun: args.rerun.clone(),
         terminal: Some(Arc::new(ClientTerminal)),
     };
     let mut script = |session: &mut Session| Server::default().serve(session);
-    let mut notes = NoteCounts::default();
-    let (exit, text) = match run_script(registry, &source, &mut seeds.into_iter(), &mut script) {
+    match run_script(registry, &source, &mut seeds.into_iter(), &mut script) {
         Ok(report) => {
-            report.searches.iter().for_each(|it| notes.merge(&it.report.notes));
-            (report.verdict.into(), report.text)
+            let mut notes = NoteCounts::default();
+            for search in &report.searches {
+                notes.merge(&search.report.notes);
+            }
+            let exit = Exit::from(report.verdict);
+            send_report(&report.text, &notes, exit);
+            Ok(exit)
         }
-        Err(error) => (error.exit, error.message),
-    };
+        Err(error) => {
+            send_report(&error.message, &NoteCounts::default(), error.exit);
+            Ok(error.exit)
+        }
+    }
+}
+
+fn send_report(text: &str, notes: &NoteCounts, exit: Exit) {
     send(&json!({ "report": text, "notes": notes, "has_passed": exit == Exit::Success }));
-    Ok(exit)
 }
 
 fn send(line: &Value) {
@@ -120,15 +137,7 @@ struct Server {
     faults: Vec<FaultHandle>,
     /// The outputs that the client has not received.
     outputs: Vec<Value>,
-    request_count: usize,
-    /// The client's requests that their nodes have not received yet, each with its number, its time
-    /// and its encoding.
-    unreceived: Vec<(usize, NodeId, SimTime, Vec<u8>)>,
-    /// The number of requests to the current incarnation of each node.
-    received: BTreeMap<NodeId, u64>,
-    /// The requests without a response, oldest first, each with its ID and the client's number for
-    /// it.
-    outstanding: Vec<(NodeId, u64, Option<usize>)>,
+    requests: RequestTracker,
 }
 
 impl Server {
@@ -139,64 +148,58 @@ impl Server {
             "nodes": scenario.nodes,
             "protocol": scenario.protocol_name,
         }));
-        // A rejected action may have advanced the run without being recorded, so the test fails
-        // even if it catches the error.
-        let mut rejection = None;
-        let failure = loop {
-            let result = match serde_json::from_str(&StandardStreams.read_line()) {
-                Ok(Action::Finish(failure)) => break failure.or(rejection),
-                Ok(action) => self.execute(session, action),
-                Err(error) => {
-                    break Some((format!("the test sent no valid action: {error}"), None));
-                }
-            };
-            self.collect_outputs(session);
-            let error = result.as_ref().err().map(ScriptError::to_string);
-            rejection = rejection.or(error.clone().map(|it| (it, None)));
-            let outputs = std::mem::take(&mut self.outputs);
-            send(&json!({
-                "state": statuses(session),
-                "now": session.now(),
-                "outputs": outputs,
-                "result": result.ok(),
-                "error": error,
-            }));
-        };
-        if let Some((message, location)) = failure {
+        if let Some(TestFailure { message, location }) = self.serve_actions(session) {
             resume_unwind(Box::new(ForeignPanic { message, location }));
         }
     }
 
+    /// Executes the client's actions until the test ends, and returns its failure if it has one.
+    fn serve_actions(&mut self, session: &mut Session) -> Option<TestFailure> {
+        // A rejected action may have advanced the run without being recorded, so the test fails
+        // even if it catches the error.
+        let mut first_rejection = None;
+        loop {
+            let action = match serde_json::from_str(&StandardStreams.read_line()) {
+                Ok(Action::Finish(failure)) => return failure.or(first_rejection),
+                Ok(action) => action,
+                Err(error) => {
+                    let message = format!("the test sent no valid action: {error}");
+                    return Some(TestFailure { message, location: None });
+                }
+            };
+            let result = self.execute(session, action);
+            if let Err(error) = &result
+                && first_rejection.is_none()
+            {
+                first_rejection = Some(TestFailure { message: error.to_string(), location: None });
+            }
+            self.collect_outputs(session);
+            self.send_state(session, result);
+        }
+    }
+
+    /// Executes an action, and returns its result for the client.
     fn execute(&mut self, session: &mut Session, action: Action) -> Result<Value, ScriptError> {
         match action {
             Action::RunUntil(at) => session.run_until(at)?,
             Action::Step(deadline) => session.step(deadline)?,
-            Action::AwaitChange(deadline) => {
-                let before = statuses(session);
-                while session.now() < deadline
-                    && self.outputs.is_empty()
-                    && statuses(session) == before
-                {
-                    session.step(deadline)?;
-                    self.collect_outputs(session);
-                }
-            }
+            Action::AwaitChange(deadline) => self.await_change(session, deadline)?,
             Action::Request(node, operation) => {
-                let request = session.request(node, &operation)?;
-                self.unreceived.push((self.request_count, node, session.now(), request));
-                self.request_count += 1;
-                return Ok(json!(self.request_count - 1));
+                let encoding = session.request(node, &operation)?;
+                let number = self.requests.issue(node, session.now(), encoding);
+                return Ok(json!(number));
             }
             Action::Inject(fault) => {
+                let number = self.faults.len();
                 self.faults.push(session.inject(&fault)?);
-                return Ok(json!(self.faults.len() - 1));
+                return Ok(json!(number));
             }
-            Action::End(number) => session.end(
-                *self
-                    .faults
-                    .get(number)
-                    .ok_or(ScriptError::Unsupported("this fault does not exist"))?,
-            )?,
+            Action::End(number) => {
+                let Some(&fault) = self.faults.get(number) else {
+                    return Err(ScriptError::Unsupported("this fault does not exist"));
+                };
+                session.end(fault)?;
+            }
             Action::Choose(count) => return Ok(json!(session.choose(count.get()))),
             Action::Measure(node) => {
                 return Ok(json!([session.traffic(node), session.state_size(node)]));
@@ -204,6 +207,19 @@ impl Server {
             Action::Finish(_) => (),
         }
         Ok(Value::Null)
+    }
+
+    fn await_change(
+        &mut self,
+        session: &mut Session,
+        deadline: SimTime,
+    ) -> Result<(), ScriptError> {
+        let before = statuses(session);
+        while session.now() < deadline && self.outputs.is_empty() && statuses(session) == before {
+            session.step(deadline)?;
+            self.collect_outputs(session);
+        }
+        Ok(())
     }
 
     /// Converts the new outputs, and matches responses to the client's requests.
@@ -215,34 +231,11 @@ impl Server {
                 continue;
             };
             match observation {
-                EncodedObservation::Requested(node, bytes) => {
-                    // A paused node receives a request later than it was issued.
-                    let is_same = |it: &(_, NodeId, SimTime, Vec<u8>)| {
-                        it.1 == node && (it.2 == moment.at || it.2 < moment.at && it.3 == bytes)
-                    };
-                    let number = self
-                        .unreceived
-                        .iter()
-                        .position(is_same)
-                        .map(|it| self.unreceived.remove(it).0);
-                    let count = self.received.entry(node).or_default();
-                    let id =
-                        if let Some(Correlation::Started(id)) = correlation { id } else { *count };
-                    *count += 1;
-                    self.outstanding.extend(
-                        (correlation != Some(Correlation::Unsupported))
-                            .then_some((node, id, number)),
-                    );
+                EncodedObservation::Requested(node, encoding) => {
+                    self.requests.on_request(node, moment.at, &encoding, correlation);
                 }
                 EncodedObservation::Indicated(node, _) => {
-                    let is_finished = |it: &(NodeId, u64, _)| {
-                        it.0 == node && correlation == Some(Correlation::Finished(it.1))
-                    };
-                    let request = self
-                        .outstanding
-                        .iter()
-                        .position(is_finished)
-                        .and_then(|it| self.outstanding.remove(it).2);
+                    let request = self.requests.on_indication(node, correlation);
                     self.outputs.push(json!({
                         "time": moment.at,
                         "node": node,
@@ -250,21 +243,127 @@ impl Server {
                         "request": request,
                     }));
                 }
-                EncodedObservation::Recovered(node) => {
-                    self.received.remove(&node);
-                    self.outstanding.retain(|it| it.0 != node);
-                    self.unreceived.retain(|it| it.1 != node || it.2 > moment.at);
-                }
+                EncodedObservation::Recovered(node) => self.requests.on_recovery(node, moment.at),
                 _ => (),
             }
         }
     }
+
+    /// Sends the result of an action, with the new outputs and the status of each node.
+    fn send_state(&mut self, session: &Session, result: Result<Value, ScriptError>) {
+        let state = Vec::from_iter(statuses(session).iter().map(NodeStatus::to_json));
+        let outputs = std::mem::take(&mut self.outputs);
+        let error = result.as_ref().err().map(ScriptError::to_string);
+        send(&json!({
+            "state": state,
+            "now": session.now(),
+            "outputs": outputs,
+            "result": result.ok(),
+            "error": error,
+        }));
+    }
 }
 
-/// Returns whether each node is up, and its summary.
-fn statuses(session: &Session) -> Vec<(bool, Option<StateSummary>)> {
+/// The requests without a response. The client identifies a request by a number, and the port by
+/// an ID.
+#[derive(Default)]
+struct RequestTracker {
+    next_number: usize,
+    /// The client's requests that their nodes have not received yet, oldest first.
+    issued: Vec<IssuedRequest>,
+    /// The requests that their nodes have received, oldest first.
+    outstanding: Vec<OutstandingRequest>,
+    /// The number of requests to the current incarnation of each node.
+    received_counts: BTreeMap<NodeId, u64>,
+}
+
+struct IssuedRequest {
+    number: usize,
+    node: NodeId,
+    at: SimTime,
+    encoding: Vec<u8>,
+}
+
+struct OutstandingRequest {
+    /// The client's number, or `None` for a request of the scenario's workload.
+    number: Option<usize>,
+    node: NodeId,
+    id: u64,
+}
+
+impl RequestTracker {
+    /// Records a request of the client, and returns its number.
+    fn issue(&mut self, node: NodeId, at: SimTime, encoding: Vec<u8>) -> usize {
+        let number = self.next_number;
+        self.next_number += 1;
+        self.issued.push(IssuedRequest { number, node, at, encoding });
+        number
+    }
+
+    /// Records that a node received a request.
+    fn on_request(
+        &mut self,
+        node: NodeId,
+        now: SimTime,
+        encoding: &[u8],
+        correlation: Option<Correlation>,
+    ) {
+        let number = self.take_issued(node, now, encoding);
+        let count = self.received_counts.entry(node).or_default();
+        let id = match correlation {
+            Some(Correlation::Started(id)) => id,
+            _ => *count,
+        };
+        *count += 1;
+        if correlation != Some(Correlation::Unsupported) {
+            self.outstanding.push(OutstandingRequest { number, node, id });
+        }
+    }
+
+    /// Removes the client's request that a node receives now, and returns its number.
+    fn take_issued(&mut self, node: NodeId, now: SimTime, encoding: &[u8]) -> Option<usize> {
+        let index = self.issued.iter().position(|request| {
+            // A paused node receives a request later than it was issued.
+            let was_delayed = request.at < now && request.encoding == encoding;
+            request.node == node && (request.at == now || was_delayed)
+        })?;
+        Some(self.issued.remove(index).number)
+    }
+
+    /// Removes the request to which an indication responds, and returns its number.
+    fn on_indication(&mut self, node: NodeId, correlation: Option<Correlation>) -> Option<usize> {
+        let Some(Correlation::Finished(id)) = correlation else {
+            return None;
+        };
+        let index = self.outstanding.iter().position(|it| it.node == node && it.id == id)?;
+        self.outstanding.remove(index).number
+    }
+
+    /// Discards the requests to the earlier incarnations of a node.
+    fn on_recovery(&mut self, node: NodeId, now: SimTime) {
+        self.received_counts.remove(&node);
+        self.outstanding.retain(|request| request.node != node);
+        self.issued.retain(|request| request.node != node || request.at > now);
+    }
+}
+
+/// The part of a node's state that the client can observe.
+#[derive(PartialEq)]
+struct NodeStatus {
+    is_up: bool,
+    summary: Option<StateSummary>,
+}
+
+impl NodeStatus {
+    fn to_json(&self) -> Value {
+        json!([self.is_up, self.summary])
+    }
+}
+
+/// Returns the status of each node.
+fn statuses(session: &Session) -> Vec<NodeStatus> {
     (0..session.scenario().nodes)
         .map(NodeId)
-        .map(|it| (session.is_up(it), session.summary(it)))
+        .map(|node| NodeStatus { is_up: session.is_up(node), summary: session.summary(node) })
         .collect()
 }
