@@ -7,7 +7,7 @@ use run::report::{NoteCounts, format_note};
 use stats::Mean;
 use sweep::{
     RunRow, SweepAssertionResult, SweepDescription, SweepPoint, SweepVerdict, UnmetAssertion,
-    VerdictCounts, group_by_point,
+    group_by_point,
 };
 use viz::Unit;
 
@@ -25,86 +25,19 @@ const MAX_SEEDS: usize = 3;
 /// Formats one row per point and variant: the cost, the other reported metrics, and the verdicts.
 pub fn format_table(description: &SweepDescription, rows: &[RunRow], out: Console) -> String {
     let points = group_by_point(rows);
-    let mut header = Vec::new();
-    let mut lines = vec![Vec::new(); points.len().min(MAX_POINTS)];
-    let mut add_column = |name: &str, cell: &dyn Fn(&SweepPoint<'_>) -> String| {
-        header.push(name.to_owned());
-        lines.iter_mut().zip(&points).for_each(|(line, point)| line.push(cell(point)));
-    };
-    let has_variants = description.variants.len() > 1;
-    if has_variants {
-        add_column("variant", &|point| {
-            Some(point.variant()).filter(|it| !it.is_empty()).unwrap_or("-".to_owned())
-        });
+    let mut table = PointTable { description, points: &points, columns: Vec::new() };
+    table.add_variant_columns();
+    let text_columns = table.columns.len();
+    table.add_axis_columns();
+    table.add_column("runs", |point| point.rows.len().to_string());
+    for metric in table.metrics() {
+        table.add_metric_columns(metric);
     }
-    let protocols = &description.protocols;
-    let has_protocols = protocols.iter().any(|name| *name != protocols[0]);
-    if has_protocols {
-        add_column("protocol", &|point| {
-            let mut names = description.variants.iter().zip(protocols);
-            names
-                .find(|(variant, _)| **variant == point.variant())
-                .map_or(String::new(), |(_, name)| name.clone())
-        });
-    }
-    for axis in &description.axes {
-        add_column(&axis.name, &|point| {
-            point.param(&axis.name).map_or("-".to_owned(), |it| it.to_string())
-        });
-    }
-    add_column("runs", &|point| point.rows.len().to_string());
+    table.add_verdict_columns();
 
-    let mean = |point: &SweepPoint<'_>, column: &str| Mean::from_samples(&point.numbers(column));
-    let has_values = |column: &str| points.iter().any(|point| !point.numbers(column).is_empty());
-    let has_background = description.cost != "messages"
-        && points.iter().any(|it| it.numbers(BACKGROUND_SENDS).iter().any(|sends| *sends > 0.0));
-    let first = [
-        description.cost.as_str(),
-        LINK_OVERHEAD,
-        if has_background { BACKGROUND_SENDS } else { "" },
-    ];
-    let others = description.reported.iter().map(String::as_str).filter(|it| !first.contains(it));
-    for name in first.into_iter().chain(others).filter(|name| has_values(name)) {
-        let Some(column) = description.column(name) else {
-            continue;
-        };
-        let unit = &column.unit.into();
-        let value = |point: &SweepPoint<'_>, name: &str| {
-            format_value(mean(point, name).map(|it| it.value), unit)
-        };
-        add_column(&column.label, &|point| {
-            let is_incomplete = point.rows.iter().any(|row| row.is_cut_short());
-            value(point, name) + if is_incomplete { "*" } else { "" }
-        });
-        let varies = |point: &SweepPoint<'_>| {
-            mean(point, name).and_then(|it| it.interval).is_some_and(|(low, high)| low < high)
-        };
-        if name == description.cost && points.iter().any(varies) {
-            add_column("95 % CI", &|point| format_interval(mean(point, name), unit));
-        }
-        let theory = format!("theory_{name}");
-        if has_values(&theory) {
-            add_column("theory", &|point| value(point, &theory));
-        }
-    }
-
-    let verdicts = Vec::from_iter(points.iter().map(SweepPoint::verdict_counts));
-    header.push("passed".to_owned());
-    for ((line, counts), point) in lines.iter_mut().zip(&verdicts).zip(&points) {
-        line.push(format!("{}/{}", counts.passed, point.rows.len()));
-    }
-    let mut add_verdict = |name: &str, count: fn(&VerdictCounts) -> usize| {
-        if verdicts.iter().any(|it| count(it) > 0) {
-            header.push(name.to_owned());
-            lines.iter_mut().zip(&verdicts).for_each(|(line, it)| line.push(count(it).to_string()));
-        }
-    };
-    add_verdict("failed", |counts| counts.failed);
-    add_verdict("inconclusive", |counts| counts.inconclusive);
-
-    let mut text =
-        render_table(header, lines, usize::from(has_variants) + usize::from(has_protocols));
-    if let more @ 1.. = points.len().saturating_sub(MAX_POINTS) {
+    let mut text = table.render(text_columns);
+    if points.len() > MAX_POINTS {
+        let more = points.len() - MAX_POINTS;
         text.push_str(&out.style(Style::Dim, format!("  … {more} more points in runs.csv\n")));
     }
     if rows.iter().any(RunRow::is_cut_short) {
@@ -114,16 +47,157 @@ pub fn format_table(description: &SweepDescription, rows: &[RunRow], out: Consol
     format!("\n{text}\n")
 }
 
+/// A table with a row for each of the first [`MAX_POINTS`] points. All points decide which columns
+/// it has.
+struct PointTable<'a> {
+    description: &'a SweepDescription,
+    points: &'a [SweepPoint<'a>],
+    columns: Vec<TableColumn>,
+}
+
+struct TableColumn {
+    header: String,
+    cells: Vec<String>,
+}
+
+impl<'a> PointTable<'a> {
+    fn add_column(&mut self, header: &str, cell: impl Fn(&SweepPoint<'a>) -> String) {
+        let cells = self.points.iter().take(MAX_POINTS).map(cell).collect();
+        self.columns.push(TableColumn { header: header.to_owned(), cells });
+    }
+
+    /// Adds the variant and the protocol, each only if the sweep has several.
+    fn add_variant_columns(&mut self) {
+        let SweepDescription { variants, protocols, .. } = self.description;
+        if variants.len() > 1 {
+            self.add_column("variant", |point| {
+                let variant = point.variant();
+                if variant.is_empty() { "-".to_owned() } else { variant }
+            });
+        }
+        if protocols.iter().any(|name| *name != protocols[0]) {
+            self.add_column("protocol", |point| {
+                for (variant, protocol) in variants.iter().zip(protocols) {
+                    if *variant == point.variant() {
+                        return protocol.clone();
+                    }
+                }
+                String::new()
+            });
+        }
+    }
+
+    fn add_axis_columns(&mut self) {
+        for axis in &self.description.axes {
+            self.add_column(&axis.name, |point| match point.param(&axis.name) {
+                Some(value) => value.to_string(),
+                None => "-".to_owned(),
+            });
+        }
+    }
+
+    /// Returns the names of the metrics that have values, starting with the costs.
+    fn metrics(&self) -> Vec<&'a str> {
+        let SweepDescription { cost, reported, .. } = self.description;
+        let mut costs = vec![cost.as_str(), LINK_OVERHEAD];
+        let mut background_sends = self.points.iter().flat_map(|it| it.numbers(BACKGROUND_SENDS));
+        if cost != "messages" && background_sends.any(|sends| sends > 0.0) {
+            costs.push(BACKGROUND_SENDS);
+        }
+        let mut metrics = costs.clone();
+        for metric in reported {
+            if !costs.contains(&metric.as_str()) {
+                metrics.push(metric);
+            }
+        }
+        metrics.retain(|metric| self.has_values(metric));
+        metrics
+    }
+
+    fn has_values(&self, metric: &str) -> bool {
+        self.points.iter().any(|point| !point.numbers(metric).is_empty())
+    }
+
+    /// Adds the mean of a metric, its confidence interval if it is the cost, and its prediction if
+    /// it has one.
+    fn add_metric_columns(&mut self, metric: &str) {
+        let Some(column) = self.description.column(metric) else {
+            return;
+        };
+        let unit = Unit::from(column.unit);
+        self.add_column(&column.label, |point| {
+            let mut cell = format_mean(point, metric, &unit);
+            if point.rows.iter().any(|row| row.is_cut_short()) {
+                cell.push('*');
+            }
+            cell
+        });
+        if metric == self.description.cost && self.points.iter().any(|it| varies(it, metric)) {
+            self.add_column("95 % CI", |point| format_interval(mean(point, metric), &unit));
+        }
+        let theory = format!("theory_{metric}");
+        if self.has_values(&theory) {
+            self.add_column("theory", |point| format_mean(point, &theory, &unit));
+        }
+    }
+
+    fn add_verdict_columns(&mut self) {
+        self.add_column("passed", |point| {
+            format!("{}/{}", point.verdict_counts().passed, point.rows.len())
+        });
+        if self.points.iter().any(|point| point.verdict_counts().failed > 0) {
+            self.add_column("failed", |point| point.verdict_counts().failed.to_string());
+        }
+        if self.points.iter().any(|point| point.verdict_counts().inconclusive > 0) {
+            self.add_column("inconclusive", |point| {
+                point.verdict_counts().inconclusive.to_string()
+            });
+        }
+    }
+
+    fn render(self, text_columns: usize) -> String {
+        let mut header = Vec::new();
+        let mut rows = vec![Vec::new(); self.points.len().min(MAX_POINTS)];
+        for column in self.columns {
+            header.push(column.header);
+            for (row, cell) in rows.iter_mut().zip(column.cells) {
+                row.push(cell);
+            }
+        }
+        render_table(header, rows, text_columns)
+    }
+}
+
+fn mean(point: &SweepPoint<'_>, metric: &str) -> Option<Mean> {
+    Mean::from_samples(&point.numbers(metric))
+}
+
+fn format_mean(point: &SweepPoint<'_>, metric: &str, unit: &Unit) -> String {
+    format_value(mean(point, metric).map(|it| it.value), unit)
+}
+
+/// Returns whether a metric differs between the runs of a point.
+fn varies(point: &SweepPoint<'_>, metric: &str) -> bool {
+    let interval = mean(point, metric).and_then(|it| it.interval);
+    interval.is_some_and(|(low, high)| low < high)
+}
+
 /// Lists the notes of all runs. A note names its points, unless every point has it.
 fn format_notes(description: &SweepDescription, points: &[SweepPoint<'_>], out: Console) -> String {
     let by_point = Vec::from_iter(points.iter().map(|it| RunRow::notes(it.rows.iter().copied())));
     let mut all = NoteCounts::default();
-    by_point.iter().for_each(|it| all.merge(it));
+    for notes in &by_point {
+        all.merge(notes);
+    }
     let runs = points.iter().map(|it| it.rows.len() as u64).sum();
     let mut text = String::new();
     for note in all.iter() {
-        let affected = points.iter().zip(&by_point).filter(|(_, notes)| notes.contains(note));
-        let names = Vec::from_iter(affected.map(|(point, _)| point_name(description, point)));
+        let mut names = Vec::new();
+        for (point, notes) in points.iter().zip(&by_point) {
+            if notes.contains(note) {
+                names.push(point_name(description, point));
+            }
+        }
         let mut sentence = note.describe(runs);
         if names.len() < points.len() {
             let (listed, more) = names.split_at(names.len().min(MAX_LISTED_POINTS));
@@ -155,9 +229,6 @@ pub fn render_table(header: Vec<String>, rows: Vec<Vec<String>>, text_columns: u
     table.lines().map(|line| format!("{}\n", line.trim_end())).collect()
 }
 
-/// A point's name and the two parts of its [`seed_summary`].
-type PointSummary = (String, [String; 2]);
-
 /// Lists the failed assertions with their points and seeds. `reproduce` returns the command that
 /// reproduces a run.
 pub fn format_unmet_assertions(
@@ -167,46 +238,19 @@ pub fn format_unmet_assertions(
     reproduce: &dyn Fn(&RunRow) -> String,
 ) -> String {
     let points = group_by_point(rows);
-    let mut unmet_assertions: Vec<(UnmetAssertion<'_>, Vec<PointSummary>)> = Vec::new();
-    for point in &points {
-        for unmet in point.unmet_assertions() {
-            let summaries =
-                (point_name(description, point), seed_summary(&unmet, point.rows.len()));
-            let is_same_assertion = |(existing, _): &&mut (UnmetAssertion<'_>, _)| {
-                existing.subject == unmet.subject && existing.is_violation == unmet.is_violation
-            };
-            match unmet_assertions.iter_mut().find(is_same_assertion) {
-                Some((_, existing)) => existing.push(summaries),
-                None => unmet_assertions.push((unmet, vec![summaries])),
-            }
-        }
-    }
-    unmet_assertions.sort_by_key(|(first, _)| !first.is_violation);
     let mut text = String::new();
     let mut commands = Vec::new();
-    for (first, summaries) in &unmet_assertions {
-        let (sign, prefix) = match first.is_violation {
-            true => (out.style(Style::Failure, "✘"), ""),
-            false => (out.style(Style::Warning, "?"), "inconclusive in "),
-        };
-        let mut push_line = |runs: String| {
-            text.push_str(&format!("  {sign} {}: {prefix}{runs}\n", first.subject));
-        };
-        let (_, [count, seeds]) = &summaries[0];
-        let is_same_at_all_points = summaries.len() == points.len()
-            && summaries.iter().all(|(_, runs)| *runs == summaries[0].1);
-        if is_same_at_all_points {
-            let suffix = if points.len() > 1 { " at each point" } else { "" };
-            push_line(format!("{count}{suffix}{seeds}"));
+    for group in group_by_assertion(description, &points) {
+        let subject = &group.first.subject;
+        let prefix = if group.first.is_violation {
+            format!("{} {subject}:", out.style(Style::Failure, "✘"))
         } else {
-            for (point_name, [count, seeds]) in summaries.iter().take(MAX_LISTED_POINTS) {
-                push_line(format!("{count} at {point_name}{seeds}"));
-            }
-            if let more @ 1.. = summaries.len().saturating_sub(MAX_LISTED_POINTS) {
-                push_line(format!("some seeds at {more} more points"));
-            }
+            format!("{} {subject}: inconclusive in", out.style(Style::Warning, "?"))
+        };
+        for runs in group.describe_runs(points.len()) {
+            text.push_str(&format!("  {prefix} {runs}\n"));
         }
-        let command = reproduce(first.rows[0]);
+        let command = reproduce(group.first.rows[0]);
         if !command.is_empty() && !commands.contains(&command) {
             text.push_str(&format!("    reproduce  {command}\n"));
             commands.push(command);
@@ -218,15 +262,86 @@ pub fn format_unmet_assertions(
     text
 }
 
-/// Returns the count and the list of the failing seeds, such as `16 of 20 seeds` and
-/// `, first 1, 2, 3`.
-fn seed_summary(unmet: &UnmetAssertion<'_>, total: usize) -> [String; 2] {
-    let seeds = unmet.rows.iter().filter_map(|row| row.get("seed"));
-    let seeds: Vec<String> = seeds.take(MAX_SEEDS).collect();
-    let count = unmet.rows.len();
-    let prefix = if count > MAX_SEEDS { ", first" } else { ":" };
-    let plural = if total == 1 { "" } else { "s" };
-    [format!("{count} of {total} seed{plural}"), format!("{prefix} {}", seeds.join(", "))]
+/// Groups the unmet assertions of all points. Violations come first.
+fn group_by_assertion<'r>(
+    description: &SweepDescription,
+    points: &[SweepPoint<'r>],
+) -> Vec<UnmetGroup<'r>> {
+    let mut groups: Vec<UnmetGroup<'r>> = Vec::new();
+    for point in points {
+        for unmet in point.unmet_assertions() {
+            let affected = AffectedPoint {
+                name: point_name(description, point),
+                seeds: SeedSummary::new(&unmet, point.rows.len()),
+            };
+            match groups.iter_mut().find(|group| group.matches(&unmet)) {
+                Some(group) => group.points.push(affected),
+                None => groups.push(UnmetGroup { first: unmet, points: vec![affected] }),
+            }
+        }
+    }
+    groups.sort_by_key(|group| !group.first.is_violation);
+    groups
+}
+
+/// The points at which one assertion was violated, or those at which it was inconclusive.
+struct UnmetGroup<'r> {
+    /// The assertion, with its runs at the first of these points.
+    first: UnmetAssertion<'r>,
+    points: Vec<AffectedPoint>,
+}
+
+impl UnmetGroup<'_> {
+    fn matches(&self, unmet: &UnmetAssertion<'_>) -> bool {
+        self.first.subject == unmet.subject && self.first.is_violation == unmet.is_violation
+    }
+
+    /// Returns one line per point, or a single line if all points of the sweep have the same
+    /// summary.
+    fn describe_runs(&self, total_points: usize) -> Vec<String> {
+        let seeds = &self.points[0].seeds;
+        if self.points.len() == total_points && self.points.iter().all(|it| it.seeds == *seeds) {
+            let location = if total_points > 1 { " at each point" } else { "" };
+            return vec![format!("{}{location}{}", seeds.count, seeds.list)];
+        }
+        let mut lines = Vec::new();
+        for AffectedPoint { name, seeds } in self.points.iter().take(MAX_LISTED_POINTS) {
+            lines.push(format!("{} at {name}{}", seeds.count, seeds.list));
+        }
+        if self.points.len() > MAX_LISTED_POINTS {
+            let more = self.points.len() - MAX_LISTED_POINTS;
+            lines.push(format!("some seeds at {more} more points"));
+        }
+        lines
+    }
+}
+
+struct AffectedPoint {
+    name: String,
+    seeds: SeedSummary,
+}
+
+/// The seeds for which an assertion was not met at one point.
+#[derive(PartialEq)]
+struct SeedSummary {
+    /// Their number, such as `16 of 20 seeds`.
+    count: String,
+    /// The first few after a separator, such as `, first 1, 2, 3`.
+    list: String,
+}
+
+impl SeedSummary {
+    fn new(unmet: &UnmetAssertion<'_>, total: usize) -> SeedSummary {
+        let seeds = unmet.rows.iter().filter_map(|row| row.get("seed"));
+        let seeds: Vec<String> = seeds.take(MAX_SEEDS).collect();
+        let count = unmet.rows.len();
+        let separator = if count > MAX_SEEDS { ", first" } else { ":" };
+        let plural = if total == 1 { "" } else { "s" };
+        SeedSummary {
+            count: format!("{count} of {total} seed{plural}"),
+            list: format!("{separator} {}", seeds.join(", ")),
+        }
+    }
 }
 
 /// Returns the 95% confidence interval of the mean, or a dash if the values do not vary.
@@ -269,13 +384,12 @@ pub fn format_assertion_results(results: &[SweepAssertionResult], out: Console) 
         for fit in &result.fits {
             text.push_str(&format_fit(fit));
         }
-        let (sign, style) = match result.verdict {
-            SweepVerdict::Held => ("✔", Style::Success),
-            SweepVerdict::Inconclusive => ("?", Style::Warning),
-            SweepVerdict::Violated => ("✘", Style::Failure),
+        let sign = match result.verdict {
+            SweepVerdict::Held => out.style(Style::Success, "✔"),
+            SweepVerdict::Inconclusive => out.style(Style::Warning, "?"),
+            SweepVerdict::Violated => out.style(Style::Failure, "✘"),
         };
-        let line =
-            format!("  {} {:width$}   {}", out.style(style, sign), result.text, result.detail);
+        let line = format!("  {sign} {:width$}   {}", result.text, result.detail);
         text.push_str(line.trim_end());
         text.push('\n');
     }
@@ -285,7 +399,7 @@ pub fn format_assertion_results(results: &[SweepAssertionResult], out: Console) 
     text
 }
 
-/// Formats a fit.
+/// Formats the description of a fit, with a label and a hanging indent.
 pub fn format_fit(fit: &str) -> String {
     format!("  fit  {}\n", fit.replace('\n', "\n       "))
 }
