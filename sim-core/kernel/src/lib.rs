@@ -16,6 +16,7 @@ pub mod message_kinds;
 pub mod nested;
 pub mod offering;
 pub mod overlay;
+mod permit;
 pub mod port;
 pub mod port_spec;
 pub mod property;

@@ -14,7 +14,6 @@
 use std::sync::Arc;
 
 use super::id::NodeId;
-use crate::receivers::Receivers;
 
 /// A graph without self-loops over the nodes `0..nodes`. Each node has a channel to each of its
 /// neighbors. The graph is undirected unless it was created with [`Overlay::from_arcs`].
@@ -163,16 +162,6 @@ impl Overlay {
                 u32::try_from(index).ok()
             }
         }
-    }
-
-    /// Returns how many of the `receivers` of a message from `sender` are its neighbors.
-    #[inline]
-    #[must_use]
-    pub fn count_neighbors(&self, sender: NodeId, receivers: &Receivers) -> u64 {
-        if self.is_complete() && receivers.id_ranges().is_some() {
-            return receivers.remote_count();
-        }
-        receivers.iter().filter(|to| self.neighbor_index(sender, *to).is_some()).count() as u64
     }
 
     /// Returns all edges, sorted by their first endpoint. A bidirectional edge appears once, with

@@ -165,6 +165,18 @@ impl Iterator for Receivers {
     }
 }
 
+impl Overlay {
+    /// Returns how many of the `receivers` of a message from `sender` are its neighbors.
+    #[inline]
+    #[must_use]
+    pub fn count_neighbors(&self, sender: NodeId, receivers: &Receivers) -> u64 {
+        if self.is_complete() && receivers.id_ranges().is_some() {
+            return receivers.remote_count();
+        }
+        receivers.iter().filter(|to| self.neighbor_index(sender, *to).is_some()).count() as u64
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -10,7 +10,7 @@ pub mod metadata;
 
 use std::path::PathBuf;
 
-use super::protocol_spec::Permit;
+use super::permit::Permit;
 use super::text::Text;
 use metadata::{Parameter, Value};
 

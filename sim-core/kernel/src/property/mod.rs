@@ -89,6 +89,9 @@ mod result;
 mod run_end;
 mod safety;
 mod scope;
+mod scoped;
+mod totals;
+mod waiver;
 
 pub use super::time::Moment;
 pub use adapted::Adapted;
@@ -98,15 +101,17 @@ pub use failures::{FailurePattern, NodeFault};
 pub use ignored::Ignored;
 pub use info::{Attribution, PropertyInfo, PropertyKind};
 pub use ledger::{
-    Delayer, Extension, Judge, Ledger, ObligationReport, ObligationStatus, OpenTrigger, Source,
-    Unmet, Waiver,
+    Extension, Judge, Ledger, ObligationReport, ObligationStatus, OpenTrigger, Source, Unmet,
 };
 pub use liveness::{Eventually, Liveness, eventually, leads_to};
 pub use metric::{MeasuredValue, Measurement, Metric, MetricKind, MetricUnit, Windowing};
-pub use observation::{CrashKind, Observation};
-pub use operations::{Column, Operations, Sample, Totals};
+pub use observation::{CrashKind, Delayer, Observation};
+pub use operations::Operations;
 pub use quiescence::Quiescence;
 pub use result::{Caveat, CheckResult, Deadline, Description, Violation, ViolationKind, Wait};
 pub use run_end::RunEnd;
 pub use safety::{Context, always};
-pub use scope::{Scope, Scoped};
+pub use scope::Scope;
+pub use scoped::Scoped;
+pub use totals::{Column, Sample, Totals};
+pub use waiver::Waiver;

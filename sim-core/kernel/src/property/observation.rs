@@ -1,6 +1,5 @@
 //! The events that checkers observe.
 
-use super::Delayer;
 use crate::id::NodeId;
 use crate::port::{Ind, Port, Req};
 use crate::time::SimTime;
@@ -48,4 +47,15 @@ pub enum CrashKind {
     Temporary,
     /// The node does not restart.
     Permanent,
+}
+
+/// A reason why some time was not calm.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Delayer {
+    /// The temporary fault with this number.
+    Fault(u32),
+    /// The time before the global stabilization time.
+    UnstableNetwork,
+    /// The node was down, in a series of crashes that has no end or in a real-time run.
+    Downtime(NodeId),
 }

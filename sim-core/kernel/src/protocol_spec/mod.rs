@@ -16,11 +16,10 @@ use super::port_spec::PropertySpec;
 use super::protocol::Protocol;
 use super::settings::{Reader, Settings, Variation};
 
+pub use super::permit::{Permit, Trust};
 pub use declarations::Declarations;
 pub use faults::{FaultAssumptions, FaultFamily, FaultModel, FaultTolerance};
-pub use hosting::{
-    ExternalProgram, ForeignPanic, HostContext, Hosting, HostingError, Permit, Terminal, Trust,
-};
+pub use hosting::{ExternalProgram, ForeignPanic, HostContext, Hosting, HostingError, Terminal};
 pub use info::{MessageComplexity, MessageCost, ProtocolInfo, Shorthand, Template};
 pub use instrumentation::{Instrumentation, Label, LabeledGraph, LabeledValues, MetricLabels};
 pub use roles::Roles;

@@ -2,9 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Delayer;
 use crate::id::NodeId;
-use crate::property::Disruptions;
+use crate::property::{Delayer, Disruptions};
 use crate::time::{SimDuration, SimTime};
 
 pub(super) const NEVER: SimTime = SimTime::from_nanos(u64::MAX);

@@ -2,13 +2,14 @@
 
 use std::hash::{Hash, Hasher};
 
+use super::ObligationReport;
 use super::calm::{NEVER, Timeline};
 use super::row::{Owners, Row, Source};
-use super::{ObligationReport, Waiver};
 use crate::id::NodeId;
 use crate::port::Port;
 use crate::property::{
     CheckResult, Deadline, FailurePattern, Moment, NodeFault, Observation, RunEnd, Scope, Wait,
+    Waiver,
 };
 use crate::time::{SimDuration, SimTime};
 

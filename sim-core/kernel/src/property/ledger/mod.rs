@@ -12,7 +12,7 @@ mod row;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
-use super::{CheckResult, CrashKind, Description, FailurePattern, Ignored, Moment};
+use super::{CheckResult, CrashKind, Description, FailurePattern, Ignored, Moment, Waiver};
 use super::{Observation, RunEnd, Violation};
 use crate::id::NodeId;
 use crate::port::Port;
@@ -20,9 +20,7 @@ use crate::summary::pluralize;
 use crate::time::SimTime;
 pub use judge::Judge;
 use judge::{Missed, Outcome};
-pub use report::{
-    Delayer, Extension, ObligationReport, ObligationStatus, OpenTrigger, Unmet, Waiver,
-};
+pub use report::{Extension, ObligationReport, ObligationStatus, OpenTrigger, Unmet};
 pub use row::Source;
 use row::{Owners, Row};
 

@@ -1,10 +1,9 @@
 //! The data that a ledger reports.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 
 use crate::id::NodeId;
-use crate::property::{Moment, NodeFault};
+use crate::property::{Delayer, Moment, Waiver};
 use crate::time::{SimDuration, SimTime};
 
 /// The obligations of one trigger that were not met in time, for a checker to describe.
@@ -45,41 +44,6 @@ impl ObligationStatus {
             ObligationStatus::Pending => format!("{not_done} before the run ended"),
         }
     }
-}
-
-/// The reason why an obligation was waived. It is displayed as a clause: `the sender crashed`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Waiver {
-    /// The node with this role, such as `the sender`, stopped being correct.
-    Failure(&'static str, NodeFault),
-    /// The node with this role crashed temporarily, and the obligation was volatile.
-    Restart(&'static str),
-    /// The obligation was no longer required.
-    Withdrawn,
-}
-
-impl fmt::Display for Waiver {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Waiver::Failure(role, NodeFault::Crashed) => write!(f, "{role} crashed"),
-            Waiver::Failure(role, NodeFault::Absent) => write!(f, "{role} was absent"),
-            Waiver::Failure(role, NodeFault::Omitted) => write!(f, "{role} omitted a message"),
-            Waiver::Failure(role, NodeFault::Byzantine) => write!(f, "{role} was Byzantine"),
-            Waiver::Restart(role) => write!(f, "{role} lost its state in a crash"),
-            Waiver::Withdrawn => f.write_str("the result was no longer required"),
-        }
-    }
-}
-
-/// A reason why some time was not calm.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Delayer {
-    /// The temporary fault with this number.
-    Fault(u32),
-    /// The time before the global stabilization time.
-    UnstableNetwork,
-    /// The node was down, in a series of crashes that has no end or in a real-time run.
-    Downtime(NodeId),
 }
 
 /// The extensions of deadlines without which a property would have been violated.

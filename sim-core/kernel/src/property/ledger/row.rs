@@ -2,10 +2,9 @@
 
 use std::hash::{Hash, Hasher};
 
-use super::Waiver;
 use crate::id::NodeId;
 use crate::property::node_set::NodeSet;
-use crate::property::{Ignored, Moment};
+use crate::property::{Ignored, Moment, Waiver};
 
 /// The node on which an obligation depends, other than its owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
