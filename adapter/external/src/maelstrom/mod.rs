@@ -10,6 +10,8 @@ mod final_reads;
 mod generator;
 mod operation;
 mod outcome;
+mod port;
+mod port_spec;
 mod services;
 mod session;
 mod workload;
@@ -26,10 +28,11 @@ use clients::{Server, Timer};
 use services::Services;
 pub(crate) use session::Session;
 
-pub use operation::{MaelstromPort, MicroOp, Operation, Request};
+pub use operation::{MicroOp, Operation};
 pub use outcome::{
     Assertion, AssertionKind, AssertionStatus, Completion, Indication, Outcome, Reply,
 };
+pub use port::{MaelstromPort, Request};
 pub use workload::{Topology, Workload};
 
 /// The settings of the protocol `Maelstrom`.
@@ -81,7 +84,7 @@ impl ProtocolSpec for MaelstromSettings {
     type Links = FairLoss;
 
     fn check(&self, reader: &dyn Reader, request: &Request) {
-        self.workload.check(reader, request);
+        request.check(reader, self.workload);
     }
 
     fn fault_assumptions(&self, _: u32) -> FaultAssumptions {

@@ -1,9 +1,8 @@
 //! The workloads, and the neighbors that the broadcast workload suggests.
 
-use kernel::prelude::{ErrorKind, Reader};
 use macros::{Settings, payload};
 
-use super::{Operation, Request};
+use super::Operation;
 
 /// The interface that a program implements.
 #[payload(Copy)]
@@ -81,23 +80,8 @@ impl Workload {
         }
     }
 
-    /// Reports a request that does not belong to this workload.
-    pub(crate) fn check(self, reader: &dyn Reader, request: &Request) {
-        if request.generator.mix.is_some_and(|it| it != self) {
-            reader.error(
-                ErrorKind::Conflict,
-                "workload",
-                "this is not the protocol's workload",
-                format!("expected `{self}`"),
-            );
-        } else if !self.accepts(&request.operation) {
-            let title = format!("the workload `{:?}` has no operation `{request}`", self);
-            let label = format!("expected {}", self.operations().join(", "));
-            reader.error(ErrorKind::Unsupported, "do", title, label);
-        }
-    }
-
-    fn accepts(self, operation: &Operation) -> bool {
+    /// Returns whether an operation belongs to this workload.
+    pub(super) fn accepts(self, operation: &Operation) -> bool {
         let is_counter = matches!(self, Workload::GCounter | Workload::PnCounter);
         let is_set = matches!(self, Workload::Broadcast | Workload::GSet);
         match operation {

@@ -196,7 +196,7 @@ impl ProtocolSpec for ServersSettings {
 
     fn check(&self, reader: &dyn Reader, request: &Request) {
         match self.workload {
-            Some(workload) => workload.check(reader, request),
+            Some(workload) => request.check(reader, workload),
             None => reader.error(
                 ErrorKind::Conflict,
                 "do",

@@ -11,8 +11,9 @@ use kernel::summary::{node_list, pluralize};
 
 use super::availability::require_service;
 use super::history::{Call, History};
+use super::lapse::Lapse;
 use super::newly_faulty;
-use super::outage::{Evidence, Outage, Outages};
+use super::outage::{Evidence, Outages};
 use super::unseen::Unseen;
 use crate::maelstrom::{MaelstromPort, Operation, Reply};
 
@@ -61,17 +62,6 @@ pub fn no_creation(history: &History, _: &mut Vec<Caveat>) -> Result<CheckResult
         count += 1;
     }
     Ok(CheckResult::held(count, "read"))
-}
-
-/// A way in which a reader can lack an update. Each number is the index of an operation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Lapse {
-    /// A read lacks this update. For a counter, it may lack an earlier one instead.
-    Missing(usize),
-    /// The polls lack the message of this send.
-    Unseen(usize),
-    /// The reads fail.
-    Unreadable(Outage),
 }
 
 /// The rule of `convergence`. A history shows the state of a node only in its reads, so only a read

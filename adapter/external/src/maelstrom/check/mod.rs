@@ -7,6 +7,7 @@ mod convergence;
 mod history;
 mod jepsen;
 mod kafka;
+mod lapse;
 mod linearizability;
 #[cfg(test)]
 mod liveness_tests;

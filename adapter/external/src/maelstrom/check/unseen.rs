@@ -7,8 +7,8 @@ use kernel::id::NodeId;
 use kernel::property::{CheckResult, Ledger, Moment};
 use kernel::summary::node_list;
 
-use super::convergence::Lapse;
 use super::history::{Call, History};
+use super::lapse::Lapse;
 use crate::maelstrom::final_reads::EMPTY_POLLS;
 use crate::maelstrom::{Operation, Reply};
 
