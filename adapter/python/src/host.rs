@@ -7,7 +7,7 @@ use kernel::protocol_spec::Terminal;
 
 use crate::channel::{Channel, Failure, Limits};
 use crate::marshal::{Reader, Writer, invalid};
-use crate::object::Step;
+use crate::step::Step;
 
 /// The size at which the cache is cleared, and the size of an entry without its strings, in bytes.
 const CACHE_BYTES_MAX: usize = 16 << 20;

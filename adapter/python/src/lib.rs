@@ -16,7 +16,9 @@ mod open_port;
 mod pipes;
 mod program;
 mod property;
+mod protocol_spec;
 mod settings;
+mod step;
 mod value;
 mod watchdog;
 
@@ -24,4 +26,5 @@ pub use channel::{Channel, Failure, Limits};
 pub use interpreter::{StartHost, embed_interpreter};
 pub use open_port::{EmptyPort, Extended};
 pub use program::{PortName, stop_interpreters};
-pub use settings::{Python, PythonSettings};
+pub use protocol_spec::Python;
+pub use settings::PythonSettings;

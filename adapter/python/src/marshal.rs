@@ -7,9 +7,8 @@
 use kernel::text::Text;
 
 use crate::channel::Failure;
-use crate::message::Fields;
 use crate::name::Name;
-use crate::value::{DEPTH_MAX, Value};
+use crate::value::{DEPTH_MAX, Fields, Value};
 
 /// The number of bits in a digit of a large integer.
 const DIGIT_BITS: u32 = 15;

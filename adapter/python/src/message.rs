@@ -8,10 +8,7 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::name::Name;
-use crate::value::{Value, write_call};
-
-/// The keyword arguments of a handler.
-pub type Fields = Vec<(Text, Value)>;
+use crate::value::{Fields, write_call};
 
 /// A kind with named fields.
 ///
@@ -71,6 +68,7 @@ mod tests {
     use kernel::wire;
 
     use super::*;
+    use crate::value::Value;
 
     fn message(value: Value) -> Message {
         Message {

@@ -26,7 +26,7 @@ use crate::name::Name;
 use crate::object::Object;
 use crate::open_port::{Extended, Indication};
 use crate::settings::PythonSettings;
-use crate::value::Value;
+use crate::value::{Value, to_value};
 
 /// The number of steps into which the jitter of a timer is divided.
 const JITTER_STEPS: u32 = 1_000_000;
@@ -313,11 +313,6 @@ fn boot_event(settings: &PythonSettings, boot: &Boot<Storage>, env: &Env) -> Vec
         writer.tuple(2).value(key).value(value);
     }
     writer.fields(&settings.attributes).finish()
-}
-
-/// Converts a request or an indication of a built-in port.
-pub fn to_value(value: &impl Serialize) -> Value {
-    serde_json::to_value(value).expect("a port should have a JSON representation").into()
 }
 
 struct Environment<'a> {

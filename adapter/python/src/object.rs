@@ -17,6 +17,7 @@ use crate::channel::{Failure, Limits};
 use crate::host::{Callbacks, Outcome, Reply, Request, Unattended};
 use crate::marshal::Writer;
 use crate::program::{Lease, Program};
+use crate::step::Step;
 
 /// Maximum length of the history of one object, and of the histories of a cluster. Beyond them, an
 /// object cannot be copied.
@@ -35,28 +36,6 @@ pub struct Policy {
     pub reuses_steps: bool,
     /// Whether objects are compared by their attributes, instead of their histories.
     pub compares_attributes: bool,
-}
-
-/// One call of a handler, and the state after it.
-pub struct Step {
-    id: u64,
-    /// The number of earlier steps.
-    depth: u32,
-    /// The previous step, unless this is the first one or the history is too long.
-    previous: Option<Arc<Step>>,
-    /// The encoded event, clocks and random choices.
-    input: Vec<u8>,
-    effects_hash: u64,
-    /// A hash of the inputs that have influenced this step or an earlier one.
-    history_hash: u64,
-    /// Whether another object can reach this step through the cache.
-    is_cached: bool,
-    /// The lines that the handler printed.
-    pub log: Vec<String>,
-    /// Whether the handler read the wall clock and the monotonic clock.
-    pub reads: [bool; 2],
-    attributes: OnceLock<String>,
-    summary: OnceLock<String>,
 }
 
 /// A node or a property.

@@ -13,11 +13,10 @@ use crate::channel::Failure;
 use crate::host::Unattended;
 use crate::marshal::{Reader, Writer, invalid};
 use crate::message::Message;
-use crate::node::to_value;
 use crate::object::Object;
 use crate::open_port::{EmptyPort, Extended, Indication};
 use crate::program::PropertyClass;
-use crate::value::Value;
+use crate::value::{Value, to_value};
 
 /// The owner of an obligation, and the obligation's key.
 type Key = (NodeId, Value);

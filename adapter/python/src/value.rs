@@ -9,10 +9,11 @@ use kernel::text::Text;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 
-use crate::message::Fields;
-
 /// Maximum nesting of containers, which protects the stack from a hostile datagram.
 pub const DEPTH_MAX: u32 = 32;
+
+/// The keyword arguments of a handler.
+pub type Fields = Vec<(Text, Value)>;
 
 /// A Python value.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -175,6 +176,11 @@ impl From<serde_json::Value> for Value {
             ),
         }
     }
+}
+
+/// Converts a request or an indication of a built-in port.
+pub fn to_value(value: &impl Serialize) -> Value {
+    serde_json::to_value(value).expect("a port should have a JSON representation").into()
 }
 
 /// Writes items that are separated by commas, between two brackets.
