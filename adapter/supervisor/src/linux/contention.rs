@@ -8,8 +8,8 @@ use libc::*;
 use rustix::fs::{StatVfsMountFlags, fstatvfs};
 
 use super::Supervisor;
+use super::outcome::{Outcome, error};
 use super::sys::Descriptor;
-use super::system_calls::{Outcome, error};
 use super::thread::{State, Thread};
 use super::time::{TIMESPEC, read_time};
 

@@ -3,7 +3,7 @@
 use libc::*;
 
 use super::Supervisor;
-use super::system_calls::{Outcome, error};
+use super::outcome::{Outcome, error};
 use super::thread::{State, Thread, Wait};
 use super::time::{TIMESPEC, read_time};
 

@@ -7,10 +7,11 @@ use rustix::net::sockopt::socket_type;
 use rustix::net::{SendFlags, SocketType};
 
 use super::Supervisor;
+use super::durations::MILLISECOND;
+use super::outcome::{Outcome, SPIN_THRESHOLD};
 use super::sys::{self, Descriptor};
-use super::system_calls::{Outcome, SPIN_THRESHOLD};
 use super::thread::{State, Thread};
-use super::time::{MILLISECOND, TIMESPEC, TIMEVAL, read_time};
+use super::time::{TIMESPEC, TIMEVAL, read_time};
 
 /// Maximum number of bytes that one emulated call transfers.
 pub const TRANSFER_MAX: u64 = 1 << 24;

@@ -4,10 +4,12 @@
 
 mod affinity;
 mod contention;
+mod durations;
 mod filter;
 mod futex;
 mod io;
 mod machine;
+mod outcome;
 mod processes;
 mod schedule;
 mod signals;
@@ -223,7 +225,7 @@ impl Supervisor {
         self.sync_delay = clocks.sync_delay;
         self.pending_input.extend(input);
         self.slice_calls = 0;
-        self.watchdog.iter().for_each(|it| it.start(clocks.monotonic / time::SECOND));
+        self.watchdog.iter().for_each(|it| it.start(clocks.monotonic / durations::SECOND));
         let mut end = self.run_until_idle(clocks.monotonic.saturating_add(LOOKAHEAD));
         if self.watchdog.iter().any(Watchdog::stop) {
             end = StepEnd::TimedOut;

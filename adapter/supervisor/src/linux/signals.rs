@@ -6,8 +6,8 @@ use std::rc::Rc;
 use libc::*;
 
 use super::Supervisor;
+use super::outcome::{Outcome, error};
 use super::sys::{Descriptor, Tid, path_of};
-use super::system_calls::{Outcome, error};
 use super::thread::{Process, State, Thread};
 use crate::Crash;
 

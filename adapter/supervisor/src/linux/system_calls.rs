@@ -8,10 +8,12 @@ use std::rc::Rc;
 use libc::*;
 use rand_chacha::rand_core::Rng;
 
+use super::durations::{MILLISECOND, SECOND};
 use super::io::{self, TRANSFER_MAX};
+use super::outcome::{Outcome, SPIN_THRESHOLD, error};
 use super::sys::Tid;
 use super::thread::{Contention, State, Thread, Wait};
-use super::time::{MILLISECOND, SECOND, TIMESPEC, read_time};
+use super::time::{TIMESPEC, read_time};
 use super::{Supervisor, filter};
 
 /// The shortest wait, in nanoseconds, as with the default timer slack of Linux. Repeating it is a
@@ -19,8 +21,6 @@ use super::{Supervisor, filter};
 const TIMER_SLACK: u64 = 50_000;
 /// A longer timeout is treated as infinite.
 const TIMEOUT_MAX: u64 = 365 * 86_400 * SECOND;
-/// A thread is spinning after this many consecutive calls without progress.
-pub const SPIN_THRESHOLD: u32 = 2_048;
 /// A spinning thread is suspended after every this many calls. Like `READS_PER_CALL`, it is prime.
 const SPIN_BURST: u32 = 7;
 /// The time for which a spinning thread is suspended.
@@ -31,26 +31,6 @@ const MEMORY: u64 = 4 << 30;
 /// The time at which each unsupported call first failed, and its thread. The programs of a machine
 /// share it.
 pub type Rejections = Rc<RefCell<BTreeMap<c_long, (u64, Tid)>>>;
-
-/// The handling of one system call.
-pub enum Outcome {
-    /// The kernel executes the call, unless it already has.
-    Execute,
-    /// The call returns this value, which is a negated error number if it fails.
-    Return(i64),
-    /// The call returns this value, or is executed, but makes no progress. A thread that repeats it
-    /// is spinning.
-    Idle(Option<i64>),
-    /// The thread waits for at most this many nanoseconds.
-    Block(State, Option<u64>),
-    /// The call has been executed, and would have blocked. The thread repeats it whenever another
-    /// one has run, for at most this many nanoseconds.
-    Contend(Option<u64>),
-}
-
-pub const fn error(number: c_int) -> Outcome {
-    Outcome::Return(-number as i64)
-}
 
 impl Supervisor {
     /// Handles the system call at which a thread is stopped. Returns whether the thread keeps

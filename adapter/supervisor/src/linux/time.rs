@@ -5,20 +5,15 @@ use std::os::fd::AsRawFd;
 use libc::*;
 
 use super::Supervisor;
+use super::durations::{CLOCK_READ_TIME, MILLISECOND, SECOND, UPTIME};
+use super::outcome::{Outcome, error};
 use super::sys::vdso::READS_PER_CALL;
 use super::sys::{Descriptor, Tid};
-use super::system_calls::{Outcome, error};
 use super::thread::{State, Thread};
 
-pub const SECOND: u64 = 1_000_000_000;
-pub const MILLISECOND: u64 = 1_000_000;
 /// The units of the fractions in a `timespec` and in a `timeval`.
 pub const TIMESPEC: u64 = 1;
 pub const TIMEVAL: u64 = 1_000;
-/// The monotonic clock at the start of a run. Some runtimes treat zero as "no time".
-pub const UPTIME: u64 = 1_000 * SECOND;
-/// The time that a clock read takes. Programs expect successive readings to differ.
-pub const CLOCK_READ_TIME: u64 = 1_000;
 
 /// The alarm of a process, or one of its `timerfd`s.
 pub struct Timer {

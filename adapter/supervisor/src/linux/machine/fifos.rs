@@ -10,8 +10,8 @@ use rustix::fs::{Mode, OFlags, fstat, open};
 use rustix::pipe::{SpliceFlags, tee};
 
 use crate::linux::Supervisor;
+use crate::linux::outcome::Outcome;
 use crate::linux::sys::Descriptor;
-use crate::linux::system_calls::Outcome;
 use crate::linux::thread::{PipeEnd, State, Thread};
 
 impl Supervisor {

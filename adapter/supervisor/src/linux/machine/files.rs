@@ -11,11 +11,11 @@ use super::root::PROC_FILES;
 use super::{FileId, Machine, PageCache};
 use crate::START_OF_RUN;
 use crate::linux::Supervisor;
+use crate::linux::durations::{MILLISECOND, SECOND};
 use crate::linux::io::{Transfer, is_read};
+use crate::linux::outcome::{Outcome, error};
 use crate::linux::sys::Descriptor;
-use crate::linux::system_calls::{Outcome, error};
 use crate::linux::thread::{State, Thread};
-use crate::linux::time::{MILLISECOND, SECOND};
 
 /// The range of the time that a sync takes, in nanoseconds.
 const SYNC_TIME: std::ops::Range<u64> = MILLISECOND..5 * MILLISECOND;

@@ -24,7 +24,7 @@ use rustix::fs::{AtFlags, CWD, linkat};
 
 use super::tree::{Entry, copy_file, machine_path};
 use super::{Machine, path_of};
-use crate::linux::system_calls::Outcome;
+use crate::linux::outcome::Outcome;
 use crate::linux::thread::Thread;
 use crate::{Loss, LostChange};
 

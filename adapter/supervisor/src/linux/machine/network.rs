@@ -13,8 +13,8 @@ use rustix::buffer::spare_capacity;
 use rustix::io::Errno;
 use rustix::net::{RecvFlags, SendFlags, Shutdown};
 
+use crate::linux::durations::{MILLISECOND, SECOND};
 use crate::linux::sys::{self, Descriptor};
-use crate::linux::time::{MILLISECOND, SECOND};
 use crate::{Flow, FlowEvent};
 
 /// The size of the buffer in each direction of a pair, and the limit on a connection's

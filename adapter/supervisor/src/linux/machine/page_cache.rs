@@ -18,8 +18,8 @@ use rand_chacha::rand_core::Rng;
 use super::journal::Journal;
 use super::path_of;
 use super::tree::machine_path;
+use crate::linux::durations::SECOND;
 use crate::linux::io::TRANSFER_MAX;
-use crate::linux::time::SECOND;
 use crate::{Loss, LostChange};
 
 /// The age at which Linux starts to write dirty data back (`vm.dirty_expire_centisecs`).

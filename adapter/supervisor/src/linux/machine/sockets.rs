@@ -8,11 +8,12 @@ use rustix::fs::{Stat, fstat};
 use rustix::net::{SendFlags, sockopt};
 
 use super::network::{BUFFER_SIZE, Network, Phase, Socket, UNSPECIFIED};
+use crate::linux::durations::SECOND;
 use crate::linux::io::{self, Transfer, is_read, is_write, transferred};
+use crate::linux::outcome::{Outcome, error};
 use crate::linux::sys::Descriptor;
-use crate::linux::system_calls::{Outcome, error};
 use crate::linux::thread::{State, Thread};
-use crate::linux::time::{SECOND, TIMEVAL};
+use crate::linux::time::TIMEVAL;
 use crate::{Flow, FlowEvent};
 
 const EPHEMERAL_PORTS: std::ops::Range<u16> = 32_768..61_000;

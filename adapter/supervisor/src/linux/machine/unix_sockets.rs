@@ -8,7 +8,7 @@ use std::mem::offset_of;
 use libc::*;
 
 use super::Machine;
-use crate::linux::system_calls::{Outcome, error};
+use crate::linux::outcome::{Outcome, error};
 use crate::linux::thread::Thread;
 
 impl Machine {

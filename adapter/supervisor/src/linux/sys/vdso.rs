@@ -7,7 +7,7 @@ use std::os::unix::fs::FileExt;
 use std::ptr::null_mut;
 use std::sync::atomic::AtomicU64;
 
-use crate::linux::time::{CLOCK_READ_TIME, UPTIME};
+use crate::linux::durations::{CLOCK_READ_TIME, UPTIME};
 
 const PAGE: usize = 4_096;
 /// The size of the mapping: one page with the library, and one with the clocks.
