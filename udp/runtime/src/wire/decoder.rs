@@ -7,7 +7,7 @@ use super::frame::Frame;
 use super::reassembly::{Fragment, ReassemblyTable};
 use super::{
     Cluster, DATAGRAM_MAX, DATAGRAM_MIN, DecoderStats, FRAMES_MAX, HEADER, Message, Recipients,
-    WireLimits,
+    RejectReason, WireLimits,
 };
 
 /// Typical size in bytes of a frame with a short message. Used to estimate the number of frames in
@@ -23,35 +23,6 @@ pub struct Decoder {
     fragments: ReassemblyTable,
     /// Reusable buffer for message bodies.
     body: Vec<u8>,
-}
-
-/// The reason why a datagram was rejected. The checks run in the order of the variants.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum RejectReason {
-    /// Shorter than the minimum datagram size.
-    #[error("datagram too short")]
-    TooShort,
-    /// Longer than [`DATAGRAM_MAX`].
-    #[error("datagram too long")]
-    TooLong,
-    /// The first byte is not the magic byte.
-    #[error("not a Stormglass datagram")]
-    BadMagic,
-    /// Unsupported format version.
-    #[error("unsupported wire format version")]
-    BadVersion,
-    /// Corrupted, forged, or from another cluster.
-    #[error("corrupted, forged, or from another cluster")]
-    BadTag,
-    /// The tag is valid, but the frames cannot be decoded.
-    #[error("malformed frames")]
-    Malformed,
-    /// The tag is valid, but there are more than [`FRAMES_MAX`] frames.
-    #[error("too many frames")]
-    TooManyFrames,
-    /// A frame names a sender or a receiver other than those of the encrypted session.
-    #[error("wrong sender or receiver for this session")]
-    WrongEndpoints,
 }
 
 /// A decoded frame: the message metadata, and either the whole body or one fragment.

@@ -17,15 +17,17 @@ mod frame;
 mod limits;
 mod message;
 mod reassembly;
+mod reject_reason;
 mod stats;
 #[cfg(test)]
 mod tests;
 
 pub use cluster::{Cluster, TAG_LEN, Tag};
-pub use decoder::{Decoder, RejectReason};
+pub use decoder::Decoder;
 pub use encoder::{Encoder, TooLarge};
 pub use limits::WireLimits;
 pub use message::{Message, Recipients};
+pub use reject_reason::RejectReason;
 pub use stats::DecoderStats;
 
 /// Maximum datagram size, in bytes of UDP payload.
