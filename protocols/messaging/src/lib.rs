@@ -24,6 +24,7 @@ mod position;
 mod producer;
 mod properties;
 pub mod property;
+mod publish_encoding;
 pub mod publish_subscribe;
 pub mod queue;
 pub mod saga;

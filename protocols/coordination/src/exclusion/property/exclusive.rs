@@ -4,7 +4,6 @@
 use kernel::port::Port;
 
 use crate::exclusion::port::{Exclusion, ExclusionIndication, ExclusionRequest};
-use crate::lease;
 
 /// A port that grants access to at most one process at a time.
 pub trait Exclusive: Port {
@@ -74,30 +73,6 @@ impl Exclusive for Exclusion {
         match indication {
             ExclusionIndication::Entered => AccessEvent::Granted,
             ExclusionIndication::Exited => AccessEvent::Ended,
-        }
-    }
-}
-
-impl Exclusive for lease::Lease {
-    const WORDING: Wording = Wording {
-        noun: "lease",
-        requested: "for the lease",
-        acquired: "acquired the lease",
-        acquired_short: "acquired it",
-        held: "held it",
-    };
-
-    fn classify_request(request: &lease::Request) -> Option<AccessRequest> {
-        Some(match request {
-            lease::Request::Acquire => AccessRequest::Acquire,
-            lease::Request::Release => AccessRequest::Cancel,
-        })
-    }
-
-    fn classify_indication(indication: &lease::Indication) -> AccessEvent {
-        match indication {
-            lease::Indication::Acquired => AccessEvent::Granted,
-            lease::Indication::Expired | lease::Indication::Released => AccessEvent::Ended,
         }
     }
 }

@@ -4,20 +4,7 @@
 
 use kernel::prelude::*;
 
-use super::{Consumer, ConsumerTimer, Job, StoreMode};
-
-/// The progress of the first buffered message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Step {
-    /// The consumer waits for the store to look up the message ID.
-    Lookup,
-    /// The processing time is elapsing.
-    Work,
-    /// The consumer commits the effect locally, which may wait for a publisher confirm.
-    Commit,
-    /// The consumer waits for the store to record the message ID.
-    Record,
-}
+use super::{Consumer, ConsumerTimer, Job, Step, StoreMode};
 
 impl<Q: AtLeast<FairLoss>> Consumer<Q> {
     pub(super) fn is_blocking(&self) -> bool {

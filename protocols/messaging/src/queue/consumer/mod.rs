@@ -39,7 +39,6 @@ use crate::{
     ProducerSettings, Publish, SendTimer, UnknownVersionPolicy, version,
 };
 use ConsumerTimer::ProcessingDone;
-use blocking::Step;
 pub use idempotency_store::{StoreMode, StoreSettings};
 use publishing::NestedProducer;
 pub use storage::{ConsumerStorage, ConsumerWrite};
@@ -223,6 +222,19 @@ pub struct Consumer<Q> {
     /// The message whose state change `producer` has not committed yet.
     uncommitted: Option<InboxEntry>,
     link: PhantomData<fn() -> Q>,
+}
+
+/// The progress of the first buffered message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Step {
+    /// The consumer waits for the store to look up the message ID.
+    Lookup,
+    /// The processing time is elapsing.
+    Work,
+    /// The consumer commits the effect locally, which may wait for a publisher confirm.
+    Commit,
+    /// The consumer waits for the store to record the message ID.
+    Record,
 }
 
 /// A message in the buffer.
