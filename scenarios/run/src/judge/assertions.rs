@@ -8,7 +8,8 @@ use kernel::property::{self, ObligationReport};
 use kernel::time::{SimDuration, format_instant};
 use registry::metrics::MetricValue;
 
-use super::bound::{Bound, format_duration, nanos};
+use super::bound::{Bound, format_duration};
+use super::latency::nanos;
 use super::obligations;
 use super::result::{AssertionResult, AssertionStatus, Doubt, Truncation, Verdict, empty_result};
 use crate::execute::{TimeSeries, recovery_window};

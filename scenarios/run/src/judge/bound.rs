@@ -7,7 +7,7 @@ use kernel::property::{Moment, Violation};
 use kernel::time::{SimDuration, SimTime, format_instant};
 use registry::metrics::MetricValue;
 
-use super::latency::{FOREVER, Latency};
+use super::latency::{FOREVER, Latency, nanos};
 use super::result::{AssertionResult, AssertionStatus, Doubt, Truncation, empty_result};
 use super::{Run, breakdown};
 use crate::execute::TimeSeries;
@@ -387,14 +387,6 @@ pub(super) fn format_duration(ns: f64, bound: SimDuration) -> String {
         .unwrap_or((1.0, "ns"));
     let rounded = round_for_comparison(ns / unit, &[nanos(bound) / unit]);
     format!("{rounded}{name}")
-}
-
-#[expect(
-    clippy::cast_precision_loss,
-    reason = "scenario durations are far below 2^53 ns, which is 104 days"
-)]
-pub(crate) fn nanos(time: SimDuration) -> f64 {
-    time.as_nanos() as f64
 }
 
 /// Compares a value with its bound. Returns whether the comparison holds, and both operands as

@@ -9,7 +9,6 @@ use kernel::property::{Moment, Totals};
 use kernel::summary::pluralize;
 use kernel::time::{SimDuration, SimTime};
 
-use super::bound::nanos;
 use crate::metrics::{Metrics, histogram_statistic};
 
 /// The duration of an operation that never ends.
@@ -157,4 +156,12 @@ fn late_operations(all: &Totals, is_late: impl Fn(SimDuration) -> bool) -> Total
         open_ages,
         ..Totals::default()
     }
+}
+
+#[expect(
+    clippy::cast_precision_loss,
+    reason = "scenario durations are far below 2^53 ns, which is 104 days"
+)]
+pub(crate) fn nanos(time: SimDuration) -> f64 {
+    time.as_nanos() as f64
 }

@@ -25,10 +25,9 @@ use crate::metrics::Metrics;
 use crate::steps::RepeatedStep;
 
 pub(super) use assertions::verdict;
-pub(super) use bound::nanos;
 pub use bound::{Measured, MetricEstimate, decide};
 pub(super) use fault_notes::describe_faults;
-pub(super) use latency::counts_late_operations;
+pub(super) use latency::{counts_late_operations, nanos};
 pub(super) use obligations::describe_delayers;
 pub use result::{AssertionResult, AssertionStatus, Doubt, Objection, Verdict};
 

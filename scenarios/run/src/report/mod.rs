@@ -26,8 +26,8 @@ pub use assertion::{
     AssertionReport, ObligationCounts, OpenTriggerReport, ViolationReport, WaitReport,
 };
 pub use metrics::{MessageFate, MetricsReport};
-pub use note::{Level, Note};
-pub use note_counts::{NoteCount, NoteCounts};
+pub use note::{Level, Note, NoteCount};
+pub use note_counts::NoteCounts;
 pub use text::{Emphasis, Form, TextOptions, WIDTH, format_divergent_events, format_note, wrap};
 pub use udp::{DatagramCounts, Latencies, SimulatedRun, UdpReport};
 

@@ -9,7 +9,6 @@ use kernel::summary::pluralize;
 use kernel::time::SimDuration;
 use serde::{Deserialize, Serialize, Serializer};
 
-use super::NoteCount;
 use crate::explanation::instant;
 use crate::{AssertionStatus, RepeatedStep, Verdict};
 
@@ -336,6 +335,41 @@ impl Note {
             Note::SkippedSteps { skipped, .. } => Some(skipped as u64),
             _ => None,
         }
+    }
+}
+
+/// The runs that have equal notes, apart from details such as times.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NoteCount {
+    /// The importance of the note.
+    pub level: Level,
+    /// The `kind` of the note in the JSON report of a run.
+    pub kind: String,
+    /// The wording that applies to all of these runs.
+    pub text: String,
+    /// The number of runs.
+    pub runs: u64,
+    /// The lowest and the highest number of requests, messages or other items in one run, if the
+    /// note counts any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub amount: Option<[u64; 2]>,
+}
+
+impl NoteCount {
+    /// Returns the fields that equal notes share.
+    pub(super) fn key(&self) -> (Level, &str, &str) {
+        (self.level, &self.kind, &self.text)
+    }
+
+    /// Describes the note without its level. `total` is the number of all runs.
+    #[must_use]
+    pub fn describe(&self, total: u64) -> String {
+        let amount = match self.amount {
+            None => String::new(),
+            Some([low, high]) if low == high => format!(" ({low} per run)"),
+            Some([low, high]) => format!(" ({low} to {high} per run)"),
+        };
+        format!("in {} of {}, {}{amount}", self.runs, pluralize(total, "run"), self.text)
     }
 }
 

@@ -1,43 +1,8 @@
 //! The notes of many runs. Every command that combines runs reports its notes through this module.
 
-use kernel::summary::pluralize;
 use serde::{Deserialize, Serialize};
 
-use super::{Level, Note};
-
-/// The runs that have equal notes, apart from details such as times.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NoteCount {
-    /// The importance of the note.
-    pub level: Level,
-    /// The `kind` of the note in the JSON report of a run.
-    pub kind: String,
-    /// The wording that applies to all of these runs.
-    pub text: String,
-    /// The number of runs.
-    pub runs: u64,
-    /// The lowest and the highest number of requests, messages or other items in one run, if the
-    /// note counts any.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub amount: Option<[u64; 2]>,
-}
-
-impl NoteCount {
-    fn key(&self) -> (Level, &str, &str) {
-        (self.level, &self.kind, &self.text)
-    }
-
-    /// Describes the note without its level. `total` is the number of all runs.
-    #[must_use]
-    pub fn describe(&self, total: u64) -> String {
-        let amount = match self.amount {
-            None => String::new(),
-            Some([low, high]) if low == high => format!(" ({low} per run)"),
-            Some([low, high]) => format!(" ({low} to {high} per run)"),
-        };
-        format!("in {} of {}, {}{amount}", self.runs, pluralize(total, "run"), self.text)
-    }
-}
+use super::{Note, NoteCount};
 
 /// The notes of some runs, with the warnings first. They do not depend on the order of the runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,6 +4,7 @@
 //! Further reruns with fewer faults only establish the causes.
 
 mod capacities;
+mod change;
 mod focus;
 mod logs;
 mod port;
@@ -15,6 +16,7 @@ pub use state::most_varied_field;
 
 use std::collections::BTreeSet;
 
+use change::Changes;
 use engine::trace::{Trace, TraceEventKind};
 use format::Scenario;
 use kernel::id::NodeId;
@@ -32,7 +34,6 @@ use crate::policy::Policy;
 use crate::steps::Steps;
 use rows::Describer;
 use select::{FailureKind, Focus, Rows, Selection};
-use state::Changes;
 
 /// Estimated memory per recorded event in bytes: the event, its text and its part of a step.
 const BYTES_PER_EVENT: u64 = 500;

@@ -8,8 +8,8 @@ use kernel::id::NodeId;
 use kernel::summary::{MAX_SUMMARY_CHARS, pluralize};
 use kernel::time::SimTime;
 
+use super::change::Change;
 use super::select::{FailureKind, Focus};
-use super::state::Change;
 use crate::explanation::{Row, RowKind, millis};
 use crate::plan::describe_selection;
 use crate::plan::{interleaving_fault_number, late_fault_number};

@@ -6,7 +6,7 @@ use engine::trace::TraceEventKind as Kind;
 use kernel::id::NodeId;
 use kernel::time::SimTime;
 
-use super::state::Changes;
+use super::change::Changes;
 use crate::steps::{Action, Steps};
 
 /// The number of steps up to which a run is shown whole, and of rows up to which none is folded.

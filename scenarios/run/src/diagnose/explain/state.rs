@@ -11,6 +11,7 @@ use format::Scenario;
 use kernel::summary::summarize_into;
 use registry::engine_builder::RecordedObservation;
 
+use super::change::{Change, Changes};
 use super::select::{Rows, Selection};
 use crate::execute::{Inspector, Probes, Variation, execute};
 use crate::steps::Steps;
@@ -27,12 +28,6 @@ const VALUE_CHARS_MAX: usize = 100;
 const CONTEXT_CHARS: usize = 20;
 /// Maximum nesting of a state. Deeper parts count as one value.
 const DEPTH_MAX: usize = 64;
-
-/// The name of a changed field, and a description of the change.
-pub(super) type Change = (String, String);
-
-/// The changes of state in each step.
-pub(super) type Changes = BTreeMap<usize, Vec<Change>>;
 
 /// Repeats a run, and reads the changes in the steps around its failure. Those of the `required`
 /// steps are read regardless of the size of the states.
