@@ -1,6 +1,7 @@
 //! Loads and validates all scenario files, variants and overrides before anything runs.
 
 use std::path::{Path, PathBuf};
+use std::thread::available_parallelism;
 
 use format::{
     Diagnostic, DiagnosticStyle, Overrides, ReadResult, Scenario, Severity, SourceId, Sources,
@@ -15,7 +16,7 @@ use crate::exit::Exit;
 use crate::files::{self, ScenarioFile};
 use crate::output::ci::{CiArgs, Location, TestCase};
 use crate::output::console::Console;
-use crate::runner::observer::cpu_count;
+use crate::output::search::SearchArguments;
 use crate::shell::program_name;
 
 #[derive(Clone)]
@@ -384,6 +385,13 @@ pub fn reproduce_arguments(planned: &PlannedRun, override_args: &OverrideArgs) -
     reproduce_arguments_for(file, variant.as_deref(), Some(scenario.seed), override_args)
 }
 
+/// Returns the arguments of a search without random faults.
+pub fn search_arguments(planned: &PlannedRun, overrides: &OverrideArgs) -> SearchArguments {
+    let variant = planned.variant.as_deref();
+    let scenario = reproduce_arguments_for(&planned.file, variant, None, overrides);
+    SearchArguments { scenario, faults: None }
+}
+
 /// Returns the arguments that reproduce a file, variant and seed.
 pub fn reproduce_arguments_for(
     file: &str,
@@ -414,4 +422,9 @@ pub fn reproduce_arguments_for(
         arguments.extend(["--trace".to_owned(), level.keyword().to_lowercase()]);
     }
     arguments
+}
+
+/// Returns the default number of parallel jobs.
+pub fn cpu_count() -> usize {
+    available_parallelism().map_or(1, usize::from)
 }

@@ -6,8 +6,6 @@ use search::{FrontEnd, MinimizedScenario, SearchResult, SearchVerdict};
 use serde::{Deserialize, Serialize};
 
 use super::console::{Console, Style, wrap_words};
-use crate::args::OverrideArgs;
-use crate::plan::{PlannedRun, reproduce_arguments_for};
 use crate::shell::{program_name, shell_join};
 
 /// Maximum number of columns of a line, unless it is a command.
@@ -23,13 +21,6 @@ pub struct SearchArguments {
 }
 
 impl SearchArguments {
-    /// Returns the arguments of a search without random faults.
-    pub fn new(planned: &PlannedRun, overrides: &OverrideArgs) -> SearchArguments {
-        let variant = planned.variant.as_deref();
-        let scenario = reproduce_arguments_for(&planned.file, variant, None, overrides);
-        SearchArguments { scenario, faults: None }
-    }
-
     /// Returns the `check` command for the search with `seed`, with further arguments.
     pub fn check(&self, seed: Option<u64>, extra: &[&str]) -> String {
         let mut arguments = self.scenario.clone();

@@ -1,6 +1,7 @@
 //! Executes planned runs, prints their reports and saves them. Used by `run` and `check`.
 
 pub(crate) mod budget;
+pub(crate) mod exploration;
 pub(crate) mod minimize;
 pub(crate) mod observer;
 mod snapshot;

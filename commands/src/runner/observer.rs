@@ -2,7 +2,6 @@
 
 use std::ops::ControlFlow;
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::thread::available_parallelism;
 use std::time::Instant;
 
 use format::Scenario;
@@ -120,9 +119,4 @@ impl Observer for SearchObserver<'_> {
         *self.stage() = Stage::Idle;
         self.on_found?(run, minimized)
     }
-}
-
-/// Returns the default number of parallel jobs.
-pub fn cpu_count() -> usize {
-    available_parallelism().map_or(1, usize::from)
 }

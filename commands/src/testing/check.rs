@@ -18,7 +18,6 @@ use search::{
 
 use super::{read_scenarios, with_report};
 use crate::args::{OverrideArgs, Seed};
-use crate::commands::explore::explore_and_report;
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::files::{find_scenario_files, nothing_to_check};
@@ -26,6 +25,7 @@ use crate::output::console::Console;
 use crate::output::search::{format_found, format_nondeterminism};
 use crate::plan::PlannedRun;
 use crate::runner::budget::{Budget, Deadline};
+use crate::runner::exploration::explore_and_report;
 use crate::runner::minimize::{FailureDirs, describe_minimized};
 use crate::runner::observer::SearchObserver;
 use crate::runner::run_without_saving;

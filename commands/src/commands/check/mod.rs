@@ -28,7 +28,7 @@ use crate::exit::Exit;
 use crate::output::ci::Location;
 use crate::output::console::Console;
 use crate::output::search::{SearchArguments, format_found, format_nondeterminism, wrap_note};
-use crate::plan::{PlannedRun, plan_runs_in_ci};
+use crate::plan::{PlannedRun, plan_runs_in_ci, search_arguments};
 use crate::runner::budget::{Budget, Deadline};
 use crate::runner::minimize::{FailureDirs, save_and_run};
 use crate::runner::observer::SearchObserver;
@@ -70,7 +70,7 @@ pub fn check(
     interrupt::install_handler();
     let checks = Vec::from_iter(planned.iter().enumerate().map(|(index, planned_run)| {
         let has_faults = args.faults().settings(&planned_run.scenario).is_some();
-        let mut arguments = SearchArguments::new(planned_run, &args.overriding);
+        let mut arguments = search_arguments(planned_run, &args.overriding);
         arguments.faults = has_faults.then(|| args.fault_arguments());
         let remaining = planned.len() - index;
         ScenarioCheck {

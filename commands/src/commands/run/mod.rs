@@ -14,10 +14,10 @@ use crate::build_id::build_id;
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
-use crate::output::search::{CommandLine, SearchArguments};
+use crate::output::search::CommandLine;
 use crate::output::terminal::StandardStreams;
-use crate::plan::{PlannedRun, plan_runs, plan_runs_in_ci};
-use crate::runner::observer::{SearchObserver, cpu_count};
+use crate::plan::{PlannedRun, cpu_count, plan_runs, plan_runs_in_ci, search_arguments};
+use crate::runner::observer::SearchObserver;
 use crate::runner::{RunnerArgs, run_all, run_and_save, run_options};
 use crate::shell::{program_name, shell_quote};
 use crate::{files, interrupt};
@@ -146,7 +146,7 @@ fn try_seeds(
         }
         out.print("\n");
     }
-    let mut arguments = SearchArguments::new(base, overrides);
+    let mut arguments = search_arguments(base, overrides);
     arguments.scenario.extend(runner.strict.then(|| "--strict".to_owned()));
     let front_end = CommandLine {
         out,
