@@ -1,7 +1,44 @@
-//! Checks that dependencies follow the layering in ARCHITECTURE.md.
+//! Checks that dependencies follow the layering in ARCHITECTURE.md, and that sibling modules form
+//! no new import cycle.
 
+mod cycles;
+mod modules;
+
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
+
+/// The remaining import cycles between sibling modules, each after the directory of its crate. This
+/// list may only shrink: do not add an entry, or a module to an entry.
+const KNOWN_CYCLES: &[&str] = &[
+    "protocols/links: byzantine::{layer, twins}",
+    "protocols/links: tcp::{connection, endpoint}",
+    "protocols/links: {any, reporter}",
+    "scenarios/format: expect::{bound, metric, outputs, parser}",
+    "scenarios/format: syntax::{fields, forms, params, scalars}",
+    "scenarios/format: {checks, confidentiality, expect, fault_model, scenario, sweep, \
+        sweep_assertions}",
+    "scenarios/search: {budget, byzantine, chaos, constraints, coverage, fault_class, generate, \
+        perturbation, plan, policy, report, reseed, result, runner, settings, shrink, \
+        shrink_steps, timed_faults, trial, walk}",
+    "sim-core/engine: sim::faults::{fault, partition, schedule}",
+    "sim-core/engine: sim::interleaving::{pending, walk}",
+    "sim-core/engine: sim::net::{fragmentation, model, transit}",
+    "sim-core/engine: sim::processes::{busy, clock, disk, fault_state}",
+    "sim-core/engine: sim::{closed_loop, cluster, early_stop, engine, event_log, faults, idle, \
+        inspection, interleaving, interpret, links, net, outcome, processes, real_time, run, \
+        schedule, setup, state_text, workload}",
+    // The host and its transport emit the effects of the layer that owns them.
+    "adapter/external: servers::{host, layer, transport}",
+    // All replicated logs use the messages of `in_sync`, which uses their common settings.
+    "protocols/messaging: partitioned_log::{in_sync, log_settings, protocol_spec, router}",
+    // An entry creates configured protocols, and each of them contains its entry.
+    "protocols/registry: {configured, entry, port_event}",
+    // `Property::quiescence` returns a type that implements `Property`.
+    "sim-core/kernel: property::{checker, quiescence}",
+    // The combinators of `Protocol` return types that implement `Protocol`.
+    "sim-core/kernel: {beside, invariant, nested, offering, protocol, roles, stack}",
+];
 
 pub fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
@@ -62,6 +99,57 @@ fn dependencies(directory: &str) -> Vec<String> {
     let section = manifest.lines().skip_while(|it| *it != "[dependencies]").skip(1);
     let lines = section.take_while(|it| !it.starts_with('[')).filter(|it| !it.starts_with('#'));
     lines.filter_map(|it| Some(it.split_once(['.', ' '])?.0.to_owned())).collect()
+}
+
+/// Returns the directories of the workspace's members, except for those in `tests`.
+fn product_crates() -> Vec<String> {
+    let workspace = manifest("");
+    let (_, rest) = workspace.split_once("\nmembers = [").expect("the members should be listed");
+    let (members, _) = rest.split_once(']').expect("the list should end");
+    let mut crates = Vec::new();
+    for member in members.split('"').skip(1).step_by(2) {
+        if let Some(parent) = member.strip_suffix("/*") {
+            let entries = fs::read_dir(root().join(parent)).expect("the directory should exist");
+            for entry in entries.flatten().filter(|it| it.path().join("Cargo.toml").exists()) {
+                crates.push(format!("{parent}/{}", entry.file_name().display()));
+            }
+        } else if !member.starts_with("tests/") {
+            crates.push(member.to_owned());
+        }
+    }
+    crates.sort();
+    crates
+}
+
+/// Returns the root files of a crate's library and binary.
+fn root_files(directory: &str) -> Vec<PathBuf> {
+    let candidates = ["src/lib.rs", "src/main.rs", "lib.rs"];
+    let mut files = Vec::from(candidates.map(|it| root().join(directory).join(it)));
+    files.retain(|it| it.exists());
+    assert!(!files.is_empty(), "{directory} should contain one of {candidates:?}");
+    files
+}
+
+#[test]
+fn sibling_modules_form_only_the_known_cycles() {
+    let mut stale = BTreeSet::from_iter(KNOWN_CYCLES.iter().copied());
+    let mut errors = String::new();
+    for directory in product_crates() {
+        for cycle in root_files(&directory).iter().flat_map(|it| cycles::find_cycles(it)) {
+            let entry = format!("{directory}: {}", cycle.name);
+            if !stale.remove(entry.as_str()) {
+                errors += &format!("unlisted cycle in {directory}: {cycle}");
+            }
+        }
+    }
+    for entry in stale {
+        errors += &format!("stale entry: {entry}\n");
+    }
+    assert!(
+        errors.is_empty(),
+        "{errors}\nIf a cycle is new or has grown, move the shared items to a module that imports \
+        none of its members. If it has shrunk or is gone, update `KNOWN_CYCLES`."
+    );
 }
 
 /// Each crate depends only on the workspace crates in the layers below it. Only `builtin` depends
