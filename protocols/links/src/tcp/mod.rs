@@ -18,7 +18,6 @@
 //! its last byte, but each segment uses bandwidth only for the bytes that it covers.
 
 mod congestion;
-mod connection;
 mod endpoint;
 mod ephemeral_ports;
 mod link;

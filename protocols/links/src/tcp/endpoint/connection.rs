@@ -2,14 +2,14 @@
 
 use kernel::prelude::*;
 
-use super::endpoint::Tcp;
-use super::port::{CloseReason, ConnectionId, SocketEvent};
-use super::receive_buffer::{Position, ReceiveBuffer};
-use super::retransmission::RetransmissionTimer;
-use super::segment::{Control, DataSegment, Header, Padding, Segment, Token};
-use super::send_buffer::{SendBuffer, SentSegment};
-use super::settings::{TcpSettings, Tls};
+use super::Tcp;
 use crate::arq::departure_time;
+use crate::tcp::port::{CloseReason, ConnectionId, SocketEvent};
+use crate::tcp::receive_buffer::{Position, ReceiveBuffer};
+use crate::tcp::retransmission::RetransmissionTimer;
+use crate::tcp::segment::{Control, DataSegment, Header, Padding, Segment, Token};
+use crate::tcp::send_buffer::{SendBuffer, SentSegment};
+use crate::tcp::settings::{TcpSettings, Tls};
 
 /// The size of each flight of a TLS handshake, in bytes.
 const TLS_FLIGHT: u16 = 512;

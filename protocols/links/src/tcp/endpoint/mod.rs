@@ -1,17 +1,19 @@
 //! The TCP endpoint of a node: its connections, accept queue, ports and timer.
 
+mod connection;
+
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 
 use kernel::prelude::*;
 
-use super::connection::{Connection, Context, State, Status};
 use super::ephemeral_ports::EphemeralPorts;
 use super::port::{CloseReason, ConnectionId, SocketEvent, SocketRequest, Sockets};
 use super::segment::{Control, Header, Segment, Token};
 use super::settings::{MIN_WINDOW, TcpSettings};
 use super::wakeups::Wakeups;
 use crate::Retransmit;
+use connection::{Connection, Context, State, Status};
 
 /// The TCP layer of one node, which is both a client and a server.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
