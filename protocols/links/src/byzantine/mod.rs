@@ -5,11 +5,10 @@
 //! or runs the protocol twice, so it needs no support from the protocol. Delaying messages and
 //! spoofing senders are part of the network model instead.
 
+mod attack;
 mod behavior;
 mod layer;
 mod mutation;
-mod twins;
 
 pub use behavior::ByzantineBehavior;
-pub use layer::Byzantine;
-pub use twins::TwinTimer;
+pub use layer::{Byzantine, TwinTimer};

@@ -15,8 +15,9 @@ use kernel::env::{Env, Twin};
 use kernel::prelude::*;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::behavior::ByzantineBehavior;
-use super::layer::{Attack, Byzantine, Interceptor, dispatch, tamper, untagged};
+use super::{Byzantine, Interceptor, dispatch, tamper, untagged};
+use crate::byzantine::attack::Attack;
+use crate::byzantine::behavior::ByzantineBehavior;
 
 /// Maximum number of its own messages that the second copy handles in one step. A protocol can send
 /// to itself forever, and a Byzantine process may drop the rest.
