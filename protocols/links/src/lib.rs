@@ -16,6 +16,7 @@ mod eliminate_duplicates;
 mod fifo;
 mod flooding;
 mod identity;
+mod keyring;
 mod logged;
 mod port_spec;
 pub mod property;
@@ -36,13 +37,14 @@ pub use arq::{
     Watermark,
 };
 pub use assumed::AssumedLink;
-pub use authenticated::{AuthenticFairLoss, Authenticator, Keyring, MacTag, PairKeys, Sealed};
+pub use authenticated::{AuthenticFairLoss, Authenticator, MacTag, Sealed};
 pub use batching::{Batch, BatchConfig, BatchingLink};
 pub use configured::{AnyFrame, LinkConfig};
 pub use eliminate_duplicates::{EliminateDuplicates, Numbered};
 pub use fifo::{FifoFrame, FifoLink, StreamId};
 pub use flooding::{Flooded, Flooding, Ttl};
 pub use identity::IdentityLink;
+pub use keyring::{Keyring, PairKeys};
 pub use logged::{DeliveredLog, LoggedLink};
 pub use port_spec::PointToPoint;
 pub use reliable::{ReliableLink, Upgradable};

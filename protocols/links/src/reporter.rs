@@ -5,8 +5,7 @@ use alloc::vec::Vec;
 use kernel::env::{Env, LinkEvent, LinkMessage};
 use kernel::prelude::*;
 
-use super::any::Layers;
-use super::routing::Hop;
+use super::routing::{Hop, Layers};
 
 /// An effect sink that reports each effect of the layers before it passes the effect on.
 pub(super) struct Reporter<'a> {

@@ -9,8 +9,12 @@ use kernel::prelude::*;
 use macros::payload;
 
 use super::any_message::AnyMessage;
-use super::configured::AnyFrame;
+use super::configured::{AnyFrame, ConfiguredLink};
 use super::flooding::{Flooded, Flooding, Ttl};
+
+/// A link layer on top of a routing layer, which either reaches only neighbors or floods messages
+/// to all nodes.
+pub(super) type Layers = Stack<ConfiguredLink, RoutingLayer>;
 
 /// Mark: a message was dropped because its sender uses a different routing mode than this node.
 const WRONG_ROUTING_MODE: &str = "routing_mode_mismatch";
