@@ -22,88 +22,6 @@ use serde::{Deserialize, Serialize, Serializer};
 use super::policy::EXECUTION_PROPERTIES;
 use crate::{EffectNumber, Executed, IdempotencyKey, Service};
 
-/// The data that a server persists across crashes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
-pub enum Storage {
-    /// The service state and the completion records, in one atomic write.
-    Durable,
-    /// Only the service state, without the completion records. This setting demonstrates duplicate
-    /// execution after a crash.
-    VolatileTable,
-    /// Nothing is persisted.
-    Volatile,
-}
-
-/// Limits on the age and number of the completion records that a server keeps for deduplication.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
-pub struct DedupRetention {
-    /// Retention time of a cached reply, on the server's wall clock.
-    #[setting(default = "60s", positive, vary = ["100ms", "1s"], forfeits = EXECUTION_PROPERTIES)]
-    pub ttl: SimDuration,
-    /// Maximum number of cached replies per client; further calls are rejected.
-    #[setting(name = "table", default = 1024, range = 1..=MAX_COUNT, vary = [1, 2])]
-    #[setting(forfeits = EXECUTION_PROPERTIES)]
-    pub max_per_client: u32,
-    /// Handling of a retry whose cached reply has expired: respond with Expired, or execute it as a
-    /// new call.
-    #[setting(name = "on_expiry", default = Expire)]
-    pub late_retry: LateRetry,
-}
-
-/// The handling of a retry whose completion record has expired.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
-pub enum LateRetry {
-    /// The server replies that the call has expired.
-    #[setting(name = "Expire")]
-    Expired,
-    /// The server executes the retry as a new call. This is deliberately incorrect and demonstrates
-    /// duplicate execution.
-    #[setting(name = "Forget")]
-    New,
-}
-
-/// One state change, which is applied identically in memory and on disk.
-#[payload]
-#[display("Commit{{{key} {request}{}}}", if *store_reply { " with reply" } else { "" })]
-pub struct CommitRecord<Q> {
-    /// Idempotency key of the call.
-    pub key: IdempotencyKey,
-    /// Operation to execute.
-    pub request: Q,
-    /// Execution time, on the server's wall clock.
-    pub executed_at: LocalTime,
-    /// Whether to store a completion record.
-    pub store_reply: bool,
-    /// The client's watermark. The client no longer needs the replies to calls with lower sequence
-    /// numbers.
-    pub first_incomplete: u32,
-    /// Expiry cutoff for existing completion records.
-    pub cutoff: ExpiryCutoff,
-}
-
-/// The cutoff time for completion records, and how to handle retries of calls whose records are
-/// older.
-#[payload(Copy)]
-pub struct ExpiryCutoff {
-    /// Execution time of the oldest records to keep. Earlier records are discarded.
-    pub keep_since: LocalTime,
-    /// Whether a retry is reported as expired if its record was discarded. If `false`, the retry is
-    /// treated as a new call.
-    pub report_expired: bool,
-}
-
-impl DedupRetention {
-    /// Returns the expiry cutoff at the wall-clock time `now`.
-    #[must_use]
-    pub fn cutoff(&self, now: LocalTime) -> ExpiryCutoff {
-        let ttl = i64::try_from(self.ttl.as_nanos()).unwrap_or(i64::MAX);
-        ExpiryCutoff {
-            keep_since: LocalTime::from_nanos(now.as_nanos().saturating_sub(ttl)),
-            report_expired: self.late_retry == LateRetry::Expired,
-        }
-    }
-}
-
 /// The state of a service and the completion records of its calls. A server keeps one copy in
 /// memory and one on disk.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -115,47 +33,6 @@ pub struct ServerState<S: Service> {
     /// The most recent state change.
     last_executed: Option<Executed<S::Request, S::Reply>>,
     sessions: Sessions<S::Reply>,
-}
-
-// A derived implementation would add an unnecessary `S: Default` bound.
-impl<S: Service> Default for ServerState<S> {
-    fn default() -> Self {
-        ServerState {
-            state: S::State::default(),
-            effect_count: 0,
-            last_executed: None,
-            sessions: Sessions::from(BTreeMap::new()),
-        }
-    }
-}
-
-/// The completion records of all clients.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Deserialize)]
-#[serde(from = "BTreeMap<NodeId, Session<R>>")]
-struct Sessions<R> {
-    clients: BTreeMap<NodeId, Session<R>>,
-    /// The execution time, the client and the key of each record. It is sorted, because a wall
-    /// clock can go back.
-    expiry_queue: Ignored<BTreeSet<(LocalTime, NodeId, RecordKey)>>,
-}
-
-/// The sequence number and the subcall number of a call.
-type RecordKey = (u32, u32);
-
-/// The completion records of one client.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-struct Session<R> {
-    /// The client's latest known incarnation. Records of earlier incarnations are discarded.
-    incarnation: u32,
-    /// The client's watermark. Records with lower sequence numbers are discarded.
-    watermark: u32,
-    records: BTreeMap<RecordKey, CompletionRecord<R>>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-struct CompletionRecord<R> {
-    reply: R,
-    executed_at: LocalTime,
 }
 
 /// The status of a call according to the completion records.
@@ -265,6 +142,129 @@ impl<S: Service> ServerState<S> {
         self.acknowledge(&commit.key, commit.first_incomplete);
         self.sessions.expire(commit.cutoff);
     }
+}
+
+// A derived implementation would add an unnecessary `S: Default` bound.
+impl<S: Service> Default for ServerState<S> {
+    fn default() -> Self {
+        ServerState {
+            state: S::State::default(),
+            effect_count: 0,
+            last_executed: None,
+            sessions: Sessions::from(BTreeMap::new()),
+        }
+    }
+}
+
+/// The data that a server persists across crashes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
+pub enum Storage {
+    /// The service state and the completion records, in one atomic write.
+    Durable,
+    /// Only the service state, without the completion records. This setting demonstrates duplicate
+    /// execution after a crash.
+    VolatileTable,
+    /// Nothing is persisted.
+    Volatile,
+}
+
+/// Limits on the age and number of the completion records that a server keeps for deduplication.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
+pub struct DedupRetention {
+    /// Retention time of a cached reply, on the server's wall clock.
+    #[setting(default = "60s", positive, vary = ["100ms", "1s"], forfeits = EXECUTION_PROPERTIES)]
+    pub ttl: SimDuration,
+    /// Maximum number of cached replies per client; further calls are rejected.
+    #[setting(name = "table", default = 1024, range = 1..=MAX_COUNT, vary = [1, 2])]
+    #[setting(forfeits = EXECUTION_PROPERTIES)]
+    pub max_per_client: u32,
+    /// Handling of a retry whose cached reply has expired: respond with Expired, or execute it as a
+    /// new call.
+    #[setting(name = "on_expiry", default = Expire)]
+    pub late_retry: LateRetry,
+}
+
+/// The handling of a retry whose completion record has expired.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
+pub enum LateRetry {
+    /// The server replies that the call has expired.
+    #[setting(name = "Expire")]
+    Expired,
+    /// The server executes the retry as a new call. This is deliberately incorrect and demonstrates
+    /// duplicate execution.
+    #[setting(name = "Forget")]
+    New,
+}
+
+/// One state change, which is applied identically in memory and on disk.
+#[payload]
+#[display("Commit{{{key} {request}{}}}", if *store_reply { " with reply" } else { "" })]
+pub struct CommitRecord<Q> {
+    /// Idempotency key of the call.
+    pub key: IdempotencyKey,
+    /// Operation to execute.
+    pub request: Q,
+    /// Execution time, on the server's wall clock.
+    pub executed_at: LocalTime,
+    /// Whether to store a completion record.
+    pub store_reply: bool,
+    /// The client's watermark. The client no longer needs the replies to calls with lower sequence
+    /// numbers.
+    pub first_incomplete: u32,
+    /// Expiry cutoff for existing completion records.
+    pub cutoff: ExpiryCutoff,
+}
+
+/// The cutoff time for completion records, and how to handle retries of calls whose records are
+/// older.
+#[payload(Copy)]
+pub struct ExpiryCutoff {
+    /// Execution time of the oldest records to keep. Earlier records are discarded.
+    pub keep_since: LocalTime,
+    /// Whether a retry is reported as expired if its record was discarded. If `false`, the retry is
+    /// treated as a new call.
+    pub report_expired: bool,
+}
+
+impl DedupRetention {
+    /// Returns the expiry cutoff at the wall-clock time `now`.
+    #[must_use]
+    pub fn cutoff(&self, now: LocalTime) -> ExpiryCutoff {
+        let ttl = i64::try_from(self.ttl.as_nanos()).unwrap_or(i64::MAX);
+        ExpiryCutoff {
+            keep_since: LocalTime::from_nanos(now.as_nanos().saturating_sub(ttl)),
+            report_expired: self.late_retry == LateRetry::Expired,
+        }
+    }
+}
+
+/// The completion records of all clients.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Deserialize)]
+#[serde(from = "BTreeMap<NodeId, Session<R>>")]
+struct Sessions<R> {
+    clients: BTreeMap<NodeId, Session<R>>,
+    /// The execution time, the client and the key of each record. It is sorted, because a wall
+    /// clock can go back.
+    expiry_queue: Ignored<BTreeSet<(LocalTime, NodeId, RecordKey)>>,
+}
+
+/// The sequence number and the subcall number of a call.
+type RecordKey = (u32, u32);
+
+/// The completion records of one client.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+struct Session<R> {
+    /// The client's latest known incarnation. Records of earlier incarnations are discarded.
+    incarnation: u32,
+    /// The client's watermark. Records with lower sequence numbers are discarded.
+    watermark: u32,
+    records: BTreeMap<RecordKey, CompletionRecord<R>>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+struct CompletionRecord<R> {
+    reply: R,
+    executed_at: LocalTime,
 }
 
 impl<R> Sessions<R> {
