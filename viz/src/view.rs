@@ -7,7 +7,7 @@
 
 use std::fmt::Write;
 
-use engine::trace::{EventFields, StateDiff, Trace, TraceEventKind};
+use engine::trace::{EventFields, FaultNumber, StateDiff, Trace, TraceEventKind};
 use kernel::id::NodeId;
 use kernel::port_spec::RequestSpan;
 use kernel::protocol::StateSummary;
@@ -57,7 +57,7 @@ pub struct ViewerRun<'a> {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ViewerPartition {
     /// The index of the fault in the trace's fault list.
-    pub fault: u32,
+    pub fault: FaultNumber,
     /// The group of each process. `None` means that the process can reach all others. The list is
     /// empty if the partition has no groups.
     pub groups: Vec<Option<u32>>,
@@ -225,7 +225,7 @@ fn columns(
             optional_id(text.map(|text| text.0)),
             saturating_i64(msg.unwrap_or(0)),
             optional_id(peer.map(|peer| peer.0)),
-            optional_id(fault),
+            optional_id(fault.map(|fault| fault.0)),
             reason.map_or(0, |reason| intern(reason.as_str(), drop_reasons)),
             saturating_i64(duration.map_or(0, SimDuration::as_nanos)),
         ];

@@ -1,7 +1,7 @@
 //! Tests of the data embedded in the trace viewer, and of space-time diagrams. The viewer's own
 //! tests read the same data snapshot.
 
-use engine::trace::{DropReason, StringId, Trace, TraceEvent, TraceEventKind};
+use engine::trace::{DropReason, FaultNumber, StringId, Trace, TraceEvent, TraceEventKind};
 use kernel::id::NodeId;
 use kernel::time::{SimDuration, SimTime};
 use serde_json::json;
@@ -17,7 +17,7 @@ fn trace() -> Trace {
     let to = NodeId(1);
     let from = NodeId(0);
     let peer = NodeId(1);
-    let lost = DropReason::Lost(u32::MAX);
+    let lost = DropReason::Lost(FaultNumber::UNCOUNTED);
     let events = [
         (0, 0, TraceEventKind::Request(text)),
         (0, 1, TraceEventKind::Send { msg: 1, to, text }),
@@ -25,8 +25,8 @@ fn trace() -> Trace {
         (0, 3, TraceEventKind::Drop { msg: 2, peer, text, reason: lost }),
         (0, 1, TraceEventKind::Arm(other, SimDuration::from_secs(10))),
         (1, 2, TraceEventKind::Recv { msg: 1, from, sent: SimTime::ZERO, text }),
-        (u32::MAX, 0, TraceEventKind::Fault(0)),
-        (1, 0, TraceEventKind::Crash(1)),
+        (u32::MAX, 0, TraceEventKind::Fault(FaultNumber(0))),
+        (1, 0, TraceEventKind::Crash(FaultNumber(1))),
         (0, 5, TraceEventKind::Timer(other)),
     ];
     let record = |(id, (node, cause, kind)): (u64, (u32, u64, TraceEventKind))| TraceEvent {

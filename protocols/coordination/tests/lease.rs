@@ -4,6 +4,7 @@
 use coordination::lease::property::{ASSERTABLE, checker};
 use coordination::lease::{Indication, Lease, LeaseManager, LeaseManagerSettings, Request};
 use engine::sim::{Fault, Setup, Sim, SimOutcome, Trigger};
+use engine::trace::FaultNumber;
 use kernel::prelude::*;
 use kernel::property::{CheckResult, CrashKind, Moment, Observation, Property, RunEnd};
 use kernel::time::SimTime;
@@ -115,7 +116,9 @@ fn each_mutant_is_caught_by_exactly_its_property() {
 /// the manager crashes, no further lease is granted.
 #[test]
 fn holder_crash_costs_one_term_and_manager_crash_blocks() {
-    let crash = |node| Fault::crash(0, NodeId(node), Trigger::At(SimDuration::from_millis(20)));
+    let crash = |node| {
+        Fault::crash(FaultNumber(0), NodeId(node), Trigger::At(SimDuration::from_millis(20)))
+    };
     assert_eq!(run(Bug::None, Some(crash(1)), &REQUESTS).0, [""; 0]);
     assert_eq!(
         run(Bug::None, Some(crash(2)), &REQUESTS).0,

@@ -7,6 +7,7 @@ use detectors::{
     HeartbeatDetector, PerfectDetector,
 };
 use engine::sim::{Fault, Setup, Sim, SimOutcome, Trigger};
+use engine::trace::FaultNumber;
 use kernel::prelude::*;
 use kernel::property::{
     Attribution, CheckResult, CrashKind, Moment, Observation, Property, RunEnd, Scope, Scoped,
@@ -106,7 +107,7 @@ where
     setup.limits.max_time = SimDuration::from_secs(3);
     setup.fault_count = 1;
     if crash {
-        setup.faults.push(Fault::crash(0, NodeId(1), Trigger::At(MS(300))));
+        setup.faults.push(Fault::crash(FaultNumber(0), NodeId(1), Trigger::At(MS(300))));
     }
     let mut sim = Sim::new(setup, |_| program());
     for name in PROPERTIES {

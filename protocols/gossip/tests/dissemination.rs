@@ -1,6 +1,7 @@
 //! Gossip dissemination metrics: each mutant changes its own metric and no other.
 
 use engine::sim::{Fault, Setup, Sim, Trigger};
+use engine::trace::FaultNumber;
 use gossip::{Data, Fanout, PushGossip};
 use kernel::prelude::*;
 use kernel::random::Delay;
@@ -155,7 +156,7 @@ fn each_mutant_changes_only_its_metric() {
 
 #[test]
 fn metrics_exclude_crashed_nodes_and_count_each_multicast() {
-    let crash = Fault::crash(0, NodeId(3), Trigger::Start);
+    let crash = Fault::crash(FaultNumber(0), NodeId(3), Trigger::Start);
     let [ratio, residue, ..] = measure(Bug::None, 1, Some(crash.clone()));
     assert_eq!([ratio, residue], [ratio_value(4, 4), ratio_value(0, 4)]);
     let [ratio, residue, ..] = measure(Bug::NeverDelivers, 2, Some(crash));

@@ -1,6 +1,7 @@
 //! Link implementations: their guarantees and costs on an unreliable network.
 
 use engine::sim::{Fault, Job, PropertyVerdict, Repeat, Setup, Sim, StopReason, Trigger};
+use engine::trace::FaultNumber;
 use kernel::overlay::Overlay;
 use kernel::prelude::*;
 use kernel::property::{CheckResult, PropertyInfo};
@@ -136,7 +137,7 @@ fn every_link_meets_its_guarantee() {
         setup.limits.max_time = SimDuration::from_secs(60);
         setup.fault_count = 1;
         let trigger = Trigger::At(SimDuration::from_millis(300));
-        setup.faults.push(Fault::crash(0, NodeId(3), trigger));
+        setup.faults.push(Fault::crash(FaultNumber(0), NodeId(3), trigger));
         let mut sim =
             Sim::new(setup, |me| AnyLink::<u64, Q>::new(config, Keyring::from_seed(7, me)));
         sim.add_job(periodic_sends(4, Group::All, SimDuration::from_millis(5), 100));

@@ -5,6 +5,7 @@ use base::signature::{SignatureKeys, SignatureScheme};
 use engine::sim::{
     Fault, FaultDuration, FaultEffect, Schedule, Setup, Sim, SimOutcome, Target, Trigger,
 };
+use engine::trace::FaultNumber;
 use kernel::prelude::*;
 use kernel::property::CheckResult;
 use kernel::random::Delay;
@@ -48,7 +49,7 @@ impl Cluster<'_> {
         setup.network.default_channel.latency =
             delay.sampler().expect("the delay distribution should be valid");
         let byzantine_faults = (0..).zip(self.byzantine_nodes).map(|(number, node)| Fault {
-            number,
+            number: FaultNumber(number),
             target: Target::Node(NodeId(*node)),
             effect: FaultEffect::Byzantine { behavior: 0 },
             schedule: Schedule::once(Trigger::Start, FaultDuration::Forever),

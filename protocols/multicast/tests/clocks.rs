@@ -6,6 +6,7 @@ use clocks::{
     VectorClock, VectorTime,
 };
 use engine::sim::{Fault, FaultDuration, FaultEffect, Schedule, Setup, Sim, Target, Trigger};
+use engine::trace::FaultNumber;
 use kernel::prelude::*;
 use kernel::property::CheckResult;
 use kernel::random::Delay;
@@ -76,7 +77,7 @@ fn violated_properties<C: Clock>(clock: C, lag: SimDuration) -> Vec<&'static str
         let offset = -i64::try_from(lag.as_nanos()).expect("the lag should fit in an i64");
         let node = NodeId(1);
         setup.faults.push(Fault {
-            number: 0,
+            number: FaultNumber(0),
             target: Target::Node(node),
             effect: FaultEffect::ClockSkew { offset },
             schedule: Schedule::once(Trigger::Start, FaultDuration::Forever),

@@ -1,6 +1,7 @@
 //! Mutation tests: each deliberately broken layer violates exactly the expected property.
 
 use engine::sim::{Fault, Setup, Sim, Trigger};
+use engine::trace::FaultNumber;
 use kernel::prelude::*;
 use kernel::property::{CheckResult, Moment, Observation, Property, Quiescence, RunEnd, Violation};
 use links::AssumedLink;
@@ -173,7 +174,7 @@ fn each_mutant_is_caught_by_exactly_its_property() {
 /// holds.
 #[test]
 fn delivery_by_crashed_process_violates_only_uniform_agreement() {
-    let crash = Fault::crash(0, NodeId(0), Trigger::AfterSends(NodeId(0), 0));
+    let crash = Fault::crash(FaultNumber(0), NodeId(0), Trigger::AfterSends(NodeId(0), 0));
     let program = |_| {
         EagerMulticast::new(Originator::Immediate, None)
             .over(BestEffortMulticast::<_, Reliable>::new())

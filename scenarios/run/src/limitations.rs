@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use engine::sim::{Fault, FaultEffect, Trigger};
+use engine::trace::FaultNumber;
 use format::overlay::TopologySpec;
 use format::{AssertionKind, Scenario};
 use kernel::id::NodeId;
@@ -54,10 +55,10 @@ pub fn real_time_limitations(scenario: &Scenario, separate_processes: bool) -> V
         );
     }
     let faults = plan::plan_faults(scenario).list;
-    let mut reported: Vec<u32> = Vec::new();
+    let mut reported: Vec<FaultNumber> = Vec::new();
     for (index, fault) in scenario.faults.iter().enumerate() {
         if fault.kind.target_mark().is_some() {
-            reported.extend(u32::try_from(index));
+            reported.extend(u32::try_from(index).map(FaultNumber));
             messages.push(format!(
                 "faults[{}]: each process sees only its own marks, so the fault targets every node \
                  that has ever emitted the mark",
@@ -70,7 +71,7 @@ pub fn real_time_limitations(scenario: &Scenario, separate_processes: bool) -> V
             reported.push(fault.number);
             messages.push(format!(
                 "faults[{}]: the fault fires only in the process where its trigger occurs",
-                scenario.faults[fault.number as usize].index
+                scenario.faults[fault.number.index()].index
             ));
         }
     }

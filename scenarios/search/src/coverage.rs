@@ -34,7 +34,7 @@ impl Reached {
         let counters = &run.metrics.counters;
         let network = &scenario.network;
         let fired = run.faults.iter().filter(|it| it.fired > 0);
-        let listed = fired.filter_map(|report| match scenario.faults.get(report.number as usize) {
+        let listed = fired.filter_map(|report| match scenario.faults.get(report.number.index()) {
             // A search models bursts of loss as a flapping isolation.
             Some(fault)
                 if matches!(fault.kind, FaultKind::Isolate { .. })

@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use engine::sim::{Interleaving, InterleavingStep, StepAction, StepOrigin, recorded_steps};
-use engine::trace::{Trace, TraceEventKind};
+use engine::trace::{FaultNumber, Trace, TraceEventKind};
 use format::{FaultDuration, RonValue, Scenario};
 use kernel::env::LinkEvent;
 use kernel::time::{SimDuration, SimTime};
@@ -122,8 +122,8 @@ impl Shrinker<'_> {
         let run = record(&original);
         let until = self.last_relevant_event(&run)?;
         let trace = run.trace?;
-        let stays = |number: u32| {
-            original.faults.get(number as usize).is_some_and(|fault| {
+        let stays = |number: FaultNumber| {
+            original.faults.get(number.index()).is_some_and(|fault| {
                 let traits = fault.kind.traits();
                 traits.has_no_steps || traits.is_partition && fault.end == FaultDuration::Forever
             })
@@ -133,7 +133,7 @@ impl Shrinker<'_> {
         if steps.len() > if is_program { LIMITED_STEPS_MAX } else { STEPS_MAX } {
             return None;
         }
-        let mut tree = original.with_edited_faults(|number, _| stays(number));
+        let mut tree = original.with_edited_faults(|number, _| stays(FaultNumber(number)));
         tree.remove("interleaving");
         let mut expanded = tree.clone();
         expanded.set("workload", expand_workload(&original, &trace, until)?);
@@ -184,7 +184,7 @@ impl Shrinker<'_> {
         let run = record(&scenario);
         let until = self.last_relevant_event(&run)?;
         let trace = run.trace?;
-        let mut steps = recorded_steps(&trace, until, &|it| (it as usize) < scenario.faults.len());
+        let mut steps = recorded_steps(&trace, until, &|it| it.index() < scenario.faults.len());
         if !keeps_times {
             steps.iter_mut().for_each(|it| it.at = None);
         }

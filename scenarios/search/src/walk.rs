@@ -4,6 +4,7 @@
 //! can decide a liveness property.
 
 use engine::sim::{Interleaving, RandomWalk, recorded_steps};
+use engine::trace::FaultNumber;
 use format::{
     Assertion, AssertionKind, AssumedGuarantee, FaultFamily, FaultKind, RequestSchedule, Scenario,
 };
@@ -115,7 +116,7 @@ impl Chaos {
 pub(super) fn with_listed_steps(scenario: &Scenario) -> Option<Scenario> {
     scenario.interleaving.as_ref()?.walk?;
     let run = record(scenario);
-    let is_listed = |fault: u32| (fault as usize) < scenario.faults.len();
+    let is_listed = |fault: FaultNumber| fault.index() < scenario.faults.len();
     let steps = written(recorded_steps(run.trace.as_ref()?, u64::MAX, &is_listed), false);
     let mut listed = scenario.clone();
     listed.interleaving = Some(Interleaving { steps, ..Interleaving::default() });

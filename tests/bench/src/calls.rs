@@ -3,6 +3,7 @@
 //! parameters and the version for Stormglass.
 
 use engine::sim::{Repetition, Schedule, Target, FaultEffect, Fault, FaultDuration, NetworkPartition, Sim, Trigger};
+use engine::trace::FaultNumber;
 use kernel::prelude::*;
 
 use crate::stormglass::{ms, setup};
@@ -43,7 +44,7 @@ pub fn simulation(seconds: u64) -> Sim<'static, Echo> {
     let length = FaultDuration::For(SimDuration::from_millis(PARTITION_MS));
     let repetition = Repetition { every: SimDuration::from_secs(1), until: None, count: None };
     setup.faults = vec![Fault {
-        number: 0,
+        number: FaultNumber(0),
         target: Target::Network,
         effect: FaultEffect::Partition(NetworkPartition::Isolated([SERVER].into_iter().collect())),
         schedule: Schedule { repetition: Some(repetition), ..Schedule::once(Trigger::Start, length) },

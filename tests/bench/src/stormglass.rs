@@ -6,6 +6,7 @@ use std::fmt;
 use consensus::raft::{Raft, ReadMode, Settings};
 use consensus::replicated_log::LogRequest;
 use engine::sim::{Schedule, Target, FaultEffect, Fault, FaultDuration, Job, Repeat, Setup, Sim, Trigger};
+use engine::trace::FaultNumber;
 use gossip::{Fanout, PushGossip};
 use kernel::prelude::*;
 use kernel::random::{Delay, Sampler};
@@ -110,7 +111,7 @@ fn with_leader(nodes: u32, commands: u32) -> Setup {
     setup.limits.max_time = ELECTED.saturating_add(SimDuration::from_millis(u64::from(commands)));
     setup.limits.stop_when_quiescent = false;
     let slow = |node| Fault {
-        number: 0,
+        number: FaultNumber(0),
         target: Target::Node(node),
 effect: FaultEffect::ClockDrift { ppm: -900_000 },
 schedule: Schedule::once(Trigger::Start, FaultDuration::Until(ELECTED)),

@@ -2,6 +2,7 @@
 
 use builtin::builtin_registry;
 use engine::sim::{BootState, InstanceConfig, Output};
+use engine::trace::FaultNumber;
 use format::{Overrides, Scenario, Sources, read};
 use kernel::id::NodeId;
 use kernel::time::{SimDuration, SimTime};
@@ -191,7 +192,7 @@ fn churn_continues_in_later_incarnation() {
     let part = InstanceConfig {
         local_nodes: [node].into(),
         start_time: at(1_500),
-        injected_faults: [0].into(),
+        injected_faults: [0].map(FaultNumber).into(),
         ..InstanceConfig::all_nodes(3, 1)
     };
     let mut engine = run::real_time_engine(&scenario, part, None);
@@ -200,7 +201,7 @@ fn churn_continues_in_later_incarnation() {
     while let Some(next) = engine.next_at().filter(|next| *next <= at(2_500)) {
         engine.advance(next);
     }
-    let crashed = Output::Crashed(node, 0);
+    let crashed = Output::Crashed(node, FaultNumber(0));
     assert!(engine.outputs().contains(&crashed), "the node should crash again after one second");
 }
 

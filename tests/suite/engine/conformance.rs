@@ -5,7 +5,7 @@ use std::fmt;
 use engine::sim::{
     Fault, FaultDuration, Interarrival, Job, Limits, Repeat, Setup, Sim, StopReason, Trigger,
 };
-use engine::trace::{Recorder, TraceEventKind, text};
+use engine::trace::{FaultNumber, Recorder, TraceEventKind, text};
 use kernel::prelude::*;
 use kernel::random::{Delay, Sampler};
 use macros::payload;
@@ -178,7 +178,7 @@ fn crash_executes_only_a_prefix_of_the_effects() {
         let mut setup = Setup::new(4, 0);
         setup.fault_count = 1;
         let trigger = Trigger::AfterSends(NodeId(0), copies);
-        setup.faults.push(Fault::crash(0, NodeId(0), trigger));
+        setup.faults.push(Fault::crash(FaultNumber(0), NodeId(0), trigger));
         let mut sim = scripted_sim(setup);
         schedule_script(
             &mut sim,
@@ -206,7 +206,7 @@ fn crash_executes_only_a_prefix_of_the_effects() {
 fn crash_precedes_simultaneous_requests() {
     let mut setup = Setup::new(2, 0);
     setup.fault_count = 1;
-    setup.faults.push(Fault::crash(0, NodeId(0), Trigger::At(MS)));
+    setup.faults.push(Fault::crash(FaultNumber(0), NodeId(0), Trigger::At(MS)));
     let mut sim = scripted_sim(setup);
     schedule_script(&mut sim, MS, 0, &[Step::Indicate(1)]);
     schedule_script(&mut sim, MS, 1, &[Step::Send(2, Group::One(NodeId(0)))]);
@@ -393,7 +393,8 @@ fn inter_arrival_times_are_independent() {
     let both = deliveries(setup.clone(), vec![job(2, &[0]), job(1, &[0, 1])]);
     assert_eq!(times(&both), times(&alone));
     assert_ne!(deliveries(setup.clone(), vec![job(2, &[1])]), alone);
-    let mut crash = Fault::crash(0, NodeId(1), Trigger::At(SimDuration::from_millis(100)));
+    let mut crash =
+        Fault::crash(FaultNumber(0), NodeId(1), Trigger::At(SimDuration::from_millis(100)));
     crash.schedule.duration = FaultDuration::For(SimDuration::from_millis(100));
     let mut setup = setup;
     setup.fault_count = 1;

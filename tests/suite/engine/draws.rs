@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use engine::sim::{Fault, Setup, Sim, Trigger};
-use engine::trace::{DropReason, Recorder, TraceEventKind};
+use engine::trace::{DropReason, FaultNumber, Recorder, TraceEventKind};
 use kernel::prelude::*;
 use kernel::random::Delay;
 use links::AssumedLink;
@@ -92,7 +92,8 @@ fn removing_a_fault_changes_no_other_draw() {
     let mut compared = 0;
     let mut same_content = 0;
     for seed in 0..100 {
-        let crash = |node, trigger, number| Fault::crash(number, NodeId(node), trigger);
+        let crash =
+            |node, trigger, number| Fault::crash(FaultNumber(number), NodeId(node), trigger);
         let by_time = Trigger::At(SimDuration::from_millis(2 + seed % 5));
         let by_sends = Trigger::AfterSends(NodeId(3), seed % 7);
         let two_crashes =

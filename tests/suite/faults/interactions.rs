@@ -2,6 +2,7 @@
 //! forged sender IDs.
 
 use engine::sim::{DiskFault, Fault, FaultDuration, FaultEffect, Setup, Trigger};
+use engine::trace::FaultNumber;
 use kernel::id::NodeId;
 use kernel::port::Group;
 use kernel::random::{Delay, Probability};
@@ -11,7 +12,7 @@ use super::{Command, crash, ms, run, unicast};
 const NODE_1: NodeId = NodeId(1);
 
 fn fault(number: u32, at: u64, effect: FaultEffect, duration: FaultDuration) -> Fault {
-    Fault { number, ..super::fault(Trigger::At(ms(at)), effect, duration) }
+    Fault { number: FaultNumber(number), ..super::fault(Trigger::At(ms(at)), effect, duration) }
 }
 
 fn slow_process(number: u32, at: u64, duration_ms: u64, duration: FaultDuration) -> Fault {
@@ -200,7 +201,7 @@ fn fault_can_fire_during_recovery() {
     let second_crash = crash(Trigger::AfterEffects(NODE_1, 3), FaultDuration::For(ms(4)), false);
     let faults = vec![
         crash(Trigger::AfterEffects(NODE_1, 2), FaultDuration::For(ms(1)), false),
-        Fault { number: 1, ..second_crash },
+        Fault { number: FaultNumber(1), ..second_crash },
     ];
     let requests = [(1, 1, Command::Count), (9, 1, Command::Count)];
     let (output, outcome) = run(Setup::new(2, 0), faults, &requests);
@@ -232,7 +233,7 @@ fn fault_with_past_end_time_ends_immediately() {
 fn triggers_fire_during_a_group_send() {
     let omit = FaultEffect::Omit { send: Probability::ALWAYS, receive: Probability::NEVER };
     let after = |number, copies, effect, duration| Fault {
-        number,
+        number: FaultNumber(number),
         ..super::fault(Trigger::AfterSends(NODE_1, copies), effect, duration)
     };
     let crash_fault = FaultEffect::crash(false);

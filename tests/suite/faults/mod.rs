@@ -12,7 +12,7 @@ use engine::sim::{
     Fault, FaultDuration, FaultEffect, NodeBitSet, Schedule, Setup, Sim, SimOutcome, Target,
     Trigger,
 };
-use engine::trace::{Recorder, text};
+use engine::trace::{FaultNumber, Recorder, text};
 use kernel::prelude::*;
 use macros::payload;
 use serde::{Deserialize, Serialize};
@@ -141,7 +141,7 @@ fn fault(trigger: Trigger, effect: FaultEffect, duration: FaultDuration) -> Faul
         FaultEffect::Partition(_) => Target::Network,
         _ => Target::Node(NodeId(1)),
     };
-    Fault { number: 0, target, effect, schedule: Schedule::once(trigger, duration) }
+    Fault { number: FaultNumber(0), target, effect, schedule: Schedule::once(trigger, duration) }
 }
 
 /// Returns a fault that crashes process 1.

@@ -5,6 +5,7 @@ use engine::sim::{
     Bandwidth, ChannelOverride, DelayedMessages, FaultDuration, FaultEffect, Loss, MessageScript,
     NetworkPartition, PartialSynchrony, Repetition, Setup, Target, Trigger,
 };
+use engine::trace::FaultNumber;
 use kernel::overlay::Overlay;
 use kernel::prelude::*;
 use kernel::random::Delay;
@@ -43,7 +44,7 @@ fn delay_fault_affects_a_single_message() {
     copies.add((NodeId(0), NodeId(1), "Data".to_owned()), 1, ms(5));
     let mut setup = Setup::new(3, 0);
     setup.fault_count = 1;
-    setup.network.delayed_messages = Some(DelayedMessages { copies, number: 0 });
+    setup.network.delayed_messages = Some(DelayedMessages { copies, number: FaultNumber(0) });
     let requests = [
         (1, 0, Command::Send(2, unicast(1))),
         (2, 0, Command::Send(2, unicast(1))),

@@ -2,7 +2,7 @@
 //! triggers.
 
 use engine::sim::{DiskFault, Fault, FaultDuration, FaultEffect, Setup, Sim, StopReason, Trigger};
-use engine::trace::Recorder;
+use engine::trace::{FaultNumber, Recorder};
 use kernel::prelude::*;
 use kernel::random::Delay;
 use kernel::time::SimTime;
@@ -86,7 +86,7 @@ fn disk_faults_lose_writes_or_stop_the_process() {
         [(1, 1, Command::Write(1)), (2, 1, Command::Write(2)), (3, 1, Command::Write(3))];
     let restart_with = |kind| {
         let mut crash_fault = crash(Trigger::At(ms(5)), FaultDuration::For(ms(1)), false);
-        crash_fault.number = 1;
+        crash_fault.number = FaultNumber(1);
         let mut setup = Setup::new(2, 0);
         setup.fault_count = 2;
         let mut sim =
@@ -165,7 +165,7 @@ fn ending_a_fault_keeps_others_of_its_kind_active() {
     let run_with_both =
         |effect: &dyn Fn(u64) -> FaultEffect, duration: [FaultDuration; 2], command| {
             let faults = (0..).zip([5, 3]).zip(duration).map(|((number, n), duration)| Fault {
-                number,
+                number: FaultNumber(number),
                 ..fault(Trigger::Start, effect(n), duration)
             });
             let mut setup = Setup::new(2, 0);

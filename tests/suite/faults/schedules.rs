@@ -2,7 +2,7 @@
 
 use builtin::builtin_registry;
 use engine::sim::{FaultDuration, Setup, Trigger};
-use engine::trace::TraceEventKind;
+use engine::trace::{FaultNumber, TraceEventKind};
 use format::{FaultEnd, FaultStart, Overrides, Sources, fault_kinds, read};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -132,7 +132,7 @@ fn downtime_is_the_union_of_the_crashes(cases: u64) {
             let duration =
                 if is_permanent { FaultDuration::Forever } else { FaultDuration::Until(ms(end)) };
             let mut fault = crash(Trigger::At(ms(start)), duration, disk_lost);
-            fault.number = number;
+            fault.number = FaultNumber(number);
             faults.push(fault);
             for (_, state) in (0..).zip(&mut covered).filter(|(at, _)| (start..end).contains(at)) {
                 *state = (true, state.1 || disk_lost);

@@ -10,6 +10,7 @@ use std::rc::Rc;
 
 use clocks::{AnyClock, Clock, ClockKind, HybridClock, HybridTime, Timestamp};
 use engine::sim::{Fault, FaultDuration, FaultEffect, Schedule, Setup, Sim, Target, Trigger};
+use engine::trace::FaultNumber;
 use kernel::prelude::*;
 use kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 use kernel::random::Delay;
@@ -300,7 +301,9 @@ fn run_hlc_group(
         let ppm = if node.0 % 2 == 0 { ppm } else { -ppm };
         for effect in [FaultEffect::ClockSkew { offset }, FaultEffect::ClockDrift { ppm }] {
             setup.faults.push(Fault {
-                number: u32::try_from(setup.faults.len()).expect("the value should fit in a u32"),
+                number: FaultNumber(
+                    u32::try_from(setup.faults.len()).expect("the value should fit in a u32"),
+                ),
                 target: Target::Node(node),
                 effect,
                 schedule: Schedule::once(Trigger::Start, FaultDuration::Forever),

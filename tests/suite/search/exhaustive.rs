@@ -9,7 +9,7 @@ use engine::sim::{
     Bounds, Exploration, ExplorationEnd, Fault, FaultDuration, Interleaving, Loss, Setup, Sim,
     Trigger,
 };
-use engine::trace::Recorder;
+use engine::trace::{FaultNumber, Recorder};
 use kernel::canonical::digest;
 use kernel::invariant::{Invariant, NodeView};
 use kernel::prelude::*;
@@ -150,7 +150,7 @@ fn random_setup(seed: u64) -> Setup {
         Trigger::AfterEffects(node, count),
     ];
     let mut crash = Fault::crash(
-        0,
+        FaultNumber(0),
         node,
         triggers[usize::try_from(draws.below(2, 3)).expect("the value should be valid")].clone(),
     );

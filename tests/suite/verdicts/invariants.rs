@@ -174,7 +174,7 @@ fn a_fault_that_never_fires_changes_nothing(corpus: &[Sample]) {
             let added = sample.scenario.faults.len()..sample.scenario.faults.len() + faults.len();
             let Some(faulty) = sample.edited(Edit::adding(faults)) else { continue };
             let mut reports =
-                faulty.run.faults.iter().filter(|it| added.contains(&(it.number as usize)));
+                faulty.run.faults.iter().filter(|it| added.contains(&it.number.index()));
             if reports.all(|it| it.fired == 0 && !it.fired_after_stop) {
                 tally.add(
                     &faulty.scenario,
@@ -285,7 +285,7 @@ fn waivers_never_pass_a_silent_protocol(corpus: &[Sample]) {
             let is_crashed = |node: &NodeId| {
                 silent.events().iter().any(|event| match event.kind {
                     TraceEventKind::Crash(fault) if event.node == *node => {
-                        let fault = silent.scenario.faults.get(fault as usize);
+                        let fault = silent.scenario.faults.get(fault.index());
                         fault.is_some_and(|it| it.fixed_end().is_none())
                     }
                     _ => false,

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use engine::sim::{InstanceConfig, SimOutcome};
-use engine::trace::MODEL_VERSION;
+use engine::trace::{FaultNumber, MODEL_VERSION};
 use format::{FaultKind, Scenario, TriggerSpec};
 use kernel::id::NodeId;
 use kernel::property::Moment;
@@ -60,7 +60,7 @@ pub struct StartConditions {
     /// The start time on that clock.
     pub start_time: SimTime,
     /// Faults that have already fired.
-    pub fired_faults: BTreeSet<u32>,
+    pub fired_faults: BTreeSet<FaultNumber>,
     /// The node whose stable storage was lost, if any.
     pub lost_disk: Option<NodeId>,
 }
@@ -91,7 +91,7 @@ impl StartConditions {
         });
         StartConditions {
             start_time,
-            fired_faults: crashes.map(|(number, _)| number).collect(),
+            fired_faults: crashes.map(|(number, _)| FaultNumber(number)).collect(),
             ..StartConditions::first_start()
         }
     }

@@ -39,14 +39,14 @@ pub fn write(out: &mut impl Write, trace: &Trace, event: &TraceEvent) -> fmt::Re
 #[cfg(test)]
 mod tests {
     use super::*;
-    use engine::trace::{DropReason, StringId, TraceEventKind};
+    use engine::trace::{DropReason, FaultNumber, StringId, TraceEventKind};
     use kernel::time::SimTime;
 
     #[test]
     fn every_kind_has_the_same_columns() {
         let text = StringId(0);
         let peer = NodeId(2);
-        let reason = DropReason::Partitioned(0);
+        let reason = DropReason::Partitioned(FaultNumber(0));
         let events = [
             TraceEventKind::Request(text),
             TraceEventKind::Drop { msg: 3, peer, text, reason },

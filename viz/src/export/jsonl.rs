@@ -6,7 +6,7 @@
 
 use std::fmt::{self, Write};
 
-use engine::trace::{Trace, TraceEvent, TraceEventKind};
+use engine::trace::{FaultNumber, Trace, TraceEvent, TraceEventKind};
 use kernel::id::NodeId;
 use kernel::time::SimDuration;
 use serde::Serialize;
@@ -30,7 +30,7 @@ struct JsonEvent<'t> {
     #[serde(skip_serializing_if = "Option::is_none")]
     reason: Option<&'static str>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    fault: Option<u32>,
+    fault: Option<FaultNumber>,
     #[serde(skip_serializing_if = "Option::is_none")]
     text: Option<&'t str>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -63,7 +63,7 @@ pub fn write(out: &mut impl Write, trace: &Trace, event: &TraceEvent) -> fmt::Re
         sent,
         reason: fields.reason.map(|reason| reason.as_str()),
         // Network behavior without a named fault has no index.
-        fault: fields.fault.filter(|fault| *fault != u32::MAX),
+        fault: fields.fault.filter(|fault| *fault != FaultNumber::UNCOUNTED),
         text: summary.or(fault_name.as_deref()),
         duration: fields.duration.map(SimDuration::as_nanos),
     };

@@ -97,7 +97,7 @@ fn escape(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use engine::trace::{DropReason, StringId};
+    use engine::trace::{DropReason, FaultNumber, StringId};
     use kernel::time::SimTime;
 
     #[test]
@@ -106,14 +106,14 @@ mod tests {
         let to = NodeId(1);
         let from = NodeId(0);
         let sent = SimTime::ZERO;
-        let reason = DropReason::Lost(u32::MAX);
+        let reason = DropReason::Lost(FaultNumber::UNCOUNTED);
         let events = [
             (0, TraceEventKind::Send { msg: 1, to, text }),
             (0, TraceEventKind::Send { msg: 2, to, text }),
             (0, TraceEventKind::Send { msg: 3, to, text }),
             (0, TraceEventKind::Drop { msg: 2, peer: to, text, reason }),
             (1, TraceEventKind::Recv { msg: 1, from, sent, text }),
-            (u32::MAX, TraceEventKind::Fault(0)),
+            (u32::MAX, TraceEventKind::Fault(FaultNumber(0))),
         ];
         let event = |(id, (node, kind)): (u64, (u32, TraceEventKind))| TraceEvent {
             id,

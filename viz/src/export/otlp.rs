@@ -173,7 +173,7 @@ fn attribute(key: &str, value: &str) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use engine::trace::{DropReason, StringId};
+    use engine::trace::{DropReason, FaultNumber, StringId};
     use kernel::time::SimTime;
 
     #[test]
@@ -189,7 +189,7 @@ mod tests {
             node,
             kind,
         };
-        let reason = DropReason::Partitioned(0);
+        let reason = DropReason::Partitioned(FaultNumber(0));
         let trace = Trace {
             events: vec![
                 event(1, 0, n0, TraceEventKind::Request(text)),

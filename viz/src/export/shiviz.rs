@@ -40,7 +40,7 @@ pub fn render(trace: &Trace, filter: impl Fn(&TraceEvent) -> bool) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use engine::trace::{StringId, TraceEventKind};
+    use engine::trace::{FaultNumber, StringId, TraceEventKind};
     use kernel::id::NodeId;
     use kernel::time::SimTime;
 
@@ -61,7 +61,7 @@ mod tests {
             events: vec![
                 event(1, 0, TraceEventKind::Request(text)),
                 event(2, 0, TraceEventKind::Send { msg: 1, to, text }),
-                event(3, 0, TraceEventKind::Fault(0)),
+                event(3, 0, TraceEventKind::Fault(FaultNumber(0))),
                 event(4, 1, TraceEventKind::Recv { msg: 1, from, sent, text }),
             ],
             strings: vec!["hello".into()],

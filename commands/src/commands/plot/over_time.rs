@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::path::Path;
 
-use engine::trace::{TraceEvent, TraceEventKind, TraceSink};
+use engine::trace::{FaultNumber, TraceEvent, TraceEventKind, TraceSink};
 use format::{Scenario, TraceLevel as Level, Trust};
 use kernel::id::NodeId;
 use kernel::property::MetricUnit;
@@ -163,7 +163,7 @@ fn fault_intervals(
     events: &FaultEvents,
     end: u64,
 ) -> (Vec<Shade>, Vec<String>) {
-    let mut intervals: BTreeMap<u32, Vec<(u64, u64)>> = BTreeMap::new();
+    let mut intervals: BTreeMap<FaultNumber, Vec<(u64, u64)>> = BTreeMap::new();
     let mut crashed_by = BTreeMap::new();
     for (time_ns, node, kind) in &events.0 {
         let time_ns = time_ns.as_nanos();
@@ -196,7 +196,7 @@ fn fault_intervals(
     for (fault, intervals) in intervals {
         let partial: Vec<_> =
             intervals.into_iter().filter(|interval| *interval != (0, end)).collect();
-        let name = usize::try_from(fault).ok().and_then(|index| names.get(index));
+        let name = names.get(fault.index());
         if let (Some(name), false) = (name, partial.is_empty()) {
             let prefix = if notes.is_empty() { "Shaded: " } else { "" };
             notes.push(format!("{prefix}{name}."));

@@ -8,6 +8,7 @@ use std::sync::atomic::Ordering;
 use clap::Args;
 use cluster::{Deployment, StartConditions, StopFlag, Supervisor};
 use engine::sim::{Counters, StopReason};
+use engine::trace::FaultNumber;
 use format::{Scenario, Trust};
 use kernel::id::NodeId;
 use kernel::time::{SimDuration, SimTime};
@@ -282,7 +283,7 @@ impl Listener for StandaloneListener<'_> {
         }
     }
 
-    fn on_crash(&mut self, node: NodeId, fault: u32, _: Option<(SimTime, bool)>) {
+    fn on_crash(&mut self, node: NodeId, fault: FaultNumber, _: Option<(SimTime, bool)>) {
         self.out
             .note(format_args!("{node} crashes now (faults[{fault}]); restart it without --fresh"));
         udp::platform::crash();

@@ -3,6 +3,7 @@
 use consensus::property::{assertable, checker};
 use consensus::{Consensus, Decide, Paxos, PaxosSettings, Propose, Uniform};
 use engine::sim::{Fault, Setup, Sim, Trigger};
+use engine::trace::FaultNumber;
 use kernel::prelude::*;
 use kernel::property::CheckResult;
 use links::AssumedLink;
@@ -101,6 +102,6 @@ fn each_mutant_is_caught_by_exactly_its_property() {
 /// different value.
 #[test]
 fn only_uniform_agreement_covers_decisions_of_crashed_processes() {
-    let crash = Fault::crash(0, NodeId(2), Trigger::AfterSends(NodeId(2), 0));
+    let crash = Fault::crash(FaultNumber(0), NodeId(2), Trigger::AfterSends(NodeId(2), 0));
     assert_eq!(violations_for_bug(Bug::DecidesImmediately, Some(crash)), ["uniform_agreement"]);
 }

@@ -10,6 +10,7 @@ use engine::sim::{
     DiskFault, Fault, FaultDuration, FaultEffect, NetworkPartition, Schedule, Setup, Sim, Target,
     Trigger,
 };
+use engine::trace::FaultNumber;
 use kernel::prelude::*;
 use kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 use kernel::random::{Delay, Sampler};
@@ -132,7 +133,7 @@ fn setup_with_live_nodes(
     setup.limits.stop_when_quiescent = false;
     setup.fault_count = 1;
     let down = (up..nodes).map(NodeId);
-    let crashes = down.map(|node| Fault::crash(0, node, Trigger::Start));
+    let crashes = down.map(|node| Fault::crash(FaultNumber(0), node, Trigger::Start));
     setup.faults.extend(crashes);
     setup
 }
@@ -344,11 +345,11 @@ fn downtime(seed: u64, min: SimDuration, max: SimDuration) -> Option<(f64, bool)
     let crash = SimDuration::from_nanos(
         STEADY.as_nanos() + settings.heartbeat_interval.as_nanos() * offset_permille / 1_000,
     );
-    setup.faults.push(Fault::crash(0, NodeId(0), Trigger::At(crash)));
+    setup.faults.push(Fault::crash(FaultNumber(0), NodeId(0), Trigger::At(crash)));
     for node in (0..5).map(NodeId) {
         let kind = DiskFault::Slow(uniform(4_800, 7_200));
         setup.faults.push(Fault {
-            number: 1,
+            number: FaultNumber(1),
             target: Target::Node(node),
             effect: FaultEffect::Disk(kind),
             schedule: Schedule::once(Trigger::Start, FaultDuration::Forever),
@@ -356,7 +357,7 @@ fn downtime(seed: u64, min: SimDuration, max: SimDuration) -> Option<(f64, bool)
         // The other nodes' clocks start slow so that node 0 becomes the leader.
         if node.0 > 0 {
             setup.faults.push(Fault {
-                number: 2,
+                number: FaultNumber(2),
                 target: Target::Node(node),
                 effect: FaultEffect::ClockDrift { ppm: -900_000 },
                 schedule: Schedule::once(Trigger::Start, FaultDuration::Until(ms(1_500))),
@@ -370,7 +371,7 @@ fn downtime(seed: u64, min: SimDuration, max: SimDuration) -> Option<(f64, bool)
         [NodeId(0)].into_iter().collect(),
     );
     setup.faults.push(Fault {
-        number: 2,
+        number: FaultNumber(2),
         target: Target::Network,
         effect: FaultEffect::Partition(partition),
         schedule: Schedule::once(Trigger::At(ms(1_700)), FaultDuration::Forever),

@@ -6,6 +6,7 @@ use std::rc::Rc;
 
 use detectors::{Detector, DetectorEvent, EventuallyAccurate};
 use engine::sim::{Fault, Loss, Setup, Sim, Trigger};
+use engine::trace::FaultNumber;
 use gossip::swim::{Message, ProbeOrder, Swim, SwimSettings, Timer};
 use kernel::env::ChoiceSource;
 use kernel::prelude::*;
@@ -70,7 +71,7 @@ fn detection_period(seed: u64, nodes: u32) -> u64 {
     let mut setup = Setup::new(nodes, seed);
     setup.fault_count = 1;
     setup.limits.max_time = PERIOD.saturating_mul(PERIODS_MAX + 1);
-    setup.faults.push(Fault::crash(0, NodeId(0), Trigger::At(PERIOD)));
+    setup.faults.push(Fault::crash(FaultNumber(0), NodeId(0), Trigger::At(PERIOD)));
     let mut sim = Sim::new(setup, |_| Swim::new(SETTINGS).over(AssumedLink::<_, FairLoss>::new()));
     let first = FirstSuspicion::default();
     let suspected_at = Rc::clone(&first.0);

@@ -7,6 +7,7 @@ use std::rc::Rc;
 use engine::sim::{
     Fault, FaultDuration, FaultEffect, Job, Loss, Repeat, Schedule, Setup, Sim, Target, Trigger,
 };
+use engine::trace::FaultNumber;
 use kernel::prelude::*;
 use kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 use kernel::random::{Delay, DrawKey, Purpose};
@@ -38,7 +39,7 @@ fn loses_an_update(seed: u64, per_second: u64, lag: SimDuration, stamping: Times
         .expect("the delay distribution should be valid");
     setup.fault_count = 1;
     setup.faults.push(Fault {
-        number: 0,
+        number: FaultNumber(0),
         target: Target::Node(b),
         effect: FaultEffect::ClockSkew {
             offset: -i64::try_from(lag.as_nanos()).expect("the lag should fit in an i64"),

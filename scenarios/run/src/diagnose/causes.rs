@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 
 use engine::sim::StopReason;
+use engine::trace::FaultNumber;
 use format::{FaultKind, Scenario, Timing};
 
 use super::trials::{Budget, Trials};
@@ -72,10 +73,10 @@ impl Target {
 
 /// Returns the faults of a run that an experiment can remove, in the order of their first effects.
 fn removable_faults<'r>(scenario: &Scenario, run: &'r Run) -> Vec<&'r FaultReport> {
-    let is_placeholder = |number| {
+    let is_placeholder = |number: FaultNumber| {
         scenario
             .faults
-            .get(number as usize)
+            .get(number.index())
             .is_some_and(|it| matches!(it.kind, FaultKind::Chaos { .. }))
     };
     let mut faults: Vec<_> = run.faults.iter().filter(|it| !is_placeholder(it.number)).collect();
@@ -86,7 +87,7 @@ fn removable_faults<'r>(scenario: &Scenario, run: &'r Run) -> Vec<&'r FaultRepor
 /// The result of the experiments on a failure.
 pub(super) struct Causes {
     /// The numbers of the faults with which alone the failure occurs.
-    pub(super) faults: BTreeSet<u32>,
+    pub(super) faults: BTreeSet<FaultNumber>,
     pub(super) notes: Vec<ExplanationNote>,
 }
 

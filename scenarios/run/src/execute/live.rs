@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
-use engine::sim::{AnyEngine, Fault, FaultEffect, Traffic};
+use engine::sim::{AnyEngine, Fault, FaultEffect, FaultIndex, Traffic};
 use format::{Scenario, WorkloadEntry};
 use kernel::id::NodeId;
 use kernel::protocol::StateSummary;
@@ -215,9 +215,9 @@ impl LiveRun {
         &mut self,
         scenario: &Scenario,
         at: SimDuration,
-    ) -> Result<Vec<u32>, &'static str> {
+    ) -> Result<Vec<FaultIndex>, &'static str> {
         let mut faults = plan::plan_faults(scenario).list;
-        faults.retain(|it| it.number as usize + 1 == scenario.faults.len());
+        faults.retain(|it| it.number.index() + 1 == scenario.faults.len());
         let is_void = |fault: &Fault| {
             matches!(
                 fault.effect,
@@ -238,7 +238,7 @@ impl LiveRun {
     }
 
     /// Ends an injected fault at the time `at`. `indices` identifies its parts in the engine.
-    pub fn end_fault(&mut self, indices: &[u32], at: SimDuration) {
+    pub fn end_fault(&mut self, indices: &[FaultIndex], at: SimDuration) {
         indices.iter().for_each(|index| self.engine.end_injected_fault(at, *index));
     }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use engine::sim::{Loss, Setup};
+use engine::trace::FaultNumber;
 use format::{AssertionClass, Scenario};
 use kernel::random::Probability;
 use kernel::time::SimTime;
@@ -37,7 +38,7 @@ pub enum FaultSelection {
     #[default]
     All,
     /// Only the faults with these numbers.
-    Only(BTreeSet<u32>),
+    Only(BTreeSet<FaultNumber>),
     /// Every fault, after these changes.
     Without(Vec<Weakening>),
 }
@@ -122,7 +123,7 @@ impl Variation {
 }
 
 /// Removes the faults with other `numbers` from `setup`.
-fn keep_only(setup: &mut Setup, numbers: &BTreeSet<u32>) {
+fn keep_only(setup: &mut Setup, numbers: &BTreeSet<FaultNumber>) {
     setup.faults.retain(|it| numbers.contains(&it.number));
     setup.interleaving.take_if(|it| !numbers.contains(&it.fault));
     setup.network.delayed_messages.take_if(|it| !numbers.contains(&it.number));

@@ -4,6 +4,7 @@ use derive_more::Display;
 use engine::sim::{
     FaultDuration, FaultEffect, InterleavingStep, NetworkPartition, NodeBitSet, Setup, StepAction,
 };
+use engine::trace::FaultNumber;
 use format::{FaultKind, Scenario};
 use kernel::random::Probability;
 use serde::{Deserialize, Serialize};
@@ -54,12 +55,14 @@ pub enum FaultClass {
 impl FaultClass {
     /// Returns whether the scenario lists a fault of this class.
     pub fn occurs_in(self, scenario: &Scenario) -> bool {
-        (0..).take(scenario.faults.len()).any(|it| FaultClass::of(scenario, it) == Some(self))
+        (0..)
+            .take(scenario.faults.len())
+            .any(|it| FaultClass::of(scenario, FaultNumber(it)) == Some(self))
     }
 
     /// Returns the class of the fault with this number, if it has one.
-    pub fn of(scenario: &Scenario, number: u32) -> Option<FaultClass> {
-        Some(match scenario.faults.get(number as usize)?.kind {
+    pub fn of(scenario: &Scenario, number: FaultNumber) -> Option<FaultClass> {
+        Some(match scenario.faults.get(number.index())?.kind {
             FaultKind::Byzantine { .. } => FaultClass::Byzantine,
             FaultKind::Omission { .. } if scenario.links.is_assumed() => FaultClass::Omission,
             FaultKind::LostWrites { .. }
@@ -115,7 +118,7 @@ impl Weakening {
         if let Some(interleaving) = &mut setup.interleaving {
             self.apply_to_steps(&mut interleaving.steps);
         }
-        let class = |number: u32| FaultClass::of(scenario, number);
+        let class = |number: FaultNumber| FaultClass::of(scenario, number);
         let crashes =
             setup.faults.iter_mut().filter(|it| class(it.number) == Some(FaultClass::Crash));
         match self {

@@ -1,6 +1,7 @@
 //! Evaluates the assertions of a scenario and derives the verdict of the run.
 
 use engine::sim::{FaultRepair, SimOutcome, StopReason};
+use engine::trace::FaultNumber;
 use format::{
     Assertion, AssertionKind, BehaviorSpec, FaultKind, FaultSpec, Scenario, Timing, confidentiality,
 };
@@ -192,7 +193,7 @@ fn is_stalled(scenario: &Scenario, metrics: &Metrics) -> bool {
 
 /// Returns a phrase that describes the end of the last fault, such as `after the partition healed`.
 fn describe_last_repair(scenario: &Scenario, repair: FaultRepair) -> String {
-    let number = repair.fault.and_then(|fault| usize::try_from(fault).ok());
+    let number = repair.fault.map(FaultNumber::index);
     let Some(fault) = number.and_then(|index| scenario.faults.get(index)) else {
         return match repair.fault {
             None if matches!(scenario.timing, Timing::PartiallySynchronous { .. }) => {

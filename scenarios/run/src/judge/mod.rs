@@ -11,7 +11,7 @@ mod result;
 use std::collections::{BTreeMap, BTreeSet};
 
 use engine::sim::{MarkCount, Outage, SimOutcome, StopReason};
-use engine::trace::Trace;
+use engine::trace::{FaultNumber, Trace};
 use format::Scenario;
 use kernel::id::NodeId;
 use kernel::property::Moment;
@@ -71,7 +71,7 @@ pub struct Run {
     pub faulty_nodes: BTreeSet<NodeId>,
     /// The numbers of the crashes that exceeded the fault tolerance while another node was faulty
     /// or still recovering.
-    pub excess_crashes: Vec<u32>,
+    pub excess_crashes: Vec<FaultNumber>,
     /// The metrics of the whole run.
     pub metrics: Metrics,
     /// The metric snapshots that the assertions or options requested.
@@ -247,7 +247,7 @@ fn count_outages(
     tolerance: FaultTolerance,
     outcome: &SimOutcome,
     faulty: &BTreeSet<NodeId>,
-) -> (usize, Vec<u32>) {
+) -> (usize, Vec<FaultNumber>) {
     let mut most = 0;
     let mut excess = Vec::new();
     let mut open = Vec::<&Outage>::new();
@@ -255,7 +255,7 @@ fn count_outages(
     for outage in &outcome.outages {
         open.retain(|it| it.end.is_none_or(|end| end > outage.start));
         open.push(outage);
-        let count = |ignored: &[u32]| {
+        let count = |ignored: &[FaultNumber]| {
             let nodes = open.iter().filter(|it| !ignored.contains(&it.fault)).map(|it| &it.node);
             BTreeSet::from_iter(nodes.chain(misbehaving.clone())).len()
         };

@@ -5,6 +5,7 @@ use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
 use engine::sim::{self, DiskFault, FaultEffect, NetworkPartition, NodeBitSet, Schedule, Target};
+use engine::trace::FaultNumber;
 use format::{
     BehaviorSpec, DiskAfterCrash, Drift, FaultDuration, FaultKind, FaultSpec, FileDamage,
     LostReceivers, NodeSet, Repetition, ResumeOrder, Scenario, Skew, TriggerEvent, TriggerSpec,
@@ -46,7 +47,7 @@ pub fn with_sampled_nodes(scenario: &Scenario, index: usize) -> FaultKind {
 struct FaultPlanner<'a> {
     scenario: &'a Scenario,
     fault: &'a FaultSpec,
-    number: u32,
+    number: FaultNumber,
     /// The key of this fault's draws. Most faults make none.
     key: OnceCell<u64>,
 }
@@ -54,12 +55,12 @@ struct FaultPlanner<'a> {
 impl<'a> FaultPlanner<'a> {
     fn new(scenario: &'a Scenario, index: usize) -> Self {
         let fault = &scenario.faults[index];
-        let number = to_u32(index);
+        let number = FaultNumber(to_u32(index));
         FaultPlanner { scenario, fault, number, key: OnceCell::new() }
     }
 
     fn draws(&self, purpose: Purpose, entity: u64) -> Draws {
-        let key = self.key.get_or_init(|| fault_stream(self.scenario, self.number as usize).key());
+        let key = self.key.get_or_init(|| fault_stream(self.scenario, self.number.index()).key());
         DrawKey::new(self.scenario.seed, purpose).at(entity, *key)
     }
 

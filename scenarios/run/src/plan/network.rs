@@ -7,6 +7,7 @@ use std::sync::Arc;
 use engine::sim::{
     self, Bandwidth, ChannelFaultNumbers, Distances, MessageScript, PartialSynchrony,
 };
+use engine::trace::FaultNumber;
 use format::overlay::{ShortestPaths, TopologySpec};
 use format::{
     AssumedGuarantee, ChannelSpec, DEFAULT_QUEUE_BYTES, LinkSpec, Loss, MessageSelector, NodeSet,
@@ -153,9 +154,9 @@ fn delayed_messages(scenario: &Scenario) -> Option<sim::DelayedMessages> {
 }
 
 /// Returns the fault number of `network.late`, if it is set.
-pub(crate) fn late_fault_number(scenario: &Scenario) -> Option<u32> {
+pub(crate) fn late_fault_number(scenario: &Scenario) -> Option<FaultNumber> {
     let number = to_u32(scenario.faults.len()) + channel_fault_count(scenario);
-    (!scenario.network.delayed_messages.is_empty()).then_some(number)
+    (!scenario.network.delayed_messages.is_empty()).then_some(FaultNumber(number))
 }
 
 fn message_script<'m>(
@@ -210,10 +211,10 @@ fn channel_model(
         bandwidth: if latency == LatencyMode::Configured { bandwidth } else { None },
 
         fault_numbers: ChannelFaultNumbers {
-            loss: first_fault_number,
-            duplicate: first_fault_number + 1,
-            corrupt: first_fault_number + 2,
-            overflow: first_fault_number + 3,
+            loss: FaultNumber(first_fault_number),
+            duplicate: FaultNumber(first_fault_number + 1),
+            corrupt: FaultNumber(first_fault_number + 2),
+            overflow: FaultNumber(first_fault_number + 3),
         },
     }
 }

@@ -1,6 +1,7 @@
 //! The node groups of network partitions, for display in the trace viewer.
 
 use engine::sim::{FaultEffect, NetworkPartition, Target};
+use engine::trace::FaultNumber;
 use format::Scenario;
 use kernel::id::NodeId;
 
@@ -10,7 +11,7 @@ use super::faults::plan_faults;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionLayout {
     /// The fault number that identifies the partition in a trace.
-    pub fault: u32,
+    pub fault: FaultNumber,
     /// The group of each node, or `None` for a node that can reach all others. Empty if the
     /// partition has no disjoint groups, as in a majority ring.
     pub groups: Vec<Option<u32>>,

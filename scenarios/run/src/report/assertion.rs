@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use engine::trace::FaultNumber;
 use format::{AssertionClass, Sources};
 use kernel::property::{Delayer, ObligationReport, Violation, Wait};
 use serde::{Deserialize, Serialize};
@@ -205,7 +206,9 @@ impl ObligationCounts {
 impl WaitReport {
     fn new(run: &Run, wait: &Wait) -> WaitReport {
         let moved_by = match wait.deadline.and_then(|it| it.delayer) {
-            Some(Delayer::Fault(number)) => run.faults.iter().find(|it| it.number == number),
+            Some(Delayer::Fault(number)) => {
+                run.faults.iter().find(|it| it.number == FaultNumber(number))
+            }
             _ => None,
         };
         WaitReport {

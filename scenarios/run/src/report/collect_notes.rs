@@ -119,7 +119,7 @@ fn ungrouped_nodes(scenario: &Scenario, run: &Run) -> Vec<Note> {
     for layout in partition_layouts(scenario) {
         let ungrouped = (0..).zip(&layout.groups).filter(|(_, group)| group.is_none());
         let nodes = Vec::from_iter(ungrouped.map(|(node, _)| NodeId(node)));
-        if may_omit_nodes(layout.fault as usize)
+        if may_omit_nodes(layout.fault.index())
             && !nodes.is_empty()
             && let Some(report) = run.faults.iter().find(|it| it.number == layout.fault)
         {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 
-use engine::trace::{StringId, Trace, TraceEvent, TraceEventKind as Kind, ValueInfo};
+use engine::trace::{FaultNumber, StringId, Trace, TraceEvent, TraceEventKind as Kind, ValueInfo};
 use format::{FaultKind, Scenario};
 use kernel::canonical::digest;
 use kernel::env::{LinkEvent, LinkMessage, Twin};
@@ -64,7 +64,7 @@ struct Builder<'a, 's> {
     awaited: BTreeMap<(NodeId, NodeId, u64), VecDeque<usize>>,
     /// The latest step of the protocol on each node.
     latest: BTreeMap<NodeId, usize>,
-    byzantine: BTreeSet<(NodeId, u32)>,
+    byzantine: BTreeSet<(NodeId, FaultNumber)>,
 }
 
 pub(super) fn build<'a>(scenario: &Scenario, trace: &'a Trace) -> Steps<'a> {
@@ -160,8 +160,8 @@ impl<'a> Builder<'a, '_> {
         }
     }
 
-    fn is_byzantine(&self, fault: u32) -> bool {
-        let fault = self.scenario.faults.get(fault as usize);
+    fn is_byzantine(&self, fault: FaultNumber) -> bool {
+        let fault = self.scenario.faults.get(fault.index());
         fault.is_some_and(|it| matches!(it.kind, FaultKind::Byzantine { .. }))
     }
 

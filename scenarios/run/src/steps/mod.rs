@@ -9,7 +9,9 @@ mod repetition;
 
 use std::collections::BTreeSet;
 
-use engine::trace::{DropReason, Trace, TraceEvent, TraceEventKind as Kind, ValueInfo};
+use engine::trace::{
+    DropReason, FaultNumber, Trace, TraceEvent, TraceEventKind as Kind, ValueInfo,
+};
 use format::Scenario;
 #[cfg(doc)]
 use kernel::env::LinkEvent;
@@ -144,7 +146,7 @@ pub(crate) struct Shape<'a> {
 
 impl Step<'_> {
     /// Returns the number of the fault that the step starts or ends.
-    pub(crate) fn fault(&self) -> Option<u32> {
+    pub(crate) fn fault(&self) -> Option<FaultNumber> {
         self.input?.kind.fields().fault
     }
 

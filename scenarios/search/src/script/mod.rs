@@ -62,7 +62,7 @@ pub struct Session {
     frame: RonValue,
     requests: Vec<RonValue>,
     /// The position of each injected fault in the scenario, and its indices in the engine.
-    faults: Vec<(usize, Vec<u32>)>,
+    faults: Vec<(usize, Vec<engine::sim::FaultIndex>)>,
     run: LiveRun,
     choices: u64,
 }

@@ -11,6 +11,7 @@ use kernel::time::{SimDuration, SimTime};
 
 use super::cluster::ErasedObservation;
 use super::engine::AnyEngine;
+use super::ids::JobIndex;
 use super::schedule::ScheduledEvent;
 
 /// The pause of a client whose request and think time both take no time, as with an open circuit
@@ -21,13 +22,13 @@ const SPIN_PAUSE: SimDuration = SimDuration::from_millis(1);
 #[derive(Clone, Debug, Default)]
 pub(super) struct ClosedLoops {
     /// The clients of each node and job.
-    groups: BTreeMap<(NodeId, u32), Clients>,
+    groups: BTreeMap<(NodeId, JobIndex), Clients>,
     /// The number of requests of each job.
-    issued: BTreeMap<u32, u64>,
+    issued: BTreeMap<JobIndex, u64>,
     /// The number of requests to the current incarnation of each node.
     received: BTreeMap<NodeId, u64>,
     /// The job and the time of each request without a response, by node, ID and order of arrival.
-    outstanding: BTreeMap<(NodeId, u64, u64), (u32, SimTime)>,
+    outstanding: BTreeMap<(NodeId, u64, u64), (JobIndex, SimTime)>,
     /// The number and the total nanoseconds of the waits for a response that have ended, by their
     /// binary logarithm.
     waits: BTreeMap<u32, (u64, u64)>,
@@ -61,24 +62,24 @@ impl ClosedLoops {
     }
 
     /// Returns the node, the job and the number of clients of each group.
-    pub(super) fn groups(&self) -> Vec<(NodeId, u32, u32)> {
+    pub(super) fn groups(&self) -> Vec<(NodeId, JobIndex, u32)> {
         self.groups.iter().map(|((node, job), it)| (*node, *job, it.total)).collect()
     }
 
     /// Returns the number of requests that the clients of a job have issued to a node.
-    pub(super) fn issued_to(&self, node: NodeId, job: u32) -> Option<u64> {
+    pub(super) fn issued_to(&self, node: NodeId, job: JobIndex) -> Option<u64> {
         self.groups.get(&(node, job)).map(|it| it.issued)
     }
 
     /// Records a request of any job, because all requests of a node share its IDs.
-    pub(super) fn on_request(&mut self, node: NodeId, job: u32, now: SimTime) {
+    pub(super) fn on_request(&mut self, node: NodeId, job: JobIndex, now: SimTime) {
         let count = self.received.entry(node).or_default();
         self.outstanding.insert((node, *count, *count), (job, now));
         *count += 1;
     }
 
     /// Records the end of a request, if a closed-loop client has waited for it.
-    fn end_wait(&mut self, node: NodeId, (job, since): (u32, SimTime), now: SimTime) {
+    fn end_wait(&mut self, node: NodeId, (job, since): (JobIndex, SimTime), now: SimTime) {
         if self.groups.contains_key(&(node, job)) {
             let duration = now.since(since);
             let (count, total) = self.waits.entry(duration.as_nanos().max(1).ilog2()).or_default();
@@ -126,7 +127,7 @@ impl ClosedLoops {
 
     /// Ends a think time. Returns the number of earlier requests of the job, or `None` if the job
     /// is an open loop.
-    pub(super) fn on_due(&mut self, node: NodeId, job: u32) -> Option<u64> {
+    pub(super) fn on_due(&mut self, node: NodeId, job: JobIndex) -> Option<u64> {
         let clients = self.groups.get_mut(&(node, job))?;
         clients.thinking -= 1;
         clients.issued += 1;
@@ -135,7 +136,7 @@ impl ClosedLoops {
     }
 
     /// Returns the job and the time of the request that has finished, if any.
-    fn correlate(&mut self, node: NodeId, correlation: Correlation) -> Option<(u32, SimTime)> {
+    fn correlate(&mut self, node: NodeId, correlation: Correlation) -> Option<(JobIndex, SimTime)> {
         match correlation {
             Correlation::Started(id) => {
                 let latest = self.received.get(&node)? - 1;
@@ -155,7 +156,7 @@ impl ClosedLoops {
 
 impl AnyEngine<'_> {
     /// Starts the clients of a job, if it has any.
-    pub(super) fn start_clients(&mut self, job: u32) {
+    pub(super) fn start_clients(&mut self, job: JobIndex) {
         for (node, total) in self.workload.clients(job) {
             if self.is_local(node) {
                 self.closed_loops
@@ -186,7 +187,7 @@ impl AnyEngine<'_> {
             ErasedObservation::Recovered(node) => {
                 loops.received.remove(&node);
                 loops.outstanding.retain(|(owner, ..), _| *owner != node);
-                let groups = loops.groups.range((node, 0)..=(node, u32::MAX));
+                let groups = loops.groups.range((node, JobIndex::MIN)..=(node, JobIndex::MAX));
                 for (job, stopped) in
                     Vec::from_iter(groups.map(|((_, job), it)| (*job, it.total - it.thinking)))
                 {
@@ -207,7 +208,7 @@ impl AnyEngine<'_> {
     }
 
     /// Schedules the next request of one client, unless its job has ended.
-    fn think(&mut self, node: NodeId, job: u32, previous: Option<SimTime>) {
+    fn think(&mut self, node: NodeId, job: JobIndex, previous: Option<SimTime>) {
         if let Some(clients) = self.closed_loops.groups.get_mut(&(node, job)) {
             let after = |ready: SimTime| {
                 self.workload.after_think_time(job, node, clients.cycles, ready.as_nanos())

@@ -62,7 +62,7 @@ impl<'s> AnyEngine<'s> {
     pub fn record_beyond_limit(&mut self, recorder: Recorder<'s>, events: u64) -> Option<Trace> {
         self.early_stop.limit = None;
         self.early_stop.last_event = u64::MAX;
-        self.continue_after_stop(self.event_log.last_event().saturating_add(events));
+        self.continue_after_stop(self.event_log.last_event_number().saturating_add(events));
         self.record(recorder);
         self.run_to(u64::MAX);
         self.event_log.end_recording()
@@ -70,7 +70,7 @@ impl<'s> AnyEngine<'s> {
 
     /// Returns the reason to stop now, if any. It acts at the same events however often it is called.
     pub(super) fn poll_early_stop(&mut self) -> Option<StopReason> {
-        let event = self.event_log.last_event();
+        let event = self.event_log.last_event_number();
         if event < self.early_stop.next_poll {
             return None;
         }
@@ -103,7 +103,7 @@ impl<'s> AnyEngine<'s> {
         self.early_stop.last_deadline_check = events;
         let end = self.run_end_at(self.scheduler.now(), StopReason::Violation, None);
         if limit.checkers.iter().any(|it| self.cluster.has_missed_deadline(*it, &end)) {
-            self.early_stop.start_limit(self.event_log.last_event());
+            self.early_stop.start_limit(self.event_log.last_event_number());
         }
     }
 }

@@ -13,7 +13,7 @@ use kernel::time::SimTime;
 use super::gauges::Gauges;
 use super::outcome::{Counters, FaultCount, MarkCount, MessageCount};
 use super::samples::{Distribution, RecordedSample, Samples};
-use crate::trace::{Recorder, Trace};
+use crate::trace::{EventId, FaultNumber, Recorder, Trace};
 
 /// Event kinds as hashed into the fingerprint. Never change an existing discriminant; only append
 /// new ones.
@@ -67,7 +67,7 @@ pub(super) struct EventLog<'s> {
     /// Offset of event and message numbers. The first number is `number_offset + 1`.
     number_offset: u64,
     /// Numbers of the latest event and the latest message.
-    last_event: u64,
+    last_event: EventId,
     last_message: u64,
     fingerprint: StableHasher,
     counters: Counters,
@@ -86,7 +86,7 @@ impl<'s> EventLog<'s> {
     pub(super) fn new(number_offset: u64, faults: u32) -> Self {
         EventLog {
             number_offset,
-            last_event: number_offset,
+            last_event: EventId::new(number_offset),
             last_message: number_offset,
             fingerprint: StableHasher::default(),
             counters: Counters::default(),
@@ -160,9 +160,15 @@ impl<'s> EventLog<'s> {
         &mut self.counters
     }
 
-    /// Returns the number of the latest event.
+    /// Returns the number of the latest event, for comparison with a limit.
     #[inline]
-    pub(super) const fn last_event(&self) -> u64 {
+    pub(super) const fn last_event_number(&self) -> u64 {
+        self.last_event.number()
+    }
+
+    /// Returns the latest event.
+    #[inline]
+    pub(super) const fn last_event(&self) -> EventId {
         self.last_event
     }
 
@@ -173,7 +179,7 @@ impl<'s> EventLog<'s> {
 
     /// Returns the number of events so far.
     pub(super) const fn event_count(&self) -> u64 {
-        self.last_event - self.number_offset
+        self.last_event.number() - self.number_offset
     }
 
     #[inline]
@@ -189,8 +195,8 @@ impl<'s> EventLog<'s> {
         kind: EventKind,
         node: NodeId,
         detail: u64,
-    ) -> u64 {
-        self.last_event += 1;
+    ) -> EventId {
+        self.last_event = self.last_event + 1;
         self.fingerprint.write_word(now.as_nanos() ^ kind.tag(node));
         self.fingerprint.write_word(detail);
         self.last_event
@@ -208,10 +214,10 @@ impl<'s> EventLog<'s> {
         indices: Range<u32>,
         [to_others, unreachable]: [u64; 2],
         digest: &Digest,
-    ) -> (u64, u64) {
+    ) -> (EventId, u64) {
         let copies = u64::from(indices.end - indices.start);
         let first = (self.last_event + 1, self.last_message + 1);
-        self.last_event += copies;
+        self.last_event = self.last_event + copies;
         self.last_message += copies;
         self.counters.messages += to_others;
         let with_self = copies - unreachable;
@@ -231,22 +237,22 @@ impl<'s> EventLog<'s> {
 
     /// Records that `fault` had an effect at `moment`. Does nothing if there is no counter for that
     /// fault number.
-    pub(super) fn count_fault(&mut self, fault: u32, moment: Moment) {
-        if let Some(count) = self.faults.get_mut(fault as usize) {
+    pub(super) fn count_fault(&mut self, fault: FaultNumber, moment: Moment) {
+        if let Some(count) = self.faults.get_mut(fault.index()) {
             count.fired += 1;
             count.first.get_or_insert(moment);
         }
     }
 
     /// Ensures that a fault has a counter.
-    pub(super) fn add_fault_counter(&mut self, fault: u32) {
-        let count = self.faults.len().max(fault as usize + 1);
+    pub(super) fn add_fault_counter(&mut self, fault: FaultNumber) {
+        let count = self.faults.len().max(fault.index() + 1);
         self.faults.resize(count, FaultCount::default());
     }
 
     /// Records that a fault has begun.
-    pub(super) fn begin_fault(&mut self, fault: u32) {
-        if let Some(count) = self.faults.get_mut(fault as usize) {
+    pub(super) fn begin_fault(&mut self, fault: FaultNumber) {
+        if let Some(count) = self.faults.get_mut(fault.index()) {
             count.has_begun = true;
         }
     }

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use kernel::id::NodeId;
 use kernel::time::{Moment, SimDuration, SimTime};
 
+use crate::trace::EventId;
+
 /// Statistics of a gauge over a time interval, aggregated over all nodes that reported it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GaugeStats {
@@ -132,7 +134,7 @@ impl Gauges {
         name: &'static str,
         node: NodeId,
         value: u64,
-        (now, event): (SimTime, Option<u64>),
+        (now, event): (SimTime, Option<EventId>),
     ) {
         let gauge = self
             .by_name
@@ -143,7 +145,7 @@ impl Gauges {
         let now = GaugeValue {
             value,
             accumulated_until: now,
-            set_by: event.map(|event| Moment { at: now, event }),
+            set_by: event.map(|event| event.at(now)),
             nonzero_since,
         };
         gauge.stats.include(&now);
@@ -186,9 +188,9 @@ mod tests {
     fn an_interval_omits_a_value_that_is_replaced_at_its_start() {
         for (replaced_at, max) in [(10, 2), (11, 5)] {
             let mut gauges = Gauges::default();
-            gauges.set("queue", NodeId(0), 5, (at_ns(0), Some(1)));
+            gauges.set("queue", NodeId(0), 5, (at_ns(0), Some(EventId::new(1))));
             gauges.read(at_ns(10));
-            gauges.set("queue", NodeId(0), 2, (at_ns(replaced_at), Some(2)));
+            gauges.set("queue", NodeId(0), 2, (at_ns(replaced_at), Some(EventId::new(2))));
             assert_eq!(gauges.read(at_ns(20))[0].1.max, max);
         }
     }
@@ -196,9 +198,9 @@ mod tests {
     #[test]
     fn mean_is_time_weighted_across_nodes() {
         let mut gauges = Gauges::default();
-        gauges.set("queue", NodeId(0), 0, (at_ns(0), Some(1)));
-        gauges.set("queue", NodeId(1), 4, (at_ns(10), Some(2)));
-        gauges.set("queue", NodeId(0), 2, (at_ns(30), Some(3)));
+        gauges.set("queue", NodeId(0), 0, (at_ns(0), Some(EventId::new(1))));
+        gauges.set("queue", NodeId(1), 4, (at_ns(10), Some(EventId::new(2))));
+        gauges.set("queue", NodeId(0), 2, (at_ns(30), Some(EventId::new(3))));
         let moment = |ns, event| Moment { at: at_ns(ns), event };
         let first = GaugeStats {
             min: 0,

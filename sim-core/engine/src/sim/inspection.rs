@@ -8,11 +8,12 @@ use kernel::property::{MeasuredValue, RunEnd};
 use kernel::protocol::StateSummary;
 use kernel::time::SimTime;
 
-use super::engine::{AnyEngine, node_id};
+use super::engine::AnyEngine;
 use super::event_log::EventKind;
 use super::gauges::GaugeStats;
+use super::ids::node_id;
 use super::outcome::{Counters, MetricsSnapshot, PropertyVerdict, SimOutcome, StopReason};
-use crate::trace::TraceEventKind;
+use crate::trace::{EventId, TraceEventKind};
 
 /// The states of nodes around the handlers of selected inputs.
 #[derive(Default)]
@@ -45,7 +46,8 @@ impl AnyEngine<'_> {
         self.state_capture.as_mut().map(|it| std::mem::take(&mut it.states)).unwrap_or_default()
     }
 
-    pub(super) fn capture_state(&mut self, node: NodeId, input: u64) {
+    pub(super) fn capture_state(&mut self, node: NodeId, input: EventId) {
+        let input = input.number();
         if let Some(capture) = self.state_capture.as_mut().filter(|it| it.inputs.contains(&input)) {
             capture.states.entry(input).or_default().push(self.cluster.format_layers(node));
         }

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::gauges::GaugeStats;
 use super::samples::Samples;
-use crate::trace::Trace;
+use crate::trace::{FaultNumber, Trace};
 
 /// The reason that a run stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -349,7 +349,7 @@ pub struct FaultRepair {
     /// Time of the repair.
     pub at: SimTime,
     /// Number of the fault that ended, or `None` if the repair is the global stabilization time.
-    pub fault: Option<u32>,
+    pub fault: Option<FaultNumber>,
 }
 
 /// Counters and metrics at one point during a run.
@@ -392,7 +392,7 @@ pub struct Outage {
     /// The crashed node.
     pub node: NodeId,
     /// The number of the fault.
-    pub fault: u32,
+    pub fault: FaultNumber,
     /// The event of the crash.
     pub start: u64,
     /// The event of the mark, or `None` if the node never recovered.

@@ -23,11 +23,12 @@ use serde::{Deserialize, Serialize};
 
 use super::engine::AnyEngine;
 use super::faults::fault::Fault;
-use super::interpret::EventCause;
+use super::ids::{EnvelopeSlot, EventCause};
 use super::outcome::{MetricsSnapshot, RealTimeMetrics, SimOutcome, StopReason};
 use super::processes::busy::PendingInput;
 use super::run::RunState;
 use super::setup::Setup;
+use crate::trace::FaultNumber;
 
 /// Maximum number of events per call of [`AnyEngine::advance`], so that the driver can poll its
 /// sockets in between.
@@ -51,7 +52,7 @@ pub struct InstanceConfig {
     /// Numbers of the faults that were injected before this instance restarted. Event-triggered
     /// faults in this set are not injected again. Time-triggered faults ignore this set: they are
     /// skipped if they ended before `start_time`.
-    pub injected_faults: BTreeSet<u32>,
+    pub injected_faults: BTreeSet<FaultNumber>,
     /// Whether to disable the network model, so that only the real network delays and drops
     /// messages. Partitions still apply.
     pub disable_network_model: bool,
@@ -135,7 +136,7 @@ pub enum Output {
     /// A node emitted an indication on its top-level port.
     Indicated(NodeId, Vec<u8>),
     /// A node crashed because of the fault with the given number.
-    Crashed(NodeId, u32),
+    Crashed(NodeId, FaultNumber),
     /// A crashed node is scheduled to restart.
     RestartScheduled {
         /// The crashed node.
@@ -191,7 +192,7 @@ pub(super) struct RealTimeState {
     snapshots: Vec<MetricsSnapshot>,
     /// The most recently encoded message, as (message number of its first copy, slot, encoding).
     /// All uncorrupted copies of a multicast share the encoding.
-    encoding_cache: (u64, u32, Vec<u8>),
+    encoding_cache: (u64, EnvelopeSlot, Vec<u8>),
 }
 
 impl RealTimeState {
@@ -213,7 +214,7 @@ impl RealTimeState {
             workload_stopped: false,
             snapshot_times: Vec::new(),
             snapshots: Vec::new(),
-            encoding_cache: (0, 0, Vec::new()),
+            encoding_cache: (0, EnvelopeSlot::from(0), Vec::new()),
         }
     }
 
@@ -231,7 +232,7 @@ impl RealTimeState {
     /// copies of a multicast.
     pub(super) fn encode_cached(
         &mut self,
-        key: (u64, u32),
+        key: (u64, EnvelopeSlot),
         encode: impl FnOnce(&mut Vec<u8>),
     ) -> Vec<u8> {
         let (number, slot, bytes) = &mut self.encoding_cache;
@@ -397,9 +398,13 @@ impl AnyEngine<'_> {
         for boot_state in boot_states {
             if self.processes.is_up(boot_state.node) {
                 let cause = if boot_state.incarnation == 0 {
-                    EventCause { event: 0, depth: 0 }
+                    EventCause::NONE
                 } else {
-                    self.record_recovery(boot_state.node, boot_state.incarnation, u32::MAX)
+                    self.record_recovery(
+                        boot_state.node,
+                        boot_state.incarnation,
+                        FaultNumber::UNCOUNTED,
+                    )
                 };
                 self.boot(boot_state.node, cause);
             }

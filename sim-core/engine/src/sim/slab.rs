@@ -1,12 +1,15 @@
-//! A slab allocator that identifies each value by its slot number.
+//! A slab allocator that identifies each value by a typed slot number.
+
+use std::marker::PhantomData;
 
 /// Contiguous storage for values of one type. Free slots are reused in LIFO order, so the steady
-/// state allocates nothing and has good cache locality.
+/// state allocates nothing and has good cache locality. `I` is the type of the slot numbers.
 #[derive(Clone, Debug)]
-pub(super) struct Slab<T> {
+pub(super) struct Slab<I, T> {
     slots: Vec<Slot<T>>,
     /// Head of the free list, or [`NONE`].
     next_free: u32,
+    index: PhantomData<fn(I)>,
 }
 
 /// One slot of a slab. A slot is no larger than `T` if `T` has a niche for the discriminant and
@@ -19,11 +22,11 @@ enum Slot<T> {
 }
 
 /// Sentinel for "no slot".
-pub(super) const NONE: u32 = u32::MAX;
+const NONE: u32 = u32::MAX;
 
-impl<T> Slab<T> {
+impl<I: Copy + From<u32> + Into<u32>, T> Slab<I, T> {
     pub(super) const fn new() -> Self {
-        Slab { slots: Vec::new(), next_free: NONE }
+        Slab { slots: Vec::new(), next_free: NONE, index: PhantomData }
     }
 
     /// Returns the total number of slots, occupied or vacant.
@@ -45,14 +48,14 @@ impl<T> Slab<T> {
 
     /// Returns whether a slot holds a value.
     #[inline]
-    pub(super) fn is_occupied(&self, index: u32) -> bool {
-        matches!(self.slots.get(index as usize), Some(Slot::Occupied(_)))
+    pub(super) fn is_occupied(&self, index: I) -> bool {
+        matches!(self.slots.get(index.into() as usize), Some(Slot::Occupied(_)))
     }
 
     /// Iterates over the values and their slots.
-    pub(super) fn iter(&self) -> impl Iterator<Item = (u32, &T)> {
+    pub(super) fn iter(&self) -> impl Iterator<Item = (I, &T)> {
         (0..).zip(&self.slots).filter_map(|(index, slot)| match slot {
-            Slot::Occupied(value) => Some((index, value)),
+            Slot::Occupied(value) => Some((I::from(index), value)),
             Slot::Vacant(_) => None,
         })
     }
@@ -65,19 +68,19 @@ impl<T> Slab<T> {
 
     /// Inserts a value and returns its slot.
     #[inline]
-    pub(super) fn insert(&mut self, value: T) -> u32 {
+    pub(super) fn insert(&mut self, value: T) -> I {
         let index = self.next_free;
         if let Some(slot) = self.slots.get_mut(index as usize) {
             if let Slot::Vacant(next) = *slot {
                 self.next_free = next;
             }
             *slot = Slot::Occupied(value);
-            return index;
+            return I::from(index);
         }
         let index =
             u32::try_from(self.slots.len()).expect("a slab should have fewer than 2^32 slots");
         self.slots.push(Slot::Occupied(value));
-        index
+        I::from(index)
     }
 
     /// Returns the value in a slot.
@@ -85,8 +88,8 @@ impl<T> Slab<T> {
     /// # Panics
     /// Panics if the slot is vacant. The caller must own the slot.
     #[inline]
-    pub(super) fn get(&self, index: u32) -> &T {
-        match &self.slots[index as usize] {
+    pub(super) fn get(&self, index: I) -> &T {
+        match &self.slots[index.into() as usize] {
             Slot::Occupied(value) => value,
             Slot::Vacant(_) => panic_vacant_slot(),
         }
@@ -97,8 +100,8 @@ impl<T> Slab<T> {
     /// # Panics
     /// Panics if the slot is vacant.
     #[inline]
-    pub(super) fn get_mut(&mut self, index: u32) -> &mut T {
-        match &mut self.slots[index as usize] {
+    pub(super) fn get_mut(&mut self, index: I) -> &mut T {
+        match &mut self.slots[index.into() as usize] {
             Slot::Occupied(value) => value,
             Slot::Vacant(_) => panic_vacant_slot(),
         }
@@ -109,12 +112,12 @@ impl<T> Slab<T> {
     /// # Panics
     /// Panics if the slot is vacant.
     #[inline]
-    pub(super) fn remove(&mut self, index: u32) -> T {
-        let slot = &mut self.slots[index as usize];
+    pub(super) fn remove(&mut self, index: I) -> T {
+        let slot = &mut self.slots[index.into() as usize];
         let Slot::Occupied(value) = std::mem::replace(slot, Slot::Vacant(self.next_free)) else {
             panic_vacant_slot()
         };
-        self.next_free = index;
+        self.next_free = index.into();
         value
     }
 }
@@ -125,9 +128,9 @@ fn panic_vacant_slot() -> ! {
     panic!("accessed a vacant slot")
 }
 
-impl<T: Clone> Slab<T> {
+impl<I: Copy + From<u32> + Into<u32>, T: Clone> Slab<I, T> {
     /// Inserts a clone of the value in an occupied slot, and returns the slot of the clone.
-    pub(super) fn duplicate(&mut self, index: u32) -> u32 {
+    pub(super) fn duplicate(&mut self, index: I) -> I {
         self.insert(self.get(index).clone())
     }
 }
@@ -139,7 +142,7 @@ mod tests {
 
     #[test]
     fn slots_are_reused_in_lifo_order() {
-        let mut slab = Slab::new();
+        let mut slab = Slab::<u32, _>::new();
         let [a, b, c] = ['a', 'b', 'c'].map(|value| slab.insert(value));
         assert_eq!((slab.remove(a), slab.remove(c)), ('a', 'c'));
         *slab.get_mut(b) = 'B';
@@ -157,7 +160,7 @@ mod tests {
     #[test]
     #[should_panic(expected = "accessed a vacant slot")]
     fn accessing_vacant_slot_panics() {
-        let mut slab = Slab::new();
+        let mut slab = Slab::<u32, _>::new();
         let slot = slab.insert(1);
         slab.remove(slot);
         slab.get(slot);

@@ -11,6 +11,8 @@ use kernel::id::NodeId;
 use kernel::random::{LazyDrawKey, Purpose, Sampler};
 use kernel::time::SimDuration;
 
+use super::ids::JobIndex;
+use super::index_vec::IndexVec;
 use super::setup::{Interarrival, Repeat};
 
 /// The timing and the target nodes of a job.
@@ -24,19 +26,19 @@ pub(super) struct JobSchedule {
 /// The schedules of all jobs, indexed in the order in which they were added.
 #[derive(Clone, Debug)]
 pub(super) struct Workload {
-    jobs: Vec<JobSchedule>,
+    jobs: IndexVec<JobIndex, JobSchedule>,
     pub(super) seed: u64,
     key: LazyDrawKey,
     /// Number of requests issued or skipped so far, by job and node. Stored only for random or
     /// ramped intervals.
-    request_counts: BTreeMap<(u32, NodeId), u64>,
+    request_counts: BTreeMap<(JobIndex, NodeId), u64>,
 }
 
 impl Workload {
     /// Creates an empty workload.
     pub(super) fn new(seed: u64) -> Workload {
         Workload {
-            jobs: Vec::new(),
+            jobs: IndexVec::new(),
             seed,
             key: LazyDrawKey::new(seed, Purpose::Workload),
             request_counts: BTreeMap::new(),
@@ -44,9 +46,8 @@ impl Workload {
     }
 
     /// Adds a job and returns its index.
-    pub(super) fn add(&mut self, job: JobSchedule) -> u32 {
-        self.jobs.push(job);
-        u32::try_from(self.jobs.len() - 1).expect("there should be fewer than 2^29 jobs")
+    pub(super) fn add(&mut self, job: JobSchedule) -> JobIndex {
+        self.jobs.push(job)
     }
 
     /// Resets the jobs for a run with another seed.
@@ -56,15 +57,15 @@ impl Workload {
         self.request_counts.clear();
     }
 
-    /// Returns the number of jobs.
-    pub(super) fn len(&self) -> u32 {
-        u32::try_from(self.jobs.len()).expect("there should be fewer than 2^29 jobs")
+    /// Iterates over the indexes of all jobs.
+    pub(super) fn jobs(&self) -> impl Iterator<Item = JobIndex> + use<> {
+        self.jobs.indices()
     }
 
     /// Starts a job. For each node, returns the time in nanoseconds of its first request at or
     /// after `start_time`. Nodes without such a request are omitted.
-    pub(super) fn start(&mut self, job_index: u32, start_time: u64) -> Vec<(NodeId, u64)> {
-        let job = &self.jobs[job_index as usize];
+    pub(super) fn start(&mut self, job_index: JobIndex, start_time: u64) -> Vec<(NodeId, u64)> {
+        let job = &self.jobs[job_index];
         let mut first_arrivals = Vec::with_capacity(job.nodes.len());
         for &node in &job.nodes {
             let Some((n, at)) = self.first_arrival(job, node, start_time) else {
@@ -79,8 +80,8 @@ impl Workload {
     }
 
     /// Returns the number of clients at each node of a closed-loop job.
-    pub(super) fn clients(&self, job_index: u32) -> Vec<(NodeId, u32)> {
-        let JobSchedule { repeat, nodes, .. } = &self.jobs[job_index as usize];
+    pub(super) fn clients(&self, job_index: JobIndex) -> Vec<(NodeId, u32)> {
+        let JobSchedule { repeat, nodes, .. } = &self.jobs[job_index];
         let Some(Interarrival::ClosedLoop { clients, .. }) =
             repeat.as_ref().map(|it| &it.interarrival)
         else {
@@ -98,20 +99,20 @@ impl Workload {
     /// the job ends before.
     pub(super) fn after_think_time(
         &self,
-        job_index: u32,
+        job_index: JobIndex,
         node: NodeId,
         n: u64,
         now: u64,
     ) -> Option<u64> {
-        let job = &self.jobs[job_index as usize];
+        let job = &self.jobs[job_index];
         let repeat = job.repeat.as_ref()?;
         Some(self.next_arrival(job, repeat, node, n, now.max(job.at.as_nanos())))
             .filter(|at| repeat.includes(n, *at))
     }
 
     /// Returns the maximum number of requests of a job to one node.
-    pub(super) fn count(&self, job_index: u32) -> u64 {
-        self.jobs[job_index as usize].repeat.as_ref().map_or(1, |it| it.count)
+    pub(super) fn count(&self, job_index: JobIndex) -> u64 {
+        self.jobs[job_index].repeat.as_ref().map_or(1, |it| it.count)
     }
 
     /// Returns the number of stored request counters.
@@ -173,8 +174,13 @@ impl Workload {
 
     /// Advances a job that is due at a node. Returns the index of the current request, and the time
     /// of the next one in nanoseconds.
-    pub(super) fn advance(&mut self, job_index: u32, node: NodeId, at: u64) -> (u64, Option<u64>) {
-        let job = &self.jobs[job_index as usize];
+    pub(super) fn advance(
+        &mut self,
+        job_index: JobIndex,
+        node: NodeId,
+        at: u64,
+    ) -> (u64, Option<u64>) {
+        let job = &self.jobs[job_index];
         let Some(repeat) = &job.repeat else {
             return (0, None);
         };
@@ -189,8 +195,8 @@ impl Workload {
 
     /// Returns a number that identifies request `n` to `node`. The number is unique among all
     /// requests of the job.
-    pub(super) fn request_number(&self, job_index: u32, node: NodeId, n: u64) -> u64 {
-        let JobSchedule { nodes, .. } = &self.jobs[job_index as usize];
+    pub(super) fn request_number(&self, job_index: JobIndex, node: NodeId, n: u64) -> u64 {
+        let JobSchedule { nodes, .. } = &self.jobs[job_index];
         if nodes.len() == 1 {
             return n;
         }
@@ -203,8 +209,8 @@ impl Workload {
     }
 
     /// Returns the number of requests that the job issued to `node` before the one at `at`.
-    pub(super) fn request_index(&self, job_index: u32, node: NodeId, at: u64) -> u64 {
-        let job = &self.jobs[job_index as usize];
+    pub(super) fn request_index(&self, job_index: JobIndex, node: NodeId, at: u64) -> u64 {
+        let job = &self.jobs[job_index];
         match job.repeat.as_ref().map(|repeat| &repeat.interarrival) {
             None => 0,
             Some(Interarrival::Period(period)) if !job.needs_counter() => {

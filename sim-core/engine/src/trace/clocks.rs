@@ -201,6 +201,7 @@ impl<T: LogicalTimestamp> ClockState<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::trace::FaultNumber;
     use crate::trace::StringId;
     use kernel::time::SimTime;
 
@@ -236,7 +237,15 @@ mod tests {
     fn example_trace() -> Trace {
         trace(&[
             (0, send(1, 1)),
-            (0, TraceEventKind::Duplicate { msg: 1, to: NodeId(1), text: TEXT, fault: 0 }),
+            (
+                0,
+                TraceEventKind::Duplicate {
+                    msg: 1,
+                    to: NodeId(1),
+                    text: TEXT,
+                    fault: FaultNumber(0),
+                },
+            ),
             (0, send(2, 2)),
             (1, recv(1, 0)),
             (2, TraceEventKind::Mark(TEXT)),

@@ -3,7 +3,7 @@
 use kernel::id::NodeId;
 use kernel::time::SimDuration;
 
-use super::{DropReason, StringId, TraceEventKind};
+use super::{DropReason, FaultNumber, StringId, TraceEventKind};
 
 /// The fields of an event. Fields that do not apply to the event's kind are `None`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -16,7 +16,7 @@ pub struct EventFields {
     pub peer: Option<NodeId>,
     /// The index of the responsible fault, or [`u32::MAX`] for network behavior without a named
     /// fault.
-    pub fault: Option<u32>,
+    pub fault: Option<FaultNumber>,
     /// The reason that the message was dropped.
     pub reason: Option<DropReason>,
     /// The duration of the armed timer.

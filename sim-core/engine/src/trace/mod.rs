@@ -17,6 +17,7 @@ pub mod clocks;
 mod fields;
 mod first_difference;
 pub mod frame;
+mod ids;
 mod interner;
 mod record;
 mod recorder;
@@ -25,6 +26,8 @@ pub mod text;
 
 pub use fields::EventFields;
 pub use first_difference::first_difference;
+pub(crate) use ids::EventId;
+pub use ids::FaultNumber;
 pub use record::{
     DropReason, FaultName, RequestOrigin, StringId, Trace, TraceEvent, TraceEventKind, ValueInfo,
 };

@@ -9,6 +9,8 @@ use kernel::summary::summary;
 use kernel::time::{SimDuration, SimTime};
 use serde::{Deserialize, Serialize};
 
+use super::FaultNumber;
+
 /// An index into the string table of a trace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct StringId(pub u32);
@@ -79,8 +81,8 @@ pub enum TraceEventKind {
         to: NodeId,
         /// The message summary.
         text: StringId,
-        /// The index of the responsible fault.
-        fault: u32,
+        /// The number of the responsible fault.
+        fault: FaultNumber,
     },
     /// The network corrupted a message that the node sent, and the corruption was not detected.
     Corrupt {
@@ -90,8 +92,8 @@ pub enum TraceEventKind {
         to: NodeId,
         /// The summary of the corrupted message.
         text: StringId,
-        /// The index of the responsible fault.
-        fault: u32,
+        /// The number of the responsible fault.
+        fault: FaultNumber,
     },
     /// A message that the node sent is held until a partition heals.
     Hold {
@@ -101,20 +103,20 @@ pub enum TraceEventKind {
         to: NodeId,
         /// The message summary.
         text: StringId,
-        /// The index of the responsible fault.
-        fault: u32,
+        /// The number of the responsible fault.
+        fault: FaultNumber,
     },
     /// A workload request was skipped because the node was down.
     Skip(StringId),
     /// The node crashed because of the given fault.
-    Crash(u32),
+    Crash(FaultNumber),
     /// The node recovered from the given crash fault.
-    Recover(u32),
+    Recover(FaultNumber),
     /// A fault other than a crash fired. For a partition, the node is [`NodeId::ALL`], or the node
     /// that a mark selected.
-    Fault(u32),
+    Fault(FaultNumber),
     /// The given fault ended.
-    FaultEnd(u32),
+    FaultEnd(FaultNumber),
     /// The node's protocol panicked, which ends the run.
     Panic,
     /// The node armed a timer.
@@ -129,38 +131,38 @@ pub enum TraceEventKind {
     Mark(StringId),
     /// The node is not in the group, because it has left or has not joined yet. Holds the index of
     /// the responsible membership fault.
-    Absent(u32),
+    Absent(FaultNumber),
     /// The node joined the group because of the given fault.
-    Join(u32),
+    Join(FaultNumber),
     /// The node logged a line, for example on the standard error of an external program.
     Log(StringId),
 }
 
-/// The reason that a message was dropped. The field is the index of the responsible fault.
+/// The reason that a message was dropped. The field is the number of the responsible fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum DropReason {
     /// The network lost the message at random.
-    Lost(u32),
+    Lost(FaultNumber),
     /// A bit was flipped, and the message failed its checksum or could not be decoded.
-    Corrupted(u32),
+    Corrupted(FaultNumber),
     /// The channel's queue was full.
-    Overflow(u32),
+    Overflow(FaultNumber),
     /// A partition separated the sender from the receiver.
-    Partitioned(u32),
+    Partitioned(FaultNumber),
     /// The sender had a send omission fault.
-    NotSent(u32),
+    NotSent(FaultNumber),
     /// The receiver had a receive omission fault.
-    NotReceived(u32),
+    NotReceived(FaultNumber),
     /// The receiver was down.
-    Down(u32),
+    Down(FaultNumber),
     /// The link is encrypted or assumed to be authenticated, so it rejected a message with a forged
     /// sender.
-    ForgeryRejected(u32),
+    ForgeryRejected(FaultNumber),
     /// The receiver is not a neighbor of the sender.
     NoChannel,
     /// The sender crashed while the message was in its transmit queue, or the crash lost the
     /// messages in flight.
-    SenderCrashed(u32),
+    SenderCrashed(FaultNumber),
     /// The message exceeded [`MESSAGE_BYTES_MAX`](crate::sim::MESSAGE_BYTES_MAX).
     TooLarge,
 }
@@ -173,9 +175,9 @@ impl DropReason {
         matches!(self, DropReason::NotReceived(_) | DropReason::Down(_))
     }
 
-    /// Returns the index of the responsible fault, if any.
+    /// Returns the number of the responsible fault, if any.
     #[must_use]
-    pub const fn fault(self) -> Option<u32> {
+    pub const fn fault(self) -> Option<FaultNumber> {
         match self {
             DropReason::Lost(fault)
             | DropReason::Corrupted(fault)
@@ -450,18 +452,16 @@ impl Trace {
         }
     }
 
-    /// Returns the description of the fault with the given index.
+    /// Returns the description of the fault with the given number.
     #[must_use]
-    pub fn fault_description(&self, fault: u32) -> String {
-        self.faults
-            .get(fault as usize)
-            .map_or_else(|| "the network".to_owned(), ToString::to_string)
+    pub fn fault_description(&self, fault: FaultNumber) -> String {
+        self.faults.get(fault.index()).map_or_else(|| "the network".to_owned(), ToString::to_string)
     }
 
-    /// Returns the ID of the fault with the given index, such as `faults[0]` or `network.loss`.
+    /// Returns the ID of the fault with the given number, such as `faults[0]` or `network.loss`.
     #[must_use]
-    pub fn fault_id(&self, fault: u32) -> &str {
-        self.faults.get(fault as usize).map_or("the network", |name| &name.id)
+    pub fn fault_id(&self, fault: FaultNumber) -> &str {
+        self.faults.get(fault.index()).map_or("the network", |name| &name.id)
     }
 
     /// Returns the display name of a node: `n0`, or `n0 broker` if the nodes have roles.

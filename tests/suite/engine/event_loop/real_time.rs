@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use engine::trace::FaultNumber;
 use kernel::prelude::*;
 use kernel::random::Delay;
 use kernel::time::SimTime;
@@ -63,7 +64,7 @@ fn request_is_queued_during_disk_write() {
     let mut setup = Setup::new(1, 1);
     setup.fault_count = 1;
     setup.faults = vec![Fault {
-        number: 0,
+        number: FaultNumber(0),
         target: Target::Node(node),
         effect: FaultEffect::Disk(DiskFault::Slow(
             latency.expect("the delay distribution should be valid"),
@@ -98,7 +99,7 @@ fn request_is_queued_during_disk_write() {
 fn restarted_instance_injects_only_remaining_timed_faults() {
     let node = NodeId(0);
     let millis = SimDuration::from_millis;
-    let crash = |number, trigger| Fault::crash(number, node, trigger);
+    let crash = |number, trigger| Fault::crash(FaultNumber(number), node, trigger);
     let mut setup = Setup::new(1, 1);
     setup.fault_count = 2;
     setup.faults = vec![
@@ -109,7 +110,7 @@ fn restarted_instance_injects_only_remaining_timed_faults() {
     let at = |ms| SimTime::ZERO.after(millis(ms));
     let instance = InstanceConfig {
         start_time: at(5),
-        injected_faults: [0, 1].into(),
+        injected_faults: [0, 1].map(FaultNumber).into(),
         ..InstanceConfig::all_nodes(1, 1)
     };
     let mut sim = Sim::real_time(setup, instance, |_| PersistAndAck);
@@ -120,5 +121,5 @@ fn restarted_instance_injects_only_remaining_timed_faults() {
     let [wrote, indicated] = [Output::Wrote(node, vec![7]), Output::Indicated(node, vec![7])];
     assert_eq!(std::mem::take(sim.outputs()), [wrote, indicated]);
     sim.advance(at(9));
-    assert_eq!(std::mem::take(sim.outputs()), [Output::Crashed(node, 0)]);
+    assert_eq!(std::mem::take(sim.outputs()), [Output::Crashed(node, FaultNumber(0))]);
 }

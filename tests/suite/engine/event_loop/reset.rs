@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use engine::trace::FaultNumber;
 use kernel::prelude::*;
 use kernel::property::Quiescence;
 use kernel::random::Delay;
@@ -92,7 +93,7 @@ fn setup(seed: u64, faults: Vec<Fault>) -> Setup {
 fn faults() -> Vec<Fault> {
     let ms = SimDuration::from_millis;
     let fault = |at, node, effect, duration_ms| Fault {
-        number: 0,
+        number: FaultNumber(0),
         target: Target::Node(NodeId(node)),
         effect,
         schedule: Schedule::once(Trigger::At(ms(at)), FaultDuration::For(ms(duration_ms))),

@@ -5,7 +5,7 @@
 
 use std::ops::Range;
 
-use engine::trace::{DropReason, Trace, TraceEvent, TraceEventKind as Kind};
+use engine::trace::{DropReason, FaultNumber, Trace, TraceEvent, TraceEventKind as Kind};
 use format::{
     BehaviorSpec, FaultDefinition, FaultDuration, FaultKind, NodeSet, Scenario, Timing, TriggerSpec,
 };
@@ -47,7 +47,7 @@ pub struct Faults {
 
 /// One activation of a fault.
 struct Activation<'a> {
-    number: u32,
+    number: FaultNumber,
     kind: &'a FaultKind,
     during: Range<Moment>,
     is_temporary: bool,
@@ -61,7 +61,7 @@ impl Faults {
             faults.disruptions.push(0..gst.as_nanos());
         }
         faults.add_membership(trace);
-        let numbered = (0..).zip(&scenario.faults);
+        let numbered = (0..).map(FaultNumber).zip(&scenario.faults);
         let all =
             numbered.flat_map(|(number, fault)| activations(scenario, number, fault, trace, end));
         let mut all = Vec::from_iter(all);
@@ -342,7 +342,7 @@ fn schedule(fault: &FaultDefinition, first: Time, end: Time) -> Vec<Range<Time>>
 
 fn activations<'a>(
     scenario: &Scenario,
-    number: u32,
+    number: FaultNumber,
     fault: &'a FaultDefinition,
     trace: &Trace,
     end: Time,
@@ -358,7 +358,7 @@ fn activations<'a>(
     };
     let starts = starts.filter(|it| match it.kind {
         Kind::Crash(other) => {
-            other == number || scenario.faults.get(other as usize).is_some_and(|it| is_twin(it))
+            other == number || scenario.faults.get(other.index()).is_some_and(|it| is_twin(it))
         }
         kind => kind == Kind::Fault(number),
     });

@@ -1,4 +1,3 @@
-
 use alloc::string::String;
 use alloc::vec;
 use core::mem;

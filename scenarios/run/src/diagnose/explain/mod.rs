@@ -17,7 +17,7 @@ pub use state::most_varied_field;
 use std::collections::BTreeSet;
 
 use change::Changes;
-use engine::trace::{Trace, TraceEventKind};
+use engine::trace::{FaultNumber, Trace, TraceEventKind};
 use format::Scenario;
 use kernel::id::NodeId;
 use kernel::property::{Deadline, Delayer, Wait};
@@ -75,7 +75,7 @@ fn first_failure(run: &Run) -> Option<Target> {
 }
 
 /// Returns whether a fault had ended before the calm period of a deadline started.
-fn has_outlasting_delay(trace: &Trace, fault: u32, deadline: &Deadline) -> bool {
+fn has_outlasting_delay(trace: &Trace, fault: FaultNumber, deadline: &Deadline) -> bool {
     let mut earlier = trace.events.iter().rev().skip_while(|it| it.at > deadline.calm_since);
     let end = earlier.find(|it| it.kind == TraceEventKind::FaultEnd(fault));
     end.is_some_and(|it| it.at < deadline.calm_since)
@@ -202,7 +202,7 @@ impl Explainer<'_> {
     fn add_steps(
         &self,
         trace: &Trace,
-        needed: Option<&BTreeSet<u32>>,
+        needed: Option<&BTreeSet<FaultNumber>>,
         explanation: &mut Explanation,
     ) {
         let steps = Steps::new(self.scenario, trace);
@@ -291,13 +291,17 @@ impl Explainer<'_> {
                 "the run starts".to_owned()
             }
             _ if deadline.calm_since <= wait.start.at => "the wait starts".to_owned(),
-            Some(Delayer::Fault(number)) if has_outlasting_delay(trace, number, deadline) => {
-                format!("the last delay by {} ends at {at}", trace.fault_id(number))
+            Some(Delayer::Fault(number))
+                if has_outlasting_delay(trace, FaultNumber(number), deadline) =>
+            {
+                format!("the last delay by {} ends at {at}", trace.fault_id(FaultNumber(number)))
             }
             Some(Delayer::Fault(_)) if self.scenario.faults.len() == 1 => {
                 format!("the fault ends at {at}")
             }
-            Some(Delayer::Fault(number)) => format!("{} ends at {at}", trace.fault_id(number)),
+            Some(Delayer::Fault(number)) => {
+                format!("{} ends at {at}", trace.fault_id(FaultNumber(number)))
+            }
             Some(Delayer::UnstableNetwork) => format!("the network stabilizes at {at}"),
             Some(Delayer::Downtime(node)) => format!("{} restarts at {at}", rows::node(node)),
             None => format!("the last fault ends at {at}"),

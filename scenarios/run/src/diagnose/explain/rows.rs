@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use engine::trace::{DropReason, TraceEvent, TraceEventKind as Kind};
+use engine::trace::{DropReason, FaultNumber, TraceEvent, TraceEventKind as Kind};
 use format::{DiskAfterCrash, FaultKind, Scenario};
 use kernel::id::NodeId;
 use kernel::summary::{MAX_SUMMARY_CHARS, pluralize};
@@ -372,9 +372,7 @@ impl Describer<'_> {
             DropReason::Lost(fault) if Some(fault) == interleaving_fault_number(scenario) => {
                 "by the `interleaving`"
             }
-            DropReason::Lost(fault) if (fault as usize) < scenario.faults.len() => {
-                "degraded channel"
-            }
+            DropReason::Lost(fault) if fault.index() < scenario.faults.len() => "degraded channel",
             DropReason::Lost(fault) if Some(fault) == late_fault_number(scenario) => {
                 "listed in `network.late`"
             }
@@ -395,9 +393,9 @@ impl Describer<'_> {
     /// Describes the start of a fault in scenario syntax, or its end.
     fn describe_fault(&self, event: &TraceEvent) -> String {
         let scenario = self.scenario;
-        let number = event.kind.fields().fault.unwrap_or(u32::MAX);
+        let number = event.kind.fields().fault.unwrap_or(FaultNumber::UNCOUNTED);
         let id = self.steps.trace.fault_id(number);
-        let fault = scenario.faults.get(number as usize);
+        let fault = scenario.faults.get(number.index());
         let action = match (event.kind, fault.map(|it| &it.kind)) {
             (Kind::Recover(_), Some(FaultKind::Crash { disk: DiskAfterCrash::Lost, .. })) => {
                 return "restarts with an empty disk".to_owned();
@@ -417,7 +415,7 @@ impl Describer<'_> {
         };
         let Some(fault) = fault else { return format!("{action}{id}") };
         let code = clip(&scenario.fault_code(fault), LINE_CHARS_MAX);
-        format!("{action}{id} {code}{}", describe_selection(scenario, number as usize))
+        format!("{action}{id} {code}{}", describe_selection(scenario, number.index()))
     }
 }
 

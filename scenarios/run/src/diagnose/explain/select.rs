@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use engine::trace::FaultNumber;
 use engine::trace::TraceEventKind as Kind;
 use kernel::id::NodeId;
 use kernel::time::SimTime;
@@ -158,7 +159,7 @@ impl<'a> Selection<'a> {
 
     /// Returns the rows of the short form. `needed` has the numbers of the faults that the failure
     /// needs, if they are known.
-    pub(super) fn short(&self, needed: Option<&BTreeSet<u32>>) -> Rows {
+    pub(super) fn short(&self, needed: Option<&BTreeSet<FaultNumber>>) -> Rows {
         let is_whole = self.total <= SMALL && !matches!(self.focus.kind, FailureKind::Late(..));
         let is_needed = |fault| needed.is_none_or(|it| it.contains(&fault));
         let relevant = self.relevant(&is_needed);
@@ -188,7 +189,7 @@ impl<'a> Selection<'a> {
     }
 
     /// Returns the last steps before the failure whose messages a fault has dropped.
-    fn last_drops(&self, fault: u32) -> impl Iterator<Item = usize> {
+    fn last_drops(&self, fault: FaultNumber) -> impl Iterator<Item = usize> {
         let has_drop = move |step: &usize| {
             let mut drops = self.steps.sends(*step).flat_map(|it| &it.drops);
             drops.any(|it| it.fault() == Some(fault))
@@ -273,7 +274,7 @@ impl<'a> Selection<'a> {
     }
 
     /// Returns the steps that are relevant to the failure.
-    fn relevant(&self, is_needed: &dyn Fn(u32) -> bool) -> BTreeSet<usize> {
+    fn relevant(&self, is_needed: &dyn Fn(FaultNumber) -> bool) -> BTreeSet<usize> {
         let steps = self.steps;
         let is_never = self.focus.kind == FailureKind::Never;
         let mut relevant = self.direct_causes();

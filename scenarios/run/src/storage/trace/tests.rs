@@ -3,7 +3,8 @@
 use std::io::{self, Write};
 
 use engine::trace::{
-    DropReason, EVENTS_PER_CHUNK, StringId, Trace, TraceEvent, TraceEventKind, TraceSink,
+    DropReason, EVENTS_PER_CHUNK, FaultNumber, StringId, Trace, TraceEvent, TraceEventKind,
+    TraceSink,
 };
 use kernel::id::NodeId;
 use kernel::time::{SimDuration, SimTime};
@@ -31,9 +32,9 @@ fn sample_trace() -> Trace {
     let from = NodeId(0);
     let peer = NodeId(2);
     let msg = 1;
-    let fault = 0;
+    let fault = FaultNumber(0);
     let sent = SimTime::from_nanos(1_000_000);
-    let reason = DropReason::Down(0);
+    let reason = DropReason::Down(FaultNumber(0));
     let event_kinds = [
         TraceEventKind::Request(other),
         TraceEventKind::Send { msg, to, text },
@@ -46,10 +47,10 @@ fn sample_trace() -> Trace {
         TraceEventKind::Drop { msg: 2, peer, text, reason },
         TraceEventKind::Drop { msg: 3, peer, text, reason: DropReason::NoChannel },
         TraceEventKind::Skip(other),
-        TraceEventKind::Crash(0),
-        TraceEventKind::Recover(0),
-        TraceEventKind::Fault(0),
-        TraceEventKind::FaultEnd(0),
+        TraceEventKind::Crash(FaultNumber(0)),
+        TraceEventKind::Recover(FaultNumber(0)),
+        TraceEventKind::Fault(FaultNumber(0)),
+        TraceEventKind::FaultEnd(FaultNumber(0)),
         TraceEventKind::Disarm(text),
         TraceEventKind::Timer(text),
         TraceEventKind::Persist(other),
@@ -264,7 +265,7 @@ fn event_kinds() -> impl Strategy<Value = TraceEventKind> {
         (any::<u64>(), node, time, text.clone())
             .prop_map(|(msg, from, sent, text)| { TraceEventKind::Recv { msg, from, sent, text } }),
         text.prop_map(TraceEventKind::Mark),
-        any::<u32>().prop_map(TraceEventKind::Crash),
+        any::<u32>().prop_map(FaultNumber).prop_map(TraceEventKind::Crash),
     ]
 }
 

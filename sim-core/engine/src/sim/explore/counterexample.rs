@@ -9,7 +9,7 @@ use kernel::time::SimDuration;
 use super::local::{Input, Locals, Status};
 use super::transitions::System;
 use super::{Abort, Counterexample, CounterexampleEnd, Start, Violated};
-use crate::sim::engine::node_id;
+use crate::sim::ids::node_id;
 use crate::sim::interleaving::{
     InterleavingStep, PendingKind, STEP_INTERVAL, StepAction, short_digest, step_text,
 };

@@ -13,7 +13,8 @@ use kernel::time::{SimDuration, SimTime};
 use super::clients::{Clients, Group};
 use super::{Abort, ExploreError, Interner, Memo, Mode, Part, Start, Violated, to_id};
 use crate::sim::cluster::{ErasedEffect, ErasedEvent, ErasedObservation, ValueRef};
-use crate::sim::engine::{AnyEngine, node_id};
+use crate::sim::engine::AnyEngine;
+use crate::sim::ids::node_id;
 use crate::sim::interleaving::PendingKind;
 
 /// Maximum number of combinations of random choices in one call of a handler.
@@ -555,8 +556,8 @@ impl<'e, 's> Locals<'e, 's> {
                 LocalEffect::SendToSelf(value) => state.loopback.push(value),
                 LocalEffect::Indicate(value) => observed.push(Observed::Indicated(node, value)),
                 LocalEffect::Persist(value) => {
-                    let write = self.engine.cluster.clone_value(self.values[value as usize]);
-                    self.engine.cluster.apply_write(node, write.slot());
+                    let copy = self.engine.cluster.clone_value(self.values[value as usize]);
+                    self.engine.cluster.apply_write(node, copy.write());
                 }
                 LocalEffect::Arm(timer, duration) => self.arm(&mut state, timer, duration),
                 LocalEffect::Disarm(timer) => state.timers.retain(|(armed, _)| *armed != timer),
@@ -587,11 +588,15 @@ impl<'e, 's> Locals<'e, 's> {
     }
 
     fn update_clients(&self, clients: &mut Clients, observed: &[Observed]) {
-        let slot = |value: u32| self.values[value as usize].slot();
+        let value = |id: u32| self.values[id as usize];
         for observation in observed {
             let erased = match *observation {
-                Observed::Requested(node, it) => ErasedObservation::Requested(node, slot(it)),
-                Observed::Indicated(node, it) => ErasedObservation::Indicated(node, slot(it)),
+                Observed::Requested(node, id) => {
+                    ErasedObservation::Requested(node, value(id).request())
+                }
+                Observed::Indicated(node, id) => {
+                    ErasedObservation::Indicated(node, value(id).indication())
+                }
                 Observed::Crashed(_) | Observed::Recovered(_) => continue,
             };
             if let Some(correlation) = self.engine.cluster.correlate(erased) {

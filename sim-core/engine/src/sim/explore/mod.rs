@@ -25,7 +25,8 @@ use kernel::random::mix;
 use kernel::time::SimTime;
 
 use super::cluster::ValueRef;
-use super::engine::{AnyEngine, node_id};
+use super::engine::AnyEngine;
+use super::ids::node_id;
 use super::interleaving::{InterleavingStep, MAX_REQUESTS, PendingEvent, PendingKind};
 use super::processes::fault_state::NodeFlags;
 use super::run::RunState;
@@ -368,7 +369,7 @@ impl AnyEngine<'_> {
         }
         let has_booted =
             std::mem::replace(&mut self.run_state, RunState::Finished) != RunState::Ready;
-        let event = self.event_log.last_event();
+        let event = self.event_log.last_event_number();
         let mut pending = self.take_over();
         pending.retain(|it| !matches!(it.kind, PendingKind::Request { is_closed_loop: true, .. }));
         let clients = self.requests_of_clients();

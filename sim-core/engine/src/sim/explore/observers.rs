@@ -90,12 +90,16 @@ impl Observers {
         let cluster = &mut locals.engine.cluster;
         cluster.checkers().load(saved);
         last_moment.at = last_moment.at.after(STEP_INTERVAL);
-        let slot = |value: u32| locals.values[value as usize].slot();
+        let value = |id: u32| locals.values[id as usize];
         for observation in &locals.observations[observed as usize] {
             last_moment.event += 1;
             let observation = match *observation {
-                Observed::Requested(node, value) => ErasedObservation::Requested(node, slot(value)),
-                Observed::Indicated(node, value) => ErasedObservation::Indicated(node, slot(value)),
+                Observed::Requested(node, id) => {
+                    ErasedObservation::Requested(node, value(id).request())
+                }
+                Observed::Indicated(node, id) => {
+                    ErasedObservation::Indicated(node, value(id).indication())
+                }
                 Observed::Crashed(node) => ErasedObservation::Crashed(node, self.crash_kind),
                 Observed::Recovered(node) => ErasedObservation::Recovered(node),
             };

@@ -12,7 +12,8 @@ use super::{
     Abort, Bounds, CounterexampleEnd, Exploration, ExplorationEnd, ExplorationProgress, Mode, Part,
     Start, Violated, to_id,
 };
-use crate::sim::engine::{AnyEngine, node_id};
+use crate::sim::engine::AnyEngine;
+use crate::sim::ids::node_id;
 
 /// The number of states that are expanded between two progress reports.
 const REPORT_INTERVAL: usize = 256;

@@ -11,15 +11,16 @@ use super::fault::{DiskFault, FaultEffect};
 use crate::sim::cluster::ErasedObservation;
 use crate::sim::engine::AnyEngine;
 use crate::sim::event_log::EventKind;
+use crate::sim::ids::FaultIndex;
 use crate::sim::processes::fault_state::{NodeFlags, Omission};
-use crate::trace::TraceEventKind;
+use crate::trace::{EventId, FaultNumber, TraceEventKind};
 
 impl AnyEngine<'_> {
     /// Applies the effect of an activation. Returns whether there is something to revert at its end.
     pub(super) fn apply_effect(&mut self, activation: Activation) -> bool {
         let Activation { index, number, node, end, cause } = activation;
         let now = self.scheduler.now();
-        let fault = &self.faults.definitions[index as usize];
+        let fault = &self.faults.definitions[index];
         match fault.effect.clone() {
             FaultEffect::Crash { disk_lost, loses } => {
                 let crash = Crash { fault: number, end, disk_lost, loses };
@@ -131,13 +132,14 @@ impl AnyEngine<'_> {
     }
 
     /// Reverts the effect of the fault at `index` on `node`, the target of its activation.
-    pub(super) fn revert_effect(&mut self, index: u32, node: NodeId) {
-        let fault = &self.faults.definitions[index as usize];
+    pub(super) fn revert_effect(&mut self, index: FaultIndex, node: NodeId) {
+        let fault = &self.faults.definitions[index];
         let number = fault.number;
         match fault.effect.clone() {
             FaultEffect::Crash { .. } => self.end_crash(node, number),
             FaultEffect::Pause { .. } => {
-                let event = self.register_fault_event(EventKind::FaultEnd, node, number, 0);
+                let event =
+                    self.register_fault_event(EventKind::FaultEnd, node, number, EventId::NONE);
                 // A crash or a longer pause may have superseded this pause.
                 let until = self.processes.fault_state(node).paused_until;
                 if self.processes.is_up(node) && until <= self.scheduler.now().as_nanos() {
@@ -147,7 +149,7 @@ impl AnyEngine<'_> {
             }
             FaultEffect::Partition(_) => {
                 self.faults.partitions.retain(|it| it.index != index);
-                self.register_fault_event(EventKind::FaultEnd, NodeId::ALL, number, 0);
+                self.register_fault_event(EventKind::FaultEnd, NodeId::ALL, number, EventId::NONE);
                 self.release_held();
                 self.record_repair(self.event_log.last_event(), number);
             }
@@ -198,7 +200,7 @@ impl AnyEngine<'_> {
                 let is_tapped = !taps.is_empty();
                 self.processes.set_flag(node, NodeFlags::TAPPED, is_tapped);
                 // This is not a repair, which would extend the deadlines.
-                self.register_fault_event(EventKind::FaultEnd, node, number, 0);
+                self.register_fault_event(EventKind::FaultEnd, node, number, EventId::NONE);
             }
             FaultEffect::Disk(kind) => {
                 let disk = &mut self.processes.fault_state(node).disk;
@@ -234,17 +236,23 @@ impl AnyEngine<'_> {
     }
 
     /// Sets a node flag and records the start of the fault.
-    fn record_fault_start(&mut self, node: NodeId, kind: NodeFlags, fault: u32, cause: u64) {
+    fn record_fault_start(
+        &mut self,
+        node: NodeId,
+        kind: NodeFlags,
+        fault: FaultNumber,
+        cause: EventId,
+    ) {
         self.processes.set_flag(node, kind, true);
         self.register_fault_event(EventKind::Fault, node, fault, cause);
     }
 
     /// Records the end of a fault at a node, and clears the flag `kind` if one is given.
-    fn record_fault_end(&mut self, node: NodeId, kind: Option<NodeFlags>, fault: u32) {
+    fn record_fault_end(&mut self, node: NodeId, kind: Option<NodeFlags>, fault: FaultNumber) {
         if let Some(kind) = kind {
             self.processes.set_flag(node, kind, false);
         }
-        let event = self.register_fault_event(EventKind::FaultEnd, node, fault, 0);
+        let event = self.register_fault_event(EventKind::FaultEnd, node, fault, EventId::NONE);
         self.record_repair(event, fault);
     }
 
@@ -253,9 +261,9 @@ impl AnyEngine<'_> {
         &mut self,
         kind: EventKind,
         node: NodeId,
-        fault: u32,
-        cause: u64,
-    ) -> u64 {
+        fault: FaultNumber,
+        cause: EventId,
+    ) -> EventId {
         let event = self.event(kind, node, u64::from(fault));
         self.trace_event(event, cause, node, |_| match kind {
             EventKind::FaultEnd => TraceEventKind::FaultEnd(fault),
@@ -270,7 +278,7 @@ impl AnyEngine<'_> {
         self.record_fault_start(node, NodeFlags::KILLED, number, cause);
         let event = self.event_log.last_event();
         self.record_fault_effect(number, event);
-        if !self.faults.definitions[index as usize].schedule.is_endless() {
+        if !self.faults.definitions[index].schedule.is_endless() {
             self.suspend_deadlines(event, self.scheduler.now(), Some(number));
         }
         self.advance_tick(node);
@@ -278,7 +286,7 @@ impl AnyEngine<'_> {
 
     /// Suspends liveness deadlines if `fault` is temporary and has just had its first effect since
     /// it began.
-    pub(crate) fn suspend_deadlines_on_first_effect(&mut self, fault: u32, event: u64) {
+    pub(crate) fn suspend_deadlines_on_first_effect(&mut self, fault: FaultNumber, event: EventId) {
         if let Some(until) = self.faults.dormant_faults.remove(&fault)
             && until >= self.scheduler.now()
         {
@@ -288,7 +296,7 @@ impl AnyEngine<'_> {
 
     /// Records that `fault` keeps a node busy until `until`. If the fault is temporary, deadlines
     /// are suspended until then, even if the fault ends earlier.
-    pub(crate) fn record_delay(&mut self, fault: u32, event: u64, until: SimTime) {
+    pub(crate) fn record_delay(&mut self, fault: FaultNumber, event: EventId, until: SimTime) {
         self.record_fault_effect(fault, event);
         if self.faults.temporary_ends.get(&fault).is_some_and(|end| *end < until) {
             self.suspend_deadlines(event, until, Some(fault));
@@ -296,20 +304,25 @@ impl AnyEngine<'_> {
     }
 
     /// Suspends deadlines from now to `until`. `fault` is the number of the responsible fault.
-    pub(crate) fn suspend_deadlines(&mut self, event: u64, until: SimTime, fault: Option<u32>) {
-        let cause = fault.map_or(Delayer::UnstableNetwork, Delayer::Fault);
+    pub(crate) fn suspend_deadlines(
+        &mut self,
+        event: EventId,
+        until: SimTime,
+        fault: Option<FaultNumber>,
+    ) {
+        let cause = fault.map_or(Delayer::UnstableNetwork, |it| Delayer::Fault(it.0));
         self.observe(event, ErasedObservation::Disrupted(until, cause));
     }
 
     /// Reports a node's first Byzantine deviation to the properties.
-    pub(crate) fn report_byzantine(&mut self, node: NodeId, event: u64) {
+    pub(crate) fn report_byzantine(&mut self, node: NodeId, event: EventId) {
         if self.faults.byzantine_nodes.insert(node) {
             self.observe(event, ErasedObservation::Byzantine(node));
         }
     }
 
     /// Reports a node's first omission to the properties.
-    pub(crate) fn report_omission(&mut self, node: NodeId, event: u64) {
+    pub(crate) fn report_omission(&mut self, node: NodeId, event: EventId) {
         if self.faults.omitting_nodes.insert(node) {
             self.observe(event, ErasedObservation::Omitted(node));
         }
@@ -318,8 +331,8 @@ impl AnyEngine<'_> {
     /// Records that a temporary fault has ended. Does nothing if the fault never had an effect. A
     /// fault that recurs forever never counts as repaired, because each repair would extend the
     /// deadlines and none would ever expire.
-    pub(crate) fn record_repair(&mut self, event: u64, fault: u32) {
-        if self.event_log.faults()[fault as usize].fired == 0 {
+    pub(crate) fn record_repair(&mut self, event: EventId, fault: FaultNumber) {
+        if self.event_log.faults()[fault.index()].fired == 0 {
             return;
         }
         self.faults.set_last_repair(self.scheduler.now(), fault);

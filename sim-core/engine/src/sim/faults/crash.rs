@@ -8,6 +8,7 @@ use super::fault::NodeBitSet;
 use crate::sim::cluster::ErasedObservation;
 use crate::sim::engine::AnyEngine;
 use crate::sim::real_time::Output;
+use crate::trace::{EventId, FaultNumber};
 
 /// The crash faults that currently cover a node.
 #[derive(Clone, Copy, Debug)]
@@ -19,7 +20,7 @@ pub(super) struct Downtime {
     /// Whether any crash since the node went down has lost its disk.
     disk_lost: bool,
     /// The number of the crash that ends last.
-    last_crash: u32,
+    last_crash: FaultNumber,
     membership: Membership,
 }
 
@@ -29,7 +30,7 @@ enum Membership {
     Member,
     Absent,
     /// The `Join` with this number takes effect when the last crash ends.
-    Joining(u32),
+    Joining(FaultNumber),
 }
 
 impl Downtime {
@@ -46,7 +47,7 @@ impl Downtime {
 
 /// One activation of a crash fault.
 pub(super) struct Crash {
-    pub(super) fault: u32,
+    pub(super) fault: FaultNumber,
     /// The end of the crash, or `None` if it is permanent.
     pub(super) end: Option<SimTime>,
     pub(super) disk_lost: bool,
@@ -55,7 +56,7 @@ pub(super) struct Crash {
 
 impl AnyEngine<'_> {
     /// Begins a crash. Returns `false` if the node has crashed for a reason other than a fault.
-    pub(super) fn begin_crash(&mut self, node: NodeId, crash: Crash, cause: u64) -> bool {
+    pub(super) fn begin_crash(&mut self, node: NodeId, crash: Crash, cause: EventId) -> bool {
         if self.processes.is_absent(node) && !self.faults.downtimes.contains_key(&node) {
             self.faults.downtimes.insert(node, Downtime::new(&crash, Membership::Absent));
             return true;
@@ -123,7 +124,7 @@ impl AnyEngine<'_> {
     }
 
     /// Ends a crash, and restarts the node unless another crash covers it.
-    pub(super) fn end_crash(&mut self, node: NodeId, fault: u32) {
+    pub(super) fn end_crash(&mut self, node: NodeId, fault: FaultNumber) {
         let Some(downtime) = self.faults.downtimes.get_mut(&node) else {
             return;
         };
@@ -143,12 +144,12 @@ impl AnyEngine<'_> {
             self.lose_disk(node);
         }
         if let Membership::Joining(join) = membership {
-            self.join(node, join, 0);
+            self.join(node, join, EventId::NONE);
         }
     }
 
     /// Begins a `Leave`. If a crash covers the node, it then does not restart.
-    pub(super) fn begin_leave(&mut self, node: NodeId, fault: u32, cause: u64) {
+    pub(super) fn begin_leave(&mut self, node: NodeId, fault: FaultNumber, cause: EventId) {
         let Some(downtime) = self.faults.downtimes.get_mut(&node) else {
             return self.leave(node, fault, cause);
         };
@@ -178,7 +179,7 @@ impl AnyEngine<'_> {
     }
 
     /// Begins a `Join`. If a crash covers the node, the join waits for its end.
-    pub(super) fn begin_join(&mut self, node: NodeId, fault: u32, cause: u64) {
+    pub(super) fn begin_join(&mut self, node: NodeId, fault: FaultNumber, cause: EventId) {
         let Some(downtime) = self.faults.downtimes.get_mut(&node) else {
             return self.join(node, fault, cause);
         };

@@ -9,13 +9,14 @@ use kernel::time::{SimDuration, SimTime};
 use super::partition::NetworkPartition;
 use super::schedule::{FaultDuration, Schedule};
 use crate::sim::net::degradation::Degradation;
+use crate::trace::FaultNumber;
 
 /// A fault to inject. Several faults can share a number, for example when one scenario fault
 /// targets several nodes.
 #[derive(Clone, Debug)]
 pub struct Fault {
     /// Number that identifies the fault in traces and counters.
-    pub number: u32,
+    pub number: FaultNumber,
     /// The node or the network that the fault affects.
     pub target: Target,
     /// The change that each activation makes.
@@ -27,7 +28,7 @@ pub struct Fault {
 impl Fault {
     /// Creates a fault that crashes `node` permanently.
     #[must_use]
-    pub const fn crash(number: u32, node: NodeId, trigger: Trigger) -> Fault {
+    pub const fn crash(number: FaultNumber, node: NodeId, trigger: Trigger) -> Fault {
         Fault {
             number,
             target: Target::Node(node),
@@ -227,8 +228,8 @@ impl FaultEffect {
 
 /// Returns the nodes that join without having left before, each with the number of the fault that
 /// adds it. These nodes are not initial members.
-pub(crate) fn late_joiners(faults: &[Fault]) -> BTreeMap<NodeId, u32> {
-    let mut first_change: BTreeMap<NodeId, (SimTime, Option<u32>)> = BTreeMap::new();
+pub(crate) fn late_joiners(faults: &[Fault]) -> BTreeMap<NodeId, FaultNumber> {
+    let mut first_change: BTreeMap<NodeId, (SimTime, Option<FaultNumber>)> = BTreeMap::new();
     for fault in faults {
         let (node, join_fault) = match (&fault.target, &fault.effect) {
             (Target::Node(node), FaultEffect::Join) => (*node, Some(fault.number)),
@@ -319,13 +320,21 @@ mod tests {
         let at = |ms| Trigger::At(SimDuration::from_millis(ms));
         let [joiner, rejoining, short_lived] = [NodeId(1), NodeId(2), NodeId(3)];
         let faults = [
-            fault(0, at(9), FaultEffect::Join, rejoining),
-            fault(1, at(5), FaultEffect::Leave, rejoining),
-            fault(2, at(7), FaultEffect::Join, joiner),
-            fault(3, at(8), FaultEffect::Leave, joiner),
-            fault(4, at(9), FaultEffect::Join, short_lived),
-            fault(5, Trigger::AfterSends(short_lived, 5), FaultEffect::Leave, short_lived),
+            fault(FaultNumber(0), at(9), FaultEffect::Join, rejoining),
+            fault(FaultNumber(1), at(5), FaultEffect::Leave, rejoining),
+            fault(FaultNumber(2), at(7), FaultEffect::Join, joiner),
+            fault(FaultNumber(3), at(8), FaultEffect::Leave, joiner),
+            fault(FaultNumber(4), at(9), FaultEffect::Join, short_lived),
+            fault(
+                FaultNumber(5),
+                Trigger::AfterSends(short_lived, 5),
+                FaultEffect::Leave,
+                short_lived,
+            ),
         ];
-        assert_eq!(late_joiners(&faults), BTreeMap::from([(joiner, 2), (short_lived, 4)]));
+        assert_eq!(
+            late_joiners(&faults),
+            BTreeMap::from([(joiner, FaultNumber(2)), (short_lived, FaultNumber(4))])
+        );
     }
 }

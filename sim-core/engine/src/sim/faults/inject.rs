@@ -10,6 +10,7 @@ use kernel::time::{SimDuration, SimTime};
 use super::activation::Progress;
 use super::fault::Fault;
 use crate::sim::engine::AnyEngine;
+use crate::sim::ids::FaultIndex;
 use crate::sim::real_time::InputError;
 use crate::sim::schedule::ScheduledEvent;
 use crate::sim::workload::JobSchedule;
@@ -63,11 +64,11 @@ impl AnyEngine<'_> {
     ///
     /// # Panics
     /// Panics if the effect needs a target node and has none, or if the activations overlap.
-    pub fn inject_fault(&mut self, at: SimDuration, fault: Fault) -> u32 {
+    pub fn inject_fault(&mut self, at: SimDuration, fault: Fault) -> FaultIndex {
         fault.validate();
-        let index = self.faults.indices().end;
+
         self.event_log.add_fault_counter(fault.number);
-        self.faults.definitions.push(fault);
+        let index = self.faults.definitions.push(fault);
         self.faults.progress.push(Progress::default());
         self.schedule_activation(index, 0, SimTime::ZERO.after(at));
         index
@@ -75,8 +76,8 @@ impl AnyEngine<'_> {
 
     /// Ends an injected fault and its repetition. The checkers have taken it to be permanent, so
     /// their verdicts are not valid.
-    pub fn end_injected_fault(&mut self, at: SimDuration, index: u32) {
-        if let Some(repetition) = &mut self.faults.definitions[index as usize].schedule.repetition {
+    pub fn end_injected_fault(&mut self, at: SimDuration, index: FaultIndex) {
+        if let Some(repetition) = &mut self.faults.definitions[index].schedule.repetition {
             repetition.until = Some(at);
         }
         self.net.clear_futility();

@@ -18,9 +18,10 @@ use kernel::property::CrashKind;
 use kernel::time::{SimDuration, SimTime};
 
 use super::cluster::{ErasedEffect, ErasedEvent, Transmission};
-use super::engine::{AnyEngine, node_id};
-use super::interpret::EventCause;
+use super::engine::AnyEngine;
+use super::ids::{EventCause, node_id};
 use super::schedule::ScheduledEvent;
+use crate::trace::{EventId, FaultNumber};
 use pending::Pending;
 pub(super) use pending::{MAX_REQUESTS, PendingEvent, PendingKind, short_digest, step_text};
 pub use record::recorded_steps;
@@ -48,7 +49,7 @@ pub struct Interleaving {
     /// Whether the run ends with the last step.
     pub ends_run: bool,
     /// The fault number for the crashes, losses, duplicates and delays among the steps.
-    pub fault: u32,
+    pub fault: FaultNumber,
 }
 
 impl Interleaving {
@@ -197,7 +198,7 @@ pub(super) struct StepInputs {
     choices: ChoiceSource,
     crash_after: Option<u32>,
     crash_kind: CrashKind,
-    fault: u32,
+    fault: FaultNumber,
 }
 
 impl AnyEngine<'_> {
@@ -383,8 +384,8 @@ impl AnyEngine<'_> {
             self.measure_holds(selected.as_slice(), clock);
         }
         match (action, selected.map(|it| it.kind)) {
-            (StepAction::Boot, _) => self.boot(node, EventCause { event: 0, depth: 0 }),
-            (StepAction::Crash, _) => self.crash(node, crash_kind, fault, 0),
+            (StepAction::Boot, _) => self.boot(node, EventCause::NONE),
+            (StepAction::Crash, _) => self.crash(node, crash_kind, fault, EventId::NONE),
             (StepAction::Restart, _) => {
                 self.recover(node, self.processes.down_fault(node).unwrap_or(fault), false)
             }
@@ -493,7 +494,7 @@ impl AnyEngine<'_> {
     /// Returns the pending messages and timers to the queue, unless the run ends.
     fn end_interleaving(&mut self, mut state: Box<InterleavingState>) {
         state.pending.events.append(&mut state.pending.withheld);
-        self.interleaving_outcome.last_event = Some(self.event_log.last_event());
+        self.interleaving_outcome.last_event = Some(self.event_log.last_event_number());
         if state.interleaving.ends_run {
             // The event loop stops if the queue is empty during an interleaving.
             self.clear_queue();

@@ -10,6 +10,7 @@ use super::step::{InterleavingStep, StepAction};
 use super::walk::Weight;
 use crate::sim::cluster::{ErasedValue, ValueRef};
 use crate::sim::engine::AnyEngine;
+use crate::sim::ids::{JobIndex, RequestSlot, TimerSlot};
 use crate::sim::schedule::ScheduledEvent;
 use crate::trace::{RequestOrigin, ValueInfo};
 
@@ -48,8 +49,8 @@ pub(crate) struct PendingEvent {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PendingKind {
     Message { from: NodeId, copy: ScheduledEvent },
-    Timer { slot: u32, duration: SimDuration },
-    Request { origin: RequestOrigin, slot: u32, hash: u64, is_closed_loop: bool },
+    Timer { slot: TimerSlot, duration: SimDuration },
+    Request { origin: RequestOrigin, slot: RequestSlot, hash: u64, is_closed_loop: bool },
 }
 
 impl PendingEvent {
@@ -177,7 +178,7 @@ impl AnyEngine<'_> {
     fn create_pending_request(
         &mut self,
         node: NodeId,
-        job: u32,
+        job: JobIndex,
         at: SimTime,
     ) -> (ValueRef, PendingKind) {
         // The number of a client's request must not depend on the order of the steps.
@@ -192,7 +193,7 @@ impl AnyEngine<'_> {
             self.workload.request_number(job, node, n)
         });
         let (slot, hash) = self.cluster.create_request(job, repetition, self.workload.seed);
-        let origin = RequestOrigin { job, repetition };
+        let origin = RequestOrigin { job: job.into(), repetition };
         let is_closed_loop = of_client.is_some();
         (ValueRef::Request(slot), PendingKind::Request { origin, slot, hash, is_closed_loop })
     }

@@ -7,7 +7,9 @@ use kernel::time::SimTime;
 
 use super::pending::short_digest;
 use super::step::{InterleavingStep, StepAction, StepOrigin};
-use crate::trace::{DropReason, StringId, Trace, TraceEvent, TraceEventKind as Kind, ValueInfo};
+use crate::trace::{
+    DropReason, FaultNumber, StringId, Trace, TraceEvent, TraceEventKind as Kind, ValueInfo,
+};
 
 /// Returns the steps of a run up to the event `until`, with their times and origins. They end with
 /// the later restarts of the nodes that are down by then.
@@ -18,7 +20,7 @@ use crate::trace::{DropReason, StringId, Trace, TraceEvent, TraceEventKind as Ki
 pub fn recorded_steps(
     trace: &Trace,
     until: u64,
-    stays: &dyn Fn(u32) -> bool,
+    stays: &dyn Fn(FaultNumber) -> bool,
 ) -> Vec<InterleavingStep> {
     let mut recording = Recording {
         trace,

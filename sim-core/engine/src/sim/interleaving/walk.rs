@@ -13,7 +13,8 @@ use kernel::time::{SimDuration, SimTime};
 use super::pending::{Pending, PendingEvent, PendingKind};
 use super::step::StepAction;
 use super::{Choice, InterleavingState};
-use crate::sim::engine::{AnyEngine, node_id};
+use crate::sim::engine::AnyEngine;
+use crate::sim::ids::node_id;
 
 /// The weight of a message that is not held.
 const ON_TIME: u32 = 10_000;

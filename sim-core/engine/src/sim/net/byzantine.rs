@@ -5,11 +5,13 @@ use kernel::time::SimDuration;
 
 use super::model::NetworkModel;
 use crate::sim::engine::AnyEngine;
+use crate::sim::ids::EnvelopeSlot;
 use crate::sim::processes::fault_state::NodeFlags;
+use crate::trace::{EventId, FaultNumber};
 
 impl AnyEngine<'_> {
     /// Returns the sender that a faulty node claims in its messages.
-    pub(crate) fn claimed_sender(&mut self, from: NodeId, event: u64) -> NodeId {
+    pub(crate) fn claimed_sender(&mut self, from: NodeId, event: EventId) -> NodeId {
         let state = self.processes.get_fault_state(from);
         let forgery = state.and_then(|state| state.forged_senders.last());
         let Some((&sender, fault)) = forgery else {
@@ -26,7 +28,11 @@ impl AnyEngine<'_> {
 
     /// If authentication rejects the messages of `from` as forged, returns the fault number of the
     /// forgery.
-    pub(crate) fn rejected_forgery(&self, network: &NetworkModel, from: NodeId) -> Option<u32> {
+    pub(crate) fn rejected_forgery(
+        &self,
+        network: &NetworkModel,
+        from: NodeId,
+    ) -> Option<FaultNumber> {
         if !network.authenticated || !self.processes.has_any_flag(from, NodeFlags::BYZANTINE_SENDS)
         {
             return None;
@@ -37,7 +43,12 @@ impl AnyEngine<'_> {
 
     /// Returns the delay that a Byzantine sender adds to the copy of message `slot` that is
     /// addressed to `to`.
-    pub(crate) fn byzantine_delay(&mut self, from: NodeId, slot: u32, to: NodeId) -> SimDuration {
+    pub(crate) fn byzantine_delay(
+        &mut self,
+        from: NodeId,
+        slot: EnvelopeSlot,
+        to: NodeId,
+    ) -> SimDuration {
         if !self.processes.has_any_flag(from, NodeFlags::BYZANTINE_SENDS) {
             return SimDuration::ZERO;
         }

@@ -9,10 +9,12 @@ use std::collections::BTreeMap;
 
 use kernel::id::NodeId;
 
-use crate::sim::engine::{AnyEngine, node_id};
+use crate::sim::engine::AnyEngine;
 use crate::sim::faults::fault::NodeBitSet;
+use crate::sim::ids::node_id;
 use crate::sim::processes::fault_state::NodeFlags;
 use crate::sim::schedule::ScheduledEvent;
+use crate::trace::FaultNumber;
 
 /// The crashes that lost messages, by sender, oldest first.
 pub(super) type CrashLosses = BTreeMap<NodeId, Vec<CrashLoss>>;
@@ -21,12 +23,17 @@ pub(super) type CrashLosses = BTreeMap<NodeId, Vec<CrashLoss>>;
 pub(super) struct CrashLoss {
     last_message: u64,
     receivers: NodeBitSet,
-    fault: u32,
+    fault: FaultNumber,
 }
 
 impl AnyEngine<'_> {
     /// Loses every message from `sender` that one of the `receivers` has not received yet.
-    pub(crate) fn lose_undelivered(&mut self, sender: NodeId, receivers: NodeBitSet, fault: u32) {
+    pub(crate) fn lose_undelivered(
+        &mut self,
+        sender: NodeId,
+        receivers: NodeBitSet,
+        fault: FaultNumber,
+    ) {
         for node in (0..self.processes.len()).map(node_id).filter(|it| receivers.contains(*it)) {
             self.processes.set_flag(node, NodeFlags::SENDER_CRASHED, true);
         }
@@ -36,7 +43,12 @@ impl AnyEngine<'_> {
 
     /// Returns the number of the crash that lost message `number` on its way from `sender` to
     /// `node`, if any.
-    pub(super) fn losing_crash(&self, sender: NodeId, node: NodeId, number: u64) -> Option<u32> {
+    pub(super) fn losing_crash(
+        &self,
+        sender: NodeId,
+        node: NodeId,
+        number: u64,
+    ) -> Option<FaultNumber> {
         let losses = self.net.crash_losses.get(&sender)?;
         if sender == node {
             return None;

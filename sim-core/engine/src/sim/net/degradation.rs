@@ -9,6 +9,7 @@ use super::transit::Transit;
 use crate::sim::engine::AnyEngine;
 use crate::sim::faults::fault::NodeBitSet;
 use crate::sim::processes::fault_state::NodeFlags;
+use crate::trace::FaultNumber;
 
 /// Additional loss and delay on the channels from one node. The effects of overlapping faults are
 /// independent and add up.
@@ -28,7 +29,7 @@ pub struct Degradation {
 impl AnyEngine<'_> {
     /// Returns the fault that loses a copy, if any.
     #[inline]
-    pub(super) fn degraded_loss(&self, copy: Transit) -> Option<u32> {
+    pub(super) fn degraded_loss(&self, copy: Transit) -> Option<FaultNumber> {
         let (degradation, ..) = self.degradations(copy)?.find(|((it, _), ordinal)| {
             let draws = |fragment| self.net.keys.loss.get().at(fragment | SECOND_DRAW, *ordinal);
             self.net
@@ -42,7 +43,7 @@ impl AnyEngine<'_> {
     /// Returns the delay that faults add to a copy, and the first temporary one among them.
     /// Records their effects.
     #[inline]
-    pub(super) fn degraded_delay(&mut self, copy: Transit) -> (SimDuration, Option<u32>) {
+    pub(super) fn degraded_delay(&mut self, copy: Transit) -> (SimDuration, Option<FaultNumber>) {
         let mut total = SimDuration::ZERO;
         let mut temporary_fault = None;
         let mut position = 0;
@@ -70,7 +71,7 @@ impl AnyEngine<'_> {
     fn degradations(
         &self,
         copy: Transit,
-    ) -> Option<impl Iterator<Item = ((&Degradation, u32), u64)>> {
+    ) -> Option<impl Iterator<Item = ((&Degradation, FaultNumber), u64)>> {
         if !self.processes.has_any_flag(copy.from, NodeFlags::DEGRADED) {
             return None;
         }

@@ -5,7 +5,7 @@ use kernel::time::SimDuration;
 use super::transit::Transit;
 use crate::sim::engine::AnyEngine;
 use crate::sim::event_log::EventKind;
-use crate::trace::TraceEventKind;
+use crate::trace::{FaultNumber, TraceEventKind};
 
 /// A message copy that is waiting for a partition to heal.
 #[derive(Clone, Copy, Debug)]
@@ -15,9 +15,9 @@ pub(crate) struct HeldMessage {
     delay: [SimDuration; 2],
     /// The fault that adds a scripted or temporary delay, if any. Such a delay suspends deadlines
     /// until the copy arrives.
-    delayed_by: Option<u32>,
+    delayed_by: Option<FaultNumber>,
     /// The partition that holds the copy.
-    pub(super) fault: u32,
+    pub(super) fault: FaultNumber,
 }
 
 impl AnyEngine<'_> {
@@ -25,9 +25,9 @@ impl AnyEngine<'_> {
     pub(crate) fn hold(
         &mut self,
         copy: Transit,
-        fault: u32,
+        fault: FaultNumber,
         delay: [SimDuration; 2],
-        delayed_by: Option<u32>,
+        delayed_by: Option<FaultNumber>,
     ) {
         let Transit { to, slot, .. } = copy;
         self.event_log.counters_mut().held += 1;

@@ -13,6 +13,7 @@ use super::fragmentation::HEADER_BYTES;
 use super::script::MessageScript;
 use super::transit::Transit;
 use crate::sim::faults::fault::NodeBitSet;
+use crate::trace::FaultNumber;
 
 /// The model of a fair-loss network, which applies to all messages between two different nodes.
 ///
@@ -308,27 +309,27 @@ impl ChannelModel {
     }
 }
 
-/// The numbers that identify a channel's faults in traces and counters. `u32::MAX` means that a
-/// fault is not counted.
+/// The numbers that identify a channel's faults in traces and counters. Each defaults to
+/// [`FaultNumber::UNCOUNTED`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ChannelFaultNumbers {
     /// Fault number for message loss.
-    pub loss: u32,
+    pub loss: FaultNumber,
     /// Fault number for duplication.
-    pub duplicate: u32,
+    pub duplicate: FaultNumber,
     /// Fault number for corruption.
-    pub corrupt: u32,
+    pub corrupt: FaultNumber,
     /// Fault number for queue overflow.
-    pub overflow: u32,
+    pub overflow: FaultNumber,
 }
 
 impl Default for ChannelFaultNumbers {
     fn default() -> ChannelFaultNumbers {
         ChannelFaultNumbers {
-            loss: u32::MAX,
-            duplicate: u32::MAX,
-            corrupt: u32::MAX,
-            overflow: u32::MAX,
+            loss: FaultNumber::UNCOUNTED,
+            duplicate: FaultNumber::UNCOUNTED,
+            corrupt: FaultNumber::UNCOUNTED,
+            overflow: FaultNumber::UNCOUNTED,
         }
     }
 }
@@ -432,7 +433,7 @@ pub struct DelayedMessages {
     /// copy.
     pub copies: MessageScript,
     /// Fault number under which the delays are counted.
-    pub number: u32,
+    pub number: FaultNumber,
 }
 
 /// Partial synchrony (Dwork, Lynch, Stockmeyer 1988). Delays follow the channel models until the

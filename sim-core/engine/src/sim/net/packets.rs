@@ -8,7 +8,9 @@ use super::in_flight::Envelope;
 use super::transit::Transit;
 use crate::sim::cluster::ValueRef;
 use crate::sim::engine::AnyEngine;
+use crate::sim::ids::EnvelopeSlot;
 use crate::sim::real_time::{InputError, Output, Packet};
+use crate::trace::EventId;
 
 /// The delay bound that is assumed for a source of delay that has no bound in the network model,
 /// such as queueing.
@@ -32,7 +34,7 @@ impl AnyEngine<'_> {
     }
 
     /// Emits a copy as a packet that is to be delivered at time `at`.
-    pub(crate) fn emit_packet(&mut self, to: NodeId, at: SimTime, slot: u32) {
+    pub(crate) fn emit_packet(&mut self, to: NodeId, at: SimTime, slot: EnvelopeSlot) {
         let message = self.net.in_flight.get(slot);
         let offset = message.copy_index(to, &self.net.model.overlay);
         let Some(real_time) = &mut self.real_time else {
@@ -46,7 +48,7 @@ impl AnyEngine<'_> {
             from: message.from,
             to,
             number: message.first_message + offset,
-            event: message.first_event + offset,
+            event: (message.first_event + offset).number(),
             depth: message.depth,
             sent_at: message.sent_at,
             delay: SimDuration::from_nanos(at.as_nanos().saturating_sub(now)),
@@ -84,7 +86,7 @@ impl AnyEngine<'_> {
             ordinal: u32::try_from(packet.number & u64::from(u32::MAX)).unwrap_or_default(),
             first_receiver_index: 0,
             sent_at: packet.sent_at,
-            first_event: packet.event,
+            first_event: EventId::new(packet.event),
             first_message: packet.number,
             depth: packet.depth,
             remaining: 0,

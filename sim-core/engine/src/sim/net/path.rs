@@ -7,6 +7,7 @@ use kernel::time::SimDuration;
 
 use super::model::{Bandwidth, NetworkModel};
 use super::transit::Transit;
+use crate::trace::FaultNumber;
 
 /// The two ends of a queue. [`NodeId::ALL`] is the other end of an uplink or a downlink, and both
 /// ends of a shared medium.
@@ -20,7 +21,7 @@ pub(super) struct Queue {
     pub(super) id: QueueId,
     pub(super) limit: Bandwidth,
     /// The number of the fault that its drops count toward.
-    pub(super) fault: u32,
+    pub(super) fault: FaultNumber,
     /// The propagation delay from the sender to this queue.
     pub(super) distance: SimDuration,
 }

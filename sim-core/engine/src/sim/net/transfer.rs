@@ -16,15 +16,16 @@ use super::model::NetworkModel;
 use super::path::{Path, SHARED_MEDIUM};
 use super::transit::Transit;
 use crate::sim::engine::AnyEngine;
+use crate::sim::ids::{EnvelopeSlot, PacketSlot, TransferSlot};
 use crate::sim::schedule::ScheduledEvent;
 use crate::sim::slab::Slab;
-use crate::trace::DropReason;
+use crate::trace::{DropReason, FaultNumber};
 
 /// The copies that are passing through queues, and their packets.
 #[derive(Clone, Debug)]
 pub(super) struct Transfers {
-    all: Slab<Transfer>,
-    packets: Slab<Packet>,
+    all: Slab<TransferSlot, Transfer>,
+    packets: Slab<PacketSlot, Packet>,
     /// For a FIFO channel and the position of a queue, the time at which its latest packet arrives.
     latest_arrivals: BTreeMap<(NodeId, NodeId, usize), SimTime>,
     /// The latest packet of each sender that went from its uplink to a shared medium, and the end of
@@ -47,7 +48,7 @@ impl Transfers {
 
     /// Returns the slot of the message that a departure or a packet belongs to, unless that message
     /// has been dropped.
-    pub(super) fn message_of(&self, event: ScheduledEvent) -> Option<u32> {
+    pub(super) fn message_of(&self, event: ScheduledEvent) -> Option<EnvelopeSlot> {
         let transfer = self.all.get(match event {
             ScheduledEvent::Departure(id) => id,
             ScheduledEvent::Packet(slot) => self.packets.get(slot).transfer,
@@ -72,7 +73,7 @@ struct Transfer {
     /// The time at which the last queue has transmitted the packets that have reached it.
     end: SimTime,
     /// The fault of the first queue that dropped a packet.
-    overflow: Option<u32>,
+    overflow: Option<FaultNumber>,
 }
 
 /// The progress of a transfer. It counts as one expected arrival, unless it is abandoned.
@@ -93,7 +94,7 @@ enum Stage {
 /// A packet on its way to a queue.
 #[derive(Clone, Copy, Debug)]
 struct Packet {
-    transfer: u32,
+    transfer: TransferSlot,
     /// The position of that queue in [`Path::queues`].
     queue: usize,
     /// Its position in the message.
@@ -139,7 +140,7 @@ impl AnyEngine<'_> {
         path
     }
 
-    fn insert_transfer(&mut self, copy: Transit, path: Path, stage: Stage) -> u32 {
+    fn insert_transfer(&mut self, copy: Transit, path: Path, stage: Stage) -> TransferSlot {
         self.net.transfers.all.insert(Transfer {
             copy,
             path,
@@ -152,7 +153,7 @@ impl AnyEngine<'_> {
         })
     }
 
-    fn schedule_departure(&mut self, id: u32) {
+    fn schedule_departure(&mut self, id: TransferSlot) {
         let Transfer { copy, path, packets, stage, .. } = self.net.transfers.all.get(id);
         if let (Stage::AtSender { start, due }, Some(queue)) = (stage, path.transmit_queue) {
             let duration = queue.limit.transmission_time(packets.bytes_of_first(*due));
@@ -163,7 +164,7 @@ impl AnyEngine<'_> {
 
     /// Lets the next packet of a transfer leave the transmit queue. Returns `false` if a crash has
     /// discarded it.
-    pub(crate) fn on_departure(&mut self, id: u32) -> bool {
+    pub(crate) fn on_departure(&mut self, id: TransferSlot) -> bool {
         let transfer = self.net.transfers.all.get_mut(id);
         let copy = transfer.copy;
         match &mut transfer.stage {
@@ -240,7 +241,7 @@ impl AnyEngine<'_> {
         self.launch_remaining_packets(id);
     }
 
-    fn launch_remaining_packets(&mut self, id: u32) {
+    fn launch_remaining_packets(&mut self, id: TransferSlot) {
         let transfer = self.net.transfers.all.get(id);
         for _ in transfer.launched..transfer.packets.count {
             self.launch_packet(id);
@@ -248,7 +249,7 @@ impl AnyEngine<'_> {
     }
 
     /// Sends the next packet to the first queue in the network.
-    fn launch_packet(&mut self, id: u32) {
+    fn launch_packet(&mut self, id: TransferSlot) {
         let now = self.scheduler.now();
         let transfer = self.net.transfers.all.get_mut(id);
         if let (Stage::AtSender { .. }, Some(latest)) =
@@ -278,7 +279,7 @@ impl AnyEngine<'_> {
 
     /// Adds a packet to the queue that it has reached.
     #[cold]
-    pub(crate) fn on_packet(&mut self, slot: u32) {
+    pub(crate) fn on_packet(&mut self, slot: PacketSlot) {
         let packet = self.net.transfers.packets.remove(slot);
         let transfer = self.net.transfers.all.get_mut(packet.transfer);
         let queue = transfer.path.queues[packet.queue];
@@ -306,7 +307,7 @@ impl AnyEngine<'_> {
     }
 
     /// Schedules the arrival of a transfer, or records its loss, once no packet of it is left.
-    fn finish_transfer(&mut self, id: u32) {
+    fn finish_transfer(&mut self, id: TransferSlot) {
         let Transfer { in_transit, stage, .. } = *self.net.transfers.all.get(id);
         if in_transit > 0 || matches!(stage, Stage::AtSender { .. } | Stage::Discarded) {
             return;
@@ -330,7 +331,7 @@ impl AnyEngine<'_> {
     }
 
     /// Returns the slots of the selected transfers, in the order in which they were sent.
-    fn transfers_where(&self, is_selected: impl Fn(&Transfer) -> bool) -> Vec<u32> {
+    fn transfers_where(&self, is_selected: impl Fn(&Transfer) -> bool) -> Vec<TransferSlot> {
         let selected = self.net.transfers.all.iter().filter(|(_, it)| is_selected(it));
         let mut selected = Vec::from_iter(selected.map(|(id, transfer)| {
             let Transit { to, slot, .. } = transfer.copy;
@@ -341,7 +342,7 @@ impl AnyEngine<'_> {
     }
 
     /// Drops the copies in the transmit queues of a node that `fault` has crashed.
-    pub(crate) fn discard_queues(&mut self, node: NodeId, fault: u32) {
+    pub(crate) fn discard_queues(&mut self, node: NodeId, fault: FaultNumber) {
         let is_waiting =
             |it: &Transfer| it.copy.from == node && matches!(it.stage, Stage::AtSender { .. });
         for id in self.transfers_where(is_waiting) {

@@ -13,26 +13,33 @@ use super::model::{ChannelModel, DelayedMessages, Loss, NetworkModel};
 use crate::sim::cluster::ValueRef;
 use crate::sim::engine::AnyEngine;
 use crate::sim::event_log::EventKind;
+use crate::sim::ids::{EnvelopeSlot, TransferSlot};
 use crate::sim::schedule::ScheduledEvent;
-use crate::trace::{DropReason, StringId, TraceEventKind};
+use crate::trace::{DropReason, FaultNumber, StringId, TraceEventKind};
 
 /// A message copy in transit, with its endpoints and the ordinal for its random draws.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Transit {
     pub(crate) from: NodeId,
     pub(crate) to: NodeId,
-    pub(crate) slot: u32,
+    pub(crate) slot: EnvelopeSlot,
     pub(crate) ordinal: u64,
     /// Payload size in bytes.
     pub(crate) size: u64,
     /// Additional scripted delay.
     pub(crate) extra_delay: SimDuration,
     /// The transfer that has already sent the first packets, if any.
-    pub(crate) transfer: Option<u32>,
+    pub(crate) transfer: Option<TransferSlot>,
 }
 
 impl Transit {
-    pub(super) fn new(from: NodeId, to: NodeId, slot: u32, ordinal: u32, size: u32) -> Transit {
+    pub(super) fn new(
+        from: NodeId,
+        to: NodeId,
+        slot: EnvelopeSlot,
+        ordinal: u32,
+        size: u32,
+    ) -> Transit {
         Transit {
             from,
             to,
@@ -57,7 +64,7 @@ impl AnyEngine<'_> {
         network: &NetworkModel,
         from: NodeId,
         receivers: &Receivers,
-        slot: u32,
+        slot: EnvelopeSlot,
         ordinal: u32,
     ) -> u32 {
         let now = self.scheduler.now();
@@ -115,7 +122,7 @@ impl AnyEngine<'_> {
         network: &NetworkModel,
         from: NodeId,
         receivers: &Receivers,
-        slot: u32,
+        slot: EnvelopeSlot,
         ordinal: u32,
         size: u32,
     ) -> u32 {
@@ -140,7 +147,7 @@ impl AnyEngine<'_> {
         &mut self,
         from: NodeId,
         receivers: &Receivers,
-        slot: u32,
+        slot: EnvelopeSlot,
         size: u32,
     ) -> u32 {
         let mut arrivals = 0;
@@ -155,7 +162,7 @@ impl AnyEngine<'_> {
 
     /// Loses a copy that has been removed from the queue. If its sender is down, the crash is the
     /// reason.
-    pub(crate) fn lose_in_flight(&mut self, to: NodeId, copy: ScheduledEvent, fault: u32) {
+    pub(crate) fn lose_in_flight(&mut self, to: NodeId, copy: ScheduledEvent, fault: FaultNumber) {
         let slot = envelope_slot(copy);
         let crash = self.processes.down_fault(self.net.in_flight.get(slot).sender);
         self.drop_copy(to, slot, crash.map_or(DropReason::Lost(fault), DropReason::SenderCrashed));
@@ -163,7 +170,7 @@ impl AnyEngine<'_> {
     }
 
     /// Removes one expected arrival of a message, and frees the payload after the last one.
-    pub(crate) fn release_copy(&mut self, to: NodeId, slot: u32) {
+    pub(crate) fn release_copy(&mut self, to: NodeId, slot: EnvelopeSlot) {
         let copy = self.net.in_flight.arrive(slot, to, &self.net.model.overlay);
         if copy.is_last_copy {
             self.cluster.free(ValueRef::Message(copy.body));
@@ -171,7 +178,12 @@ impl AnyEngine<'_> {
     }
 
     /// Lets a copy arrive one more time. The caller schedules the arrival.
-    pub(crate) fn duplicate_in_flight(&mut self, to: NodeId, copy: ScheduledEvent, fault: u32) {
+    pub(crate) fn duplicate_in_flight(
+        &mut self,
+        to: NodeId,
+        copy: ScheduledEvent,
+        fault: FaultNumber,
+    ) {
         self.record_duplicate(to, envelope_slot(copy), fault);
         self.net.in_flight.add_copy(envelope_slot(copy));
     }
@@ -267,7 +279,7 @@ impl AnyEngine<'_> {
         model: &ChannelModel,
         copy: Transit,
         departure: SimTime,
-        partition: Option<u32>,
+        partition: Option<FaultNumber>,
     ) -> u32 {
         let Transit { from, to, slot, ordinal, .. } = copy;
         let sender = u64::from(from.0);
@@ -313,7 +325,7 @@ impl AnyEngine<'_> {
 
     /// Flips one bit in a copy. Returns the slot of the corrupted message, or `None` if the
     /// corrupted bytes cannot be decoded.
-    fn corrupt(&mut self, copy: Transit, fault: u32) -> Option<u32> {
+    fn corrupt(&mut self, copy: Transit, fault: FaultNumber) -> Option<EnvelopeSlot> {
         let Transit { from, to, slot, ordinal, .. } = copy;
         let original = self.net.in_flight.get(slot).clone();
         let mut bytes = self.cluster.value(ValueRef::Message(original.body)).encode();
@@ -387,7 +399,7 @@ impl AnyEngine<'_> {
     /// Schedules the arrival of a copy, or emits it as a packet in real-time mode. Returns the
     /// number of locally scheduled arrivals.
     #[inline]
-    pub(super) fn schedule_arrival(&mut self, to: NodeId, at: SimTime, slot: u32) -> u32 {
+    pub(super) fn schedule_arrival(&mut self, to: NodeId, at: SimTime, slot: EnvelopeSlot) -> u32 {
         if self.real_time.is_some() {
             self.emit_packet(to, at, slot);
             return 0;
@@ -396,13 +408,13 @@ impl AnyEngine<'_> {
     }
 
     #[inline]
-    fn schedule_local_arrival(&mut self, to: NodeId, at: SimTime, slot: u32) -> u32 {
+    fn schedule_local_arrival(&mut self, to: NodeId, at: SimTime, slot: EnvelopeSlot) -> u32 {
         self.scheduler.push(at, to, ScheduledEvent::Message(slot));
         1
     }
 
     /// Records that the network duplicated a copy.
-    fn record_duplicate(&mut self, to: NodeId, slot: u32, fault: u32) {
+    fn record_duplicate(&mut self, to: NodeId, slot: EnvelopeSlot, fault: FaultNumber) {
         self.event_log.counters_mut().duplicated += 1;
         self.record_copy_event(EventKind::Duplicate, to, slot, fault, |msg, text| {
             TraceEventKind::Duplicate { msg, to, text, fault }
@@ -410,7 +422,7 @@ impl AnyEngine<'_> {
     }
 
     /// Records that the copy for `to` was dropped in transit.
-    pub(crate) fn drop_copy(&mut self, to: NodeId, slot: u32, reason: DropReason) {
+    pub(crate) fn drop_copy(&mut self, to: NodeId, slot: EnvelopeSlot, reason: DropReason) {
         let counters = self.event_log.counters_mut();
         let (counter, kind) = match reason {
             DropReason::Lost(_) => (&mut counters.lost, EventKind::Lost),
@@ -432,11 +444,17 @@ impl AnyEngine<'_> {
         self.drop_copy_as(kind, to, slot, reason);
     }
 
-    fn drop_copy_as(&mut self, kind: EventKind, to: NodeId, slot: u32, reason: DropReason) {
+    fn drop_copy_as(
+        &mut self,
+        kind: EventKind,
+        to: NodeId,
+        slot: EnvelopeSlot,
+        reason: DropReason,
+    ) {
         // A crash fires once, however many copies it discards.
         let fault =
             if matches!(reason, DropReason::SenderCrashed(_)) { None } else { reason.fault() };
-        let fault = fault.unwrap_or(u32::MAX);
+        let fault = fault.unwrap_or(FaultNumber::UNCOUNTED);
         self.record_copy_event(kind, to, slot, fault, |msg, text| TraceEventKind::Drop {
             msg,
             peer: to,
@@ -450,8 +468,8 @@ impl AnyEngine<'_> {
         &mut self,
         kind: EventKind,
         to: NodeId,
-        slot: u32,
-        fault: u32,
+        slot: EnvelopeSlot,
+        fault: FaultNumber,
         make_kind: impl FnOnce(u64, StringId) -> TraceEventKind,
     ) {
         let message = self.net.in_flight.get(slot);
@@ -469,7 +487,7 @@ impl AnyEngine<'_> {
     }
 }
 
-fn envelope_slot(copy: ScheduledEvent) -> u32 {
+fn envelope_slot(copy: ScheduledEvent) -> EnvelopeSlot {
     match copy {
         ScheduledEvent::Message(slot) => slot,
         _ => unreachable!("a run with an interleaving should have no compact unicasts"),

@@ -9,7 +9,7 @@ use kernel::time::SimTime;
 use super::fault_state::NodeFlags;
 use crate::sim::cluster::ErasedEffect;
 use crate::sim::engine::AnyEngine;
-use crate::sim::interpret::EventCause;
+use crate::sim::ids::{EventCause, JobIndex, RequestSlot};
 use crate::sim::schedule::ScheduledEvent;
 
 /// The work that a node has in progress.
@@ -31,9 +31,9 @@ pub(crate) enum PendingInput {
     /// A message arrival or a timer expiry.
     Event(ScheduledEvent),
     /// A workload request, given by its job index and request index.
-    Job(u32, u64),
+    Job(JobIndex, u64),
     /// An external request, given by its slot and hash.
-    Request(u32, u64),
+    Request(RequestSlot, u64),
 }
 
 impl super::Processes {
@@ -93,7 +93,7 @@ impl AnyEngine<'_> {
                     message => engine.arrive(node, message),
                 });
             }
-            PendingInput::Job(slot, n) => self.issue_job_request(node, slot, n),
+            PendingInput::Job(job, n) => self.issue_job_request(node, job, n),
             PendingInput::Request(slot, hash) => self.deliver_request(node, slot, hash),
         }
     }

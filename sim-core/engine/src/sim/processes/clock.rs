@@ -4,6 +4,7 @@
 use kernel::time::{LocalTime, SimDuration, SimTime};
 
 use super::fault_state::ActiveFaults;
+use crate::trace::FaultNumber;
 
 /// The wall clock and the monotonic clock of a node, as functions of virtual time.
 #[derive(Clone, Debug, Default)]
@@ -18,7 +19,7 @@ pub(crate) struct NodeClock {
     /// Reading of the monotonic clock at `rate_changed_at`, in nanoseconds.
     base_reading: i64,
     /// The active skew and drift faults.
-    pub(crate) skews: Vec<u32>,
+    pub(crate) skews: Vec<FaultNumber>,
     pub(crate) drifts: ActiveFaults<i64>,
 }
 
@@ -73,7 +74,7 @@ mod tests {
     fn timer_deadline_follows_drifting_clock() {
         for ppm in [-999_999, -200_000, -1, 0, 1, 300, 1_000_000] {
             let mut clock = NodeClock { ppm: 50, ..NodeClock::default() };
-            clock.drifts.add(ppm, 0);
+            clock.drifts.add(ppm, FaultNumber(0));
             clock.update_drift_rate(SimTime::from_nanos(5));
             for (now, duration) in [(5, 1), (7, 1_000_000), (123_456_789, 999)] {
                 let now = SimTime::from_nanos(now);

@@ -11,9 +11,9 @@ use super::fault_state::{ActiveFaults, NodeFlags};
 use crate::sim::cluster::ValueRef;
 use crate::sim::engine::AnyEngine;
 use crate::sim::event_log::EventKind;
-use crate::sim::interpret::EventCause;
+use crate::sim::ids::{EventCause, WriteSlot};
 use crate::sim::real_time::Output;
-use crate::trace::TraceEventKind;
+use crate::trace::{EventId, FaultNumber, TraceEventKind};
 
 /// The result of starting a write.
 pub(crate) enum WriteStatus {
@@ -36,7 +36,7 @@ pub(crate) struct DiskFaults {
     /// Bytes written since the first disk fault began.
     pub(crate) bytes_written: u64,
     /// Slots of the writes that have been acknowledged but are not durable yet.
-    pub(crate) unsynced: VecDeque<u32>,
+    pub(crate) unsynced: VecDeque<WriteSlot>,
 }
 
 impl DiskFaults {
@@ -52,7 +52,7 @@ impl AnyEngine<'_> {
     pub(crate) fn write(
         &mut self,
         node: NodeId,
-        write: u32,
+        write: WriteSlot,
         hash: u64,
         cause: EventCause,
     ) -> WriteStatus {
@@ -99,7 +99,7 @@ impl AnyEngine<'_> {
 
     /// Completes a write that the disk has acknowledged. A faulty disk can still lose the write in
     /// a crash.
-    pub(crate) fn complete_write(&mut self, node: NodeId, write: u32, cause: EventCause) {
+    pub(crate) fn complete_write(&mut self, node: NodeId, write: WriteSlot, cause: EventCause) {
         if !self.processes.is_up(node) {
             self.cluster.free(ValueRef::Write(write));
             return;
@@ -129,7 +129,7 @@ impl AnyEngine<'_> {
 
     /// Applies a write to the simulated disk. In real-time mode, also emits the write so that the
     /// driver can persist it.
-    fn apply_write(&mut self, node: NodeId, write: u32) {
+    fn apply_write(&mut self, node: NodeId, write: WriteSlot) {
         if let Some(real_time) = &mut self.real_time {
             let bytes = self.cluster.value(ValueRef::Write(write)).encode();
             real_time.push_output(Output::Wrote(node, bytes));
@@ -138,7 +138,7 @@ impl AnyEngine<'_> {
     }
 
     /// Discards a node's unsynced writes after a crash.
-    pub(crate) fn lose_writes(&mut self, node: NodeId, event: u64) {
+    pub(crate) fn lose_writes(&mut self, node: NodeId, event: EventId) {
         let Some(state) = self.processes.get_fault_state_mut(node) else {
             return;
         };
@@ -153,7 +153,7 @@ impl AnyEngine<'_> {
         let lost_counts =
             lost_write_faults.map(|(count, fault)| (lost.len().min(*count as usize), fault));
         let torn_counts = disk.torn_writes.iter().map(|(_, fault)| (1, fault));
-        let fault_counts: Vec<(usize, u32)> = lost_counts.chain(torn_counts).collect();
+        let fault_counts: Vec<(usize, FaultNumber)> = lost_counts.chain(torn_counts).collect();
         for write in lost {
             self.cluster.free(ValueRef::Write(write));
         }

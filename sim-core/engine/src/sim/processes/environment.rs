@@ -12,8 +12,8 @@ use kernel::time::{SimDuration, SimTime};
 use crate::sim::cluster::{ErasedEvent, ErasedObservation};
 use crate::sim::engine::AnyEngine;
 use crate::sim::event_log::EventKind;
-use crate::sim::interpret::EventCause;
-use crate::trace::TraceEventKind;
+use crate::sim::ids::EventCause;
+use crate::trace::{EventId, FaultNumber, TraceEventKind};
 
 impl AnyEngine<'_> {
     /// Calls the handler of a node whose faults it can observe.
@@ -83,7 +83,7 @@ impl AnyEngine<'_> {
         &mut self,
         node: NodeId,
         duration: SimDuration,
-        event: u64,
+        event: EventId,
     ) -> SimTime {
         let clock = self.processes.fault_state(node).clock.clone();
         let drifts = clock.drifts.iter();
@@ -114,7 +114,7 @@ impl AnyEngine<'_> {
         if reads.syncs > 0 {
             fired.extend(state.disk.latency.last().map(|(_, fault)| fault));
         }
-        let byzantine_faults: Vec<u32> = (0..)
+        let byzantine_faults: Vec<FaultNumber> = (0..)
             .zip(&state.behaviors)
             .filter(|(bit, _)| adversary.fired >> bit & 1 == 1)
             .map(|(_, fault)| *fault)

@@ -12,6 +12,7 @@ use super::clock::NodeClock;
 use super::disk::DiskFaults;
 use crate::sim::faults::fault::NodeBitSet;
 use crate::sim::net::degradation::Degradation;
+use crate::trace::FaultNumber;
 
 /// The status and fault flags of a node. A single test of the flags can rule out all faults. The
 /// clock, disk and Byzantine flags stay set after their fault ends. [`FaultState`] holds the faults
@@ -93,7 +94,7 @@ pub(crate) struct FaultState {
     pub(crate) brownouts: ActiveFaults<u32>,
     pub(crate) omissions: ActiveFaults<Omission>,
     /// Fault number of each Byzantine behavior, indexed by bit position.
-    pub(crate) behaviors: Vec<u32>,
+    pub(crate) behaviors: Vec<FaultNumber>,
     /// Bitmask of the active Byzantine behaviors.
     pub(crate) active_behaviors: u64,
     /// Number of random choices that the adversary has made for this node.
@@ -115,7 +116,7 @@ pub(crate) struct FaultState {
 /// The active faults of one kind at a node, each with its fault number. Overlapping faults end
 /// independently.
 #[derive(Clone, Debug)]
-pub(crate) struct ActiveFaults<T>(Vec<(T, u32)>);
+pub(crate) struct ActiveFaults<T>(Vec<(T, FaultNumber)>);
 
 impl<T> Default for ActiveFaults<T> {
     fn default() -> Self {
@@ -125,12 +126,12 @@ impl<T> Default for ActiveFaults<T> {
 
 impl<T> ActiveFaults<T> {
     /// Activates a fault.
-    pub(crate) fn add(&mut self, value: T, fault: u32) {
+    pub(crate) fn add(&mut self, value: T, fault: FaultNumber) {
         self.0.push((value, fault));
     }
 
     /// Deactivates the fault with the given number.
-    pub(crate) fn remove(&mut self, fault: u32) {
+    pub(crate) fn remove(&mut self, fault: FaultNumber) {
         self.0.retain(|(_, other)| *other != fault);
     }
 
@@ -138,23 +139,23 @@ impl<T> ActiveFaults<T> {
         self.0.is_empty()
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&T, u32)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&T, FaultNumber)> {
         self.0.iter().map(|(value, fault)| (value, *fault))
     }
 
     /// Returns the number of active faults that the scenario lists before `fault`. It selects the
     /// fault's random draws, which a fault later in the list therefore never changes.
-    pub(crate) fn rank(&self, fault: u32) -> u64 {
+    pub(crate) fn rank(&self, fault: FaultNumber) -> u64 {
         self.iter().filter(|(_, other)| *other < fault).count() as u64
     }
 
     /// Returns the most recently activated fault. For kinds of faults that cannot be combined, this
     /// is the one that applies.
-    pub(crate) fn last(&self) -> Option<(&T, u32)> {
+    pub(crate) fn last(&self) -> Option<(&T, FaultNumber)> {
         self.iter().last()
     }
 
-    pub(crate) fn last_mut(&mut self) -> Option<(&mut T, u32)> {
+    pub(crate) fn last_mut(&mut self) -> Option<(&mut T, FaultNumber)> {
         self.0.last_mut().map(|(value, fault)| (value, *fault))
     }
 }

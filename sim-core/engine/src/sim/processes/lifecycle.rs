@@ -9,13 +9,19 @@ use super::fault_state::NodeFlags;
 use crate::sim::cluster::{ErasedEvent, ErasedObservation};
 use crate::sim::engine::AnyEngine;
 use crate::sim::event_log::EventKind;
-use crate::sim::interpret::EventCause;
+use crate::sim::ids::EventCause;
 use crate::sim::real_time::Output;
-use crate::trace::TraceEventKind;
+use crate::trace::{EventId, FaultNumber, TraceEventKind};
 
 impl AnyEngine<'_> {
     /// Crashes a node, unless it is already down.
-    pub(crate) fn crash(&mut self, node: NodeId, kind: CrashKind, fault: u32, cause: u64) {
+    pub(crate) fn crash(
+        &mut self,
+        node: NodeId,
+        kind: CrashKind,
+        fault: FaultNumber,
+        cause: EventId,
+    ) {
         if !self.processes.is_up(node) {
             return;
         }
@@ -25,7 +31,12 @@ impl AnyEngine<'_> {
         let moment = self.moment(event);
         self.processes.mark_down(node, moment, fault, DownReason::Crashed);
         if self.faults.recovery_mark.is_some() {
-            self.faults.outages.push(crate::sim::Outage { node, fault, start: event, end: None });
+            self.faults.outages.push(crate::sim::Outage {
+                node,
+                fault,
+                start: event.number(),
+                end: None,
+            });
         }
         self.trace_event(event, cause, node, |_| TraceEventKind::Crash(fault));
         self.observe(event, ErasedObservation::Crashed(node, kind));
@@ -37,7 +48,7 @@ impl AnyEngine<'_> {
 
     /// Clears the gauges and the pending work of a node that has stopped, and checks the
     /// invariants.
-    fn clear_volatile_state(&mut self, node: NodeId, event: u64) {
+    fn clear_volatile_state(&mut self, node: NodeId, event: EventId) {
         let now = self.scheduler.now();
         if let Some(gauges) = self.event_log.gauges() {
             gauges.remove_node(node, now);
@@ -49,7 +60,7 @@ impl AnyEngine<'_> {
     }
 
     /// Removes a node from the group. Its leave handler runs unless the node is busy.
-    pub(crate) fn leave(&mut self, node: NodeId, fault: u32, cause: u64) {
+    pub(crate) fn leave(&mut self, node: NodeId, fault: FaultNumber, cause: EventId) {
         if !self.processes.is_up(node) {
             return;
         }
@@ -69,23 +80,28 @@ impl AnyEngine<'_> {
     }
 
     /// Records that a node leaves, and returns the event.
-    pub(crate) fn record_leave(&mut self, node: NodeId, fault: u32, cause: u64) -> u64 {
+    pub(crate) fn record_leave(
+        &mut self,
+        node: NodeId,
+        fault: FaultNumber,
+        cause: EventId,
+    ) -> EventId {
         let event = self.event(EventKind::Absent, node, u64::from(fault));
         self.record_fault_effect(fault, event);
         self.trace_event(event, cause, node, |_| TraceEventKind::Absent(fault));
         event
     }
 
-    pub(crate) fn observe_absence(&mut self, node: NodeId, event: u64) {
+    pub(crate) fn observe_absence(&mut self, node: NodeId, event: EventId) {
         self.observe(event, ErasedObservation::Absent(node));
         self.observe(event, ErasedObservation::Crashed(node, CrashKind::Permanent));
     }
 
     /// Marks a node as absent at the start of the run. `fault` is the fault that later makes the
     /// node join.
-    pub(crate) fn start_absent(&mut self, node: NodeId, fault: u32) {
+    pub(crate) fn start_absent(&mut self, node: NodeId, fault: FaultNumber) {
         let event = self.event(EventKind::Absent, node, u64::from(fault));
-        self.trace_event(event, 0, node, |_| TraceEventKind::Absent(fault));
+        self.trace_event(event, EventId::NONE, node, |_| TraceEventKind::Absent(fault));
         let moment = self.moment(event);
         self.processes.mark_down(node, moment, fault, DownReason::NotJoined);
         self.observe_absence(node, event);
@@ -93,7 +109,7 @@ impl AnyEngine<'_> {
 
     /// Adds a node to the group, unless it is already a member. The node boots with a new program
     /// and its previous disk.
-    pub(crate) fn join(&mut self, node: NodeId, fault: u32, cause: u64) {
+    pub(crate) fn join(&mut self, node: NodeId, fault: FaultNumber, cause: EventId) {
         let Some(incarnation) = self.processes.join(node) else {
             return;
         };
@@ -111,7 +127,7 @@ impl AnyEngine<'_> {
 
     /// Restarts a node when the crash `fault` ends. The node boots with a new program and, unless
     /// `disk_lost` is set, its previous disk.
-    pub(crate) fn recover(&mut self, node: NodeId, fault: u32, disk_lost: bool) {
+    pub(crate) fn recover(&mut self, node: NodeId, fault: FaultNumber, disk_lost: bool) {
         let Some(incarnation) = self.processes.recover(node) else {
             return;
         };
@@ -140,12 +156,12 @@ impl AnyEngine<'_> {
         &mut self,
         node: NodeId,
         incarnation: u32,
-        fault: u32,
+        fault: FaultNumber,
     ) -> EventCause {
         self.event_log.counters_mut().recoveries += 1;
         self.faults.set_last_repair(self.scheduler.now(), fault);
         let event = self.event(EventKind::Recover, node, u64::from(incarnation));
-        self.trace_event(event, 0, node, |_| TraceEventKind::Recover(fault));
+        self.trace_event(event, EventId::NONE, node, |_| TraceEventKind::Recover(fault));
         self.observe(event, ErasedObservation::Recovered(node));
         EventCause { event, depth: 0 }
     }
@@ -155,8 +171,8 @@ impl AnyEngine<'_> {
         &mut self,
         node: NodeId,
         timers_first: bool,
-        fault: u32,
-        cause: u64,
+        fault: FaultNumber,
+        cause: EventId,
         end: Option<SimTime>,
     ) -> bool {
         if !self.processes.is_up(node) {

@@ -13,9 +13,10 @@ use kernel::id::NodeId;
 use kernel::property::Moment;
 use kernel::random::{LazyDrawKey, Probability, Purpose};
 
-use crate::sim::net::SECOND_DRAW;
-use crate::sim::real_time::BootState;
-use crate::sim::schedule::ScheduledEvent;
+use super::net::SECOND_DRAW;
+use super::real_time::BootState;
+use super::schedule::ScheduledEvent;
+use crate::trace::FaultNumber;
 use fault_state::{FaultState, NodeFlags, Omission};
 
 /// The status and fault state of all nodes.
@@ -41,7 +42,7 @@ pub(crate) struct Processes {
 struct DownState {
     since: Moment,
     /// Number of the responsible fault.
-    fault: u32,
+    fault: FaultNumber,
     reason: DownReason,
 }
 
@@ -165,7 +166,7 @@ impl Processes {
         &mut self,
         node: NodeId,
         since: Moment,
-        fault: u32,
+        fault: FaultNumber,
         reason: DownReason,
     ) {
         self.set_flag(node, NodeFlags::DOWN, true);
@@ -213,7 +214,7 @@ impl Processes {
     }
 
     /// Returns the number of the fault that took a node down.
-    pub(crate) fn down_fault(&self, node: NodeId) -> Option<u32> {
+    pub(crate) fn down_fault(&self, node: NodeId) -> Option<FaultNumber> {
         self.down.get(&node).map(|down| down.fault)
     }
 
@@ -226,7 +227,12 @@ impl Processes {
 
     /// Returns the number of the fault that makes `from` omit its send number `ordinal` to `to`, if
     /// there is such a fault.
-    pub(crate) fn send_omission(&self, from: NodeId, to: NodeId, ordinal: u64) -> Option<u32> {
+    pub(crate) fn send_omission(
+        &self,
+        from: NodeId,
+        to: NodeId,
+        ordinal: u64,
+    ) -> Option<FaultNumber> {
         let draws = (u64::from(from.0), ordinal);
         self.omission_fault(from, draws, to, |omission| omission.send)
     }
@@ -238,7 +244,7 @@ impl Processes {
         node: NodeId,
         sender: NodeId,
         ordinal: u32,
-    ) -> Option<u32> {
+    ) -> Option<FaultNumber> {
         if sender == node {
             return None;
         }
@@ -254,7 +260,7 @@ impl Processes {
         (stream, ordinal): (u64, u64),
         receiver: NodeId,
         probability: impl Fn(&Omission) -> Probability,
-    ) -> Option<u32> {
+    ) -> Option<FaultNumber> {
         if !self.has_any_flag(node, NodeFlags::OMITS) {
             return None;
         }

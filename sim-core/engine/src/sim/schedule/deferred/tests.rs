@@ -10,7 +10,7 @@ use crate::sim::{
     Fault, FaultDuration, FaultEffect, NetworkPartition, Schedule, Setup, Sim, SimOutcome,
     StopReason, Target, Trigger,
 };
-use crate::trace::Recorder;
+use crate::trace::{FaultNumber, Recorder};
 
 const NODES: u32 = 150;
 
@@ -163,8 +163,12 @@ fn outcome_is_independent_of_window_size() {
 fn outcome_with_faults_is_independent_of_window_size() {
     for distribution in distributions() {
         for (target, trigger, effect, duration) in faults() {
-            let fault =
-                Fault { number: 0, target, effect, schedule: Schedule::once(trigger, duration) };
+            let fault = Fault {
+                number: FaultNumber(0),
+                target,
+                effect,
+                schedule: Schedule::once(trigger, duration),
+            };
             let setup = setup(&distribution, std::slice::from_ref(&fault));
             let baseline = run(&setup, u64::MAX).0;
             for window in [3, 500] {
