@@ -12,7 +12,9 @@ use kernel::time::{SimDuration, SimTime};
 use super::cluster::ErasedObservation;
 use super::engine::AnyEngine;
 use super::ids::JobIndex;
-use super::schedule::ScheduledEvent;
+use super::outcome::BlockedClient;
+use super::schedule::{ScheduledEvent, Scheduler};
+use super::workload::Workload;
 
 /// The pause of a client whose request and think time both take no time, as with an open circuit
 /// breaker.
@@ -33,17 +35,6 @@ pub(super) struct ClosedLoops {
     /// binary logarithm.
     waits: BTreeMap<u32, (u64, u64)>,
     longest_wait: Option<BlockedClient>,
-}
-
-/// A period in which a closed-loop client issued no requests, because it waited for a response.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct BlockedClient {
-    /// The length of the period.
-    pub duration: SimDuration,
-    /// The time of the request.
-    pub since: SimTime,
-    /// The client's node.
-    pub node: NodeId,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -152,19 +143,117 @@ impl ClosedLoops {
             Correlation::Unsupported => None,
         }
     }
+
+    /// Starts the `total` clients of a job at one node. `start_time` is the start of this engine instance.
+    pub(super) fn start(
+        &mut self,
+        node: NodeId,
+        job: JobIndex,
+        total: u32,
+        start_time: SimTime,
+        workload: &Workload,
+        scheduler: &mut Scheduler,
+    ) {
+        self.groups.insert((node, job), Clients { total, ..Clients::default() });
+        // A restarted process must not repeat the request numbers of its predecessor.
+        self.issued.insert(job, start_time.as_nanos() / 1_000);
+        for _ in 0..total {
+            self.think(node, job, None, workload, scheduler);
+        }
+    }
+
+    /// Handles a request or a response. After a response, its client thinks again.
+    pub(super) fn on_exchange(
+        &mut self,
+        node: NodeId,
+        correlation: Correlation,
+        workload: &Workload,
+        scheduler: &mut Scheduler,
+    ) {
+        if let Some((job, issued)) = self.correlate(node, correlation) {
+            self.end_wait(node, (job, issued), scheduler.now());
+            self.think(node, job, Some(issued), workload, scheduler);
+        }
+    }
+
+    /// Ends the waits of the clients of a node that has gone down.
+    pub(super) fn on_crash(&mut self, node: NodeId, now: SimTime) {
+        self.end_waits(now, |it| it == node);
+    }
+
+    /// Starts the clients again that stopped with their node.
+    pub(super) fn on_restart(
+        &mut self,
+        node: NodeId,
+        workload: &Workload,
+        scheduler: &mut Scheduler,
+    ) {
+        self.received.remove(&node);
+        self.outstanding.retain(|(owner, ..), _| *owner != node);
+        let groups = self.groups.range((node, JobIndex::MIN)..=(node, JobIndex::MAX));
+        let stopped = Vec::from_iter(groups.map(|((_, job), it)| (*job, it.total - it.thinking)));
+        for (job, count) in stopped {
+            for _ in 0..count {
+                self.think(node, job, None, workload, scheduler);
+            }
+        }
+    }
+
+    /// Returns whether a client would issue another request after a response or a restart.
+    pub(super) fn can_continue(
+        &self,
+        workload: &Workload,
+        now: SimTime,
+        is_gone: impl Fn(NodeId) -> bool,
+    ) -> bool {
+        self.groups.iter().any(|(&(node, job), clients)| {
+            !is_gone(node)
+                && workload.after_think_time(job, node, clients.cycles, now.as_nanos()).is_some()
+        })
+    }
+
+    /// Schedules the next request of one client, unless its job has ended.
+    fn think(
+        &mut self,
+        node: NodeId,
+        job: JobIndex,
+        previous: Option<SimTime>,
+        workload: &Workload,
+        scheduler: &mut Scheduler,
+    ) {
+        if let Some(clients) = self.groups.get_mut(&(node, job)) {
+            let after = |ready: SimTime| {
+                workload.after_think_time(job, node, clients.cycles, ready.as_nanos())
+            };
+            let next = match (after(scheduler.now()), previous) {
+                (Some(at), Some(previous)) if at == previous.as_nanos() => {
+                    after(previous.after(SPIN_PAUSE))
+                }
+                (next, _) => next,
+            };
+            if let Some(at) = next {
+                clients.thinking += 1;
+                scheduler.push(SimTime::from_nanos(at), node, ScheduledEvent::Job(job));
+            }
+            clients.cycles += 1;
+        }
+    }
 }
 
 impl AnyEngine<'_> {
     /// Starts the clients of a job, if it has any.
     pub(super) fn start_clients(&mut self, job: JobIndex) {
+        let start_time = self.real_time.start_time();
         for (node, total) in self.workload.clients(job) {
-            if self.is_local(node) {
-                self.closed_loops
-                    .groups
-                    .insert((node, job), Clients { total, ..Clients::default() });
-                // A restarted process must not repeat the request numbers of its predecessor.
-                self.closed_loops.issued.insert(job, self.start_time().as_nanos() / 1_000);
-                (0..total).for_each(|_| self.think(node, job, None));
+            if self.real_time.is_local(node) {
+                self.closed_loops.start(
+                    node,
+                    job,
+                    total,
+                    start_time,
+                    &self.workload,
+                    &mut self.scheduler,
+                );
             }
         }
     }
@@ -174,56 +263,15 @@ impl AnyEngine<'_> {
         let loops = &mut self.closed_loops;
         match observation {
             ErasedObservation::Requested(node, _) | ErasedObservation::Indicated(node, _) => {
-                if let Some((job, issued)) =
-                    self.cluster.correlate(observation).and_then(|it| loops.correlate(node, it))
-                {
-                    loops.end_wait(node, (job, issued), self.scheduler.now());
-                    self.think(node, job, Some(issued));
+                if let Some(correlation) = self.cluster.correlate(observation) {
+                    loops.on_exchange(node, correlation, &self.workload, &mut self.scheduler);
                 }
             }
-            ErasedObservation::Crashed(node, _) => {
-                loops.end_waits(self.scheduler.now(), |it| it == node)
-            }
+            ErasedObservation::Crashed(node, _) => loops.on_crash(node, self.scheduler.now()),
             ErasedObservation::Recovered(node) => {
-                loops.received.remove(&node);
-                loops.outstanding.retain(|(owner, ..), _| *owner != node);
-                let groups = loops.groups.range((node, JobIndex::MIN)..=(node, JobIndex::MAX));
-                for (job, stopped) in
-                    Vec::from_iter(groups.map(|((_, job), it)| (*job, it.total - it.thinking)))
-                {
-                    (0..stopped).for_each(|_| self.think(node, job, None));
-                }
+                loops.on_restart(node, &self.workload, &mut self.scheduler);
             }
             _ => (),
-        }
-    }
-
-    /// Returns whether a client would issue another request after a response or a restart.
-    pub(super) fn can_clients_continue(&self) -> bool {
-        let now = self.scheduler.now().as_nanos();
-        self.closed_loops.groups.iter().any(|(&(node, job), clients)| {
-            !self.is_gone(node)
-                && self.workload.after_think_time(job, node, clients.cycles, now).is_some()
-        })
-    }
-
-    /// Schedules the next request of one client, unless its job has ended.
-    fn think(&mut self, node: NodeId, job: JobIndex, previous: Option<SimTime>) {
-        if let Some(clients) = self.closed_loops.groups.get_mut(&(node, job)) {
-            let after = |ready: SimTime| {
-                self.workload.after_think_time(job, node, clients.cycles, ready.as_nanos())
-            };
-            let next = match (after(self.scheduler.now()), previous) {
-                (Some(at), Some(previous)) if at == previous.as_nanos() => {
-                    after(previous.after(SPIN_PAUSE))
-                }
-                (next, _) => next,
-            };
-            if let Some(at) = next {
-                clients.thinking += 1;
-                self.scheduler.push(SimTime::from_nanos(at), node, ScheduledEvent::Job(job));
-            }
-            clients.cycles += 1;
         }
     }
 }

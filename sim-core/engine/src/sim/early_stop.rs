@@ -1,46 +1,102 @@
 //! Ends a run soon after a violation or an interrupt, so that a runaway protocol gets a prompt
 //! verdict.
 
+use kernel::property::RunEnd;
+
+use super::cluster::Cluster;
 use super::engine::AnyEngine;
 use super::outcome::StopReason;
-use crate::trace::{Recorder, Trace};
+use super::setup::ViolationLimit;
+use crate::trace::{EventId, Recorder, Trace};
 
 /// The number of events between two polls, which are too expensive for every event.
 const POLL_EVENTS: u64 = 256;
-
-/// The limit on the length of a simulation after a violation.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ViolationLimit {
-    /// The properties and invariants whose violation counts, by the order in which they were added.
-    pub checkers: Vec<usize>,
-    /// The number of events after a violation is found. A limit below 256 can be exceeded.
-    pub events: u64,
-}
 
 #[derive(Clone, Debug)]
 pub(super) struct EarlyStop {
     /// The limit, until a violation has set `last_event`.
     limit: Option<ViolationLimit>,
-    last_event: u64,
+    last_event: EventId,
     /// The number of events at the last search for missed deadlines.
     last_deadline_check: u64,
     is_interrupted: Option<fn() -> bool>,
-    /// The event after which the event loop must call [`AnyEngine::poll_early_stop`].
-    pub(super) next_poll: u64,
+    /// The event after which the event loop must poll.
+    next_poll: EventId,
 }
 
 impl EarlyStop {
     pub(super) const fn new(limit: Option<ViolationLimit>) -> EarlyStop {
         EarlyStop {
             limit,
-            last_event: u64::MAX,
+            last_event: EventId::MAX,
             last_deadline_check: 0,
             is_interrupted: None,
-            next_poll: POLL_EVENTS,
+            next_poll: EventId::new(POLL_EVENTS),
         }
     }
 
-    fn start_limit(&mut self, event: u64) {
+    /// Returns the event after which the event loop must poll.
+    #[inline]
+    pub(super) const fn next_poll(&self) -> EventId {
+        self.next_poll
+    }
+
+    /// Makes each poll call `is_interrupted`.
+    pub(super) fn stop_on_interrupt(&mut self, is_interrupted: fn() -> bool) {
+        self.is_interrupted = Some(is_interrupted);
+    }
+
+    /// Lets the run continue regardless of violations.
+    pub(super) fn remove_limit(&mut self) {
+        self.limit = None;
+        self.last_event = EventId::MAX;
+    }
+
+    /// Starts the limit at the first violation, if there is one.
+    pub(super) fn check_violations(&mut self, cluster: &dyn Cluster) {
+        let Some(limit) = &self.limit else { return };
+        let violations = limit.checkers.iter().filter_map(|it| cluster.violating_event(*it));
+        if let Some(first) = violations.min() {
+            self.start_limit(EventId::new(first));
+        }
+    }
+
+    /// Returns whether to search for missed deadlines after this number of `events`.
+    ///
+    /// A missed deadline is not an event, and finding one takes a copy of the checker. The search
+    /// is therefore repeated only when the run has doubled in length.
+    pub(super) fn start_deadline_check(&mut self, events: u64) -> bool {
+        let Some(limit) = &self.limit else { return false };
+        if events < limit.events.max(2 * self.last_deadline_check) {
+            return false;
+        }
+        self.last_deadline_check = events;
+        true
+    }
+
+    /// Starts the limit at `event` if an obligation is overdue at `end`.
+    pub(super) fn check_deadlines(
+        &mut self,
+        cluster: &mut dyn Cluster,
+        end: &RunEnd,
+        event: EventId,
+    ) {
+        let Some(limit) = &self.limit else { return };
+        if limit.checkers.iter().any(|it| cluster.has_missed_deadline(*it, end)) {
+            self.start_limit(event);
+        }
+    }
+
+    /// Schedules the next poll, and returns the reason to stop after `event`, if any.
+    pub(super) fn poll(&mut self, event: EventId) -> Option<StopReason> {
+        self.next_poll = self.last_event.min(event + POLL_EVENTS);
+        if event >= self.last_event {
+            return Some(StopReason::Violation);
+        }
+        self.is_interrupted?().then_some(StopReason::Interrupted)
+    }
+
+    fn start_limit(&mut self, event: EventId) {
         if let Some(limit) = self.limit.take() {
             self.last_event = event.saturating_add(limit.events);
             self.next_poll = self.next_poll.min(self.last_event);
@@ -51,7 +107,7 @@ impl EarlyStop {
 impl<'s> AnyEngine<'s> {
     /// Ends this run soon after `is_interrupted` returns true.
     pub fn stop_on_interrupt(&mut self, is_interrupted: fn() -> bool) {
-        self.early_stop.is_interrupted = Some(is_interrupted);
+        self.early_stop.stop_on_interrupt(is_interrupted);
     }
 
     /// Records the next `events` events of a run that a limit has ended, and that has returned its
@@ -60,8 +116,7 @@ impl<'s> AnyEngine<'s> {
     /// # Panics
     /// Panics if the protocol panics.
     pub fn record_beyond_limit(&mut self, recorder: Recorder<'s>, events: u64) -> Option<Trace> {
-        self.early_stop.limit = None;
-        self.early_stop.last_event = u64::MAX;
+        self.early_stop.remove_limit();
         self.continue_after_stop(self.event_log.last_event_number().saturating_add(events));
         self.record(recorder);
         self.run_to(u64::MAX);
@@ -70,40 +125,15 @@ impl<'s> AnyEngine<'s> {
 
     /// Returns the reason to stop now, if any. It acts at the same events however often it is called.
     pub(super) fn poll_early_stop(&mut self) -> Option<StopReason> {
-        let event = self.event_log.last_event_number();
-        if event < self.early_stop.next_poll {
+        let event = self.event_log.last_event();
+        if event < self.early_stop.next_poll() {
             return None;
         }
-        self.apply_violation_limit();
-        self.check_deadlines();
-        let stop = &mut self.early_stop;
-        stop.next_poll = stop.last_event.min(event + POLL_EVENTS);
-        if event >= stop.last_event {
-            return Some(StopReason::Violation);
+        self.early_stop.check_violations(&self.cluster);
+        if self.early_stop.start_deadline_check(self.event_log.event_count()) {
+            let end = self.run_end_at(self.scheduler.now(), StopReason::Violation, None);
+            self.early_stop.check_deadlines(&mut self.cluster, &end, event);
         }
-        stop.is_interrupted?().then_some(StopReason::Interrupted)
-    }
-
-    fn apply_violation_limit(&mut self) {
-        let Some(limit) = &self.early_stop.limit else { return };
-        let violations = limit.checkers.iter().filter_map(|it| self.cluster.violating_event(*it));
-        if let Some(first) = violations.min() {
-            self.early_stop.start_limit(first);
-        }
-    }
-
-    /// A missed deadline is not an event, and finding one takes a copy of the checker. The search
-    /// is therefore repeated only when the run has doubled in length.
-    fn check_deadlines(&mut self) {
-        let Some(limit) = &self.early_stop.limit else { return };
-        let events = self.event_log.event_count();
-        if events < limit.events.max(2 * self.early_stop.last_deadline_check) {
-            return;
-        }
-        self.early_stop.last_deadline_check = events;
-        let end = self.run_end_at(self.scheduler.now(), StopReason::Violation, None);
-        if limit.checkers.iter().any(|it| self.cluster.has_missed_deadline(*it, &end)) {
-            self.early_stop.start_limit(self.event_log.last_event_number());
-        }
+        self.early_stop.poll(event)
     }
 }

@@ -8,9 +8,11 @@ use kernel::canonical::{Digest, StableHasher};
 use kernel::id::NodeId;
 use kernel::port::Group;
 use kernel::property::Moment;
+use kernel::receivers::Receivers;
 use kernel::time::SimTime;
 
 use super::gauges::Gauges;
+use super::ids::EventCause;
 use super::outcome::{Counters, FaultCount, MarkCount, MessageCount};
 use super::samples::{Distribution, RecordedSample, Samples};
 use crate::trace::{EventId, FaultNumber, Recorder, Trace};
@@ -78,7 +80,7 @@ pub(super) struct EventLog<'s> {
     /// Gauge statistics, if gauge tracking is enabled.
     gauges: Option<Gauges>,
     /// The samples since the last snapshot, if they are collected.
-    pub(super) samples: Option<Samples>,
+    samples: Option<Samples>,
 }
 
 impl<'s> EventLog<'s> {
@@ -133,6 +135,11 @@ impl<'s> EventLog<'s> {
     #[inline]
     pub(super) const fn gauges(&mut self) -> Option<&mut Gauges> {
         self.gauges.as_mut()
+    }
+
+    /// Enables the collection of samples.
+    pub(super) fn enable_samples(&mut self) {
+        self.samples.get_or_insert_default();
     }
 
     /// Adds a sample, if samples are collected.
@@ -283,5 +290,23 @@ impl<'s> EventLog<'s> {
         let mut fingerprint = self.fingerprint;
         fingerprint.write_word(choice_hash.finish());
         fingerprint.finish()
+    }
+
+    /// Records that each remote copy of the next send is a message of the protocol.
+    #[inline]
+    pub(super) fn record_counted_copies(
+        &mut self,
+        node: NodeId,
+        receivers: &Receivers,
+        cause: EventCause,
+        at: SimTime,
+    ) {
+        let first_event = self.last_event() + 1;
+        let Some(recorder) = self.recorder() else {
+            return;
+        };
+        for (event, _) in first_event.onward().zip(receivers.iter()).filter(|(_, to)| *to != node) {
+            recorder.record_counted_send(node, at, cause.event, event);
+        }
     }
 }

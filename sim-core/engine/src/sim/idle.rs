@@ -55,8 +55,8 @@ impl AnyEngine<'_> {
     /// Reports the activity after the boot, and enables further reports if a checker needs them.
     pub(super) fn start_reporting_activity(&mut self) {
         let is_active = self.is_active();
-        let is_needed =
-            self.real_time.is_none() && self.cluster.observe_activity(self.position(), is_active);
+        let is_needed = !self.real_time.is_enabled()
+            && self.cluster.observe_activity(self.position(), is_active);
         self.reported_activity = is_needed.then_some(is_active);
     }
 

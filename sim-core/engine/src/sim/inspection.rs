@@ -60,7 +60,7 @@ impl AnyEngine<'_> {
 
     /// Enables the collection of the samples that nodes record.
     pub fn watch_samples(&mut self) {
-        self.event_log.samples.get_or_insert_default();
+        self.event_log.enable_samples();
     }
 
     /// Enables the built-in `memory` gauge. Each snapshot then traverses the state of every node.
@@ -114,7 +114,7 @@ impl AnyEngine<'_> {
     pub fn count_traffic(&mut self) {
         self.traffic = vec![Traffic::default(); self.processes.len()];
         // The fast path does not count.
-        self.net.compact_unicasts = false;
+        self.net.disable_compact_unicasts();
     }
 
     /// Returns the traffic of a node, if it is [counted](AnyEngine::count_traffic).
@@ -150,8 +150,7 @@ impl AnyEngine<'_> {
         };
         if gauges.samples_memory {
             for node in (0..self.processes.len()).map(node_id) {
-                let is_local = self.real_time.as_ref().is_none_or(|it| it.is_local(node));
-                if is_local && self.processes.is_up(node) {
+                if self.real_time.is_local(node) && self.processes.is_up(node) {
                     let bytes = self.cluster.state_bytes(node);
                     gauges.set("memory", node, bytes, (at, None));
                 }
@@ -178,15 +177,17 @@ impl AnyEngine<'_> {
         idle_since: Option<SimTime>,
     ) -> RunEnd {
         let complete = matches!(stop_reason, StopReason::Quiescent | StopReason::Time);
+        let can_wake = self.faults.can_wake_system(&self.net, |it| self.processes.is_up(it));
         let is_inactive = self.is_inactive();
         let last_activity =
             self.idle_period.since(self.scheduler.now(), self.event_log.last_event());
         RunEnd {
             at,
             complete,
-            idle_since: if self.can_fault_wake_system() { None } else { idle_since },
+            idle_since: if can_wake { None } else { idle_since },
             inactive_since: idle_since
-                .or((complete && is_inactive && self.real_time.is_none()).then_some(last_activity)),
+                .or((complete && is_inactive && !self.real_time.is_enabled())
+                    .then_some(last_activity)),
         }
     }
 
@@ -234,14 +235,14 @@ impl AnyEngine<'_> {
                 && self.timers.has_only_link_timers(),
             has_workload_ended: !self.scheduler.has_requests()
                 && !self.processes.has_waiting_requests()
-                && !self.can_clients_continue(),
+                && !self.closed_loops.can_continue(&self.workload, end.at, |it| self.is_gone(it)),
             in_flight: self.net.copies_in_flight(),
             gauges: self.read_gauges(end.at),
             samples: self.event_log.take_samples(),
             real_time: self.take_real_time_metrics(stop_reason),
             last_repair: self.faults.last_repair(),
             crashed_nodes: self.processes.crashed_nodes(),
-            outages: self.faults.outages.clone(),
+            outages: self.faults.outages().to_vec(),
             blocked_client: self.closed_loops.blocked_client(end.at, |it| self.processes.is_up(it)),
             interleaving: self.interleaving_outcome(),
             state_bytes: self.state_bytes,

@@ -7,7 +7,7 @@ use kernel::port::Port;
 use kernel::property::{
     Caveat, CheckResult, Measurement, Moment, ObligationReport, Property, RunEnd, Violation,
 };
-use kernel::time::SimTime;
+use kernel::time::{SimDuration, SimTime};
 use serde::{Deserialize, Serialize};
 
 use super::gauges::GaugeStats;
@@ -399,6 +399,17 @@ pub struct Outage {
     pub end: Option<u64>,
 }
 
+/// A period in which a closed-loop client issued no requests, because it waited for a response.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct BlockedClient {
+    /// The length of the period.
+    pub duration: SimDuration,
+    /// The time of the request.
+    pub since: SimTime,
+    /// The client's node.
+    pub node: NodeId,
+}
+
 /// The results of a simulation run.
 #[derive(Clone, Debug)]
 pub struct SimOutcome {
@@ -440,7 +451,7 @@ pub struct SimOutcome {
     /// The outages in the order of their crashes, if the setup has a recovery mark.
     pub outages: Vec<Outage>,
     /// The longest wait of a closed-loop client, if it was long enough to distort the metrics.
-    pub blocked_client: Option<super::BlockedClient>,
+    pub blocked_client: Option<BlockedClient>,
     /// The way in which the run followed its interleaving, if it has one.
     pub interleaving: super::InterleavingOutcome,
     /// The last measured size of all node states and the overlay, in bytes.

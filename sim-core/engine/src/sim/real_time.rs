@@ -174,9 +174,16 @@ impl fmt::Display for InputError {
     }
 }
 
+/// The engine's connection to a real-time driver. The default is that of a simulation, in which
+/// all nodes are local and there are no outputs.
+#[derive(Clone, Default)]
+pub(super) struct RealTime {
+    state: Option<RealTimeState>,
+}
+
 /// The engine state that exists only in real-time mode.
 #[derive(Clone)]
-pub(super) struct RealTimeState {
+struct RealTimeState {
     instance: InstanceConfig,
     outputs: Vec<Output>,
     /// Time up to which all events have been processed.
@@ -195,10 +202,12 @@ pub(super) struct RealTimeState {
     encoding_cache: (u64, EnvelopeSlot, Vec<u8>),
 }
 
-impl RealTimeState {
+impl RealTime {
+    /// Enables real-time mode, and adapts the network of `setup` to it.
+    ///
     /// # Panics
     /// Panics if the instance includes a node that is not in the cluster.
-    pub(super) fn new(setup: &mut Setup, instance: InstanceConfig) -> RealTimeState {
+    pub(super) fn new(setup: &mut Setup, instance: InstanceConfig) -> RealTime {
         assert!(
             instance.local_nodes.iter().all(|node| node.0 < setup.nodes),
             "the instance includes a node that is not in the cluster"
@@ -206,7 +215,7 @@ impl RealTimeState {
         if instance.disable_network_model {
             setup.network = setup.network.clone().without_emulation();
         }
-        RealTimeState {
+        let state = RealTimeState {
             processed_until: instance.start_time,
             instance,
             outputs: Vec::new(),
@@ -215,133 +224,60 @@ impl RealTimeState {
             snapshot_times: Vec::new(),
             snapshots: Vec::new(),
             encoding_cache: (0, EnvelopeSlot::from(0), Vec::new()),
-        }
+        };
+        RealTime { state: Some(state) }
     }
 
-    /// Returns the seed for the protocol's random choices.
-    pub(super) const fn choice_seed(&self) -> u64 {
-        self.instance.choice_seed
+    #[inline]
+    pub(super) const fn is_enabled(&self) -> bool {
+        self.state.is_some()
     }
 
-    /// Returns the offset of event numbers and the start time of the instance.
-    pub(super) const fn id_offset_and_start_time(&self) -> (u64, SimTime) {
-        (self.instance.number_offset, self.instance.start_time)
-    }
-
-    /// Returns the encoding of the message identified by `key`. Calls `encode` only once for all
-    /// copies of a multicast.
-    pub(super) fn encode_cached(
-        &mut self,
-        key: (u64, EnvelopeSlot),
-        encode: impl FnOnce(&mut Vec<u8>),
-    ) -> Vec<u8> {
-        let (number, slot, bytes) = &mut self.encoding_cache;
-        if (*number, *slot) != key {
-            (*number, *slot) = key;
-            encode(bytes);
-        }
-        bytes.clone()
-    }
-
-    pub(super) fn is_local(&self, node: NodeId) -> bool {
-        self.instance.local_nodes.contains(&node)
-    }
-
-    pub(super) fn push_output(&mut self, output: Output) {
-        self.outputs.push(output);
-    }
-}
-
-impl AnyEngine<'_> {
     /// Returns whether the timer with this `deadline` was missed and has not been postponed yet.
+    #[inline]
     pub(super) fn is_missed_timer(&self, deadline: SimTime) -> bool {
-        let Some(real_time) = &self.real_time else {
+        let Some(state) = &self.state else {
             return false;
         };
         let is_missed = |until| {
-            deadline > real_time.processed_until && deadline.after(MISSED_TIMER_THRESHOLD) < until
+            deadline > state.processed_until && deadline.after(MISSED_TIMER_THRESHOLD) < until
         };
-        real_time.catch_up_time.is_some_and(is_missed)
+        state.catch_up_time.is_some_and(is_missed)
     }
 
     /// Returns whether the workload has been stopped.
+    #[inline]
     pub(super) fn is_workload_stopped(&self) -> bool {
-        self.real_time.as_ref().is_some_and(|real_time| real_time.workload_stopped)
+        self.state.as_ref().is_some_and(|state| state.workload_stopped)
     }
 
     /// Returns the instance configuration, or `None` in a simulation, where all nodes are local.
+    #[inline]
     pub(super) fn instance(&self) -> Option<&InstanceConfig> {
-        self.real_time.as_ref().map(|real_time| &real_time.instance)
+        self.state.as_ref().map(|state| &state.instance)
     }
 
+    #[inline]
     pub(super) fn is_local(&self, node: NodeId) -> bool {
-        self.real_time.as_ref().is_none_or(|real_time| real_time.is_local(node))
-    }
-
-    /// Returns whether all nodes of this real-time instance are
-    /// [unreachable](AnyEngine::is_unreachable).
-    #[must_use]
-    pub fn is_instance_unreachable(&self) -> bool {
-        self.real_time.as_ref().is_some_and(|real_time| {
-            real_time.instance.local_nodes.iter().all(|node| self.is_unreachable(*node))
-        })
-    }
-
-    /// Returns an error unless `node` is in the cluster and runs in this instance.
-    pub(super) fn ensure_local(&self, node: NodeId) -> Result<(), InputError> {
-        if node.index() < self.processes.len() && self.is_local(node) {
-            Ok(())
-        } else {
-            Err(InputError::NotLocal)
-        }
+        self.state.as_ref().is_none_or(|state| state.instance.local_nodes.contains(&node))
     }
 
     /// Returns the start time of this instance.
+    #[inline]
     pub(super) fn start_time(&self) -> SimTime {
         self.instance().map_or(SimTime::ZERO, |instance| instance.start_time)
     }
 
     /// Emits an output in real-time mode. Does nothing in a simulation.
+    #[inline]
     pub(super) fn emit_output(&mut self, output: impl FnOnce() -> Output) {
-        if let Some(real_time) = &mut self.real_time {
-            real_time.push_output(output());
-        }
-    }
-
-    /// Sets the clock, after taking the snapshots of earlier times.
-    pub(crate) fn advance_clock(&mut self, now: SimTime) {
-        while let Some(real_time) = &self.real_time
-            && let Some(&at) = real_time.snapshot_times.get(real_time.snapshots.len())
-            && at <= now
-        {
-            let snapshot = self.snapshot(at);
-            self.start_window(at);
-            if let Some(real_time) = &mut self.real_time {
-                real_time.snapshots.push(snapshot);
-            }
-        }
-        self.scheduler.advance(now);
-    }
-
-    /// Returns the snapshots and the final gauges. The gauges must just have been read.
-    pub(super) fn take_real_time_metrics(&mut self, stop_reason: StopReason) -> RealTimeMetrics {
-        let Some(real_time) = &mut self.real_time else {
-            return RealTimeMetrics::default();
-        };
-        let snapshots = std::mem::take(&mut real_time.snapshots);
-        let times = std::mem::take(&mut real_time.snapshot_times);
-        let is_idle = stop_reason == StopReason::Quiescent;
-        let later = if is_idle { times.get(snapshots.len()..).unwrap_or_default() } else { &[] };
-        let after_end = self.scheduler.now().after(SimDuration::from_nanos(1));
-        let final_gauges = self.event_log.gauges().map(|it| it.clone().read(after_end));
-        RealTimeMetrics {
-            snapshots,
-            idle_snapshots: Vec::from_iter(later.iter().map(|at| self.snapshot(*at))),
-            final_gauges: final_gauges.unwrap_or_default(),
+        if let Some(state) = &mut self.state {
+            state.outputs.push(output());
         }
     }
 
     /// Returns the first activation of a fault that can still affect a node in this instance.
+    #[inline]
     pub(super) fn first_activation(&self, fault: &Fault) -> Option<u64> {
         let Some(instance) = self.instance() else {
             return Some(0);
@@ -363,6 +299,121 @@ impl AnyEngine<'_> {
             activation += 1;
         }
     }
+
+    /// Sets the ascending times of the metric snapshots.
+    pub(super) fn schedule_snapshots(&mut self, times: Vec<SimTime>) {
+        if let Some(state) = &mut self.state {
+            state.snapshot_times = times;
+        }
+    }
+
+    /// Stops the workload from issuing further requests.
+    pub(super) fn stop_workload(&mut self) {
+        if let Some(state) = &mut self.state {
+            state.workload_stopped = true;
+        }
+    }
+
+    /// Returns the pending outputs, and panics in a simulation.
+    pub(super) fn outputs(&mut self) -> &mut Vec<Output> {
+        let state = self.state.as_mut().expect("the engine should be in real-time mode");
+        &mut state.outputs
+    }
+
+    /// Returns the encoding of the message identified by `key`. Calls `encode` only once for all
+    /// copies of a multicast. Returns `None` in a simulation.
+    pub(super) fn encode_cached(
+        &mut self,
+        key: (u64, EnvelopeSlot),
+        encode: impl FnOnce(&mut Vec<u8>),
+    ) -> Option<Vec<u8>> {
+        let (number, slot, bytes) = &mut self.state.as_mut()?.encoding_cache;
+        if (*number, *slot) != key {
+            (*number, *slot) = key;
+            encode(bytes);
+        }
+        Some(bytes.clone())
+    }
+
+    /// Starts working through the events up to `until`, unless an earlier backlog remains.
+    pub(super) fn begin_catch_up(&mut self, until: SimTime) {
+        if let Some(state) = &mut self.state {
+            state.catch_up_time.get_or_insert(until);
+        }
+    }
+
+    /// Records that all events up to `until` have been processed.
+    pub(super) fn end_catch_up(&mut self, until: SimTime) {
+        if let Some(state) = &mut self.state {
+            state.processed_until = until;
+            state.catch_up_time = None;
+        }
+    }
+
+    /// Returns the time of the next snapshot, unless it is after `now`.
+    pub(super) fn due_snapshot(&self, now: SimTime) -> Option<SimTime> {
+        let state = self.state.as_ref()?;
+        state.snapshot_times.get(state.snapshots.len()).copied().filter(|at| *at <= now)
+    }
+
+    /// Stores the snapshot that was due.
+    pub(super) fn add_snapshot(&mut self, snapshot: MetricsSnapshot) {
+        if let Some(state) = &mut self.state {
+            state.snapshots.push(snapshot);
+        }
+    }
+
+    /// Removes and returns the snapshots so far, and all scheduled times.
+    pub(super) fn take_snapshots(&mut self) -> Option<(Vec<MetricsSnapshot>, Vec<SimTime>)> {
+        let state = self.state.as_mut()?;
+        Some((std::mem::take(&mut state.snapshots), std::mem::take(&mut state.snapshot_times)))
+    }
+}
+
+impl AnyEngine<'_> {
+    /// Returns whether all nodes of this real-time instance are
+    /// [unreachable](AnyEngine::is_unreachable).
+    #[must_use]
+    pub fn is_instance_unreachable(&self) -> bool {
+        self.real_time.instance().is_some_and(|instance| {
+            instance.local_nodes.iter().all(|node| self.is_unreachable(*node))
+        })
+    }
+
+    /// Returns an error unless `node` is in the cluster and runs in this instance.
+    pub(super) fn ensure_local(&self, node: NodeId) -> Result<(), InputError> {
+        if node.index() < self.processes.len() && self.real_time.is_local(node) {
+            Ok(())
+        } else {
+            Err(InputError::NotLocal)
+        }
+    }
+
+    /// Sets the clock, after taking the snapshots of earlier times.
+    pub(crate) fn advance_clock(&mut self, now: SimTime) {
+        while let Some(at) = self.real_time.due_snapshot(now) {
+            let snapshot = self.snapshot(at);
+            self.start_window(at);
+            self.real_time.add_snapshot(snapshot);
+        }
+        self.scheduler.advance(now);
+    }
+
+    /// Returns the snapshots and the final gauges. The gauges must just have been read.
+    pub(super) fn take_real_time_metrics(&mut self, stop_reason: StopReason) -> RealTimeMetrics {
+        let Some((snapshots, times)) = self.real_time.take_snapshots() else {
+            return RealTimeMetrics::default();
+        };
+        let is_idle = stop_reason == StopReason::Quiescent;
+        let later = if is_idle { times.get(snapshots.len()..).unwrap_or_default() } else { &[] };
+        let after_end = self.scheduler.now().after(SimDuration::from_nanos(1));
+        let final_gauges = self.event_log.gauges().map(|it| it.clone().read(after_end));
+        RealTimeMetrics {
+            snapshots,
+            idle_snapshots: Vec::from_iter(later.iter().map(|at| self.snapshot(*at))),
+            final_gauges: final_gauges.unwrap_or_default(),
+        }
+    }
 }
 
 /// The protocol-independent interface for real-time drivers.
@@ -370,9 +421,7 @@ impl AnyEngine<'_> {
     /// Takes a metric snapshot as the clock passes each of the ascending `times`. Call it before
     /// [`AnyEngine::start`].
     pub fn schedule_snapshots(&mut self, times: Vec<SimTime>) {
-        if let Some(real_time) = &mut self.real_time {
-            real_time.snapshot_times = times;
-        }
+        self.real_time.schedule_snapshots(times);
     }
 
     /// Boots the local nodes from their persistent state.
@@ -386,7 +435,7 @@ impl AnyEngine<'_> {
     pub fn start(&mut self, boot_states: &[BootState]) -> Result<(), InputError> {
         assert!(self.run_state == RunState::Ready, "the instance has already been started");
         self.run_state = RunState::Running;
-        self.advance_clock(self.start_time());
+        self.advance_clock(self.real_time.start_time());
         for boot_state in boot_states {
             self.ensure_local(boot_state.node)?;
             if !self.cluster.restore(boot_state) {
@@ -424,9 +473,7 @@ impl AnyEngine<'_> {
         let end = SimTime::ZERO.after(self.limits.max_time);
         self.advance_clock(now.min(end));
         let until = self.scheduler.now();
-        if let Some(real_time) = &mut self.real_time {
-            real_time.catch_up_time.get_or_insert(until);
-        }
+        self.real_time.begin_catch_up(until);
         for _ in 0..MAX_EVENTS_PER_ADVANCE {
             if let Some(reason) = self.exceeded_limit().or_else(|| self.poll_early_stop()) {
                 return Some(reason);
@@ -434,10 +481,7 @@ impl AnyEngine<'_> {
             match self.scheduler.next_at() {
                 Some(at) if at <= until.as_nanos() => self.step(),
                 _ => {
-                    if let Some(real_time) = &mut self.real_time {
-                        real_time.processed_until = until;
-                        real_time.catch_up_time = None;
-                    }
+                    self.real_time.end_catch_up(until);
                     return (now >= end).then_some(StopReason::Time);
                 }
             }
@@ -462,7 +506,7 @@ impl AnyEngine<'_> {
         let request = self.cluster.decode_request(request);
         let (slot, hash) = request.ok_or(InputError::Malformed)?;
         self.advance_clock(now);
-        if self.is_busy_or_slow(node) {
+        if self.processes.is_busy_or_slow(node) {
             self.enqueue_or_process(node, PendingInput::Request(slot, hash));
         } else {
             self.deliver_request(node, slot, hash);
@@ -472,9 +516,7 @@ impl AnyEngine<'_> {
 
     /// Stops the workload from issuing further requests.
     pub fn stop_workload(&mut self) {
-        if let Some(real_time) = &mut self.real_time {
-            real_time.workload_stopped = true;
-        }
+        self.real_time.stop_workload();
     }
 
     /// Returns the time of the next scheduled event.
@@ -493,8 +535,7 @@ impl AnyEngine<'_> {
     /// # Panics
     /// Panics if the engine is not in real-time mode.
     pub fn outputs(&mut self) -> &mut Vec<Output> {
-        let real_time = self.real_time.as_mut().expect("the engine should be in real-time mode");
-        &mut real_time.outputs
+        self.real_time.outputs()
     }
 
     /// Returns an encoded snapshot of a node's disk.

@@ -11,7 +11,7 @@ use kernel::protocol::Node;
 use kernel::time::SimDuration;
 
 use super::engine::{AnyEngine, Engine};
-use super::real_time::{InstanceConfig, RealTimeState};
+use super::real_time::{InstanceConfig, RealTime};
 use super::setup::{Job, Repeat, Setup};
 use super::typed_cluster::{JobRequest, TypedCluster};
 use super::workload::JobSchedule;
@@ -34,7 +34,7 @@ impl<'p, P: Node> Sim<'p, P> {
     /// # Panics
     /// Panics if a fault in `setup` refers to an unknown node or fault number.
     pub fn new(setup: Setup, program: impl Fn(NodeId) -> P + 'p) -> Sim<'p, P> {
-        Sim::build(setup, None, program)
+        Sim::build(setup, RealTime::default(), program)
     }
 
     /// Creates an engine instance that runs some of the cluster's nodes in real time. See
@@ -48,19 +48,12 @@ impl<'p, P: Node> Sim<'p, P> {
         instance: InstanceConfig,
         program: impl Fn(NodeId) -> P + 'p,
     ) -> Sim<'p, P> {
-        let real_time = RealTimeState::new(&mut setup, instance);
-        Sim::build(setup, Some(real_time), program)
+        let real_time = RealTime::new(&mut setup, instance);
+        Sim::build(setup, real_time, program)
     }
 
-    fn build(
-        setup: Setup,
-        real_time: Option<RealTimeState>,
-        program: impl Fn(NodeId) -> P + 'p,
-    ) -> Self {
-        let memory = match real_time {
-            None => setup.limits.max_memory,
-            Some(_) => u64::MAX,
-        };
+    fn build(setup: Setup, real_time: RealTime, program: impl Fn(NodeId) -> P + 'p) -> Self {
+        let memory = if real_time.is_enabled() { u64::MAX } else { setup.limits.max_memory };
         let cluster = TypedCluster::new(setup.nodes, Rc::new(program), memory);
         let mut sim = Sim { engine: Engine::new(setup, real_time, cluster) };
         sim.schedule_faults();
@@ -128,7 +121,7 @@ impl<'p, P: Node> Sim<'p, P> {
         let exists = self.engine.cluster.watch_invariant(name);
         // Invariants need the states of all nodes, so they are not checked if some nodes run in
         // another instance.
-        let is_complete = match self.instance() {
+        let is_complete = match self.engine.real_time.instance() {
             Some(instance) => instance.local_nodes.len() == self.engine.processes.len(),
             None => true,
         };

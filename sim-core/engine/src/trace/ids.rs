@@ -49,6 +49,8 @@ pub(crate) struct EventId(u64);
 impl EventId {
     /// The cause of an event that the scenario causes. Events are numbered from 1.
     pub(crate) const NONE: EventId = EventId(0);
+    /// An event that no run reaches.
+    pub(crate) const MAX: EventId = EventId(u64::MAX);
 
     #[inline]
     pub(crate) const fn new(number: u64) -> EventId {
@@ -58,6 +60,11 @@ impl EventId {
     #[inline]
     pub(crate) const fn number(self) -> u64 {
         self.0
+    }
+
+    /// Returns the event `count` events later, or [`EventId::MAX`].
+    pub(crate) const fn saturating_add(self, count: u64) -> EventId {
+        EventId(self.0.saturating_add(count))
     }
 
     /// Pairs the event with its time.

@@ -12,10 +12,11 @@ use kernel::time::{SimDuration, SimTime};
 
 use super::clients::{Clients, Group};
 use super::{Abort, ExploreError, Interner, Memo, Mode, Part, Start, Violated, to_id};
-use crate::sim::cluster::{ErasedEffect, ErasedEvent, ErasedObservation, ValueRef};
+use crate::sim::cluster::{ErasedEffect, ErasedEvent, ErasedObservation};
 use crate::sim::engine::AnyEngine;
 use crate::sim::ids::node_id;
 use crate::sim::interleaving::PendingKind;
+use crate::sim::value::ValueRef;
 
 /// Maximum number of combinations of random choices in one call of a handler.
 const MAX_COMBINATIONS: usize = 4_096;

@@ -24,12 +24,12 @@ use kernel::id::NodeId;
 use kernel::random::mix;
 use kernel::time::SimTime;
 
-use super::cluster::ValueRef;
 use super::engine::AnyEngine;
 use super::ids::node_id;
 use super::interleaving::{InterleavingStep, MAX_REQUESTS, PendingEvent, PendingKind};
-use super::processes::fault_state::NodeFlags;
+use super::processes::flags::NodeFlags;
 use super::run::RunState;
+use super::value::ValueRef;
 use search::Search;
 
 /// Maximum number of nodes.

@@ -4,9 +4,11 @@ use kernel::id::NodeId;
 use kernel::property::CrashKind;
 use kernel::time::SimTime;
 
-use super::fault::NodeBitSet;
+use super::Faults;
 use crate::sim::cluster::ErasedObservation;
 use crate::sim::engine::AnyEngine;
+use crate::sim::node_set::NodeBitSet;
+use crate::sim::processes::flags::NodeFlags;
 use crate::sim::real_time::Output;
 use crate::trace::{EventId, FaultNumber};
 
@@ -26,7 +28,7 @@ pub(super) struct Downtime {
 
 /// The membership of a node that a crash covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Membership {
+pub(crate) enum Membership {
     Member,
     Absent,
     /// The `Join` with this number takes effect when the last crash ends.
@@ -46,78 +48,136 @@ impl Downtime {
 }
 
 /// One activation of a crash fault.
-pub(super) struct Crash {
-    pub(super) fault: FaultNumber,
+pub(crate) struct Crash {
+    pub(crate) fault: FaultNumber,
     /// The end of the crash, or `None` if it is permanent.
-    pub(super) end: Option<SimTime>,
-    pub(super) disk_lost: bool,
-    pub(super) loses: NodeBitSet,
+    pub(crate) end: Option<SimTime>,
+    pub(crate) disk_lost: bool,
+    pub(crate) loses: NodeBitSet,
+}
+
+/// The state of a node when its last crash ends.
+pub(crate) struct Restart {
+    pub(crate) disk_lost: bool,
+    pub(crate) membership: Membership,
+}
+
+impl Faults {
+    /// Returns the membership of a node, or `None` if no crash covers it.
+    pub(crate) fn membership(&self, node: NodeId) -> Option<Membership> {
+        self.downtimes.get(&node).map(|it| it.membership)
+    }
+
+    /// Records the first crash that covers a node.
+    pub(crate) fn begin_downtime(&mut self, node: NodeId, crash: &Crash, membership: Membership) {
+        self.downtimes.insert(node, Downtime::new(crash, membership));
+    }
+
+    /// Adds a crash to those that cover a node, or returns `None` if there are none.
+    ///
+    /// Returns whether the crash has an effect: it delays or prevents the restart, or loses the disk.
+    /// If such a crash is permanent, the caller must [cancel the restart](Faults::cancel_restart).
+    pub(crate) fn extend_downtime(&mut self, node: NodeId, crash: &Crash) -> Option<bool> {
+        let downtime = self.downtimes.get_mut(&node)?;
+        let loses_disk = crash.disk_lost && !downtime.disk_lost;
+        downtime.crashes += 1;
+        downtime.disk_lost |= crash.disk_lost;
+        let Some(restart) = downtime.restart else {
+            return Some(false);
+        };
+        let ends_later = crash.end.is_none_or(|end| end > restart);
+        if ends_later {
+            downtime.last_crash = crash.fault;
+        }
+        if downtime.membership == Membership::Absent {
+            downtime.restart = crash.end.map(|end| end.max(restart));
+            return Some(false);
+        }
+        if let Some(end) = crash.end {
+            downtime.restart = Some(end.max(restart));
+        }
+        Some(ends_later || loses_disk)
+    }
+
+    /// Makes the downtime of a node permanent. Returns whether it was temporary.
+    pub(crate) fn cancel_restart(&mut self, node: NodeId) -> bool {
+        self.downtimes.get_mut(&node).and_then(|it| it.restart.take()).is_some()
+    }
+
+    /// Ends one of the crashes that cover a node. Returns `None` unless it is the last one.
+    pub(crate) fn end_crash(&mut self, node: NodeId) -> Option<Restart> {
+        let downtime = self.downtimes.get_mut(&node)?;
+        downtime.crashes -= 1;
+        if downtime.crashes > 0 {
+            return None;
+        }
+        let Downtime { disk_lost, membership, .. } = self.downtimes.remove(&node)?;
+        Some(Restart { disk_lost, membership })
+    }
+
+    /// Makes a node absent if a crash covers it. Returns whether its downtime is temporary.
+    pub(crate) fn leave_while_down(&mut self, node: NodeId) -> bool {
+        let Some(downtime) = self.downtimes.get_mut(&node) else {
+            return false;
+        };
+        downtime.membership = Membership::Absent;
+        downtime.restart.is_some()
+    }
+
+    /// Makes an absent node join when its last crash ends, and returns that crash.
+    pub(crate) fn defer_join(&mut self, node: NodeId, join: FaultNumber) -> Option<FaultNumber> {
+        let downtime = self.downtimes.get_mut(&node)?;
+        if downtime.membership != Membership::Absent {
+            return None;
+        }
+        downtime.membership = Membership::Joining(join);
+        Some(downtime.last_crash)
+    }
 }
 
 impl AnyEngine<'_> {
     /// Begins a crash. Returns `false` if the node has crashed for a reason other than a fault.
     pub(super) fn begin_crash(&mut self, node: NodeId, crash: Crash, cause: EventId) -> bool {
-        if self.processes.is_absent(node) && !self.faults.downtimes.contains_key(&node) {
-            self.faults.downtimes.insert(node, Downtime::new(&crash, Membership::Absent));
+        if self.processes.is_absent(node) && self.faults.membership(node).is_none() {
+            self.faults.begin_downtime(node, &crash, Membership::Absent);
             return true;
         }
         if !self.processes.is_up(node) {
-            return self.extend_downtime(node, &crash);
+            return self.overlap_crash(node, &crash);
         }
-        self.faults.downtimes.insert(node, Downtime::new(&crash, Membership::Member));
+        self.faults.begin_downtime(node, &crash, Membership::Member);
         let Crash { fault, end, disk_lost, loses } = crash;
         let kind = if end.is_some() { CrashKind::Temporary } else { CrashKind::Permanent };
         self.crash(node, kind, fault, cause);
         if !loses.is_empty() {
-            self.lose_undelivered(node, loses, fault);
+            self.processes.flag_all(&loses, NodeFlags::SENDER_CRASHED);
+            self.net.lose_undelivered(node, loses, fault, self.event_log.last_message());
         }
         if let Some(at) = end {
-            self.emit_output(|| Output::RestartScheduled { node, at, disk_lost });
+            self.real_time.emit_output(|| Output::RestartScheduled { node, at, disk_lost });
         }
         true
     }
 
-    /// Adds a crash to those that cover a node. Returns `false` if no crash fault covers it.
+    /// Begins a crash of a node that is down. Returns `false` if no other crash fault covers it.
     ///
-    /// The crash has an effect if it delays or prevents the restart, or loses the disk. It has no
-    /// event of its own, because the node does not stop again.
-    fn extend_downtime(&mut self, node: NodeId, crash: &Crash) -> bool {
-        let Some(downtime) = self.faults.downtimes.get_mut(&node) else {
+    /// The crash has no event of its own, because the node does not stop again.
+    fn overlap_crash(&mut self, node: NodeId, crash: &Crash) -> bool {
+        let Some(has_effect) = self.faults.extend_downtime(node, crash) else {
             return false;
         };
-        let loses_disk = crash.disk_lost && !downtime.disk_lost;
-        downtime.crashes += 1;
-        downtime.disk_lost |= crash.disk_lost;
-        let Some(restart) = downtime.restart else {
-            return true;
-        };
-        if crash.end.is_none_or(|end| end > restart) {
-            downtime.last_crash = crash.fault;
-        }
-        if downtime.membership == Membership::Absent {
-            downtime.restart = crash.end.map(|end| end.max(restart));
-            return true;
-        }
-        let event = self.event_log.last_event();
-        match crash.end {
-            None => {
-                self.record_fault_effect(crash.fault, event);
+        if has_effect {
+            self.record_fault_effect(crash.fault, self.event_log.last_event());
+            if crash.end.is_none() {
                 self.cancel_restart(node);
             }
-            Some(end) if end > restart || loses_disk => {
-                downtime.restart = Some(end.max(restart));
-                self.record_fault_effect(crash.fault, event);
-            }
-            Some(_) => (),
         }
         true
     }
 
     /// Makes the outage of a node permanent if it is temporary.
     pub(crate) fn cancel_restart(&mut self, node: NodeId) {
-        let downtime = self.faults.downtimes.get_mut(&node);
-        if let Some(downtime) = downtime.filter(|it| it.restart.is_some()) {
-            downtime.restart = None;
+        if self.faults.cancel_restart(node) {
             let crash = ErasedObservation::Crashed(node, CrashKind::Permanent);
             self.observe(self.event_log.last_event(), crash);
         }
@@ -125,15 +185,9 @@ impl AnyEngine<'_> {
 
     /// Ends a crash, and restarts the node unless another crash covers it.
     pub(super) fn end_crash(&mut self, node: NodeId, fault: FaultNumber) {
-        let Some(downtime) = self.faults.downtimes.get_mut(&node) else {
+        let Some(Restart { disk_lost, membership }) = self.faults.end_crash(node) else {
             return;
         };
-        downtime.crashes -= 1;
-        if downtime.crashes > 0 {
-            return;
-        }
-        let Downtime { disk_lost, membership, .. } = *downtime;
-        self.faults.downtimes.remove(&node);
         if membership == Membership::Member {
             return self.recover(node, fault, disk_lost);
         }
@@ -150,29 +204,23 @@ impl AnyEngine<'_> {
 
     /// Begins a `Leave`. If a crash covers the node, it then does not restart.
     pub(super) fn begin_leave(&mut self, node: NodeId, fault: FaultNumber, cause: EventId) {
-        let Some(downtime) = self.faults.downtimes.get_mut(&node) else {
-            return self.leave(node, fault, cause);
-        };
-        match downtime.membership {
-            Membership::Member => {
+        match self.faults.membership(node) {
+            None => self.leave(node, fault, cause),
+            Some(Membership::Member) => {
                 self.record_leave(node, fault, cause);
                 self.leave_while_down(node);
             }
-            Membership::Joining(_) => {
-                downtime.membership = Membership::Absent;
+            Some(Membership::Joining(_)) => {
+                self.faults.leave_while_down(node);
                 self.record_fault_effect(fault, self.event_log.last_event());
             }
-            Membership::Absent => (),
+            Some(Membership::Absent) => (),
         }
     }
 
     /// Removes a member that a crash covers. If the crash is permanent, it still counts as one.
     pub(crate) fn leave_while_down(&mut self, node: NodeId) {
-        let Some(downtime) = self.faults.downtimes.get_mut(&node) else {
-            return;
-        };
-        downtime.membership = Membership::Absent;
-        if downtime.restart.is_some() {
+        if self.faults.leave_while_down(node) {
             self.processes.mark_left(node);
             self.observe_absence(node, self.event_log.last_event());
         }
@@ -180,12 +228,9 @@ impl AnyEngine<'_> {
 
     /// Begins a `Join`. If a crash covers the node, the join waits for its end.
     pub(super) fn begin_join(&mut self, node: NodeId, fault: FaultNumber, cause: EventId) {
-        let Some(downtime) = self.faults.downtimes.get_mut(&node) else {
-            return self.join(node, fault, cause);
-        };
-        if downtime.membership == Membership::Absent {
-            downtime.membership = Membership::Joining(fault);
-            let crash = downtime.last_crash;
+        if self.faults.membership(node).is_none() {
+            self.join(node, fault, cause);
+        } else if let Some(crash) = self.faults.defer_join(node, fault) {
             self.record_fault_effect(crash, self.event_log.last_event());
         }
     }

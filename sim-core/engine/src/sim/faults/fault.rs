@@ -7,8 +7,9 @@ use kernel::random::{Probability, Sampler};
 use kernel::time::{SimDuration, SimTime};
 
 use super::partition::NetworkPartition;
-use super::schedule::{FaultDuration, Schedule};
+use super::schedule::{FaultDuration, Schedule, Trigger};
 use crate::sim::net::degradation::Degradation;
+use crate::sim::node_set::NodeBitSet;
 use crate::trace::FaultNumber;
 
 /// A fault to inject. Several faults can share a number, for example when one scenario fault
@@ -66,51 +67,6 @@ impl Target {
             Target::LastToMark(_) | Target::Network => None,
         }
     }
-}
-
-/// The condition that starts a fault. A trigger fires only once, when its condition is first met.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Trigger {
-    /// Fires before any node boots.
-    Start,
-    /// Fires at the given virtual time, before any requests at the same time.
-    At(SimDuration),
-    /// Fires as soon as the node has sent the given number of messages to other nodes, even in the
-    /// middle of a multicast. With a count of 0, fires on the first attempt to send.
-    AfterSends(NodeId, u64),
-    /// Fires after `count` messages from other nodes have been received and handled.
-    AfterReceives {
-        /// The receiver, or `None` for any node.
-        node: Option<NodeId>,
-        /// If set, only messages whose summary matches this kind are counted.
-        kind: Option<String>,
-        /// Number of messages.
-        count: u64,
-    },
-    /// After a node has handled a number of its link's own frames, such as acknowledgments.
-    AfterFrames {
-        /// The receiver, or `None` to count at all nodes.
-        node: Option<NodeId>,
-        /// The kind of the frames.
-        kind: String,
-        /// The number of frames.
-        count: u64,
-    },
-    /// Fires as soon as the node has completed the given number of durable writes, before the node
-    /// executes its next effect.
-    AfterWrites(NodeId, u64),
-    /// Fires as soon as the node has executed the given number of effects of any kind, before the
-    /// next one.
-    AfterEffects(NodeId, u64),
-    /// Fires when a mark has been emitted `count` times.
-    OnMark {
-        /// The node that emits the mark, or `None` for any node.
-        node: Option<NodeId>,
-        /// Name of the mark.
-        name: String,
-        /// Number of occurrences.
-        count: u64,
-    },
 }
 
 /// The effect of a fault on its target.
@@ -214,7 +170,7 @@ impl FaultEffect {
     /// Returns a crash that loses none of the messages in flight.
     #[must_use]
     pub const fn crash(disk_lost: bool) -> FaultEffect {
-        FaultEffect::Crash { disk_lost, loses: NodeBitSet(Vec::new()) }
+        FaultEffect::Crash { disk_lost, loses: NodeBitSet::EMPTY }
     }
 
     /// Returns whether the effect takes a node down or brings it up.
@@ -262,47 +218,6 @@ pub enum DiskFault {
     Full(u64),
     /// Each write fails with this probability. A node crashes when a write fails.
     Fails(Probability),
-}
-
-/// A set of nodes, stored as a bitset.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct NodeBitSet(Vec<u64>);
-
-impl NodeBitSet {
-    /// Returns whether the set contains `node`.
-    #[must_use]
-    pub fn contains(&self, node: NodeId) -> bool {
-        self.0.get(node.index() / 64).is_some_and(|word| word >> (node.0 % 64) & 1 == 1)
-    }
-
-    /// Returns whether the set has no nodes.
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
-        self.0.iter().all(|word| *word == 0)
-    }
-
-    /// Inserts `node` if the set is empty, and otherwise removes it.
-    pub(super) fn fill_or_exclude(&mut self, node: NodeId) {
-        if self.is_empty() {
-            *self = [node].into_iter().collect();
-        } else if let Some(word) = self.0.get_mut(node.index() / 64) {
-            *word &= !(1 << (node.0 % 64));
-        }
-    }
-}
-
-impl FromIterator<NodeId> for NodeBitSet {
-    fn from_iter<I: IntoIterator<Item = NodeId>>(nodes: I) -> NodeBitSet {
-        let mut words = Vec::new();
-        for node in nodes {
-            let index = node.index() / 64;
-            if words.len() <= index {
-                words.resize(index + 1, 0);
-            }
-            words[index] |= 1 << (node.0 % 64);
-        }
-        NodeBitSet(words)
-    }
 }
 
 #[cfg(test)]

@@ -7,18 +7,16 @@
 use kernel::id::NodeId;
 use kernel::time::{SimDuration, SimTime};
 
-use super::activation::Progress;
 use super::fault::Fault;
 use crate::sim::engine::AnyEngine;
 use crate::sim::ids::FaultIndex;
 use crate::sim::real_time::InputError;
-use crate::sim::schedule::ScheduledEvent;
 use crate::sim::workload::JobSchedule;
 
 impl AnyEngine<'_> {
     /// Disables the optimizations that depend on knowing all faults. Call it before the nodes boot.
     pub const fn allow_injection(&mut self) {
-        self.net.compact_unicasts = false;
+        self.net.disable_compact_unicasts();
     }
 
     /// Returns the first instant from `at` on at which no event is due, after processing all
@@ -65,22 +63,14 @@ impl AnyEngine<'_> {
     /// # Panics
     /// Panics if the effect needs a target node and has none, or if the activations overlap.
     pub fn inject_fault(&mut self, at: SimDuration, fault: Fault) -> FaultIndex {
-        fault.validate();
-
         self.event_log.add_fault_counter(fault.number);
-        let index = self.faults.definitions.push(fault);
-        self.faults.progress.push(Progress::default());
-        self.schedule_activation(index, 0, SimTime::ZERO.after(at));
-        index
+        self.faults.inject(fault, at, &mut self.scheduler)
     }
 
     /// Ends an injected fault and its repetition. The checkers have taken it to be permanent, so
     /// their verdicts are not valid.
     pub fn end_injected_fault(&mut self, at: SimDuration, index: FaultIndex) {
-        if let Some(repetition) = &mut self.faults.definitions[index].schedule.repetition {
-            repetition.until = Some(at);
-        }
         self.net.clear_futility();
-        self.schedule_fault_phase(ScheduledEvent::FaultEnd(index), SimTime::ZERO.after(at));
+        self.faults.end_at(index, at, &mut self.scheduler);
     }
 }

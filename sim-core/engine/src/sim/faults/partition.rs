@@ -2,7 +2,7 @@
 
 use kernel::id::NodeId;
 
-use super::fault::NodeBitSet;
+use crate::sim::node_set::NodeBitSet;
 
 /// The set of links that a network partition blocks.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,8 +1,7 @@
 //! The times at which the activations of a fault begin and end.
 
+use kernel::id::NodeId;
 use kernel::time::{SimDuration, SimTime};
-
-use super::fault::Trigger;
 
 /// The start, duration and repetition of a fault. Its activations are numbered from 0.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -68,7 +67,7 @@ impl Schedule {
 
     /// Returns whether the fault belongs to a series that never ends. Such a fault extends no
     /// deadline, because no deadline would ever expire if it did.
-    pub(super) fn is_endless(&self) -> bool {
+    pub(crate) fn is_endless(&self) -> bool {
         matches!(self.duration, FaultDuration::Recurring(_))
             || self.repetition.is_some_and(|it| it.until.is_none() && it.count.is_none())
     }
@@ -81,6 +80,51 @@ impl Schedule {
             FaultDuration::Until(_) | FaultDuration::Recurring(_) => false,
         })
     }
+}
+
+/// The condition that starts a fault. A trigger fires only once, when its condition is first met.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Trigger {
+    /// Fires before any node boots.
+    Start,
+    /// Fires at the given virtual time, before any requests at the same time.
+    At(SimDuration),
+    /// Fires as soon as the node has sent the given number of messages to other nodes, even in the
+    /// middle of a multicast. With a count of 0, fires on the first attempt to send.
+    AfterSends(NodeId, u64),
+    /// Fires after `count` messages from other nodes have been received and handled.
+    AfterReceives {
+        /// The receiver, or `None` for any node.
+        node: Option<NodeId>,
+        /// If set, only messages whose summary matches this kind are counted.
+        kind: Option<String>,
+        /// Number of messages.
+        count: u64,
+    },
+    /// After a node has handled a number of its link's own frames, such as acknowledgments.
+    AfterFrames {
+        /// The receiver, or `None` to count at all nodes.
+        node: Option<NodeId>,
+        /// The kind of the frames.
+        kind: String,
+        /// The number of frames.
+        count: u64,
+    },
+    /// Fires as soon as the node has completed the given number of durable writes, before the node
+    /// executes its next effect.
+    AfterWrites(NodeId, u64),
+    /// Fires as soon as the node has executed the given number of effects of any kind, before the
+    /// next one.
+    AfterEffects(NodeId, u64),
+    /// Fires when a mark has been emitted `count` times.
+    OnMark {
+        /// The node that emits the mark, or `None` for any node.
+        node: Option<NodeId>,
+        /// Name of the mark.
+        name: String,
+        /// Number of occurrences.
+        count: u64,
+    },
 }
 
 /// The duration of a fault.

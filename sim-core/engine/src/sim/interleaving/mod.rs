@@ -497,7 +497,7 @@ impl AnyEngine<'_> {
         self.interleaving_outcome.last_event = Some(self.event_log.last_event_number());
         if state.interleaving.ends_run {
             // The event loop stops if the queue is empty during an interleaving.
-            self.clear_queue();
+            self.scheduler.clear();
             self.interleaving = Some(state);
             return;
         }

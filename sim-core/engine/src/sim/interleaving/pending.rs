@@ -7,11 +7,11 @@ use kernel::summary::{MAX_EXPLAINED_CHARS, first_word, summarize_into};
 use kernel::time::{SimDuration, SimTime};
 
 use super::step::{InterleavingStep, StepAction};
-use super::walk::Weight;
-use crate::sim::cluster::{ErasedValue, ValueRef};
+use crate::sim::cluster::Cluster;
 use crate::sim::engine::AnyEngine;
 use crate::sim::ids::{JobIndex, RequestSlot, TimerSlot};
 use crate::sim::schedule::ScheduledEvent;
+use crate::sim::value::{ErasedValue, ValueRef};
 use crate::trace::{RequestOrigin, ValueInfo};
 
 /// Maximum number of requests that an interleaving can select from.
@@ -51,6 +51,15 @@ pub(crate) enum PendingKind {
     Message { from: NodeId, copy: ScheduledEvent },
     Timer { slot: TimerSlot, duration: SimDuration },
     Request { origin: RequestOrigin, slot: RequestSlot, hash: u64, is_closed_loop: bool },
+}
+
+/// The chance of a pending event to be the next step.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Weight {
+    pub(super) value: u32,
+    /// The bit of the sender if the event must wait for that sender's earlier events, or else 0.
+    /// The receiver's own bit stands for the workload.
+    pub(super) queue: u32,
 }
 
 impl PendingEvent {
@@ -126,13 +135,6 @@ impl AnyEngine<'_> {
         pending.events
     }
 
-    /// Removes all entries from the queue, and keeps the time.
-    pub(super) fn clear_queue(&mut self) {
-        let now = self.scheduler.now();
-        self.scheduler.reset(self.net.model());
-        self.scheduler.advance(now);
-    }
-
     /// Moves the queued messages, timers and requests to `pending`. Only the phases of faults can
     /// stay in the queue.
     pub(super) fn hold_queued_events(&mut self, pending: &mut Pending, keeps_faults: bool) {
@@ -164,7 +166,7 @@ impl AnyEngine<'_> {
             pending.events.push(PendingEvent { node, value, kind, since, parent, weight: None });
         }
         // Popping has moved the time of the queue forward.
-        self.clear_queue();
+        self.scheduler.clear();
         for (at, node, phase) in phases {
             self.scheduler.push(at, node, phase);
         }
@@ -206,7 +208,7 @@ impl AnyEngine<'_> {
         match event.kind {
             PendingKind::Timer { slot, .. } => !self.timers.is_armed(slot),
             PendingKind::Message { from, copy } => {
-                from == node && !self.processes.is_up(node) || self.is_lost_in_crash(node, copy)
+                from == node && !self.processes.is_up(node) || self.net.is_lost_in_crash(node, copy)
             }
             PendingKind::Request { is_closed_loop, .. } => {
                 is_closed_loop && !self.processes.is_up(node)
@@ -223,11 +225,6 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Returns whether a channel delivers its messages in order.
-    pub(super) fn is_ordered(&self, from: NodeId, to: NodeId) -> bool {
-        from == to || self.net.is_fifo(from, to)
-    }
-
     /// Returns the index of the pending event that a step selects. Any result gives a legal
     /// execution.
     ///
@@ -242,7 +239,7 @@ impl AnyEngine<'_> {
     ) -> Option<usize> {
         let is_lossless = self.net.is_lossless();
         let count = match step.action {
-            StepAction::Deliver(from) if self.is_ordered(from, step.node) => 1,
+            StepAction::Deliver(from) if self.net.is_ordered(from, step.node) => 1,
             StepAction::Drop(from) if is_lossless && self.processes.is_up(from) => 0,
             StepAction::Duplicate(_) if is_lossless => 0,
             _ => usize::MAX,
@@ -257,7 +254,7 @@ impl AnyEngine<'_> {
         let candidates = fitting.filter(is_next).take(count);
         let value = |index: usize| self.cluster.value(events[index].value);
         let is_exact = |index: &usize| {
-            step.digest.is_none_or(|it| self.has_digest(events[*index].value, it))
+            step.digest.is_none_or(|it| has_digest(&self.cluster, events[*index].value, it))
                 && step_text(value(*index)) == step.text
         };
         if step.action == StepAction::Request {
@@ -270,7 +267,7 @@ impl AnyEngine<'_> {
             let found = child.or_else(|| candidates.clone().find(is_exact));
             // A timer is often set again by another step.
             return match (found, step.action) {
-                (None, StepAction::Fire) => self.most_similar(events, candidates, step),
+                (None, StepAction::Fire) => most_similar(&self.cluster, events, candidates, step),
                 _ => found,
             };
         }
@@ -279,29 +276,29 @@ impl AnyEngine<'_> {
         if exact.is_some() || !(has_read_clock || is_one_word) {
             return exact;
         }
-        self.most_similar(events, candidates, step)
+        most_similar(&self.cluster, events, candidates, step)
     }
+}
 
-    fn has_digest(&self, value: ValueRef, digest: u32) -> bool {
-        short_digest(self.cluster.value(value).hash()) == digest
-            || matches!(
-                self.cluster.describe(value),
-                ValueInfo::Message { payload, .. } if short_digest(payload) == digest
-            )
-    }
+fn has_digest(cluster: &dyn Cluster, value: ValueRef, digest: u32) -> bool {
+    short_digest(cluster.value(value).hash()) == digest
+        || matches!(
+            cluster.describe(value),
+            ValueInfo::Message { payload, .. } if short_digest(payload) == digest
+        )
+}
 
-    /// Returns the candidate whose text has the longest common prefix with that of the step, if
-    /// that includes the first word.
-    fn most_similar(
-        &self,
-        events: &[PendingEvent],
-        candidates: impl Iterator<Item = usize>,
-        step: &InterleavingStep,
-    ) -> Option<usize> {
-        let texts = candidates.map(|it| (it, step_text(self.cluster.value(events[it].value))));
-        let similar = texts.filter(|(_, text)| first_word(text) == first_word(&step.text));
-        let common_prefix =
-            |text: &str| text.chars().zip(step.text.chars()).take_while(|(a, b)| a == b).count();
-        similar.min_by_key(|(_, text)| Reverse(common_prefix(text))).map(|(index, _)| index)
-    }
+/// Returns the candidate whose text has the longest common prefix with that of the step, if
+/// that includes the first word.
+fn most_similar(
+    cluster: &dyn Cluster,
+    events: &[PendingEvent],
+    candidates: impl Iterator<Item = usize>,
+    step: &InterleavingStep,
+) -> Option<usize> {
+    let texts = candidates.map(|it| (it, step_text(cluster.value(events[it].value))));
+    let similar = texts.filter(|(_, text)| first_word(text) == first_word(&step.text));
+    let common_prefix =
+        |text: &str| text.chars().zip(step.text.chars()).take_while(|(a, b)| a == b).count();
+    similar.min_by_key(|(_, text)| Reverse(common_prefix(text))).map(|(index, _)| index)
 }

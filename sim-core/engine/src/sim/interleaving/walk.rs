@@ -10,11 +10,13 @@ use kernel::id::NodeId;
 use kernel::random::{DrawKey, Draws, Purpose};
 use kernel::time::{SimDuration, SimTime};
 
-use super::pending::{Pending, PendingEvent, PendingKind};
+use super::pending::{Pending, PendingEvent, PendingKind, Weight};
 use super::step::StepAction;
 use super::{Choice, InterleavingState};
+use crate::sim::cluster::Cluster;
 use crate::sim::engine::AnyEngine;
 use crate::sim::ids::node_id;
+use crate::sim::net::NetworkState;
 
 /// The weight of a message that is not held.
 const ON_TIME: u32 = 10_000;
@@ -84,15 +86,6 @@ pub struct RandomWalk {
 impl RandomWalk {
     /// Maximum number of nodes.
     pub const NODES_MAX: u32 = 16;
-}
-
-/// The chance of a pending event to be the next step.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Weight {
-    value: u32,
-    /// The bit of the sender if the event must wait for that sender's earlier events, or else 0.
-    /// The receiver's own bit stands for the workload.
-    queue: u32,
 }
 
 /// A sequence of random numbers.
@@ -240,6 +233,66 @@ impl Walker {
             }
         }
     }
+
+    /// Draws a pending event by its weight, or a crash of one of `nodes` unless a node is recovering.
+    fn choose_weighted(
+        &mut self,
+        events: &mut [PendingEvent],
+        nodes: usize,
+        is_recovering: bool,
+    ) -> Option<Choice> {
+        let restarts = !is_recovering && self.stream.percent(self.restart_frequency.percent);
+        if restarts && !self.stream.percent(INTERRUPTING_PERCENT) {
+            // A node is most likely to forget something just after its step.
+            return Some(self.crash(nodes));
+        }
+        let total = self.add_weights(events);
+        let restart_weight = if is_recovering { 0 } else { self.restart_frequency.weight.into() };
+        let point = (total > 0).then(|| self.stream.below(total + restart_weight))?;
+        if point >= total {
+            return Some(self.crash(nodes));
+        }
+        let index = self.sums.partition_point(|sum| *sum <= point);
+        let mut choice = selecting(events, index);
+        if let (Some(restarts), StepAction::Deliver(from)) = (&self.restarts, choice.action) {
+            drop_stale_messages(events, index, restarts[from.index()]);
+        }
+        if restarts {
+            choice.crash_after = Some(self.stream.choose(&INTERRUPTED_EFFECTS));
+            self.down = Some(choice.node);
+        } else if let StepAction::Deliver(from) = choice.action
+            && self.stream.percent(self.duplicate_percent)
+        {
+            choice.action = StepAction::Duplicate(from);
+        }
+        Some(choice)
+    }
+
+    /// Draws the weights of the events that have none, and sets aside those that never happen.
+    fn weigh_new_events(
+        &mut self,
+        pending: &mut Pending,
+        cluster: &dyn Cluster,
+        net: &NetworkState,
+    ) {
+        let mut index = pending.weighed();
+        while let Some(event) = pending.events.get_mut(index) {
+            let value = self.weigh(event, cluster.value(event.value).kind());
+            let queue = match event.kind {
+                PendingKind::Message { from, .. } if net.is_ordered(from, event.node) => {
+                    1 << from.0
+                }
+                PendingKind::Request { .. } => 1 << event.node.0,
+                PendingKind::Message { .. } | PendingKind::Timer { .. } => 0,
+            };
+            if value == 0 && queue == 0 {
+                pending.withheld.push(pending.events.remove(index));
+            } else {
+                event.weight = Some(Weight { value, queue });
+                index += 1;
+            }
+        }
+    }
 }
 
 impl AnyEngine<'_> {
@@ -255,64 +308,17 @@ impl AnyEngine<'_> {
             walker.steps_left = walker.steps_left.checked_sub(1)?;
             match state.pending.first_loopback(None) {
                 Some(index) => selecting(&state.pending.events, index),
-                None => self.choose_weighted(walker, &mut state.pending)?,
+                None => {
+                    walker.weigh_new_events(&mut state.pending, &self.cluster, &self.net);
+                    let is_recovering = self.faults.outages().iter().any(|it| it.end.is_none());
+                    let events = &mut state.pending.events;
+                    walker.choose_weighted(events, self.processes.len(), is_recovering)?
+                }
             }
         };
         choice.choices = walker.choices();
         walker.latest = choice.node;
         Some(choice)
-    }
-
-    fn choose_weighted(&self, walker: &mut Walker, pending: &mut Pending) -> Option<Choice> {
-        self.weigh_new_events(walker, pending);
-        let events = &mut pending.events;
-        let is_recovering = self.faults.outages.iter().any(|it| it.end.is_none());
-        let restarts = !is_recovering && walker.stream.percent(walker.restart_frequency.percent);
-        if restarts && !walker.stream.percent(INTERRUPTING_PERCENT) {
-            // A node is most likely to forget something just after its step.
-            return Some(walker.crash(self.processes.len()));
-        }
-        let total = walker.add_weights(events);
-        let restart_weight = if is_recovering { 0 } else { walker.restart_frequency.weight.into() };
-        let point = (total > 0).then(|| walker.stream.below(total + restart_weight))?;
-        if point >= total {
-            return Some(walker.crash(self.processes.len()));
-        }
-        let index = walker.sums.partition_point(|sum| *sum <= point);
-        let mut choice = selecting(events, index);
-        if let (Some(restarts), StepAction::Deliver(from)) = (&walker.restarts, choice.action) {
-            drop_stale_messages(events, index, restarts[from.index()]);
-        }
-        if restarts {
-            choice.crash_after = Some(walker.stream.choose(&INTERRUPTED_EFFECTS));
-            walker.down = Some(choice.node);
-        } else if let StepAction::Deliver(from) = choice.action
-            && walker.stream.percent(walker.duplicate_percent)
-        {
-            choice.action = StepAction::Duplicate(from);
-        }
-        Some(choice)
-    }
-
-    /// Draws the weights of the events that have none, and sets aside those that never happen.
-    fn weigh_new_events(&self, walker: &mut Walker, pending: &mut Pending) {
-        let mut index = pending.weighed();
-        while let Some(event) = pending.events.get_mut(index) {
-            let value = walker.weigh(event, self.cluster.value(event.value).kind());
-            let queue = match event.kind {
-                PendingKind::Message { from, .. } if self.is_ordered(from, event.node) => {
-                    1 << from.0
-                }
-                PendingKind::Request { .. } => 1 << event.node.0,
-                PendingKind::Message { .. } | PendingKind::Timer { .. } => 0,
-            };
-            if value == 0 && queue == 0 {
-                pending.withheld.push(pending.events.remove(index));
-            } else {
-                event.weight = Some(Weight { value, queue });
-                index += 1;
-            }
-        }
     }
 }
 

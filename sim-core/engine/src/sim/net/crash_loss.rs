@@ -9,10 +9,8 @@ use std::collections::BTreeMap;
 
 use kernel::id::NodeId;
 
-use crate::sim::engine::AnyEngine;
-use crate::sim::faults::fault::NodeBitSet;
-use crate::sim::ids::node_id;
-use crate::sim::processes::fault_state::NodeFlags;
+use super::NetworkState;
+use crate::sim::node_set::NodeBitSet;
 use crate::sim::schedule::ScheduledEvent;
 use crate::trace::FaultNumber;
 
@@ -26,30 +24,29 @@ pub(super) struct CrashLoss {
     fault: FaultNumber,
 }
 
-impl AnyEngine<'_> {
+impl NetworkState {
     /// Loses every message from `sender` that one of the `receivers` has not received yet.
+    /// `last_message` is the number of the latest message.
     pub(crate) fn lose_undelivered(
         &mut self,
         sender: NodeId,
         receivers: NodeBitSet,
         fault: FaultNumber,
+        last_message: u64,
     ) {
-        for node in (0..self.processes.len()).map(node_id).filter(|it| receivers.contains(*it)) {
-            self.processes.set_flag(node, NodeFlags::SENDER_CRASHED, true);
-        }
-        let loss = CrashLoss { last_message: self.event_log.last_message(), receivers, fault };
-        self.net.crash_losses.entry(sender).or_default().push(loss);
+        let loss = CrashLoss { last_message, receivers, fault };
+        self.crash_losses.entry(sender).or_default().push(loss);
     }
 
     /// Returns the number of the crash that lost message `number` on its way from `sender` to
     /// `node`, if any.
-    pub(super) fn losing_crash(
+    pub(crate) fn losing_crash(
         &self,
         sender: NodeId,
         node: NodeId,
         number: u64,
     ) -> Option<FaultNumber> {
-        let losses = self.net.crash_losses.get(&sender)?;
+        let losses = self.crash_losses.get(&sender)?;
         if sender == node {
             return None;
         }
@@ -60,14 +57,14 @@ impl AnyEngine<'_> {
     /// Returns whether a crash has lost a copy that is still in the event queue.
     #[inline]
     pub(crate) fn is_lost_in_crash(&self, node: NodeId, copy: ScheduledEvent) -> bool {
-        if self.net.crash_losses.is_empty() {
+        if self.crash_losses.is_empty() {
             return false;
         }
         let ScheduledEvent::Message(slot) = copy else {
             return false; // A run with such a crash has no compact unicasts.
         };
-        let message = self.net.in_flight.get(slot);
-        let number = message.first_message + message.copy_index(node, &self.net.model.overlay);
+        let message = self.in_flight.get(slot);
+        let number = message.first_message + message.copy_index(node, &self.model.overlay);
         self.losing_crash(message.sender, node, number).is_some()
     }
 }

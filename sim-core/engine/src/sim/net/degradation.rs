@@ -4,11 +4,10 @@
 use kernel::random::{Probability, Sampler};
 use kernel::time::SimDuration;
 
-use super::SECOND_DRAW;
-use super::transit::Transit;
+use super::copy::Transit;
+use super::{NetworkState, SECOND_DRAW};
 use crate::sim::engine::AnyEngine;
-use crate::sim::faults::fault::NodeBitSet;
-use crate::sim::processes::fault_state::NodeFlags;
+use crate::sim::node_set::NodeBitSet;
 use crate::trace::FaultNumber;
 
 /// Additional loss and delay on the channels from one node. The effects of overlapping faults are
@@ -26,20 +25,47 @@ pub struct Degradation {
     pub is_temporary: bool,
 }
 
-impl AnyEngine<'_> {
-    /// Returns the fault that loses a copy, if any.
+/// A degradation on the channel of one copy.
+pub(crate) struct ActiveDegradation<'a> {
+    pub(crate) degradation: &'a Degradation,
+    pub(crate) fault: FaultNumber,
+    /// The ordinal of this fault's draws for the copy.
+    pub(crate) ordinal: u64,
+}
+
+impl NetworkState {
+    /// Returns the first of the `active` faults that loses a copy, if any.
     #[inline]
-    pub(super) fn degraded_loss(&self, copy: Transit) -> Option<FaultNumber> {
-        let (degradation, ..) = self.degradations(copy)?.find(|((it, _), ordinal)| {
-            let draws = |fragment| self.net.keys.loss.get().at(fragment | SECOND_DRAW, *ordinal);
-            self.net
-                .model
+    pub(crate) fn degraded_loss<'a>(
+        &self,
+        copy: Transit,
+        mut active: impl Iterator<Item = ActiveDegradation<'a>>,
+    ) -> Option<FaultNumber> {
+        let losing = active.find(|it| {
+            let draws = |fragment| self.keys.loss.get().at(fragment | SECOND_DRAW, it.ordinal);
+            self.model
                 .fragments(copy)
-                .any(|fragment| draws(fragment).chance(copy.to.0, it.loss))
+                .any(|fragment| draws(fragment).chance(copy.to.0, it.degradation.loss))
         })?;
-        Some(degradation.1)
+        Some(losing.fault)
     }
 
+    /// Samples the delay that one fault adds to a copy.
+    #[inline]
+    pub(crate) fn degraded_delay(
+        &self,
+        copy: Transit,
+        active: &ActiveDegradation<'_>,
+    ) -> SimDuration {
+        let Some(delay) = &active.degradation.delay else {
+            return SimDuration::ZERO;
+        };
+        let draws = self.delay_key.at(u64::from(copy.from.0) | SECOND_DRAW, active.ordinal);
+        delay.sample(draws, copy.to.0)
+    }
+}
+
+impl AnyEngine<'_> {
     /// Returns the delay that faults add to a copy, and the first temporary one among them.
     /// Records their effects.
     #[inline]
@@ -47,36 +73,20 @@ impl AnyEngine<'_> {
         let mut total = SimDuration::ZERO;
         let mut temporary_fault = None;
         let mut position = 0;
-        while let Some(((it, fault), ordinal)) =
-            self.degradations(copy).and_then(|mut all| all.nth(position))
+        while let Some(active) =
+            self.processes.degradations(copy).and_then(|mut all| all.nth(position))
         {
             position += 1;
-            let draws = self.net.delay_key.at(u64::from(copy.from.0) | SECOND_DRAW, ordinal);
-            let delay = it.delay.as_ref().map(|delay| delay.sample(draws, copy.to.0));
-            let Some(delay) = delay.filter(|delay| *delay > SimDuration::ZERO) else { continue };
-            total = total.saturating_add(delay);
-            if it.is_temporary {
-                temporary_fault.get_or_insert(fault);
+            let delay = self.net.degraded_delay(copy, &active);
+            if delay == SimDuration::ZERO {
+                continue;
             }
-            let message = self.net.in_flight.get(copy.slot);
-            let event = message.first_event + message.copy_index(copy.to, &self.net.model.overlay);
-            self.record_fault_effect(fault, event);
+            total = total.saturating_add(delay);
+            if active.degradation.is_temporary {
+                temporary_fault.get_or_insert(active.fault);
+            }
+            self.record_fault_effect(active.fault, self.net.send_event(copy));
         }
         (total, temporary_fault)
-    }
-
-    /// Returns the active faults on the channel of a copy, each with its number and the ordinal of
-    /// its draws.
-    #[inline]
-    fn degradations(
-        &self,
-        copy: Transit,
-    ) -> Option<impl Iterator<Item = ((&Degradation, FaultNumber), u64)>> {
-        if !self.processes.has_any_flag(copy.from, NodeFlags::DEGRADED) {
-            return None;
-        }
-        let active = self.processes.get_fault_state(copy.from)?.degradations.iter();
-        let ordinals = (1..).map(move |position: u64| position << 32 | copy.ordinal);
-        Some(active.filter(move |(it, _)| it.to.contains(copy.to)).zip(ordinals))
     }
 }

@@ -2,8 +2,8 @@
 
 use kernel::id::NodeId;
 
+use super::copy::Transit;
 use super::model::NetworkModel;
-use super::transit::Transit;
 use crate::trace::DropReason;
 
 /// Maximum size of an encoded message on a network with an MTU, in bytes.
@@ -16,10 +16,6 @@ pub const DEFAULT_MTU: u32 = 1_200;
 /// The bytes of each packet that are not available to its message. This is the size of the IPv6 and
 /// UDP headers, and about that of the UDP runtime's own framing.
 const PACKET_HEADER_BYTES: u32 = 48;
-
-/// The bytes that each packet takes in a queue, in addition to its part of a message: the Ethernet,
-/// IPv4 and UDP headers. Linux counts the same bytes toward a rate limit.
-pub const HEADER_BYTES: u32 = 14 + 20 + 8;
 
 /// The bytes of a message in one packet if the network has no MTU, as in TCP over Ethernet.
 const STREAM_PACKET_BYTES: u32 = 1_460;

@@ -9,10 +9,9 @@ use kernel::overlay::Overlay;
 use kernel::random::{Delay, DrawKey, Probability, Sampler};
 use kernel::time::{SimDuration, SimTime};
 
-use super::fragmentation::HEADER_BYTES;
+use super::copy::Transit;
 use super::script::MessageScript;
-use super::transit::Transit;
-use crate::sim::faults::fault::NodeBitSet;
+use crate::sim::node_set::NodeBitSet;
 use crate::trace::FaultNumber;
 
 /// The model of a fair-loss network, which applies to all messages between two different nodes.
@@ -57,6 +56,14 @@ pub struct NetworkModel {
     /// Individual copies with an additional delay.
     pub delayed_messages: Option<DelayedMessages>,
 }
+
+/// The bytes that each packet takes in a queue, in addition to its part of a message: the Ethernet,
+/// IPv4 and UDP headers. Linux counts the same bytes toward a rate limit.
+pub const HEADER_BYTES: u32 = 14 + 20 + 8;
+
+/// The delay bound that is assumed for a source of delay that has no bound in the network model,
+/// such as queueing.
+pub(crate) const MAX_HOLD_TIME: SimDuration = SimDuration::from_secs(60);
 
 /// The rates of the uplinks or the downlinks of some nodes. The last matching entry applies, and
 /// the other nodes are unlimited.
@@ -213,6 +220,25 @@ impl NetworkModel {
     pub(crate) fn only_delays(&self) -> bool {
         let is_lossless = matches!(self.default_channel.loss, Loss::Bernoulli(p) if p.is_never());
         self.is_uniform() && is_lossless && self.default_channel.duplicate.is_never()
+    }
+
+    /// Returns the maximum delay that the channel model can assign to a copy, plus `fault_delay`.
+    pub(crate) fn max_delay(
+        &self,
+        from: NodeId,
+        to: NodeId,
+        fault_delay: SimDuration,
+    ) -> SimDuration {
+        let model = self.channel_model(from, to);
+        let is_unbounded = self.has_rates() || self.router.is_some();
+        let queueing_delay = if is_unbounded { MAX_HOLD_TIME } else { SimDuration::ZERO };
+        let is_scripted = self.delayed_messages.is_some();
+        let scripted_delay = if is_scripted { MAX_HOLD_TIME } else { SimDuration::ZERO };
+        let latency = model.latency.upper_bound().min(MAX_HOLD_TIME);
+        let distance = self.distances.between(from, to);
+        let delays = [latency, distance, queueing_delay, fault_delay, scripted_delay]
+            .map(SimDuration::as_nanos);
+        SimDuration::from_nanos(delays.into_iter().fold(0, u64::saturating_add))
     }
 }
 

@@ -4,47 +4,27 @@ use kernel::id::NodeId;
 use kernel::port::Group;
 use kernel::time::{SimDuration, SimTime};
 
+use super::copy::Transit;
 use super::in_flight::Envelope;
-use super::transit::Transit;
-use crate::sim::cluster::ValueRef;
+use super::model::MAX_HOLD_TIME;
 use crate::sim::engine::AnyEngine;
 use crate::sim::ids::EnvelopeSlot;
 use crate::sim::real_time::{InputError, Output, Packet};
+use crate::sim::value::ValueRef;
 use crate::trace::EventId;
 
-/// The delay bound that is assumed for a source of delay that has no bound in the network model,
-/// such as queueing.
-const MAX_HOLD_TIME: SimDuration = SimDuration::from_secs(60);
-
 impl AnyEngine<'_> {
-    /// Returns the maximum delay that the channel model and the faults can assign to a copy.
-    fn max_delay(&self, from: NodeId, to: NodeId) -> SimDuration {
-        let model = self.net.model.channel_model(from, to);
-        let network = &self.net.model;
-        let is_unbounded = self.net.has_rates || network.router.is_some();
-        let queueing_delay = if is_unbounded { MAX_HOLD_TIME } else { SimDuration::ZERO };
-        let fault_delay = self.faults.max_send_delay(MAX_HOLD_TIME);
-        let is_scripted = network.delayed_messages.is_some();
-        let scripted_delay = if is_scripted { MAX_HOLD_TIME } else { SimDuration::ZERO };
-        let latency = model.latency.upper_bound().min(MAX_HOLD_TIME);
-        let distance = self.net.model.distances.between(from, to);
-        let delays = [latency, distance, queueing_delay, fault_delay, scripted_delay]
-            .map(SimDuration::as_nanos);
-        SimDuration::from_nanos(delays.into_iter().fold(0, u64::saturating_add))
-    }
-
     /// Emits a copy as a packet that is to be delivered at time `at`.
     pub(crate) fn emit_packet(&mut self, to: NodeId, at: SimTime, slot: EnvelopeSlot) {
         let message = self.net.in_flight.get(slot);
-        let offset = message.copy_index(to, &self.net.model.overlay);
-        let Some(real_time) = &mut self.real_time else {
+        let offset = message.copy_index(to, &self.net.model().overlay);
+        let payload = self.cluster.value(ValueRef::Message(message.body));
+        let key = (message.first_message, slot);
+        let Some(body) = self.real_time.encode_cached(key, |it| payload.encode_into(it)) else {
             return;
         };
-        let payload = self.cluster.value(ValueRef::Message(message.body));
-        let body = real_time
-            .encode_cached((message.first_message, slot), |buffer| payload.encode_into(buffer));
         let now = self.scheduler.now().as_nanos();
-        real_time.push_output(Output::Sent(Packet {
+        self.real_time.outputs().push(Output::Sent(Packet {
             from: message.from,
             to,
             number: message.first_message + offset,
@@ -69,7 +49,8 @@ impl AnyEngine<'_> {
             return Err(InputError::UnknownSender);
         }
         // The delay is not authenticated, so limit it to values that an honest sender could use.
-        if packet.delay > self.max_delay(from, to) {
+        let fault_delay = self.faults.max_send_delay(MAX_HOLD_TIME);
+        if packet.delay > self.net.model().max_delay(from, to, fault_delay) {
             return Err(InputError::DelayTooLong);
         }
         let body = self.cluster.decode_message(&packet.body);
@@ -95,7 +76,11 @@ impl AnyEngine<'_> {
         });
         self.set_expected_copies(slot, 1);
         let at = self.scheduler.now().after(packet.delay);
-        self.receive_through_downlink(Transit::new(from, to, slot, 0, size), at);
+        self.net.receive_through_downlink(
+            Transit::new(from, to, slot, 0, size),
+            at,
+            &mut self.scheduler,
+        );
         Ok(())
     }
 }

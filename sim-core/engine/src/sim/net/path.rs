@@ -5,8 +5,8 @@ use kernel::id::NodeId;
 use kernel::random::DrawKey;
 use kernel::time::SimDuration;
 
+use super::copy::Transit;
 use super::model::{Bandwidth, NetworkModel};
-use super::transit::Transit;
 use crate::trace::FaultNumber;
 
 /// The two ends of a queue. [`NodeId::ALL`] is the other end of an uplink or a downlink, and both

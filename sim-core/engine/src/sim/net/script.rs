@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use kernel::id::NodeId;
 use kernel::time::SimDuration;
 
-use crate::sim::cluster::ErasedValue;
+use crate::sim::value::ErasedValue;
 
 /// The delays of the selected copies of one kind, by sequence number.
 type Selections = BTreeMap<u64, SimDuration>;

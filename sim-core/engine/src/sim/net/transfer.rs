@@ -11,13 +11,13 @@ use std::rc::Rc;
 use kernel::id::NodeId;
 use kernel::time::{SimDuration, SimTime};
 
+use super::NetworkState;
+use super::copy::Transit;
 use super::fragmentation::Packets;
-use super::model::NetworkModel;
 use super::path::{Path, SHARED_MEDIUM};
-use super::transit::Transit;
 use crate::sim::engine::AnyEngine;
 use crate::sim::ids::{EnvelopeSlot, PacketSlot, TransferSlot};
-use crate::sim::schedule::ScheduledEvent;
+use crate::sim::schedule::{ScheduledEvent, Scheduler};
 use crate::sim::slab::Slab;
 use crate::trace::{DropReason, FaultNumber};
 
@@ -101,50 +101,67 @@ struct Packet {
     index: u64,
 }
 
-impl AnyEngine<'_> {
-    /// Sends a copy over a network with rates. Returns the number of expected arrivals.
-    pub(super) fn start_transfer(
+/// The state of a transfer after a scheduled departure.
+pub(crate) enum Departure {
+    /// More packets wait in the transmit queue.
+    Partial,
+    /// The last packet of this copy has left.
+    Complete(Transit),
+    /// A crash has discarded the copy.
+    Discarded,
+}
+
+/// The result of a transfer.
+pub(crate) enum TransferEnd {
+    /// A queue has dropped a packet.
+    Overflow(FaultNumber),
+    /// The copy reaches its receiver at this time.
+    Arrives(SimTime),
+    /// The copy came from a real network, and leaves the downlink at this time.
+    Received(SimTime),
+}
+
+impl NetworkState {
+    /// Adds a copy to the transmit queue of its sender. Returns `false` if its path has no such queue.
+    #[inline]
+    pub(crate) fn enqueue_at_sender(
         &mut self,
-        network: &NetworkModel,
         copy: Transit,
-    ) -> Result<u32, DropReason> {
+        scheduler: &mut Scheduler,
+    ) -> Result<bool, DropReason> {
         let path = self.path_from_here(copy);
         let Some(queue) = path.transmit_queue else {
-            return self.depart(network, copy);
+            return Ok(false);
         };
-        let packets = network.packets(copy.size);
-        let now = self.scheduler.now();
-        let end = self.net.channels.reserve_frame(
-            &queue,
-            network.shared_medium,
-            now,
-            packets.total_bytes,
-        );
+        let packets = self.model.packets(copy.size);
+        let now = scheduler.now();
+        let end =
+            self.channels.reserve_frame(&queue, self.model.shared_medium, now, packets.total_bytes);
         let end = end.ok_or(DropReason::Overflow(queue.fault))?;
         let duration = queue.limit.transmission_time(packets.total_bytes);
         let start = SimTime::from_nanos(end.as_nanos().saturating_sub(duration));
         // Without a later queue, only the last packet needs an event.
         let due = if path.queues.is_empty() { packets.count } else { 1 };
         let id = self.insert_transfer(copy, path, Stage::AtSender { start, due });
-        self.schedule_departure(id);
-        Ok(1)
+        self.schedule_departure(id, scheduler);
+        Ok(true)
     }
 
     /// Returns the queues that this engine simulates for a copy that it sends. In real time, the
     /// receiver simulates its own downlink.
     fn path_from_here(&self, copy: Transit) -> Path {
-        let mut path = self.net.model.path(copy, &self.net.delay_key);
-        if self.real_time.is_some() {
+        let mut path = self.model.path(copy, &self.delay_key);
+        if self.is_real_time {
             path.queues.pop_if(|it| it.is_downlink());
         }
         path
     }
 
     fn insert_transfer(&mut self, copy: Transit, path: Path, stage: Stage) -> TransferSlot {
-        self.net.transfers.all.insert(Transfer {
+        self.transfers.all.insert(Transfer {
             copy,
             path,
-            packets: self.net.model.packets(copy.size),
+            packets: self.model.packets(copy.size),
             stage,
             launched: 0,
             in_transit: 0,
@@ -153,63 +170,64 @@ impl AnyEngine<'_> {
         })
     }
 
-    fn schedule_departure(&mut self, id: TransferSlot) {
-        let Transfer { copy, path, packets, stage, .. } = self.net.transfers.all.get(id);
+    fn schedule_departure(&mut self, id: TransferSlot, scheduler: &mut Scheduler) {
+        let Transfer { copy, path, packets, stage, .. } = self.transfers.all.get(id);
         if let (Stage::AtSender { start, due }, Some(queue)) = (stage, path.transmit_queue) {
             let duration = queue.limit.transmission_time(packets.bytes_of_first(*due));
             let at = start.after(SimDuration::from_nanos(duration));
-            self.scheduler.push(at, copy.from, ScheduledEvent::Departure(id));
+            scheduler.push(at, copy.from, ScheduledEvent::Departure(id));
         }
     }
 
-    /// Lets the next packet of a transfer leave the transmit queue. Returns `false` if a crash has
-    /// discarded it.
-    pub(crate) fn on_departure(&mut self, id: TransferSlot) -> bool {
-        let transfer = self.net.transfers.all.get_mut(id);
+    /// Lets the next packet of a transfer leave the transmit queue.
+    pub(crate) fn on_departure(
+        &mut self,
+        id: TransferSlot,
+        scheduler: &mut Scheduler,
+    ) -> Departure {
+        let transfer = self.transfers.all.get_mut(id);
         let copy = transfer.copy;
         match &mut transfer.stage {
             Stage::AtSender { due, .. } if *due < transfer.packets.count => {
                 *due += 1;
-                self.launch_packet(id);
-                self.schedule_departure(id);
-                true
+                self.launch_packet(id, scheduler);
+                self.schedule_departure(id, scheduler);
+                Departure::Partial
             }
-            stage => {
-                let was_waiting = std::mem::replace(stage, Stage::Abandoned) != Stage::Discarded;
-                if was_waiting {
-                    self.depart_from_queue(Transit { transfer: Some(id), ..copy });
-                }
-                self.finish_transfer(id);
-                was_waiting
-            }
+            stage => match std::mem::replace(stage, Stage::Abandoned) {
+                Stage::Discarded => Departure::Discarded,
+                _ => Departure::Complete(Transit { transfer: Some(id), ..copy }),
+            },
         }
-    }
-
-    fn depart_from_queue(&mut self, copy: Transit) {
-        match self.depart(&Rc::clone(&self.net.model), copy) {
-            Ok(arrivals) => (0..arrivals).for_each(|_| self.net.in_flight.add_copy(copy.slot)),
-            Err(reason) => self.drop_copy(copy.to, copy.slot, reason),
-        }
-        self.release_copy(copy.to, copy.slot);
     }
 
     /// Sends the remaining packets of a copy that has left its sender, and that would arrive at `at`
-    /// without queues. Returns the number of expected arrivals.
-    pub(super) fn forward_through_queues(&mut self, copy: Transit, at: SimTime) -> u32 {
+    /// without queues. If no queue is left on its path, returns its arrival time instead.
+    pub(crate) fn forward_through_queues(
+        &mut self,
+        copy: Transit,
+        at: SimTime,
+        scheduler: &mut Scheduler,
+    ) -> Option<SimTime> {
         let path = match copy.transfer {
-            Some(id) => std::mem::take(&mut self.net.transfers.all.get_mut(id).path),
+            Some(id) => std::mem::take(&mut self.transfers.all.get_mut(id).path),
             None => self.path_from_here(copy),
         };
         if path.queues.is_empty() {
-            let at = self.in_order(copy, at);
-            return self.schedule_arrival(copy.to, at, copy.slot);
+            return Some(self.in_order(copy, at));
         }
-        self.forward_on(path, copy, at.since(self.scheduler.now()));
-        1
+        self.forward_on(path, copy, at.since(scheduler.now()), scheduler);
+        None
     }
 
     /// Sends the remaining packets along a path whose total propagation delay is `delay`.
-    fn forward_on(&mut self, mut path: Path, copy: Transit, delay: SimDuration) {
+    fn forward_on(
+        &mut self,
+        mut path: Path,
+        copy: Transit,
+        delay: SimDuration,
+        scheduler: &mut Scheduler,
+    ) {
         path.limit_delay(delay);
         let mut tail = SimDuration::ZERO;
         match path.queues.last_mut() {
@@ -220,40 +238,45 @@ impl AnyEngine<'_> {
         let stage = Stage::InNetwork { tail };
         let id = match copy.transfer {
             Some(id) => {
-                let transfer = self.net.transfers.all.get_mut(id);
+                let transfer = self.transfers.all.get_mut(id);
                 *transfer = Transfer { copy, path, stage, ..*transfer };
                 id
             }
             None => self.insert_transfer(copy, path, stage),
         };
-        self.launch_remaining_packets(id);
+        self.launch_remaining_packets(id, scheduler);
     }
 
     /// Schedules a copy that arrives from a real network at `at`, and then passes the downlink.
-    pub(super) fn receive_through_downlink(&mut self, copy: Transit, at: SimTime) {
-        let Some(mut downlink) = self.net.model.downlink(copy.to) else {
+    pub(crate) fn receive_through_downlink(
+        &mut self,
+        copy: Transit,
+        at: SimTime,
+        scheduler: &mut Scheduler,
+    ) {
+        let Some(mut downlink) = self.model.downlink(copy.to) else {
             let at = self.in_order(copy, at);
-            return self.scheduler.push(at, copy.to, ScheduledEvent::Message(copy.slot));
+            return scheduler.push(at, copy.to, ScheduledEvent::Message(copy.slot));
         };
-        downlink.distance = at.since(self.scheduler.now());
+        downlink.distance = at.since(scheduler.now());
         let path = Path { transmit_queue: None, queues: vec![downlink] };
         let id = self.insert_transfer(copy, path, Stage::AtReceiver);
-        self.launch_remaining_packets(id);
+        self.launch_remaining_packets(id, scheduler);
     }
 
-    fn launch_remaining_packets(&mut self, id: TransferSlot) {
-        let transfer = self.net.transfers.all.get(id);
+    fn launch_remaining_packets(&mut self, id: TransferSlot, scheduler: &mut Scheduler) {
+        let transfer = self.transfers.all.get(id);
         for _ in transfer.launched..transfer.packets.count {
-            self.launch_packet(id);
+            self.launch_packet(id, scheduler);
         }
     }
 
     /// Sends the next packet to the first queue in the network.
-    fn launch_packet(&mut self, id: TransferSlot) {
-        let now = self.scheduler.now();
-        let transfer = self.net.transfers.all.get_mut(id);
+    fn launch_packet(&mut self, id: TransferSlot, scheduler: &mut Scheduler) {
+        let now = scheduler.now();
+        let transfer = self.transfers.all.get_mut(id);
         if let (Stage::AtSender { .. }, Some(latest)) =
-            (transfer.stage, self.net.model.latest_arrival(now))
+            (transfer.stage, self.model.latest_arrival(now))
         {
             transfer.path.limit_delay(latest.since(now));
         }
@@ -261,35 +284,40 @@ impl AnyEngine<'_> {
         transfer.launched += 1;
         transfer.in_transit += 1;
         let at = now.after(transfer.path.queues[0].distance);
-        self.schedule_packet(Packet { transfer: id, queue: 0, index }, at);
+        self.schedule_packet(Packet { transfer: id, queue: 0, index }, at, scheduler);
     }
 
-    fn schedule_packet(&mut self, packet: Packet, mut at: SimTime) {
-        let transfers = &mut self.net.transfers;
+    fn schedule_packet(&mut self, packet: Packet, mut at: SimTime, scheduler: &mut Scheduler) {
+        let transfers = &mut self.transfers;
         let Transfer { copy: Transit { from, to, .. }, stage, .. } =
             *transfers.all.get(packet.transfer);
-        if self.net.model.channel_model(from, to).fifo {
+        if self.model.channel_model(from, to).fifo {
             let position = if stage == Stage::AtReceiver { usize::MAX } else { packet.queue };
             let latest = transfers.latest_arrivals.entry((from, to, position)).or_insert(at);
             *latest = at.max(*latest);
             at = *latest;
         }
-        self.scheduler.push(at, to, ScheduledEvent::Packet(transfers.packets.insert(packet)));
+        scheduler.push(at, to, ScheduledEvent::Packet(transfers.packets.insert(packet)));
     }
 
-    /// Adds a packet to the queue that it has reached.
+    /// Adds a packet to the queue that it has reached. Returns its transfer if the packet has
+    /// reached its last queue or was dropped.
     #[cold]
-    pub(crate) fn on_packet(&mut self, slot: PacketSlot) {
-        let packet = self.net.transfers.packets.remove(slot);
-        let transfer = self.net.transfers.all.get_mut(packet.transfer);
+    pub(crate) fn on_packet(
+        &mut self,
+        slot: PacketSlot,
+        scheduler: &mut Scheduler,
+    ) -> Option<TransferSlot> {
+        let packet = self.transfers.packets.remove(slot);
+        let transfer = self.transfers.all.get_mut(packet.transfer);
         let queue = transfer.path.queues[packet.queue];
         let bytes = transfer.packets.bytes_of(packet.index);
-        let mut reserve = || self.net.channels.reserve(&queue, self.scheduler.now(), bytes);
+        let mut reserve = || self.channels.reserve(&queue, scheduler.now(), bytes);
         let end = if queue.id == SHARED_MEDIUM {
             let id = (transfer.copy.ordinal, packet.index);
-            let latest = self.net.transfers.latest_frames.get(&transfer.copy.from);
+            let latest = self.transfers.latest_frames.get(&transfer.copy.from);
             let end = latest.filter(|it| it.0 == id).map_or_else(reserve, |it| it.1);
-            self.net.transfers.latest_frames.insert(transfer.copy.from, (id, end));
+            self.transfers.latest_frames.insert(transfer.copy.from, (id, end));
             end
         } else {
             reserve()
@@ -297,65 +325,151 @@ impl AnyEngine<'_> {
         match (end, transfer.path.queues.get(packet.queue + 1)) {
             (Some(end), Some(next)) => {
                 let at = end.after(next.distance.saturating_sub(queue.distance));
-                return self.schedule_packet(Packet { queue: packet.queue + 1, ..packet }, at);
+                self.schedule_packet(Packet { queue: packet.queue + 1, ..packet }, at, scheduler);
+                return None;
             }
             (Some(end), None) => transfer.end = end,
             (None, _) => _ = transfer.overflow.get_or_insert(queue.fault),
         }
         transfer.in_transit -= 1;
-        self.finish_transfer(packet.transfer);
+        Some(packet.transfer)
     }
 
-    /// Schedules the arrival of a transfer, or records its loss, once no packet of it is left.
-    fn finish_transfer(&mut self, id: TransferSlot) {
-        let Transfer { in_transit, stage, .. } = *self.net.transfers.all.get(id);
+    /// Removes a transfer once no packet of it is left. Returns its copy and the result, unless the
+    /// transfer was abandoned.
+    #[inline]
+    pub(crate) fn finish_transfer(&mut self, id: TransferSlot) -> Option<(Transit, TransferEnd)> {
+        let Transfer { in_transit, stage, .. } = *self.transfers.all.get(id);
         if in_transit > 0 || matches!(stage, Stage::AtSender { .. } | Stage::Discarded) {
-            return;
+            return None;
         }
-        let Transfer { copy, end, overflow, .. } = self.net.transfers.all.remove(id);
-        let Transit { to, slot, .. } = copy;
-        match (stage, overflow) {
-            (Stage::Abandoned, _) => (),
-            (_, Some(fault)) => {
-                self.drop_copy(to, slot, DropReason::Overflow(fault));
-                self.release_copy(to, slot);
-            }
+        let Transfer { copy, end, overflow, .. } = self.transfers.all.remove(id);
+        let result = match (stage, overflow) {
+            (Stage::Abandoned, _) => return None,
+            (_, Some(fault)) => TransferEnd::Overflow(fault),
             (Stage::InNetwork { tail }, None) => {
-                let at = self.in_order(copy, end.after(tail));
-                if self.schedule_arrival(to, at, slot) == 0 {
-                    self.release_copy(to, slot);
-                }
+                TransferEnd::Arrives(self.in_order(copy, end.after(tail)))
             }
-            (_, None) => self.scheduler.push(end, to, ScheduledEvent::Message(slot)),
+            (_, None) => TransferEnd::Received(end),
+        };
+        Some((copy, result))
+    }
+
+    /// Empties the transmit queues of a crashed node. Returns their copies, in send order.
+    pub(crate) fn discard_queues(&mut self, node: NodeId) -> Vec<Transit> {
+        let is_waiting =
+            |it: &Transfer| it.copy.from == node && matches!(it.stage, Stage::AtSender { .. });
+        let mut copies = Vec::new();
+        for id in self.transfers_where(is_waiting) {
+            let transfer = self.transfers.all.get_mut(id);
+            transfer.stage = Stage::Discarded;
+            copies.push(transfer.copy);
+            // In a queue that other senders share, the reserved time stays unused.
+            if let Some(queue) = transfer.path.transmit_queue
+                && queue.id.0 == node
+                && (queue.id.1 == NodeId::ALL || self.model.router.is_none())
+            {
+                self.channels.clear_queue(queue.id);
+            }
         }
+        copies
+    }
+
+    /// Removes all rates, and lets the packets in the network pass their queues at `now`. Returns
+    /// their transfers, which the caller must finish.
+    pub(crate) fn remove_rates(&mut self, now: SimTime) -> Vec<TransferSlot> {
+        self.has_rates = false;
+        let in_network = self.transfers_where(|it| matches!(it.stage, Stage::InNetwork { .. }));
+        for id in &in_network {
+            let transfer = self.transfers.all.get_mut(*id);
+            transfer.in_transit = 0;
+            transfer.end = now;
+        }
+        in_network
+    }
+
+    /// Removes all transfers. Returns the copies that were in transmit queues, in send order.
+    pub(crate) fn clear_transfers(&mut self) -> Vec<Transit> {
+        let waiting = self.transfers_where(|it| matches!(it.stage, Stage::AtSender { .. }));
+        let transfers = std::mem::replace(&mut self.transfers, Transfers::new());
+        waiting.into_iter().map(|id| transfers.all.get(id).copy).collect()
     }
 
     /// Returns the slots of the selected transfers, in the order in which they were sent.
     fn transfers_where(&self, is_selected: impl Fn(&Transfer) -> bool) -> Vec<TransferSlot> {
-        let selected = self.net.transfers.all.iter().filter(|(_, it)| is_selected(it));
+        let selected = self.transfers.all.iter().filter(|(_, it)| is_selected(it));
         let mut selected = Vec::from_iter(selected.map(|(id, transfer)| {
             let Transit { to, slot, .. } = transfer.copy;
-            (self.net.in_flight.get(slot).first_message, to, id)
+            (self.in_flight.get(slot).first_message, to, id)
         }));
         selected.sort();
         Vec::from_iter(selected.into_iter().map(|(.., id)| id))
     }
+}
+
+impl AnyEngine<'_> {
+    /// Lets the next packet of a transfer leave its sender. Returns `false` if a crash has discarded it.
+    pub(crate) fn on_departure(&mut self, id: TransferSlot) -> bool {
+        match self.net.on_departure(id, &mut self.scheduler) {
+            Departure::Partial => true,
+            Departure::Complete(copy) => {
+                self.depart_from_queue(copy);
+                self.finish_transfer(id);
+                true
+            }
+            Departure::Discarded => {
+                self.finish_transfer(id);
+                false
+            }
+        }
+    }
+
+    fn depart_from_queue(&mut self, copy: Transit) {
+        match self.depart(&Rc::clone(self.net.model()), copy) {
+            Ok(arrivals) => (0..arrivals).for_each(|_| self.net.in_flight.add_copy(copy.slot)),
+            Err(reason) => self.drop_copy(copy.to, copy.slot, reason),
+        }
+        self.release_copy(copy.to, copy.slot);
+    }
+
+    /// Sends a copy that has left its sender through the later queues. Returns the number of expected arrivals.
+    pub(crate) fn forward_through_queues(&mut self, copy: Transit, at: SimTime) -> u32 {
+        match self.net.forward_through_queues(copy, at, &mut self.scheduler) {
+            Some(at) => self.schedule_arrival(copy.to, at, copy.slot),
+            None => 1,
+        }
+    }
+
+    /// Handles a packet that has reached a queue.
+    #[cold]
+    pub(crate) fn on_packet(&mut self, slot: PacketSlot) {
+        if let Some(transfer) = self.net.on_packet(slot, &mut self.scheduler) {
+            self.finish_transfer(transfer);
+        }
+    }
+
+    /// Schedules the arrival of a transfer, or records its loss, once no packet of it is left.
+    fn finish_transfer(&mut self, id: TransferSlot) {
+        let Some((Transit { to, slot, .. }, end)) = self.net.finish_transfer(id) else {
+            return;
+        };
+        match end {
+            TransferEnd::Overflow(fault) => {
+                self.drop_copy(to, slot, DropReason::Overflow(fault));
+                self.release_copy(to, slot);
+            }
+            TransferEnd::Arrives(at) => {
+                if self.schedule_arrival(to, at, slot) == 0 {
+                    self.release_copy(to, slot);
+                }
+            }
+            TransferEnd::Received(at) => self.scheduler.push(at, to, ScheduledEvent::Message(slot)),
+        }
+    }
 
     /// Drops the copies in the transmit queues of a node that `fault` has crashed.
     pub(crate) fn discard_queues(&mut self, node: NodeId, fault: FaultNumber) {
-        let is_waiting =
-            |it: &Transfer| it.copy.from == node && matches!(it.stage, Stage::AtSender { .. });
-        for id in self.transfers_where(is_waiting) {
-            let transfer = self.net.transfers.all.get_mut(id);
-            transfer.stage = Stage::Discarded;
-            let Transit { to, slot, .. } = transfer.copy;
-            // In a queue that other senders share, the reserved time stays unused.
-            if let Some(queue) = transfer.path.transmit_queue
-                && queue.id.0 == node
-                && (queue.id.1 == NodeId::ALL || self.net.model.router.is_none())
-            {
-                self.net.channels.clear_queue(queue.id);
-            }
+        for Transit { to, slot, .. } in self.net.discard_queues(node) {
             self.drop_copy(to, slot, DropReason::SenderCrashed(fault));
             self.release_copy(to, slot);
         }
@@ -364,20 +478,14 @@ impl AnyEngine<'_> {
     /// Schedules the arrival of every copy that is in a queue or held by a partition, and removes
     /// all rates. The caller must discard the scheduled departures and packets.
     pub(crate) fn flush_network(&mut self) {
-        self.net.has_rates = false;
         self.step.uplink = None;
         self.step.env.uplink_backlog = SimDuration::ZERO;
-        let in_network = self.transfers_where(|it| matches!(it.stage, Stage::InNetwork { .. }));
-        for id in in_network {
-            let transfer = self.net.transfers.all.get_mut(id);
-            transfer.in_transit = 0;
-            transfer.end = self.scheduler.now();
+        for id in self.net.remove_rates(self.scheduler.now()) {
             self.finish_transfer(id);
         }
         self.release_held();
-        for id in self.transfers_where(|it| matches!(it.stage, Stage::AtSender { .. })) {
-            self.depart_from_queue(self.net.transfers.all.get(id).copy);
+        for copy in self.net.clear_transfers() {
+            self.depart_from_queue(copy);
         }
-        self.net.transfers = Transfers::new();
     }
 }

@@ -3,54 +3,18 @@
 
 use kernel::id::NodeId;
 use kernel::port::Group;
-use kernel::random::DrawKey;
 use kernel::receivers::Receivers;
 use kernel::time::{SimDuration, SimTime};
 
-use super::SECOND_DRAW;
+use super::copy::Transit;
 use super::in_flight::Envelope;
 use super::model::{ChannelModel, DelayedMessages, Loss, NetworkModel};
-use crate::sim::cluster::ValueRef;
 use crate::sim::engine::AnyEngine;
 use crate::sim::event_log::EventKind;
-use crate::sim::ids::{EnvelopeSlot, TransferSlot};
+use crate::sim::ids::EnvelopeSlot;
 use crate::sim::schedule::ScheduledEvent;
+use crate::sim::value::ValueRef;
 use crate::trace::{DropReason, FaultNumber, StringId, TraceEventKind};
-
-/// A message copy in transit, with its endpoints and the ordinal for its random draws.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Transit {
-    pub(crate) from: NodeId,
-    pub(crate) to: NodeId,
-    pub(crate) slot: EnvelopeSlot,
-    pub(crate) ordinal: u64,
-    /// Payload size in bytes.
-    pub(crate) size: u64,
-    /// Additional scripted delay.
-    pub(crate) extra_delay: SimDuration,
-    /// The transfer that has already sent the first packets, if any.
-    pub(crate) transfer: Option<TransferSlot>,
-}
-
-impl Transit {
-    pub(super) fn new(
-        from: NodeId,
-        to: NodeId,
-        slot: EnvelopeSlot,
-        ordinal: u32,
-        size: u32,
-    ) -> Transit {
-        Transit {
-            from,
-            to,
-            slot,
-            ordinal: ordinal.into(),
-            size: size.into(),
-            extra_delay: SimDuration::ZERO,
-            transfer: None,
-        }
-    }
-}
 
 impl AnyEngine<'_> {
     /// Transmits all copies of a message over a uniform, stateless network, and returns the number
@@ -68,8 +32,6 @@ impl AnyEngine<'_> {
         ordinal: u32,
     ) -> u32 {
         let now = self.scheduler.now();
-        let sender = u64::from(from.0);
-        let ordinal = u64::from(ordinal);
         let ChannelModel {
             latency,
             duplicate: duplication,
@@ -80,15 +42,9 @@ impl AnyEngine<'_> {
         else {
             unreachable!("a uniform network should have Bernoulli loss")
         };
-        let delay = self.net.delay_key.at(sender, ordinal);
-        let loss =
-            (!loss_probability.is_never()).then(|| self.net.keys.loss.get().at(sender, ordinal));
-        // A duplicate samples its delay with a separate key, so that the delay of the original is
-        // unaffected.
-        let duplicate = (!duplication.is_never()).then(|| {
-            let key = self.net.keys.duplicate.get();
-            (key.at(sender, ordinal), key.at(sender | SECOND_DRAW, ordinal))
-        });
+        let delay = self.net.delay_draws(from, ordinal);
+        let loss = (!loss_probability.is_never()).then(|| self.net.loss_draws(from, ordinal));
+        let duplicate = (!duplication.is_never()).then(|| self.net.duplicate_draws(from, ordinal));
         let mut arrivals = 0;
         for to in receivers.iter() {
             if to == from {
@@ -152,7 +108,7 @@ impl AnyEngine<'_> {
     ) -> u32 {
         let mut arrivals = 0;
         for to in receivers.iter() {
-            match self.net.model.check_sendable(from, to, size.into()) {
+            match self.net.model().check_sendable(from, to, size.into()) {
                 Err(reason) if to != from => self.drop_copy(to, slot, reason),
                 _ => arrivals += self.schedule_local_arrival(to, self.scheduler.now(), slot),
             }
@@ -171,7 +127,7 @@ impl AnyEngine<'_> {
 
     /// Removes one expected arrival of a message, and frees the payload after the last one.
     pub(crate) fn release_copy(&mut self, to: NodeId, slot: EnvelopeSlot) {
-        let copy = self.net.in_flight.arrive(slot, to, &self.net.model.overlay);
+        let copy = self.net.take_copy(slot, to);
         if copy.is_last_copy {
             self.cluster.free(ValueRef::Message(copy.body));
         }
@@ -198,18 +154,19 @@ impl AnyEngine<'_> {
         };
         let copy = Transit { extra_delay, ..copy };
         network.check_sendable(from, to, copy.size)?;
-        self.event_log.counters_mut().fragmented +=
-            u64::from(copy.size > self.net.packet_capacity.into());
+        self.event_log.counters_mut().fragmented += u64::from(self.net.is_fragmented(copy.size));
         if let Some(fault) = self.processes.send_omission(from, to, ordinal) {
             return Err(DropReason::NotSent(fault));
         }
-        if let Some(fault) = self.rejected_forgery(network, from) {
+        if network.authenticated
+            && let Some((_, fault)) = self.processes.forged_sender(from)
+        {
             return Err(DropReason::ForgeryRejected(fault));
         }
-        match self.net.has_rates {
-            true => self.start_transfer(network, copy),
-            false => self.depart(network, copy),
+        if self.net.has_rates() && self.net.enqueue_at_sender(copy, &mut self.scheduler)? {
+            return Ok(1);
         }
+        self.depart(network, copy)
     }
 
     /// Applies the network's faults to a copy that leaves its sender now. Returns the number of
@@ -219,7 +176,7 @@ impl AnyEngine<'_> {
         network: &NetworkModel,
         copy: Transit,
     ) -> Result<u32, DropReason> {
-        let Transit { from, to, ordinal, .. } = copy;
+        let Transit { from, to, .. } = copy;
         let model = network.channel_model(from, to);
         let departure = self.scheduler.now();
         let partition = self.faults.partition_between(from, to);
@@ -229,27 +186,18 @@ impl AnyEngine<'_> {
             return Err(DropReason::Partitioned(fault));
         }
         // Loss occurs after transmission, so a lost message still consumes bandwidth.
-        for hop in network.hops(model, copy) {
-            // Every fragment is transmitted, so each one advances the state of a channel with burst
-            // loss.
-            let is_lost = network.fragments(copy).fold(false, |is_lost, fragment| {
-                self.net.channels.is_lost(&self.net.keys, hop, fragment, to) | is_lost
-            });
-            if is_lost {
-                return Err(DropReason::Lost(hop.model.fault_numbers.loss));
-            }
+        if let Some(fault) = self.net.sample_loss(model, copy) {
+            return Err(DropReason::Lost(fault));
         }
-        if let Some(fault) = self.degraded_loss(copy) {
+        if let Some(active) = self.processes.degradations(copy)
+            && let Some(fault) = self.net.degraded_loss(copy, active)
+        {
             return Err(DropReason::Lost(fault));
         }
         if let (SimDuration::MAX, Some(script)) = (copy.extra_delay, &network.delayed_messages) {
             return Err(DropReason::Lost(script.number));
         }
-        let is_corrupted = !model.corrupt.is_never() && {
-            let draws = self.net.keys.corrupt.get().at(u64::from(from.0), ordinal);
-            draws.chance(to.0, model.corrupt)
-        };
-        if !is_corrupted {
+        if !self.net.sample_corruption(model, copy) {
             return Ok(self.propagate(network, model, copy, departure, partition));
         }
         if network.checksum {
@@ -268,7 +216,7 @@ impl AnyEngine<'_> {
     fn scripted_delay(&mut self, extra_delay: &DelayedMessages, copy: Transit) -> SimDuration {
         let body = self.net.in_flight.get(copy.slot).body;
         let message = self.cluster.value(ValueRef::Message(body));
-        self.net.send_counts.count_and_look_up(&extra_delay.copies, copy.from, copy.to, message)
+        self.net.scripted_delay(&extra_delay.copies, copy, message)
     }
 
     /// Schedules the arrival of a copy and of a possible duplicate, or holds the copy until a
@@ -281,69 +229,49 @@ impl AnyEngine<'_> {
         departure: SimTime,
         partition: Option<FaultNumber>,
     ) -> u32 {
-        let Transit { from, to, slot, ordinal, .. } = copy;
-        let sender = u64::from(from.0);
-        let path_delay = |key: &DrawKey, entity| {
-            let delays =
-                network.hops(model, copy).map(|it| network.edge_delay(it, (key, entity), to));
-            delays.fold(SimDuration::ZERO, SimDuration::saturating_add)
-        };
-        let delay = path_delay(&self.net.delay_key, sender).saturating_add(copy.extra_delay);
+        let delay = self.net.sample_delay(model, copy).saturating_add(copy.extra_delay);
         let mut scripted_fault = None;
         if let Some(DelayedMessages { number, .. }) = network.delayed_messages.as_ref()
             && copy.extra_delay > SimDuration::ZERO
         {
-            let message = self.net.in_flight.get(slot);
-            let event = message.first_event + message.copy_index(to, &network.overlay);
+            let event = self.net.send_event(copy);
             self.record_fault_effect(*number, event);
             self.suspend_deadlines(event, departure.after(delay), Some(*number));
             scripted_fault = Some(*number);
         }
         let (degraded_delay, temporary_fault) = self.degraded_delay(copy);
-        let extra_delay = self.byzantine_delay(from, slot, to).saturating_add(degraded_delay);
+        let extra_delay = self.byzantine_delay(copy).saturating_add(degraded_delay);
         if let Some(fault) = partition {
             self.hold(copy, fault, [delay, extra_delay], temporary_fault.or(scripted_fault));
             return 1;
         }
-        let at = self.arrival_time(copy, [delay, extra_delay]);
+        let at = self.net.arrival_time(copy, [delay, extra_delay], self.scheduler.now());
         if temporary_fault.is_some() {
             self.suspend_deadlines(self.event_log.last_event(), at, temporary_fault);
         }
         let copies = self.forward(copy, at);
-        if model.duplicate.is_never() {
+        let Some(delay) = self.net.sample_duplicate(model, copy) else {
             return copies;
-        }
-        let key = self.net.keys.duplicate.get();
-        if !key.at(sender, ordinal).chance(to.0, model.duplicate) {
-            return copies;
-        }
-        self.record_duplicate(to, slot, model.fault_numbers.duplicate);
-        let delay = path_delay(&key, sender | SECOND_DRAW);
-        let at = self.arrival_time(copy, [delay, extra_delay]);
+        };
+        self.record_duplicate(copy.to, copy.slot, model.fault_numbers.duplicate);
+        let at = self.net.arrival_time(copy, [delay, extra_delay], self.scheduler.now());
         copies + self.forward(Transit { transfer: None, ..copy }, at)
     }
 
     /// Flips one bit in a copy. Returns the slot of the corrupted message, or `None` if the
     /// corrupted bytes cannot be decoded.
     fn corrupt(&mut self, copy: Transit, fault: FaultNumber) -> Option<EnvelopeSlot> {
-        let Transit { from, to, slot, ordinal, .. } = copy;
+        let Transit { to, slot, .. } = copy;
         let original = self.net.in_flight.get(slot).clone();
         let mut bytes = self.cluster.value(ValueRef::Message(original.body)).encode();
-        let bits = 8 * bytes.len() as u64;
-        let key = self.net.keys.corrupt.get();
-        let draws = key.at(u64::from(from.0) | SECOND_DRAW, ordinal);
-        let bit = if bits == 0 { 0 } else { draws.below(to.0, bits) };
-        let byte = usize::try_from(bit / 8).ok();
-        if let Some(byte) = byte.and_then(|at| bytes.get_mut(at)) {
-            *byte ^= 1 << (bit % 8);
-        }
+        self.net.flip_bit(copy, &mut bytes);
         let Some(body) = self.cluster.decode_message(&bytes) else {
             self.event_log.counters_mut().corrupted += 1;
             let reason = DropReason::Corrupted(fault);
             self.drop_copy_as(EventKind::Undecodable, to, slot, reason);
             return None;
         };
-        let offset = original.copy_index(to, &self.net.model.overlay);
+        let offset = original.copy_index(to, &self.net.model().overlay);
         let slot = self.net.in_flight.insert(Envelope {
             body,
             to: Group::One(to),
@@ -359,40 +287,14 @@ impl AnyEngine<'_> {
         Some(slot)
     }
 
-    /// Returns the time at which a copy that leaves now arrives, apart from its time in queues.
-    #[inline]
-    pub(super) fn arrival_time(
-        &mut self,
-        copy: Transit,
-        [delay, extra_delay]: [SimDuration; 2],
-    ) -> SimTime {
-        let now = self.scheduler.now();
-        let mut at = now.after(delay);
-        if let Some(latest) = self.net.model.latest_arrival(now) {
-            at = at.min(latest);
-        }
-        // The synchrony bound applies only to the network, not to the delay that a fault adds.
-        at = at.after(extra_delay);
-        // With queues, a copy waits for its predecessors at each one.
-        if self.net.has_rates { at } else { self.in_order(copy, at) }
-    }
-
-    /// Delays an arrival on a FIFO channel until the previous one.
-    #[inline]
-    pub(super) fn in_order(&mut self, Transit { from, to, .. }: Transit, at: SimTime) -> SimTime {
-        match self.net.model.channel_model(from, to).fifo {
-            true => self.net.channels.fifo_arrival(from, to, at),
-            false => at,
-        }
-    }
-
     /// Sends a copy that has left its sender, and that arrives at `at` unless it waits in queues.
     /// Returns the number of expected arrivals.
     #[inline]
     pub(super) fn forward(&mut self, copy: Transit, at: SimTime) -> u32 {
-        match self.net.has_rates {
-            true => self.forward_through_queues(copy, at),
-            false => self.schedule_arrival(copy.to, at, copy.slot),
+        if self.net.has_rates() {
+            self.forward_through_queues(copy, at)
+        } else {
+            self.schedule_arrival(copy.to, at, copy.slot)
         }
     }
 
@@ -400,7 +302,7 @@ impl AnyEngine<'_> {
     /// number of locally scheduled arrivals.
     #[inline]
     pub(super) fn schedule_arrival(&mut self, to: NodeId, at: SimTime, slot: EnvelopeSlot) -> u32 {
-        if self.real_time.is_some() {
+        if self.real_time.is_enabled() {
             self.emit_packet(to, at, slot);
             return 0;
         }
@@ -473,7 +375,7 @@ impl AnyEngine<'_> {
         make_kind: impl FnOnce(u64, StringId) -> TraceEventKind,
     ) {
         let message = self.net.in_flight.get(slot);
-        let offset = message.copy_index(to, &self.net.model.overlay);
+        let offset = message.copy_index(to, &self.net.model().overlay);
         let node = message.sender;
         let cause = message.first_event + offset;
         let msg = message.first_message + offset;

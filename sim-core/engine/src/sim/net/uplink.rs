@@ -6,10 +6,10 @@ use std::rc::Rc;
 use kernel::env::Env;
 use kernel::id::NodeId;
 use kernel::port::Group;
-use kernel::time::SimDuration;
+use kernel::time::{SimDuration, SimTime};
 
+use super::NetworkState;
 use super::model::{Bandwidth, NetworkModel};
-use crate::sim::engine::AnyEngine;
 
 /// The uplink of a node, as it will be once the effects of the current handler are executed.
 #[derive(Clone, Debug)]
@@ -34,17 +34,18 @@ impl UplinkForecast {
     }
 }
 
-impl AnyEngine<'_> {
-    /// Prepares the forecast for a handler of `node`.
+impl NetworkState {
+    /// Sets [`Env::uplink_backlog`] for a handler of `node`. Returns a forecast if its uplink is limited.
     #[cold]
-    pub(crate) fn expose_uplink(&mut self, node: NodeId) {
-        let network = &self.net.model;
-        self.step.uplink = network
-            .uplinks
-            .of(node)
-            .map(|limit| UplinkForecast { network: Rc::clone(network), limit });
-        let busy_until = self.net.channels.busy_until((node, NodeId::ALL));
-        let backlog = busy_until.saturating_sub(self.scheduler.now().as_nanos());
-        self.step.env.uplink_backlog = SimDuration::from_nanos(backlog);
+    pub(crate) fn expose_uplink(
+        &self,
+        node: NodeId,
+        now: SimTime,
+        env: &mut Env,
+    ) -> Option<UplinkForecast> {
+        let busy_until = self.channels.busy_until((node, NodeId::ALL));
+        env.uplink_backlog = SimDuration::from_nanos(busy_until.saturating_sub(now.as_nanos()));
+        let limit = self.model.uplinks.of(node)?;
+        Some(UplinkForecast { network: Rc::clone(&self.model), limit })
     }
 }

@@ -6,11 +6,13 @@ use std::collections::VecDeque;
 use kernel::id::NodeId;
 use kernel::time::SimTime;
 
-use super::fault_state::NodeFlags;
+use super::Processes;
+use super::flags::NodeFlags;
 use crate::sim::cluster::ErasedEffect;
 use crate::sim::engine::AnyEngine;
 use crate::sim::ids::{EventCause, JobIndex, RequestSlot};
-use crate::sim::schedule::ScheduledEvent;
+use crate::sim::schedule::{ScheduledEvent, Scheduler};
+use crate::trace::FaultNumber;
 
 /// The work that a node has in progress.
 #[derive(Clone, Debug, Default)]
@@ -36,7 +38,141 @@ pub(crate) enum PendingInput {
     Request(RequestSlot, u64),
 }
 
-impl super::Processes {
+/// The next action of a busy node.
+pub(crate) enum DueWork {
+    /// Runs the handler of an input whose processing time has elapsed.
+    Handle(PendingInput),
+    /// Completes the write that is the first of these effects, and executes the others.
+    CompleteWrite(VecDeque<ErasedEffect>, EventCause),
+    /// Starts processing the oldest input of the backlog.
+    Start(PendingInput),
+}
+
+impl Processes {
+    /// Returns whether events at the node have to wait or take time to process.
+    #[inline]
+    pub(crate) fn is_busy_or_slow(&self, node: NodeId) -> bool {
+        self.has_any_flag(node, NodeFlags::BUSY.with(NodeFlags::SLOW))
+    }
+
+    /// Appends an input to the backlog of a busy node.
+    #[inline]
+    pub(crate) fn enqueue(&mut self, node: NodeId, input: PendingInput) {
+        self.pending_inputs += 1;
+        self.fault_state(node).backlog.push_back(input);
+    }
+
+    /// Starts processing an input if the node is slow. Returns the time at which its handler runs,
+    /// and the responsible fault.
+    #[inline]
+    pub(crate) fn start_slow_step(
+        &mut self,
+        node: NodeId,
+        input: PendingInput,
+        now: SimTime,
+    ) -> Option<(SimTime, FaultNumber)> {
+        let state = self.fault_state.get_mut(&node)?;
+        let ((processing, ordinal), fault) = state.slowdowns.last_mut()?;
+        let draws = self.keys.processing.get().at(u64::from(node.0), u64::from(*ordinal));
+        let at = now.after(processing.sample(draws, 0));
+        *ordinal += 1;
+        state.work = Work::Handling(input, at.as_nanos());
+        self.pending_inputs += 1;
+        Some((at, fault))
+    }
+
+    /// Blocks a node until `at`, when the write at the front of `effects` becomes durable.
+    pub(crate) fn wait_for_disk(
+        &mut self,
+        node: NodeId,
+        effects: VecDeque<ErasedEffect>,
+        cause: EventCause,
+        at: SimTime,
+        scheduler: &mut Scheduler,
+    ) {
+        self.pending_inputs += 1;
+        self.fault_state(node).work = Work::Writing(effects, cause, at.as_nanos());
+        self.set_busy_until(node, at, scheduler);
+    }
+
+    /// Marks a node as busy and schedules it to resume at `at`.
+    #[inline]
+    pub(crate) fn set_busy_until(&mut self, node: NodeId, at: SimTime, scheduler: &mut Scheduler) {
+        self.set_flag(node, NodeFlags::BUSY, true);
+        scheduler.push(at, node, ScheduledEvent::Resume);
+    }
+
+    /// Pauses a node until `end`, or permanently. The scheduled end of the fault resumes the node.
+    pub(crate) fn pause(&mut self, node: NodeId, timers_first: bool, end: Option<SimTime>) {
+        let until = end.map_or(u64::MAX, SimTime::as_nanos);
+        let state = self.fault_state(node);
+        state.timers_first = timers_first || state.timers_first && state.paused_until > 0;
+        state.paused_until = state.paused_until.max(until);
+        self.set_flag(node, NodeFlags::BUSY, true);
+    }
+
+    /// Returns whether a pause of the node lasts beyond `now`.
+    pub(crate) fn is_paused(&self, node: NodeId, now: SimTime) -> bool {
+        self.fault_state.get(&node).is_some_and(|state| now.as_nanos() < state.paused_until)
+    }
+
+    /// Removes and returns the work that a node can do at `now`. A node without any work left is no
+    /// longer busy.
+    #[inline]
+    pub(crate) fn take_due_work(&mut self, node: NodeId, now: SimTime) -> Option<DueWork> {
+        if !self.is_up(node) {
+            return None;
+        }
+        let now = now.as_nanos();
+        let state = self.fault_state.get_mut(&node)?;
+        if now < state.paused_until {
+            return None;
+        }
+        if std::mem::take(&mut state.paused_until) > 0 && state.timers_first {
+            let is_timer = |input: &PendingInput| {
+                matches!(input, PendingInput::Event(ScheduledEvent::Timer(_)))
+            };
+            let backlog = std::mem::take(&mut state.backlog);
+            let (timers, others): (VecDeque<_>, VecDeque<_>) =
+                backlog.into_iter().partition(is_timer);
+            state.backlog = timers;
+            state.backlog.extend(others);
+        }
+        let due = match std::mem::take(&mut state.work) {
+            Work::Handling(input, until) if until <= now => DueWork::Handle(input),
+            Work::Writing(effects, cause, until) if until <= now => {
+                DueWork::CompleteWrite(effects, cause)
+            }
+            Work::Idle => {
+                let Some(input) = state.backlog.pop_front() else {
+                    self.set_flag(node, NodeFlags::BUSY, false);
+                    return None;
+                };
+                DueWork::Start(input)
+            }
+            // The work is not finished yet. A later `Resume` event will complete it.
+            work => {
+                state.work = work;
+                return None;
+            }
+        };
+        self.pending_inputs -= 1;
+        Some(due)
+    }
+
+    /// Ends the pause of a node that has stopped. Removes and returns its current work and its backlog.
+    pub(crate) fn take_all_work(&mut self, node: NodeId) -> (Work, VecDeque<PendingInput>) {
+        let Some(state) = self.fault_state.get_mut(&node) else {
+            return (Work::Idle, VecDeque::new());
+        };
+        state.paused_until = 0;
+        let backlog = std::mem::take(&mut state.backlog);
+        let work = std::mem::take(&mut state.work);
+        self.pending_inputs -= backlog.len() + usize::from(!matches!(work, Work::Idle));
+        self.set_flag(node, NodeFlags::BUSY, false);
+        (work, backlog)
+    }
+
     /// Returns whether a busy node has a request that its protocol has not received yet.
     pub(crate) fn has_waiting_requests(&self) -> bool {
         let is_request = |input: &PendingInput| !matches!(input, PendingInput::Event(_));
@@ -51,8 +187,7 @@ impl AnyEngine<'_> {
     /// Queues an input if the node is busy, and otherwise starts processing it.
     pub(crate) fn enqueue_or_process(&mut self, node: NodeId, input: PendingInput) {
         if self.processes.has_any_flag(node, NodeFlags::BUSY) {
-            self.processes.pending_inputs += 1;
-            self.processes.fault_state(node).backlog.push_back(input);
+            self.processes.enqueue(node, input);
         } else {
             self.start_processing(node, input);
         }
@@ -67,21 +202,15 @@ impl AnyEngine<'_> {
             PendingInput::Event(ScheduledEvent::Timer(slot))
                 if !self.timers.is_armed(slot)
         );
-        let takes_time = self.processes.is_up(node) && !is_canceled;
-        let now = self.scheduler.now();
-        let key = self.processes.keys.processing.get();
-        let state = self.processes.fault_state(node);
-        let slow = if takes_time { state.slowdowns.last_mut() } else { None };
-        let Some(((processing, ordinal), fault)) = slow else {
+        if is_canceled || !self.processes.is_up(node) {
+            return self.dispatch_input(node, input);
+        }
+        let Some((at, fault)) = self.processes.start_slow_step(node, input, self.scheduler.now())
+        else {
             return self.dispatch_input(node, input);
         };
-        let draws = key.at(u64::from(node.0), u64::from(*ordinal));
-        let at = now.after(processing.sample(draws, 0));
-        *ordinal += 1;
-        state.work = Work::Handling(input, at.as_nanos());
-        self.processes.pending_inputs += 1;
         self.record_delay(fault, self.event_log.last_event(), at);
-        self.set_busy_until(node, at);
+        self.processes.set_busy_until(node, at, &mut self.scheduler);
     }
 
     /// Dispatches a delayed input.
@@ -98,70 +227,20 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Blocks a node until `at`, when the write at the front of `effects` becomes durable.
-    pub(crate) fn wait_for_disk(
-        &mut self,
-        node: NodeId,
-        effects: VecDeque<ErasedEffect>,
-        cause: EventCause,
-        at: SimTime,
-    ) {
-        self.processes.pending_inputs += 1;
-        self.processes.fault_state(node).work = Work::Writing(effects, cause, at.as_nanos());
-        self.set_busy_until(node, at);
-    }
-
-    /// Marks a node as busy and schedules it to resume at `at`.
-    fn set_busy_until(&mut self, node: NodeId, at: SimTime) {
-        self.processes.set_flag(node, NodeFlags::BUSY, true);
-        self.scheduler.push(at, node, ScheduledEvent::Resume);
-    }
-
     /// Completes a node's current work if the work is due. Then processes the backlog until the
     /// backlog is empty or the node is busy again.
     pub(crate) fn resume(&mut self, node: NodeId) {
-        let now = self.scheduler.now().as_nanos();
-        while self.processes.is_up(node) {
-            let Some(state) = self.processes.get_fault_state_mut(node) else {
-                return;
-            };
-            if now < state.paused_until {
-                return;
-            }
-            if std::mem::take(&mut state.paused_until) > 0 && state.timers_first {
-                let is_timer = |input: &PendingInput| {
-                    matches!(input, PendingInput::Event(ScheduledEvent::Timer(_)))
-                };
-                let backlog = std::mem::take(&mut state.backlog);
-                let (timers, others): (VecDeque<_>, VecDeque<_>) =
-                    backlog.into_iter().partition(is_timer);
-                state.backlog = timers;
-                state.backlog.extend(others);
-            }
-            match std::mem::take(&mut state.work) {
-                Work::Handling(input, until) if until <= now => {
-                    self.processes.pending_inputs -= 1;
-                    self.dispatch_input(node, input);
-                }
-                Work::Writing(effects, cause, until) if until <= now => {
-                    self.processes.pending_inputs -= 1;
+        let now = self.scheduler.now();
+        while let Some(next) = self.processes.take_due_work(node, now) {
+            match next {
+                DueWork::Handle(input) => self.dispatch_input(node, input),
+                DueWork::CompleteWrite(effects, cause) => {
                     self.resume_effects(node, effects, cause);
                     if self.inspects_handlers {
                         self.check_invariants(node, cause.event);
                     }
                 }
-                Work::Idle => match state.backlog.pop_front() {
-                    Some(input) => {
-                        self.processes.pending_inputs -= 1;
-                        self.start_processing(node, input);
-                    }
-                    None => return self.processes.set_flag(node, NodeFlags::BUSY, false),
-                },
-                // The work is not finished yet. A later `Resume` event will complete it.
-                work => {
-                    state.work = work;
-                    return;
-                }
+                DueWork::Start(input) => self.start_processing(node, input),
             }
         }
     }
@@ -169,29 +248,19 @@ impl AnyEngine<'_> {
     /// Discards the current work of a node that has stopped. The inputs in its backlog go through
     /// the normal dispatch code, which drops them because the node is down.
     pub(crate) fn discard_work(&mut self, node: NodeId) {
-        let Some(state) = self.processes.get_fault_state_mut(node) else {
-            return;
-        };
-        state.paused_until = 0;
-        let mut backlog = std::mem::take(&mut state.backlog);
-        let work = std::mem::take(&mut state.work);
-        self.processes.pending_inputs -= backlog.len();
+        let (work, backlog) = self.processes.take_all_work(node);
         match work {
             Work::Idle => (),
-            Work::Handling(input, _) => {
-                self.processes.pending_inputs -= 1;
-                backlog.push_front(input);
-            }
+            Work::Handling(input, _) => self.dispatch_input(node, input),
             Work::Writing(effects, cause, _) => {
-                self.event_log
-                    .recorder()
-                    .into_iter()
-                    .for_each(|it| it.record_incomplete_write(cause.event));
-                self.processes.pending_inputs -= 1;
+                if let Some(recorder) = self.event_log.recorder() {
+                    recorder.record_incomplete_write(cause.event);
+                }
                 self.drop_effects(node, effects);
             }
         }
-        self.processes.set_flag(node, NodeFlags::BUSY, false);
-        backlog.into_iter().for_each(|input| self.dispatch_input(node, input));
+        for input in backlog {
+            self.dispatch_input(node, input);
+        }
     }
 }

@@ -3,14 +3,14 @@
 
 use kernel::time::{LocalTime, SimDuration, SimTime};
 
-use super::fault_state::ActiveFaults;
+use super::active_faults::ActiveFaults;
 use crate::trace::FaultNumber;
 
 /// The wall clock and the monotonic clock of a node, as functions of virtual time.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct NodeClock {
     /// Offset of the wall clock from the monotonic clock in nanoseconds, including steps.
-    pub(crate) offset: i64,
+    pub(super) offset: i64,
     /// Drift rate of both clocks in parts per million. Greater than −1,000,000, so the clocks never
     /// stop.
     ppm: i64,
@@ -19,7 +19,7 @@ pub(crate) struct NodeClock {
     /// Reading of the monotonic clock at `rate_changed_at`, in nanoseconds.
     base_reading: i64,
     /// The active skew and drift faults.
-    pub(crate) skews: Vec<FaultNumber>,
+    pub(super) skews: Vec<FaultNumber>,
     pub(crate) drifts: ActiveFaults<i64>,
 }
 

@@ -7,12 +7,14 @@ use kernel::property::CrashKind;
 use kernel::random::{Probability, Sampler};
 use kernel::time::{SimDuration, SimTime};
 
-use super::fault_state::{ActiveFaults, NodeFlags};
-use crate::sim::cluster::ValueRef;
+use super::Processes;
+use super::active_faults::ActiveFaults;
+use super::flags::NodeFlags;
 use crate::sim::engine::AnyEngine;
 use crate::sim::event_log::EventKind;
 use crate::sim::ids::{EventCause, WriteSlot};
 use crate::sim::real_time::Output;
+use crate::sim::value::ValueRef;
 use crate::trace::{EventId, FaultNumber, TraceEventKind};
 
 /// The result of starting a write.
@@ -27,16 +29,16 @@ pub(crate) enum WriteStatus {
 
 /// The active disk faults of a node.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct DiskFaults {
-    pub(crate) latency: ActiveFaults<Sampler>,
-    pub(crate) lost_writes: ActiveFaults<u32>,
-    pub(crate) torn_writes: ActiveFaults<()>,
-    pub(crate) capacity_limits: ActiveFaults<u64>,
-    pub(crate) write_failures: ActiveFaults<Probability>,
+pub(super) struct DiskFaults {
+    pub(super) latency: ActiveFaults<Sampler>,
+    pub(super) lost_writes: ActiveFaults<u32>,
+    pub(super) torn_writes: ActiveFaults<()>,
+    pub(super) capacity_limits: ActiveFaults<u64>,
+    pub(super) write_failures: ActiveFaults<Probability>,
     /// Bytes written since the first disk fault began.
-    pub(crate) bytes_written: u64,
+    pub(super) bytes_written: u64,
     /// Slots of the writes that have been acknowledged but are not durable yet.
-    pub(crate) unsynced: VecDeque<WriteSlot>,
+    pub(super) unsynced: VecDeque<WriteSlot>,
 }
 
 impl DiskFaults {
@@ -45,6 +47,80 @@ impl DiskFaults {
         let lost = self.lost_writes.iter().map(|(count, _)| *count as usize).max();
         lost.unwrap_or(0).max(usize::from(!self.torn_writes.is_empty()))
     }
+}
+
+impl Processes {
+    /// Starts write number `ordinal`, of `size` bytes, on a faulty disk. If the disk is slow, returns
+    /// the latency and the responsible fault.
+    ///
+    /// # Errors
+    /// Returns the fault that makes the write fail.
+    #[inline]
+    pub(crate) fn start_write(
+        &mut self,
+        node: NodeId,
+        ordinal: u32,
+        size: u64,
+    ) -> Result<Option<(SimDuration, FaultNumber)>, FaultNumber> {
+        let draws = self.keys.storage.get().at(u64::from(node.0), u64::from(ordinal));
+        let disk = &mut self.fault_state(node).disk;
+        if let Some((_, fault)) = disk.write_failures.iter().find(|(p, _)| draws.chance(0, **p)) {
+            return Err(fault);
+        }
+        let used = disk.bytes_written + size;
+        if let Some((_, fault)) = disk.capacity_limits.iter().find(|(limit, _)| used > **limit) {
+            return Err(fault);
+        }
+        disk.bytes_written = used;
+        Ok(disk.latency.last().map(|(latency, fault)| (latency.sample(draws, 1), fault)))
+    }
+
+    /// Records a write that a faulty disk has acknowledged, but that a crash can still lose.
+    #[inline]
+    pub(crate) fn acknowledge_write(&mut self, node: NodeId, write: WriteSlot) {
+        self.fault_state(node).disk.unsynced.push_back(write);
+    }
+
+    /// Removes and returns the oldest acknowledged write, if a crash can no longer lose it.
+    #[inline]
+    pub(crate) fn take_durable_write(&mut self, node: NodeId) -> Option<WriteSlot> {
+        let disk = &mut self.fault_state.get_mut(&node)?.disk;
+        if disk.unsynced.len() <= disk.writes_at_risk() {
+            return None;
+        }
+        disk.unsynced.pop_front()
+    }
+
+    /// Removes and returns the writes of a crashed node that were not durable yet.
+    pub(crate) fn lose_writes(&mut self, node: NodeId) -> LostWrites {
+        let Some(state) = self.fault_state.get_mut(&node) else {
+            return LostWrites::default();
+        };
+        let writes = std::mem::take(&mut state.disk.unsynced);
+        let mut faults = Vec::new();
+        for (count, fault) in state.disk.lost_writes.iter() {
+            faults.extend(std::iter::repeat_n(fault, writes.len().min(*count as usize)));
+        }
+        if !writes.is_empty() {
+            faults.extend(state.disk.torn_writes.iter().map(|(_, fault)| fault));
+        }
+        LostWrites { writes, faults }
+    }
+
+    /// Frees the capacity of a disk whose contents are lost.
+    pub(crate) fn reset_disk_usage(&mut self, node: NodeId) {
+        if let Some(state) = self.fault_state.get_mut(&node) {
+            state.disk.bytes_written = 0;
+        }
+    }
+}
+
+/// The acknowledged writes that a crash has lost.
+#[derive(Default)]
+pub(crate) struct LostWrites {
+    pub(crate) writes: VecDeque<WriteSlot>,
+    /// The faults that fire: a lost-write fault once per write, and a torn-write fault once.
+    pub(crate) faults: Vec<FaultNumber>,
 }
 
 impl AnyEngine<'_> {
@@ -64,32 +140,25 @@ impl AnyEngine<'_> {
         if !self.processes.has_any_flag(node, NodeFlags::DISK) {
             return WriteStatus::Durable;
         }
-        let key = self.processes.keys.storage.get();
-        let draws = key.at(u64::from(node.0), u64::from(ordinal));
         let size = self.cluster.value(ValueRef::Write(write)).size() as u64;
-        let disk = &mut self.processes.fault_state(node).disk;
-        let used = disk.bytes_written + size;
-        let failure_fault = disk.write_failures.iter().find(|(p, _)| draws.chance(0, **p));
-        let failure_fault = failure_fault.map(|(_, fault)| fault);
-        let full = disk.capacity_limits.iter().find(|(capacity, _)| used > **capacity);
-        if let Some(fault) = failure_fault.or(full.map(|(_, fault)| fault)) {
-            // A write is a barrier for later effects, so a node must stop if a write fails.
-            self.cluster.free(ValueRef::Write(write));
-            if let Some(recorder) = self.event_log.recorder() {
-                recorder.record_incomplete_write(cause.event);
+        let latency = match self.processes.start_write(node, ordinal, size) {
+            Ok(latency) => latency,
+            Err(fault) => {
+                // A write is a barrier for later effects, so a node must stop if a write fails.
+                self.cluster.free(ValueRef::Write(write));
+                if let Some(recorder) = self.event_log.recorder() {
+                    recorder.record_incomplete_write(cause.event);
+                }
+                self.crash(node, CrashKind::Permanent, fault, event);
+                return WriteStatus::Failed;
             }
-            self.crash(node, CrashKind::Permanent, fault, event);
-            return WriteStatus::Failed;
-        }
-        disk.bytes_written = used;
-        let latency = disk.latency.last();
-        let Some((latency, fault)) = latency else {
+        };
+        let Some((delay, fault)) = latency else {
             return WriteStatus::Durable;
         };
         if !self.cluster.waits_for_device(write) {
             return WriteStatus::Durable;
         }
-        let delay = latency.sample(draws, 1);
         self.record_delay(fault, event, self.scheduler.now().after(delay));
         if delay == SimDuration::ZERO {
             return WriteStatus::Durable;
@@ -106,59 +175,40 @@ impl AnyEngine<'_> {
         }
         self.event_log.counters_mut().writes += 1;
         if self.processes.has_any_flag(node, NodeFlags::DISK) {
-            self.processes.fault_state(node).disk.unsynced.push_back(write);
+            self.processes.acknowledge_write(node, write);
             self.sync_disk(node);
         } else {
             self.apply_write(node, write);
         }
-        self.count_write(node, cause);
+        if self.faults.counts_writes() {
+            let triggered = self.faults.count_write(node);
+            self.begin_faults(triggered, cause.event);
+        }
     }
 
     /// Applies the acknowledged writes that a crash can no longer lose.
     pub(crate) fn sync_disk(&mut self, node: NodeId) {
-        while let Some(state) = self.processes.get_fault_state_mut(node) {
-            let disk = &mut state.disk;
-            if disk.unsynced.len() <= disk.writes_at_risk() {
-                return;
-            }
-            if let Some(write) = disk.unsynced.pop_front() {
-                self.apply_write(node, write);
-            }
+        while let Some(write) = self.processes.take_durable_write(node) {
+            self.apply_write(node, write);
         }
     }
 
     /// Applies a write to the simulated disk. In real-time mode, also emits the write so that the
     /// driver can persist it.
     fn apply_write(&mut self, node: NodeId, write: WriteSlot) {
-        if let Some(real_time) = &mut self.real_time {
-            let bytes = self.cluster.value(ValueRef::Write(write)).encode();
-            real_time.push_output(Output::Wrote(node, bytes));
-        }
+        let encode = || self.cluster.value(ValueRef::Write(write)).encode();
+        self.real_time.emit_output(|| Output::Wrote(node, encode()));
         self.cluster.apply_write(node, write);
     }
 
     /// Discards a node's unsynced writes after a crash.
     pub(crate) fn lose_writes(&mut self, node: NodeId, event: EventId) {
-        let Some(state) = self.processes.get_fault_state_mut(node) else {
-            return;
-        };
-        let disk = &mut state.disk;
-        let lost = std::mem::take(&mut disk.unsynced);
-        if lost.is_empty() {
-            return;
-        }
-        // Count one effect of a lost-write fault for each write that it lost, and a single effect
-        // of a torn-write fault.
-        let lost_write_faults = disk.lost_writes.iter();
-        let lost_counts =
-            lost_write_faults.map(|(count, fault)| (lost.len().min(*count as usize), fault));
-        let torn_counts = disk.torn_writes.iter().map(|(_, fault)| (1, fault));
-        let fault_counts: Vec<(usize, FaultNumber)> = lost_counts.chain(torn_counts).collect();
-        for write in lost {
+        let LostWrites { writes, faults } = self.processes.lose_writes(node);
+        for write in writes {
             self.cluster.free(ValueRef::Write(write));
         }
-        for (count, fault) in fault_counts {
-            (0..count).for_each(|_| self.record_fault_effect(fault, event));
+        for fault in faults {
+            self.record_fault_effect(fault, event);
         }
     }
 }

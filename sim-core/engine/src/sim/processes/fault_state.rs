@@ -1,168 +1,340 @@
-//! Per-node fault state. Every node has a set of flags, and only faulty nodes have additional
-//! state.
+//! The active faults of each node, and the changes that their starts and ends make.
 
 use std::collections::VecDeque;
 
 use kernel::id::NodeId;
 use kernel::random::{Probability, Sampler};
-use kernel::time::SimDuration;
+use kernel::time::{SimDuration, SimTime};
 
+use super::Processes;
+use super::active_faults::ActiveFaults;
 use super::busy::{PendingInput, Work};
 use super::clock::NodeClock;
 use super::disk::DiskFaults;
-use crate::sim::faults::fault::NodeBitSet;
-use crate::sim::net::degradation::Degradation;
+use super::flags::NodeFlags;
+use crate::sim::faults::fault::{DiskFault, FaultEffect};
+use crate::sim::net::SECOND_DRAW;
+use crate::sim::net::copy::Transit;
+use crate::sim::net::degradation::{ActiveDegradation, Degradation};
+use crate::sim::node_set::NodeBitSet;
 use crate::trace::FaultNumber;
-
-/// The status and fault flags of a node. A single test of the flags can rule out all faults. The
-/// clock, disk and Byzantine flags stay set after their fault ends. [`FaultState`] holds the faults
-/// that are currently active.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct NodeFlags(u16);
-
-impl NodeFlags {
-    /// The node is paused, processing an event or blocked on its disk, so new events have to wait.
-    pub(crate) const BUSY: NodeFlags = NodeFlags(1);
-    /// Every event takes processing time.
-    pub(crate) const SLOW: NodeFlags = NodeFlags(1 << 1);
-    /// The node has send or receive omission faults.
-    pub(crate) const OMITS: NodeFlags = NodeFlags(1 << 2);
-    /// The node has clock skew or drift.
-    pub(crate) const CLOCK: NodeFlags = NodeFlags(1 << 3);
-    /// The node has a disk fault.
-    pub(crate) const DISK: NodeFlags = NodeFlags(1 << 4);
-    /// A Byzantine behavior of the node's program is active.
-    pub(crate) const BYZANTINE: NodeFlags = NodeFlags(1 << 5);
-    /// The node is Byzantine and delays its messages or forges their sender.
-    pub(crate) const BYZANTINE_SENDS: NodeFlags = NodeFlags(1 << 6);
-    /// A fault trigger counts the node's sends.
-    pub(crate) const SEND_TRIGGER: NodeFlags = NodeFlags(1 << 7);
-    /// The node has crashed, has left or has not joined yet.
-    pub(crate) const DOWN: NodeFlags = NodeFlags(1 << 8);
-    /// A brownout scales the durations that the node samples.
-    pub(crate) const BROWNOUT: NodeFlags = NodeFlags(1 << 9);
-    /// An eavesdropper captures messages that the node sends.
-    pub(crate) const TAPPED: NodeFlags = NodeFlags(1 << 10);
-    /// The node's application has been killed at least once.
-    pub(crate) const KILLED: NodeFlags = NodeFlags(1 << 11);
-    /// A crash of another node has lost its messages to this node.
-    pub(crate) const SENDER_CRASHED: NodeFlags = NodeFlags(1 << 12);
-    /// A fault adds loss or delay to channels from the node.
-    pub(crate) const DEGRADED: NodeFlags = NodeFlags(1 << 13);
-    /// The flags of the faults that change how a node handles events.
-    pub(crate) const ALTERS_STEPS: NodeFlags = NodeFlags::BUSY
-        .with(NodeFlags::SLOW)
-        .with(NodeFlags::OMITS)
-        .with(NodeFlags::CLOCK)
-        .with(NodeFlags::DISK)
-        .with(NodeFlags::BYZANTINE)
-        .with(NodeFlags::BYZANTINE_SENDS)
-        .with(NodeFlags::BROWNOUT);
-
-    #[inline]
-    pub(crate) const fn intersects(self, other: NodeFlags) -> bool {
-        self.0 & other.0 != 0
-    }
-
-    pub(crate) const fn bits(self) -> u16 {
-        self.0
-    }
-
-    pub(crate) const fn with(self, other: NodeFlags) -> NodeFlags {
-        NodeFlags(self.0 | other.0)
-    }
-
-    pub(crate) const fn without(self, other: NodeFlags) -> NodeFlags {
-        NodeFlags(self.0 & !other.0)
-    }
-}
 
 /// The active faults and the backlog of a node.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct FaultState {
-    pub(crate) work: Work,
+pub(super) struct FaultState {
+    pub(super) work: Work,
     /// End of the current pause, in nanoseconds of virtual time.
-    pub(crate) paused_until: u64,
+    pub(super) paused_until: u64,
     /// Whether the node handles expired timers first when the current pause ends.
-    pub(crate) timers_first: bool,
+    pub(super) timers_first: bool,
     /// Inputs that arrived while the node was busy, in order.
-    pub(crate) backlog: VecDeque<PendingInput>,
+    pub(super) backlog: VecDeque<PendingInput>,
     /// Distribution of the processing time, and the number of samples drawn so far (the next
     /// ordinal).
-    pub(crate) slowdowns: ActiveFaults<(Sampler, u32)>,
+    pub(super) slowdowns: ActiveFaults<(Sampler, u32)>,
     /// Brownout multipliers, in thousandths.
-    pub(crate) brownouts: ActiveFaults<u32>,
-    pub(crate) omissions: ActiveFaults<Omission>,
+    pub(super) brownouts: ActiveFaults<u32>,
+    pub(super) omissions: ActiveFaults<Omission>,
     /// Fault number of each Byzantine behavior, indexed by bit position.
-    pub(crate) behaviors: Vec<FaultNumber>,
+    pub(super) behaviors: Vec<FaultNumber>,
     /// Bitmask of the active Byzantine behaviors.
-    pub(crate) active_behaviors: u64,
+    pub(super) active_behaviors: u64,
     /// Number of random choices that the adversary has made for this node.
-    pub(crate) adversary_choices: u32,
+    pub(super) adversary_choices: u32,
     /// Delays added to outgoing messages.
-    pub(crate) send_delays: ActiveFaults<SimDuration>,
+    pub(super) send_delays: ActiveFaults<SimDuration>,
     /// Nodes that this node impersonates.
-    pub(crate) forged_senders: ActiveFaults<NodeId>,
+    pub(super) forged_senders: ActiveFaults<NodeId>,
     /// For each eavesdropper, the receivers whose messages from this node it captures.
-    pub(crate) taps: ActiveFaults<NodeBitSet>,
+    pub(super) taps: ActiveFaults<NodeBitSet>,
     /// Additional loss and delay on the channels from this node.
-    pub(crate) degradations: ActiveFaults<Degradation>,
-    pub(crate) kills: kernel::env::Kills,
-    pub(crate) corruptions: Vec<kernel::env::FileCorruption>,
-    pub(crate) clock: NodeClock,
-    pub(crate) disk: DiskFaults,
-}
-
-/// The active faults of one kind at a node, each with its fault number. Overlapping faults end
-/// independently.
-#[derive(Clone, Debug)]
-pub(crate) struct ActiveFaults<T>(Vec<(T, FaultNumber)>);
-
-impl<T> Default for ActiveFaults<T> {
-    fn default() -> Self {
-        ActiveFaults(Vec::new())
-    }
-}
-
-impl<T> ActiveFaults<T> {
-    /// Activates a fault.
-    pub(crate) fn add(&mut self, value: T, fault: FaultNumber) {
-        self.0.push((value, fault));
-    }
-
-    /// Deactivates the fault with the given number.
-    pub(crate) fn remove(&mut self, fault: FaultNumber) {
-        self.0.retain(|(_, other)| *other != fault);
-    }
-
-    pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&T, FaultNumber)> {
-        self.0.iter().map(|(value, fault)| (value, *fault))
-    }
-
-    /// Returns the number of active faults that the scenario lists before `fault`. It selects the
-    /// fault's random draws, which a fault later in the list therefore never changes.
-    pub(crate) fn rank(&self, fault: FaultNumber) -> u64 {
-        self.iter().filter(|(_, other)| *other < fault).count() as u64
-    }
-
-    /// Returns the most recently activated fault. For kinds of faults that cannot be combined, this
-    /// is the one that applies.
-    pub(crate) fn last(&self) -> Option<(&T, FaultNumber)> {
-        self.iter().last()
-    }
-
-    pub(crate) fn last_mut(&mut self) -> Option<(&mut T, FaultNumber)> {
-        self.0.last_mut().map(|(value, fault)| (value, *fault))
-    }
+    pub(super) degradations: ActiveFaults<Degradation>,
+    pub(super) kills: kernel::env::Kills,
+    pub(super) corruptions: Vec<kernel::env::FileCorruption>,
+    pub(super) clock: NodeClock,
+    pub(super) disk: DiskFaults,
 }
 
 /// The probabilities of send omission and receive omission.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Omission {
-    pub(crate) send: Probability,
-    pub(crate) receive: Probability,
+pub(super) struct Omission {
+    pub(super) send: Probability,
+    pub(super) receive: Probability,
+}
+
+impl Processes {
+    /// Adds a fault that changes the behavior of a running node, and sets its flag.
+    pub(crate) fn apply_fault(
+        &mut self,
+        node: NodeId,
+        effect: FaultEffect,
+        number: FaultNumber,
+        now: SimTime,
+    ) {
+        let state = self.fault_state(node);
+        let flag = match effect {
+            FaultEffect::Slow { processing } => {
+                state.slowdowns.add((processing, 0), number);
+                NodeFlags::SLOW
+            }
+            FaultEffect::Kill => {
+                state.kills.begun += 1;
+                NodeFlags::KILLED
+            }
+            FaultEffect::CorruptFile(corruption) => {
+                state.corruptions.push(corruption);
+                NodeFlags::KILLED
+            }
+            FaultEffect::BrownOut { permille } => {
+                state.brownouts.add(permille, number);
+                NodeFlags::BROWNOUT
+            }
+            FaultEffect::Omit { send, receive } => {
+                let omission = Omission { send, receive };
+                state.omissions.add(omission, number);
+                NodeFlags::OMITS
+            }
+            FaultEffect::Byzantine { behavior } => {
+                let position = usize::from(behavior);
+                state.behaviors.resize(state.behaviors.len().max(position + 1), number);
+                state.behaviors[position] = number;
+                state.active_behaviors |= 1 << behavior;
+                NodeFlags::BYZANTINE
+            }
+            FaultEffect::DelaySends { delay: amount } => {
+                state.send_delays.add(amount, number);
+                NodeFlags::BYZANTINE_SENDS
+            }
+            FaultEffect::ForgeSender { sender } => {
+                state.forged_senders.add(sender, number);
+                NodeFlags::BYZANTINE_SENDS
+            }
+            FaultEffect::Degrade(degradation) => {
+                state.degradations.add(degradation, number);
+                NodeFlags::DEGRADED
+            }
+            FaultEffect::Eavesdrop { to } => {
+                state.taps.add(to, number);
+                NodeFlags::TAPPED
+            }
+            FaultEffect::Disk(kind) => {
+                let disk = &mut state.disk;
+                match kind {
+                    DiskFault::Slow(latency) => disk.latency.add(latency, number),
+                    DiskFault::LosesWrites(count) => disk.lost_writes.add(count, number),
+                    DiskFault::TornWrite => disk.torn_writes.add((), number),
+                    DiskFault::Full(capacity) => disk
+                        .capacity_limits
+                        .add(disk.bytes_written.saturating_add(capacity), number),
+                    DiskFault::Fails(p) => disk.write_failures.add(p, number),
+                }
+                NodeFlags::DISK
+            }
+            FaultEffect::ClockSkew { offset: amount } => {
+                let clock = &mut state.clock;
+                clock.offset = clock.offset.saturating_add(amount);
+                // A randomly sampled skew can be zero, which has no effect.
+                if amount != 0 {
+                    clock.skews.push(number);
+                }
+                NodeFlags::CLOCK
+            }
+            FaultEffect::ClockDrift { ppm } => {
+                let clock = &mut state.clock;
+                if ppm != 0 {
+                    clock.drifts.add(ppm, number);
+                }
+                clock.update_drift_rate(now);
+                NodeFlags::CLOCK
+            }
+            FaultEffect::ClockStep { step: amount } => {
+                let clock = &mut state.clock;
+                clock.offset = clock.offset.saturating_add(amount);
+                NodeFlags::CLOCK
+            }
+            FaultEffect::Crash { .. }
+            | FaultEffect::Pause { .. }
+            | FaultEffect::Leave
+            | FaultEffect::Join
+            | FaultEffect::Partition(_) => unreachable!("the engine should apply this fault"),
+        };
+        self.set_flag(node, flag, true);
+    }
+
+    /// Reverts [`Processes::apply_fault`].
+    pub(crate) fn revert_fault(
+        &mut self,
+        node: NodeId,
+        effect: &FaultEffect,
+        number: FaultNumber,
+        now: SimTime,
+    ) {
+        let state = self.fault_state(node);
+        let cleared_flag = match effect {
+            FaultEffect::Slow { .. } => {
+                let slow = &mut state.slowdowns;
+                slow.remove(number);
+                slow.is_empty().then_some(NodeFlags::SLOW)
+            }
+            FaultEffect::Kill => {
+                state.kills.ended += 1;
+                None
+            }
+            FaultEffect::BrownOut { .. } => {
+                let brownouts = &mut state.brownouts;
+                brownouts.remove(number);
+                brownouts.is_empty().then_some(NodeFlags::BROWNOUT)
+            }
+            FaultEffect::Omit { .. } => {
+                let omissions = &mut state.omissions;
+                omissions.remove(number);
+                omissions.is_empty().then_some(NodeFlags::OMITS)
+            }
+            FaultEffect::Byzantine { behavior } => {
+                state.active_behaviors &= !(1 << behavior);
+                None
+            }
+            FaultEffect::DelaySends { .. } => {
+                state.send_delays.remove(number);
+                None
+            }
+            FaultEffect::ForgeSender { .. } => {
+                state.forged_senders.remove(number);
+                None
+            }
+            FaultEffect::Degrade(_) => {
+                let degradations = &mut state.degradations;
+                degradations.remove(number);
+                degradations.is_empty().then_some(NodeFlags::DEGRADED)
+            }
+            FaultEffect::Eavesdrop { .. } => {
+                let taps = &mut state.taps;
+                taps.remove(number);
+                taps.is_empty().then_some(NodeFlags::TAPPED)
+            }
+            FaultEffect::Disk(kind) => {
+                let disk = &mut state.disk;
+                match kind {
+                    DiskFault::Slow(_) => disk.latency.remove(number),
+                    DiskFault::LosesWrites(_) => disk.lost_writes.remove(number),
+                    DiskFault::TornWrite => disk.torn_writes.remove(number),
+                    DiskFault::Full(_) => disk.capacity_limits.remove(number),
+                    DiskFault::Fails(_) => disk.write_failures.remove(number),
+                }
+                None
+            }
+            FaultEffect::ClockDrift { .. } => {
+                let clock = &mut state.clock;
+                clock.drifts.remove(number);
+                clock.update_drift_rate(now);
+                None
+            }
+            FaultEffect::ClockSkew { offset } => {
+                let clock = &mut state.clock;
+                clock.offset = clock.offset.saturating_sub(*offset);
+                clock.skews.retain(|it| *it != number);
+                None
+            }
+            FaultEffect::ClockStep { .. } | FaultEffect::CorruptFile(_) => None,
+            FaultEffect::Crash { .. }
+            | FaultEffect::Pause { .. }
+            | FaultEffect::Leave
+            | FaultEffect::Join
+            | FaultEffect::Partition(_) => unreachable!("the engine should revert this fault"),
+        };
+        if let Some(flag) = cleared_flag {
+            self.set_flag(node, flag, false);
+        }
+    }
+
+    /// Returns the node that `node` impersonates, and the responsible fault.
+    #[inline]
+    pub(crate) fn forged_sender(&self, node: NodeId) -> Option<(NodeId, FaultNumber)> {
+        let state = self.flagged_state(node, NodeFlags::BYZANTINE_SENDS)?;
+        state.forged_senders.last().map(|(sender, fault)| (*sender, fault))
+    }
+
+    /// Returns the delay that a Byzantine node adds to its messages, and the responsible fault.
+    #[inline]
+    pub(crate) fn send_delay(&self, node: NodeId) -> Option<(SimDuration, FaultNumber)> {
+        let state = self.flagged_state(node, NodeFlags::BYZANTINE_SENDS)?;
+        state.send_delays.last().map(|(delay, fault)| (*delay, fault))
+    }
+
+    /// Returns the faults that degrade the channel of a copy, or `None` if its sender has none.
+    #[inline]
+    pub(crate) fn degradations(
+        &self,
+        copy: Transit,
+    ) -> Option<impl Iterator<Item = ActiveDegradation<'_>>> {
+        let state = self.flagged_state(copy.from, NodeFlags::DEGRADED)?;
+        let on_channel = state.degradations.iter().filter(move |(it, _)| it.to.contains(copy.to));
+        Some(on_channel.zip(1_u64..).map(move |((degradation, fault), position)| {
+            ActiveDegradation { degradation, fault, ordinal: position << 32 | copy.ordinal }
+        }))
+    }
+
+    /// Returns a copy of the receivers whose messages from `node` each eavesdropper captures.
+    pub(crate) fn taps(&self, node: NodeId) -> ActiveFaults<NodeBitSet> {
+        self.fault_state.get(&node).map(|state| state.taps.clone()).unwrap_or_default()
+    }
+
+    /// Returns a copy of a node's clocks.
+    pub(crate) fn clock(&self, node: NodeId) -> NodeClock {
+        self.fault_state.get(&node).map(|state| state.clock.clone()).unwrap_or_default()
+    }
+
+    /// Returns the number of the fault that makes `from` omit its send number `ordinal` to `to`, if
+    /// there is such a fault.
+    pub(crate) fn send_omission(
+        &self,
+        from: NodeId,
+        to: NodeId,
+        ordinal: u64,
+    ) -> Option<FaultNumber> {
+        let draws = (u64::from(from.0), ordinal);
+        self.omission_fault(from, draws, to, |omission| omission.send)
+    }
+
+    /// Returns the number of the fault that makes `node` omit receiving send number `ordinal` of
+    /// `sender`, if there is such a fault.
+    pub(crate) fn receive_omission(
+        &self,
+        node: NodeId,
+        sender: NodeId,
+        ordinal: u32,
+    ) -> Option<FaultNumber> {
+        if sender == node {
+            return None;
+        }
+        let draws = (u64::from(sender.0) | SECOND_DRAW, u64::from(ordinal));
+        self.omission_fault(node, draws, node, |omission| omission.receive)
+    }
+
+    /// Returns the first of a node's omission faults that drops the copy. Each fault has its own
+    /// probability and an independent draw.
+    fn omission_fault(
+        &self,
+        node: NodeId,
+        (stream, ordinal): (u64, u64),
+        receiver: NodeId,
+        probability: impl Fn(&Omission) -> Probability,
+    ) -> Option<FaultNumber> {
+        if !self.has_any_flag(node, NodeFlags::OMITS) {
+            return None;
+        }
+        let omissions = &self.fault_state.get(&node)?.omissions;
+        let mut dropping_faults = omissions.iter().filter(|(omission, fault)| {
+            let rank = omissions.rank(*fault);
+            let draws = self.keys.omission.get().at(stream | rank << 40, ordinal);
+            draws.chance(receiver.0, probability(omission))
+        });
+        dropping_faults.next().map(|(_, fault)| fault)
+    }
+
+    /// Returns the fault state of a node if it has `flag`. Testing the flag avoids a search.
+    #[inline]
+    fn flagged_state(&self, node: NodeId, flag: NodeFlags) -> Option<&FaultState> {
+        if self.has_any_flag(node, flag) { self.fault_state.get(&node) } else { None }
+    }
 }

@@ -5,7 +5,7 @@ use kernel::property::CrashKind;
 use kernel::time::SimTime;
 
 use super::DownReason;
-use super::fault_state::NodeFlags;
+use super::flags::NodeFlags;
 use crate::sim::cluster::{ErasedEvent, ErasedObservation};
 use crate::sim::engine::AnyEngine;
 use crate::sim::event_log::EventKind;
@@ -30,17 +30,10 @@ impl AnyEngine<'_> {
         self.record_fault_effect(fault, event);
         let moment = self.moment(event);
         self.processes.mark_down(node, moment, fault, DownReason::Crashed);
-        if self.faults.recovery_mark.is_some() {
-            self.faults.outages.push(crate::sim::Outage {
-                node,
-                fault,
-                start: event.number(),
-                end: None,
-            });
-        }
+        self.faults.begin_outage(node, fault, event);
         self.trace_event(event, cause, node, |_| TraceEventKind::Crash(fault));
         self.observe(event, ErasedObservation::Crashed(node, kind));
-        self.emit_output(|| Output::Crashed(node, fault));
+        self.real_time.emit_output(|| Output::Crashed(node, fault));
         self.lose_writes(node, event);
         self.clear_volatile_state(node, event);
         self.discard_queues(node, fault);
@@ -115,7 +108,7 @@ impl AnyEngine<'_> {
         };
         if incarnation > 0 {
             self.cluster.rebuild(node);
-            self.emit_output(|| Output::Restarted(node, incarnation));
+            self.real_time.emit_output(|| Output::Restarted(node, incarnation));
         }
         self.faults.set_last_repair(self.scheduler.now(), fault);
         let event = self.event(EventKind::Join, node, u64::from(incarnation));
@@ -138,17 +131,15 @@ impl AnyEngine<'_> {
         if disk_lost {
             self.lose_disk(node);
         }
-        self.emit_output(|| Output::Restarted(node, incarnation));
+        self.real_time.emit_output(|| Output::Restarted(node, incarnation));
         let cause = self.record_recovery(node, incarnation, fault);
         self.boot(node, cause);
     }
 
     pub(crate) fn lose_disk(&mut self, node: NodeId) {
         self.cluster.wipe_disk(node);
-        if let Some(state) = self.processes.get_fault_state_mut(node) {
-            state.disk.bytes_written = 0;
-        }
-        self.emit_output(|| Output::DiskLost(node));
+        self.processes.reset_disk_usage(node);
+        self.real_time.emit_output(|| Output::DiskLost(node));
     }
 
     /// Records that a node has restarted, and returns the cause for its boot event.
@@ -180,12 +171,7 @@ impl AnyEngine<'_> {
         }
         let event = self.register_fault_event(EventKind::Fault, node, fault, cause);
         self.record_fault_effect(fault, event);
-        let until = end.map_or(u64::MAX, SimTime::as_nanos);
-        let state = self.processes.fault_state(node);
-        state.timers_first = timers_first || state.timers_first && state.paused_until > 0;
-        state.paused_until = state.paused_until.max(until);
-        // The scheduled end of the fault resumes the node.
-        self.processes.set_flag(node, NodeFlags::BUSY, true);
+        self.processes.pause(node, timers_first, end);
         true
     }
 }

@@ -1,23 +1,27 @@
 //! The engine's per-node state. A healthy node takes two bytes, and only faulty nodes need more.
 
+mod active_faults;
 pub(crate) mod busy;
 mod clock;
 pub(crate) mod disk;
 mod environment;
-pub(crate) mod fault_state;
+mod fault_state;
+pub(crate) mod flags;
 mod lifecycle;
 
 use std::collections::BTreeMap;
 
 use kernel::id::NodeId;
 use kernel::property::Moment;
-use kernel::random::{LazyDrawKey, Probability, Purpose};
+use kernel::random::{LazyDrawKey, Purpose};
 
-use super::net::SECOND_DRAW;
+use super::ids::node_id;
+use super::node_set::NodeBitSet;
 use super::real_time::BootState;
 use super::schedule::ScheduledEvent;
 use crate::trace::FaultNumber;
-use fault_state::{FaultState, NodeFlags, Omission};
+use fault_state::FaultState;
+use flags::NodeFlags;
 
 /// The status and fault state of all nodes.
 #[derive(Clone, Debug)]
@@ -127,18 +131,8 @@ impl Processes {
     }
 
     /// Returns the fault state of a node, creating it if necessary.
-    pub(crate) fn fault_state(&mut self, node: NodeId) -> &mut FaultState {
+    fn fault_state(&mut self, node: NodeId) -> &mut FaultState {
         self.fault_state.entry(node).or_default()
-    }
-
-    /// Returns the fault state of a node, if it has ever had a fault.
-    pub(crate) fn get_fault_state(&self, node: NodeId) -> Option<&FaultState> {
-        self.fault_state.get(&node)
-    }
-
-    /// Returns the mutable fault state of a node, if it has ever had a fault.
-    pub(crate) fn get_fault_state_mut(&mut self, node: NodeId) -> Option<&mut FaultState> {
-        self.fault_state.get_mut(&node)
     }
 
     /// Returns whether no node has ever had any fault state.
@@ -225,52 +219,11 @@ impl Processes {
         down.map(|(node, down)| (*node, down.since)).collect()
     }
 
-    /// Returns the number of the fault that makes `from` omit its send number `ordinal` to `to`, if
-    /// there is such a fault.
-    pub(crate) fn send_omission(
-        &self,
-        from: NodeId,
-        to: NodeId,
-        ordinal: u64,
-    ) -> Option<FaultNumber> {
-        let draws = (u64::from(from.0), ordinal);
-        self.omission_fault(from, draws, to, |omission| omission.send)
-    }
-
-    /// Returns the number of the fault that makes `node` omit receiving send number `ordinal` of
-    /// `sender`, if there is such a fault.
-    pub(crate) fn receive_omission(
-        &self,
-        node: NodeId,
-        sender: NodeId,
-        ordinal: u32,
-    ) -> Option<FaultNumber> {
-        if sender == node {
-            return None;
+    /// Sets a flag at each of the `nodes`.
+    pub(crate) fn flag_all(&mut self, nodes: &NodeBitSet, flag: NodeFlags) {
+        for node in (0..self.len()).map(node_id).filter(|it| nodes.contains(*it)) {
+            self.set_flag(node, flag, true);
         }
-        let draws = (u64::from(sender.0) | SECOND_DRAW, u64::from(ordinal));
-        self.omission_fault(node, draws, node, |omission| omission.receive)
-    }
-
-    /// Returns the first of a node's omission faults that drops the copy. Each fault has its own
-    /// probability and an independent draw.
-    fn omission_fault(
-        &self,
-        node: NodeId,
-        (stream, ordinal): (u64, u64),
-        receiver: NodeId,
-        probability: impl Fn(&Omission) -> Probability,
-    ) -> Option<FaultNumber> {
-        if !self.has_any_flag(node, NodeFlags::OMITS) {
-            return None;
-        }
-        let omissions = &self.fault_state.get(&node)?.omissions;
-        let mut dropping_faults = omissions.iter().filter(|(omission, fault)| {
-            let rank = omissions.rank(*fault);
-            let draws = self.keys.omission.get().at(stream | rank << 40, ordinal);
-            draws.chance(receiver.0, probability(omission))
-        });
-        dropping_faults.next().map(|(_, fault)| fault)
     }
 }
 

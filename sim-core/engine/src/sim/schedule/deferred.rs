@@ -267,9 +267,9 @@ impl Scheduler {
             return self.defer_multicast(from, receivers, handle, draws);
         }
         let now = self.now;
-        let network = Rc::clone(&self.network);
+        let latency = Rc::clone(&self.latency);
         for ids in receivers {
-            network.default_channel.latency.sample_each(draws, ids, |node, delay| {
+            latency.sample_each(draws, ids, |node, delay| {
                 // A message to the sender itself bypasses the network.
                 let at = if node == from.0 { now } else { now.after(delay) };
                 let at = at.as_nanos();
@@ -302,7 +302,7 @@ impl Scheduler {
         multicast.marks = vec![0; multicast.remaining.div_ceil(64) as usize].into();
         let deferred = &mut self.deferred;
         let copies = u64::from(multicast.remaining);
-        let latency = &self.network.default_channel.latency;
+        let latency = &self.latency;
         deferred.multicast_count += 1;
         deferred.copies += copies;
         if deferred.is_idle() {
@@ -333,7 +333,7 @@ impl Scheduler {
     /// any. It is pushed at the sender's position among the receivers.
     fn enqueue(&mut self, multicast: &mut DeferredMulticast, mut loopback: Option<QueueEntry>) {
         let queue = &mut self.queue;
-        let latency = &self.network.default_channel.latency;
+        let latency = &self.latency;
         let handle = multicast.handle;
         let mut queued = 0;
         multicast.take_marked(latency, self.deferred.window_end, |node, at| {
@@ -354,7 +354,7 @@ impl Scheduler {
     #[cold]
     pub(crate) fn next_window(&mut self) {
         let deferred = &self.deferred;
-        let latency = &self.network.default_channel.latency;
+        let latency = &self.latency;
         let capacity = deferred.window_size.saturating_sub(self.queue.len() as u64);
         let capacity = capacity.max(deferred.window_size / 4).max(1);
         if deferred.window_end == deferred.epoch_end {
@@ -368,7 +368,7 @@ impl Scheduler {
             self.begin_epoch(end);
         }
         let deferred = &self.deferred;
-        let latency = &self.network.default_channel.latency;
+        let latency = &self.latency;
         let rest = [deferred.window_end, deferred.epoch_end];
         let end = deferred.estimate_end(latency, rest, deferred.marked, capacity);
         self.begin_window(end);
@@ -377,7 +377,7 @@ impl Scheduler {
     /// Starts an epoch by marking the copies that arrive by `until`.
     fn begin_epoch(&mut self, until: u64) {
         let deferred = &mut self.deferred;
-        let latency = &self.network.default_channel.latency;
+        let latency = &self.latency;
         if until > deferred.epoch_end {
             for multicast in &mut deferred.multicasts {
                 deferred.marked += multicast.mark(latency, deferred.epoch_end + 1, until);
