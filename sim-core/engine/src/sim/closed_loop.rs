@@ -9,8 +9,6 @@ use kernel::id::NodeId;
 use kernel::port_spec::Correlation;
 use kernel::time::{SimDuration, SimTime};
 
-use super::cluster::ErasedObservation;
-use super::engine::AnyEngine;
 use super::ids::JobIndex;
 use super::outcome::BlockedClient;
 use super::schedule::{ScheduledEvent, Scheduler};
@@ -236,42 +234,6 @@ impl ClosedLoops {
                 scheduler.push(SimTime::from_nanos(at), node, ScheduledEvent::Job(job));
             }
             clients.cycles += 1;
-        }
-    }
-}
-
-impl AnyEngine<'_> {
-    /// Starts the clients of a job, if it has any.
-    pub(super) fn start_clients(&mut self, job: JobIndex) {
-        let start_time = self.real_time.start_time();
-        for (node, total) in self.workload.clients(job) {
-            if self.real_time.is_local(node) {
-                self.closed_loops.start(
-                    node,
-                    job,
-                    total,
-                    start_time,
-                    &self.workload,
-                    &mut self.scheduler,
-                );
-            }
-        }
-    }
-
-    /// Lets the clients react to a response, a crash or a restart.
-    pub(super) fn update_clients(&mut self, observation: ErasedObservation) {
-        let loops = &mut self.closed_loops;
-        match observation {
-            ErasedObservation::Requested(node, _) | ErasedObservation::Indicated(node, _) => {
-                if let Some(correlation) = self.cluster.correlate(observation) {
-                    loops.on_exchange(node, correlation, &self.workload, &mut self.scheduler);
-                }
-            }
-            ErasedObservation::Crashed(node, _) => loops.on_crash(node, self.scheduler.now()),
-            ErasedObservation::Recovered(node) => {
-                loops.on_restart(node, &self.workload, &mut self.scheduler);
-            }
-            _ => (),
         }
     }
 }

@@ -4,10 +4,9 @@
 use kernel::property::RunEnd;
 
 use super::cluster::Cluster;
-use super::engine::AnyEngine;
 use super::outcome::StopReason;
 use super::setup::ViolationLimit;
-use crate::trace::{EventId, Recorder, Trace};
+use crate::trace::EventId;
 
 /// The number of events between two polls, which are too expensive for every event.
 const POLL_EVENTS: u64 = 256;
@@ -101,39 +100,5 @@ impl EarlyStop {
             self.last_event = event.saturating_add(limit.events);
             self.next_poll = self.next_poll.min(self.last_event);
         }
-    }
-}
-
-impl<'s> AnyEngine<'s> {
-    /// Ends this run soon after `is_interrupted` returns true.
-    pub fn stop_on_interrupt(&mut self, is_interrupted: fn() -> bool) {
-        self.early_stop.stop_on_interrupt(is_interrupted);
-    }
-
-    /// Records the next `events` events of a run that a limit has ended, and that has returned its
-    /// outcome.
-    ///
-    /// # Panics
-    /// Panics if the protocol panics.
-    pub fn record_beyond_limit(&mut self, recorder: Recorder<'s>, events: u64) -> Option<Trace> {
-        self.early_stop.remove_limit();
-        self.continue_after_stop(self.event_log.last_event_number().saturating_add(events));
-        self.record(recorder);
-        self.run_to(u64::MAX);
-        self.event_log.end_recording()
-    }
-
-    /// Returns the reason to stop now, if any. It acts at the same events however often it is called.
-    pub(super) fn poll_early_stop(&mut self) -> Option<StopReason> {
-        let event = self.event_log.last_event();
-        if event < self.early_stop.next_poll() {
-            return None;
-        }
-        self.early_stop.check_violations(&self.cluster);
-        if self.early_stop.start_deadline_check(self.event_log.event_count()) {
-            let end = self.run_end_at(self.scheduler.now(), StopReason::Violation, None);
-            self.early_stop.check_deadlines(&mut self.cluster, &end, event);
-        }
-        self.early_stop.poll(event)
     }
 }

@@ -9,9 +9,10 @@ use kernel::time::SimDuration;
 use super::local::{Input, Locals, Status};
 use super::transitions::System;
 use super::{Abort, Counterexample, CounterexampleEnd, Start, Violated};
+use crate::sim::engine::PendingKind;
 use crate::sim::ids::node_id;
 use crate::sim::interleaving::{
-    InterleavingStep, PendingKind, STEP_INTERVAL, StepAction, short_digest, step_text,
+    InterleavingStep, STEP_INTERVAL, StepAction, short_digest, step_text,
 };
 
 /// A violation, and the transitions from the initial state that lead to it.

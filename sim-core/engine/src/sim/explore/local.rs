@@ -13,9 +13,8 @@ use kernel::time::{SimDuration, SimTime};
 use super::clients::{Clients, Group};
 use super::{Abort, ExploreError, Interner, Memo, Mode, Part, Start, Violated, to_id};
 use crate::sim::cluster::{ErasedEffect, ErasedEvent, ErasedObservation};
-use crate::sim::engine::AnyEngine;
+use crate::sim::engine::{AnyEngine, PendingKind};
 use crate::sim::ids::node_id;
-use crate::sim::interleaving::PendingKind;
 use crate::sim::value::ValueRef;
 
 /// Maximum number of combinations of random choices in one call of a handler.

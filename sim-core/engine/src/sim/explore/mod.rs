@@ -24,11 +24,10 @@ use kernel::id::NodeId;
 use kernel::random::mix;
 use kernel::time::SimTime;
 
-use super::engine::AnyEngine;
+use super::engine::{AnyEngine, MAX_REQUESTS, PendingEvent, PendingKind, RunState};
 use super::ids::node_id;
-use super::interleaving::{InterleavingStep, MAX_REQUESTS, PendingEvent, PendingKind};
+use super::interleaving::InterleavingStep;
 use super::processes::flags::NodeFlags;
-use super::run::RunState;
 use super::value::ValueRef;
 use search::Search;
 

@@ -5,8 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use kernel::id::NodeId;
 use kernel::time::SimTime;
 
-use super::pending::short_digest;
-use super::step::{InterleavingStep, StepAction, StepOrigin};
+use super::step::{InterleavingStep, StepAction, StepOrigin, short_digest};
 use crate::trace::{
     DropReason, FaultNumber, StringId, Trace, TraceEvent, TraceEventKind as Kind, ValueInfo,
 };

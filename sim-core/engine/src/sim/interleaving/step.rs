@@ -4,7 +4,10 @@ use std::fmt;
 use std::str::FromStr;
 
 use kernel::id::NodeId;
+use kernel::summary::{MAX_EXPLAINED_CHARS, summarize_into};
 use kernel::time::SimDuration;
+
+use crate::sim::value::ErasedValue;
 
 /// The action of a [`InterleavingStep`]. The variants for messages hold the sender.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -212,4 +215,17 @@ impl FromStr for InterleavingStep {
         }
         Ok(step)
     }
+}
+
+/// Returns the text by which a step names a value.
+pub(crate) fn step_text(value: &dyn ErasedValue) -> String {
+    let mut text = String::new();
+    summarize_into(&mut text, value, MAX_EXPLAINED_CHARS);
+    text
+}
+
+/// Returns the digest that distinguishes values with the same text.
+#[expect(clippy::cast_possible_truncation, reason = "the low bits are enough")]
+pub(crate) const fn short_digest(hash: u64) -> u32 {
+    hash as u32
 }

@@ -6,7 +6,6 @@ use kernel::time::SimDuration;
 
 use super::copy::Transit;
 use super::{NetworkState, SECOND_DRAW};
-use crate::sim::engine::AnyEngine;
 use crate::sim::node_set::NodeBitSet;
 use crate::trace::FaultNumber;
 
@@ -62,31 +61,5 @@ impl NetworkState {
         };
         let draws = self.delay_key.at(u64::from(copy.from.0) | SECOND_DRAW, active.ordinal);
         delay.sample(draws, copy.to.0)
-    }
-}
-
-impl AnyEngine<'_> {
-    /// Returns the delay that faults add to a copy, and the first temporary one among them.
-    /// Records their effects.
-    #[inline]
-    pub(super) fn degraded_delay(&mut self, copy: Transit) -> (SimDuration, Option<FaultNumber>) {
-        let mut total = SimDuration::ZERO;
-        let mut temporary_fault = None;
-        let mut position = 0;
-        while let Some(active) =
-            self.processes.degradations(copy).and_then(|mut all| all.nth(position))
-        {
-            position += 1;
-            let delay = self.net.degraded_delay(copy, &active);
-            if delay == SimDuration::ZERO {
-                continue;
-            }
-            total = total.saturating_add(delay);
-            if active.degradation.is_temporary {
-                temporary_fault.get_or_insert(active.fault);
-            }
-            self.record_fault_effect(active.fault, self.net.send_event(copy));
-        }
-        (total, temporary_fault)
     }
 }

@@ -4,9 +4,7 @@ use kernel::time::SimDuration;
 
 use super::NetworkState;
 use super::copy::Transit;
-use crate::sim::engine::AnyEngine;
-use crate::sim::event_log::EventKind;
-use crate::trace::{FaultNumber, TraceEventKind};
+use crate::trace::FaultNumber;
 
 /// A message copy that is waiting for a partition to heal.
 #[derive(Clone, Copy, Debug)]
@@ -19,49 +17,6 @@ pub(crate) struct HeldCopy {
     pub(crate) delayed_by: Option<FaultNumber>,
     /// The partition that holds the copy.
     pub(crate) fault: FaultNumber,
-}
-
-impl AnyEngine<'_> {
-    /// Holds a copy until the partition heals.
-    pub(crate) fn hold(
-        &mut self,
-        copy: Transit,
-        fault: FaultNumber,
-        delay: [SimDuration; 2],
-        delayed_by: Option<FaultNumber>,
-    ) {
-        let Transit { to, slot, .. } = copy;
-        self.event_log.counters_mut().held += 1;
-        self.record_copy_event(EventKind::Hold, to, slot, fault, |msg, text| {
-            TraceEventKind::Hold { msg, to, text, fault }
-        });
-        let copy = Transit { transfer: None, ..copy };
-        self.net.hold(HeldCopy { copy, delay, delayed_by, fault });
-    }
-
-    /// Releases the held copies that are no longer blocked by a partition, in send order.
-    pub(crate) fn release_held(&mut self) {
-        for held in self.net.take_held() {
-            let HeldCopy { copy, delay, delayed_by, .. } = held;
-            let Transit { from, to, slot, .. } = copy;
-            if let Some(fault) = self.faults.partition_between(from, to) {
-                // Another partition that keeps the copy has an effect too, and must suspend the
-                // deadlines.
-                if fault != held.fault {
-                    self.record_fault_effect(fault, self.event_log.last_event());
-                }
-                self.net.hold(HeldCopy { fault, ..held });
-                continue;
-            }
-            let at = self.net.arrival_time(copy, delay, self.scheduler.now());
-            if delayed_by.is_some() {
-                self.suspend_deadlines(self.event_log.last_event(), at, delayed_by);
-            }
-            if self.forward(copy, at) == 0 {
-                self.release_copy(to, slot);
-            }
-        }
-    }
 }
 
 impl NetworkState {

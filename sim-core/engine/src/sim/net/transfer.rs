@@ -6,7 +6,6 @@
 //! is lost if a queue drops one of them.
 
 use std::collections::BTreeMap;
-use std::rc::Rc;
 
 use kernel::id::NodeId;
 use kernel::time::{SimDuration, SimTime};
@@ -15,7 +14,6 @@ use super::NetworkState;
 use super::copy::Transit;
 use super::fragmentation::Packets;
 use super::path::{Path, SHARED_MEDIUM};
-use crate::sim::engine::AnyEngine;
 use crate::sim::ids::{EnvelopeSlot, PacketSlot, TransferSlot};
 use crate::sim::schedule::{ScheduledEvent, Scheduler};
 use crate::sim::slab::Slab;
@@ -404,88 +402,5 @@ impl NetworkState {
         }));
         selected.sort();
         Vec::from_iter(selected.into_iter().map(|(.., id)| id))
-    }
-}
-
-impl AnyEngine<'_> {
-    /// Lets the next packet of a transfer leave its sender. Returns `false` if a crash has discarded it.
-    pub(crate) fn on_departure(&mut self, id: TransferSlot) -> bool {
-        match self.net.on_departure(id, &mut self.scheduler) {
-            Departure::Partial => true,
-            Departure::Complete(copy) => {
-                self.depart_from_queue(copy);
-                self.finish_transfer(id);
-                true
-            }
-            Departure::Discarded => {
-                self.finish_transfer(id);
-                false
-            }
-        }
-    }
-
-    fn depart_from_queue(&mut self, copy: Transit) {
-        match self.depart(&Rc::clone(self.net.model()), copy) {
-            Ok(arrivals) => (0..arrivals).for_each(|_| self.net.in_flight.add_copy(copy.slot)),
-            Err(reason) => self.drop_copy(copy.to, copy.slot, reason),
-        }
-        self.release_copy(copy.to, copy.slot);
-    }
-
-    /// Sends a copy that has left its sender through the later queues. Returns the number of expected arrivals.
-    pub(crate) fn forward_through_queues(&mut self, copy: Transit, at: SimTime) -> u32 {
-        match self.net.forward_through_queues(copy, at, &mut self.scheduler) {
-            Some(at) => self.schedule_arrival(copy.to, at, copy.slot),
-            None => 1,
-        }
-    }
-
-    /// Handles a packet that has reached a queue.
-    #[cold]
-    pub(crate) fn on_packet(&mut self, slot: PacketSlot) {
-        if let Some(transfer) = self.net.on_packet(slot, &mut self.scheduler) {
-            self.finish_transfer(transfer);
-        }
-    }
-
-    /// Schedules the arrival of a transfer, or records its loss, once no packet of it is left.
-    fn finish_transfer(&mut self, id: TransferSlot) {
-        let Some((Transit { to, slot, .. }, end)) = self.net.finish_transfer(id) else {
-            return;
-        };
-        match end {
-            TransferEnd::Overflow(fault) => {
-                self.drop_copy(to, slot, DropReason::Overflow(fault));
-                self.release_copy(to, slot);
-            }
-            TransferEnd::Arrives(at) => {
-                if self.schedule_arrival(to, at, slot) == 0 {
-                    self.release_copy(to, slot);
-                }
-            }
-            TransferEnd::Received(at) => self.scheduler.push(at, to, ScheduledEvent::Message(slot)),
-        }
-    }
-
-    /// Drops the copies in the transmit queues of a node that `fault` has crashed.
-    pub(crate) fn discard_queues(&mut self, node: NodeId, fault: FaultNumber) {
-        for Transit { to, slot, .. } in self.net.discard_queues(node) {
-            self.drop_copy(to, slot, DropReason::SenderCrashed(fault));
-            self.release_copy(to, slot);
-        }
-    }
-
-    /// Schedules the arrival of every copy that is in a queue or held by a partition, and removes
-    /// all rates. The caller must discard the scheduled departures and packets.
-    pub(crate) fn flush_network(&mut self) {
-        self.step.uplink = None;
-        self.step.env.uplink_backlog = SimDuration::ZERO;
-        for id in self.net.remove_rates(self.scheduler.now()) {
-            self.finish_transfer(id);
-        }
-        self.release_held();
-        for copy in self.net.clear_transfers() {
-            self.depart_from_queue(copy);
-        }
     }
 }

@@ -7,7 +7,6 @@ pub(crate) mod disk;
 mod environment;
 mod fault_state;
 pub(crate) mod flags;
-mod lifecycle;
 
 use std::collections::BTreeMap;
 

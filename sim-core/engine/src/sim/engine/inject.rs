@@ -7,8 +7,8 @@
 use kernel::id::NodeId;
 use kernel::time::{SimDuration, SimTime};
 
-use super::fault::Fault;
-use crate::sim::engine::AnyEngine;
+use super::AnyEngine;
+use crate::sim::faults::fault::Fault;
 use crate::sim::ids::FaultIndex;
 use crate::sim::real_time::InputError;
 use crate::sim::workload::JobSchedule;

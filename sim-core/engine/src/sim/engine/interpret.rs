@@ -3,22 +3,25 @@
 //! write to a slow disk blocks the effects after it.
 
 use std::collections::VecDeque;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use kernel::canonical::{StableHasher, digest};
 use kernel::id::NodeId;
+use kernel::property::CrashKind;
+use kernel::protocol_spec::HostingError;
 use kernel::time::{SimDuration, SimTime};
 
-use super::cluster::{ErasedEffect, ErasedEvent, ErasedObservation};
-use super::engine::AnyEngine;
-use super::event_log::EventKind;
-use super::ids::{EventCause, IndicationSlot, TimerSlot};
-use super::processes::disk::WriteStatus;
-use super::processes::flags::NodeFlags;
-use super::real_time::Output;
-use super::samples::RecordedSample;
-use super::schedule::ScheduledEvent;
-use super::timers::ArmedTimer;
-use super::value::ValueRef;
+use super::AnyEngine;
+use super::disk::WriteStatus;
+use crate::sim::cluster::{ErasedEffect, ErasedEvent, ErasedObservation};
+use crate::sim::event_log::EventKind;
+use crate::sim::ids::{EventCause, IndicationSlot, TimerSlot};
+use crate::sim::processes::flags::NodeFlags;
+use crate::sim::real_time::Output;
+use crate::sim::samples::RecordedSample;
+use crate::sim::schedule::ScheduledEvent;
+use crate::sim::timers::ArmedTimer;
+use crate::sim::value::ValueRef;
 use crate::trace::{EventId, TraceEventKind, ValueInfo};
 
 /// Maximum length of a logged line in a trace, in characters.
@@ -158,7 +161,7 @@ impl AnyEngine<'_> {
     }
 
     /// Discards effects without executing them and frees their values.
-    pub(crate) fn drop_effects(
+    pub(super) fn drop_effects(
         &mut self,
         node: NodeId,
         effects: impl IntoIterator<Item = ErasedEffect>,
@@ -264,7 +267,7 @@ impl AnyEngine<'_> {
     }
 
     /// Makes the node's pending tick fire now, as a consequence of the latest event.
-    pub(crate) fn advance_tick(&mut self, node: NodeId) {
+    pub(super) fn advance_tick(&mut self, node: NodeId) {
         let is_tick = |slot| self.cluster.describe(ValueRef::Timer(slot)) == ValueInfo::Tick;
         if let Some((slot, hash)) = self.timers.find(node, is_tick) {
             let copy = self.cluster.clone_value(ValueRef::Timer(slot)).timer();
@@ -297,6 +300,65 @@ impl AnyEngine<'_> {
         if self.faults.counts_marks() {
             let triggered = self.faults.count_mark(node, name);
             self.begin_faults(triggered, event);
+        }
+    }
+
+    /// Calls the handler of a node whose faults it can observe.
+    ///
+    /// A twin gets inputs that no correct node can get, such as the replies to the other copy. If
+    /// its code panics, the node crashes, as any Byzantine node may.
+    #[cold]
+    fn call_faulty_handler(&mut self, node: NodeId, input: ErasedEvent, cause: EventCause) {
+        // A step of an interleaving lists the adversary's choices with those of the node.
+        let is_keyed = self.step_inputs.is_none();
+        self.processes.expose_faults(node, self.scheduler.now(), is_keyed, &mut self.step.env);
+        let result =
+            catch_unwind(AssertUnwindSafe(|| self.cluster.handle(node, input, &mut self.step)));
+        let fired = self.step.env.adversary.fired;
+        let has_panicked = match result {
+            Err(payload) if fired == 0 || payload.is::<HostingError>() => resume_unwind(payload),
+            result => result.is_err(),
+        };
+        self.step.flush_link_sends();
+        self.attribute_fault_effects(node, cause);
+        if has_panicked {
+            let effects = std::mem::take(&mut self.step.effects);
+            self.drop_effects(node, effects);
+            let fault = self.processes.first_behavior_fault(node, fired);
+            self.crash(node, CrashKind::Permanent, fault, cause.event);
+        }
+    }
+
+    /// Returns the expiry time of a timer that `node` arms now, taking the node's clock drift into
+    /// account.
+    #[cold]
+    fn local_timer_deadline(
+        &mut self,
+        node: NodeId,
+        duration: SimDuration,
+        event: EventId,
+    ) -> SimTime {
+        let clock = self.processes.clock(node);
+        let drifts = clock.drifts.iter();
+        drifts.for_each(|(_, fault)| self.record_fault_effect(fault, event));
+        clock.deadline_after(self.scheduler.now(), duration)
+    }
+
+    /// Records an effect for each fault that influenced the last handler call.
+    #[cold]
+    fn attribute_fault_effects(&mut self, node: NodeId, cause: EventCause) {
+        let fired = self.processes.take_fired_faults(node, &mut self.step.env);
+        for fault in fired.timing {
+            self.record_fault_effect(fault, cause.event);
+        }
+        for fault in fired.byzantine {
+            let event = self.event(EventKind::ByzantineAction, node, u64::from(fault));
+            self.trace_event(event, cause.event, node, |_| TraceEventKind::Fault(fault));
+            self.record_fault_effect(fault, event);
+            self.report_byzantine(node, event);
+        }
+        if fired.is_alternative_request {
+            self.observe(self.event_log.last_event(), ErasedObservation::AlternativeRequest(node));
         }
     }
 }

@@ -5,8 +5,8 @@ use std::fmt::Write;
 use kernel::id::NodeId;
 use kernel::protocol::StatePart;
 
-use super::cluster::Cluster;
-use super::engine::AnyEngine;
+use super::AnyEngine;
+use crate::sim::cluster::Cluster;
 
 /// Copies of the parts of one node's state, with their texts. Comparing a part is much faster than
 /// formatting it, and most steps leave some parts unchanged.

@@ -3,15 +3,15 @@
 use std::cmp::Reverse;
 
 use kernel::id::NodeId;
-use kernel::summary::{MAX_EXPLAINED_CHARS, first_word, summarize_into};
+use kernel::summary::first_word;
 use kernel::time::{SimDuration, SimTime};
 
-use super::step::{InterleavingStep, StepAction};
 use crate::sim::cluster::Cluster;
 use crate::sim::engine::AnyEngine;
 use crate::sim::ids::{JobIndex, RequestSlot, TimerSlot};
+use crate::sim::interleaving::{InterleavingStep, StepAction, short_digest, step_text};
 use crate::sim::schedule::ScheduledEvent;
-use crate::sim::value::{ErasedValue, ValueRef};
+use crate::sim::value::ValueRef;
 use crate::trace::{RequestOrigin, ValueInfo};
 
 /// Maximum number of requests that an interleaving can select from.
@@ -26,7 +26,7 @@ pub(super) struct Pending {
     pub(super) withheld: Vec<PendingEvent>,
     /// The reading of all nodes' clocks.
     pub(super) clock: SimTime,
-    /// The [`StepOrigin::event`](super::StepOrigin::event) of the latest step.
+    /// The [`StepOrigin::event`](crate::sim::StepOrigin::event) of the latest step.
     pub(super) parent: u64,
     /// The number of further requests that the workload may add.
     pub(super) requests_left: usize,
@@ -108,19 +108,6 @@ impl Pending {
     pub(super) fn weighed(&self) -> usize {
         self.events.partition_point(|it| it.weight.is_some())
     }
-}
-
-/// Returns the text by which a step names a value.
-pub(crate) fn step_text(value: &dyn ErasedValue) -> String {
-    let mut text = String::new();
-    summarize_into(&mut text, value, MAX_EXPLAINED_CHARS);
-    text
-}
-
-/// Returns the digest that distinguishes values with the same text.
-#[expect(clippy::cast_possible_truncation, reason = "the low bits are enough")]
-pub(crate) const fn short_digest(hash: u64) -> u32 {
-    hash as u32
 }
 
 impl AnyEngine<'_> {

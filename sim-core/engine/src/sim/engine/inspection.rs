@@ -8,11 +8,11 @@ use kernel::property::{MeasuredValue, RunEnd};
 use kernel::protocol::StateSummary;
 use kernel::time::SimTime;
 
-use super::engine::AnyEngine;
-use super::event_log::EventKind;
-use super::gauges::GaugeStats;
-use super::ids::node_id;
-use super::outcome::{Counters, MetricsSnapshot, PropertyVerdict, SimOutcome, StopReason};
+use super::AnyEngine;
+use crate::sim::event_log::EventKind;
+use crate::sim::gauges::GaugeStats;
+use crate::sim::ids::node_id;
+use crate::sim::outcome::{Counters, MetricsSnapshot, PropertyVerdict, SimOutcome, StopReason};
 use crate::trace::{EventId, TraceEventKind};
 
 /// The states of nodes around the handlers of selected inputs.
@@ -144,7 +144,7 @@ impl AnyEngine<'_> {
         self.cluster.verdicts(&run_end)
     }
 
-    pub(super) fn read_gauges(&mut self, at: SimTime) -> Vec<(&'static str, GaugeStats)> {
+    fn read_gauges(&mut self, at: SimTime) -> Vec<(&'static str, GaugeStats)> {
         let Some(gauges) = self.event_log.gauges() else {
             return Vec::new();
         };
@@ -159,7 +159,7 @@ impl AnyEngine<'_> {
         gauges.read(at)
     }
 
-    pub(super) fn total_counters(&self) -> Counters {
+    fn total_counters(&self) -> Counters {
         let counters = self.event_log.counters();
         Counters {
             sends: match self.step.env.link_sends {

@@ -2,11 +2,11 @@
 
 use kernel::id::NodeId;
 
-use super::in_flight::ArrivingCopy;
+use super::AnyEngine;
 use crate::sim::cluster::ErasedEvent;
-use crate::sim::engine::AnyEngine;
 use crate::sim::event_log::EventKind;
 use crate::sim::ids::{EventCause, PayloadSlot};
+use crate::sim::net::in_flight::ArrivingCopy;
 use crate::sim::processes::flags::NodeFlags;
 use crate::sim::schedule::ScheduledEvent;
 use crate::sim::value::ValueRef;
@@ -19,7 +19,7 @@ const AFFECTS_RECEIVING: NodeFlags =
 impl AnyEngine<'_> {
     /// Handles the arrival of a message copy at a node that is not busy.
     #[inline(always)] // Inlined into the event loop.
-    pub(crate) fn arrive(&mut self, node: NodeId, message: ScheduledEvent) {
+    pub(super) fn arrive(&mut self, node: NodeId, message: ScheduledEvent) {
         match message {
             // Separate calls let the compiler specialize `deliver` for the constant fields of a
             // unicast.

@@ -1,15 +1,16 @@
 //! Resetting the state of a run.
 
-use super::closed_loop::ClosedLoops;
-use super::early_stop::EarlyStop;
-use super::engine::{AnyEngine, environment};
-use super::faults::Faults;
-use super::idle::IdlePeriod;
-use super::interleaving::{InterleavingOutcome, InterleavingState};
-use super::links::Links;
-use super::processes::Processes;
+use super::interleaving::InterleavingState;
 use super::run::{FIRST_MEMORY_CHECK, RunState};
-use super::setup::Setup;
+use super::{AnyEngine, environment};
+use crate::sim::closed_loop::ClosedLoops;
+use crate::sim::early_stop::EarlyStop;
+use crate::sim::faults::Faults;
+use crate::sim::idle::IdlePeriod;
+use crate::sim::interleaving::InterleavingOutcome;
+use crate::sim::links::Links;
+use crate::sim::processes::Processes;
+use crate::sim::setup::Setup;
 
 impl AnyEngine<'_> {
     /// Resets the engine for a new run with a different setup, such as another seed or other

@@ -5,13 +5,13 @@ use kernel::id::NodeId;
 use kernel::property::{Measurement, RunEnd};
 use kernel::time::SimTime;
 
-use super::cluster::ErasedObservation;
-use super::engine::AnyEngine;
-use super::footprint::{BYTES_PER_HASHED_BYTE, BYTES_PER_NODE, SizeEstimator};
-use super::ids::{EventCause, node_id};
-use super::outcome::{PropertyVerdict, SimOutcome, StopReason};
-use super::schedule::ScheduledEvent;
-use crate::trace::EventId;
+use super::AnyEngine;
+use crate::sim::cluster::ErasedObservation;
+use crate::sim::footprint::{BYTES_PER_HASHED_BYTE, BYTES_PER_NODE, SizeEstimator};
+use crate::sim::ids::{EventCause, node_id};
+use crate::sim::outcome::{FaultCount, PropertyVerdict, SimOutcome, StopReason};
+use crate::sim::schedule::ScheduledEvent;
+use crate::trace::{EventId, Recorder, Trace};
 
 /// Bytes that a queue entry and a timer count toward the memory limit, as measured on a 64-bit
 /// machine.
@@ -50,7 +50,7 @@ struct Breakpoint {
 
 /// The lifecycle state of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum RunState {
+pub(crate) enum RunState {
     /// No node has booted yet.
     Ready,
     /// Events are being processed.
@@ -101,7 +101,7 @@ impl AnyEngine<'_> {
     }
 
     /// Continues a run that has returned its outcome, with its workload and faults, up to
-    /// [`Limits::horizon`](super::Limits) and the event `max_events`. The checkers observe every
+    /// [`Limits::horizon`](crate::sim::Limits) and the event `max_events`. The checkers observe every
     /// event, but open no new obligation. [`AnyEngine::run_until`] advances the run.
     pub fn continue_after_stop(&mut self, max_events: u64) {
         self.cluster.stop_opening(SimTime::ZERO.after(self.limits.max_time));
@@ -152,7 +152,7 @@ impl AnyEngine<'_> {
 
     /// Returns the number of times that each fault has fired so far.
     #[must_use]
-    pub fn fault_counts(&self) -> &[super::FaultCount] {
+    pub fn fault_counts(&self) -> &[FaultCount] {
         self.event_log.faults()
     }
 
@@ -409,7 +409,7 @@ impl AnyEngine<'_> {
 
     /// Returns whether the system is quiescent, although links still retransmit.
     #[inline]
-    pub(super) fn is_stalled_and_idle(&self) -> bool {
+    fn is_stalled_and_idle(&self) -> bool {
         self.timers.has_only_link_timers()
             && !self.scheduler.has_requests()
             && self.scheduler.fault_phases() == self.faults.late_phases()
@@ -431,7 +431,7 @@ impl AnyEngine<'_> {
     /// Returns the bytes that messages in flight, timers and other pending events count toward the
     /// memory limit. Deferred multicast copies count as if they were queued, because the limit is
     /// independent of actual memory use. See
-    /// [`Limits::max_memory`](super::setup::Limits::max_memory).
+    /// [`Limits::max_memory`](crate::sim::Limits::max_memory).
     #[inline]
     #[must_use]
     pub fn pending_bytes(&self) -> u64 {
@@ -452,5 +452,39 @@ impl AnyEngine<'_> {
             .wrapping_add(other_items.wrapping_mul(BYTES_PER_BACKLOG_ITEM))
             .wrapping_add(timers.wrapping_mul(BYTES_PER_TIMER))
             .wrapping_add(self.net.bytes())
+    }
+}
+
+impl<'s> AnyEngine<'s> {
+    /// Ends this run soon after `is_interrupted` returns true.
+    pub fn stop_on_interrupt(&mut self, is_interrupted: fn() -> bool) {
+        self.early_stop.stop_on_interrupt(is_interrupted);
+    }
+
+    /// Records the next `events` events of a run that a limit has ended, and that has returned its
+    /// outcome.
+    ///
+    /// # Panics
+    /// Panics if the protocol panics.
+    pub fn record_beyond_limit(&mut self, recorder: Recorder<'s>, events: u64) -> Option<Trace> {
+        self.early_stop.remove_limit();
+        self.continue_after_stop(self.event_log.last_event_number().saturating_add(events));
+        self.record(recorder);
+        self.run_to(u64::MAX);
+        self.event_log.end_recording()
+    }
+
+    /// Returns the reason to stop now, if any. It acts at the same events however often it is called.
+    pub(super) fn poll_early_stop(&mut self) -> Option<StopReason> {
+        let event = self.event_log.last_event();
+        if event < self.early_stop.next_poll() {
+            return None;
+        }
+        self.early_stop.check_violations(&self.cluster);
+        if self.early_stop.start_deadline_check(self.event_log.event_count()) {
+            let end = self.run_end_at(self.scheduler.now(), StopReason::Violation, None);
+            self.early_stop.check_deadlines(&mut self.cluster, &end, event);
+        }
+        self.early_stop.poll(event)
     }
 }

@@ -1,7 +1,7 @@
 //! The engine state and event dispatch.
 //!
 //! The engine is not generic over the protocol, so it is compiled only once. Its state is divided
-//! into components:
+//! into parts, none of which imports the engine:
 //!
 //! * [`Scheduler`]: the virtual clock and the future event list.
 //! * [`NetworkState`]: the network model and the messages in flight.
@@ -12,8 +12,29 @@
 //! * [`EventLog`]: event numbers, counters and the trace.
 //! * [`Cluster`]: the nodes' programs and all other protocol-specific values.
 //!
-//! The event loop is in `run.rs` and the effect interpreter in `interpret.rs`. The send path is in
-//! `net/send.rs` and `net/transit.rs`, and the receive path in `net/receive.rs`.
+//! The methods in this directory coordinate those parts. The event loop is in `run.rs` and the
+//! effect interpreter in `interpret.rs`. A message passes through `send.rs`, `transit.rs` and
+//! `receive.rs`.
+
+mod activity;
+mod busy;
+mod disk;
+mod downtime;
+mod faults;
+mod inject;
+mod inspection;
+mod interleaving;
+mod interpret;
+mod lifecycle;
+mod queues;
+mod real_time;
+mod receive;
+mod reset;
+mod run;
+mod send;
+mod state_text;
+mod transit;
+mod workload;
 
 use std::collections::BTreeMap;
 
@@ -30,67 +51,69 @@ use super::event_log::{EventKind, EventLog};
 use super::faults::Faults;
 use super::faults::fault::late_joiners;
 use super::idle::IdlePeriod;
-use super::ids::{EventCause, JobIndex, RequestSlot, TimerSlot};
-use super::inspection::StateCapture;
-use super::interleaving::{InterleavingOutcome, InterleavingState, StepInputs};
+use super::ids::{EventCause, TimerSlot};
+use super::interleaving::InterleavingOutcome;
 use super::links::Links;
 use super::net::NetworkState;
-use super::outcome::{Counters, StopReason};
+use super::outcome::Counters;
 use super::processes::Processes;
 use super::processes::busy::PendingInput;
 use super::real_time::RealTime;
-use super::run::{FIRST_MEMORY_CHECK, RunState};
 use super::schedule::{ScheduledEvent, Scheduler};
 use super::setup::{Limits, Setup};
-use super::state_text::StateCache;
 use super::timers::Timers;
 use super::value::ValueRef;
-use super::workload::{JobSchedule, Workload};
-use crate::trace::{
-    EventId, FaultNumber, Recorder, RequestOrigin, StringId, TraceEvent, TraceEventKind,
-};
+use super::workload::Workload;
+use crate::trace::{EventId, Recorder, StringId, TraceEvent, TraceEventKind};
+use inspection::StateCapture;
+pub use inspection::Traffic;
+use interleaving::{InterleavingState, StepInputs};
+pub(super) use interleaving::{MAX_REQUESTS, PendingEvent, PendingKind};
+pub use run::FIRST_MEMORY_CHECK;
+pub(super) use run::RunState;
+use state_text::StateCache;
 
 /// The state of one run. `C` is a concrete cluster type during construction, and `dyn Cluster` in
 /// the code that executes the run.
 pub struct Engine<'s, C: ?Sized> {
-    pub(super) limits: Limits,
+    limits: Limits,
     pub(super) scheduler: Scheduler,
     pub(super) net: NetworkState,
     pub(super) processes: Processes,
-    pub(super) timers: Timers,
+    timers: Timers,
     pub(super) workload: Workload,
     pub(super) closed_loops: ClosedLoops,
-    pub(super) faults: Faults,
+    faults: Faults,
     pub(super) event_log: EventLog<'s>,
     pub(super) step: HandlerContext,
-    pub(super) idle_period: IdlePeriod,
+    idle_period: IdlePeriod,
     /// Whether the system was active after the last step, if a checker needs to know.
-    pub(super) reported_activity: Option<bool>,
-    pub(super) links: Links,
+    reported_activity: Option<bool>,
+    links: Links,
     /// The interleaving that the run follows or will follow, if any.
-    pub(super) interleaving: Option<Box<InterleavingState>>,
+    interleaving: Option<Box<InterleavingState>>,
     /// The facts about an interleaving that has started.
-    pub(super) interleaving_outcome: InterleavingOutcome,
+    interleaving_outcome: InterleavingOutcome,
     /// The inputs of the current step of the interleaving.
-    pub(super) step_inputs: Option<StepInputs>,
+    step_inputs: Option<StepInputs>,
     /// Whether handlers take the slow path, because invariants are checked or an interleaving has
     /// started.
     pub(super) inspects_handlers: bool,
     /// The inputs whose states are captured, and the states so far. See
     /// [`AnyEngine::capture_states`].
-    pub(super) state_capture: Option<Box<StateCapture>>,
+    state_capture: Option<Box<StateCapture>>,
     /// The states that [`AnyEngine::format_state_cached`] has formatted last.
-    pub(super) state_caches: BTreeMap<NodeId, StateCache>,
+    state_caches: BTreeMap<NodeId, StateCache>,
     /// The last measured size of the node states and the overlay, in bytes. If the memory limit was
     /// hit during startup, the size is extrapolated to the whole cluster.
-    pub(super) state_bytes: u64,
+    state_bytes: u64,
     /// The number of messages that each node has sent. It is empty unless they are counted.
-    pub(super) traffic: Vec<super::Traffic>,
+    traffic: Vec<Traffic>,
     /// Whether `state_bytes` omits the nodes, because they are in another process.
-    pub(super) has_remote_states: bool,
+    has_remote_states: bool,
     /// The next measurement of `state_bytes` happens at this event number.
-    pub(super) next_memory_check: u64,
-    pub(super) early_stop: EarlyStop,
+    next_memory_check: u64,
+    early_stop: EarlyStop,
     pub(super) real_time: RealTime,
     pub(super) run_state: RunState,
     /// Must be the last field, so that `&mut Engine<TypedCluster<P>>` can be unsized to
@@ -98,7 +121,7 @@ pub struct Engine<'s, C: ?Sized> {
     pub(super) cluster: C,
 }
 
-/// An engine with the protocol type erased. Nearly all engine methods are defined on this type.
+/// An engine with the protocol type erased. It executes the run.
 pub type AnyEngine<'s> = Engine<'s, dyn Cluster + 's>;
 
 impl<'s, C> Engine<'s, C> {
@@ -184,15 +207,9 @@ impl AnyEngine<'_> {
         self.event_log.counters()
     }
 
-    /// Boots a node from the contents of its disk.
-    pub(super) fn boot(&mut self, node: NodeId, cause: EventCause) {
-        let incarnation = self.processes.incarnation(node);
-        self.handle(node, ErasedEvent::Boot { incarnation }, cause);
-    }
-
     /// Pops the next event and dispatches it.
     #[inline]
-    pub(super) fn step(&mut self) {
+    fn step(&mut self) {
         let Some((at, node, scheduled)) = self.scheduler.pop() else {
             return;
         };
@@ -268,7 +285,7 @@ impl AnyEngine<'_> {
     }
 
     /// Handles the queue entry of a timer. The timer fires unless it was canceled.
-    pub(super) fn fire_timer(&mut self, node: NodeId, slot: TimerSlot) {
+    fn fire_timer(&mut self, node: NodeId, slot: TimerSlot) {
         let Some(expired) = self.timers.expire(node, slot) else {
             self.cluster.free(ValueRef::Timer(slot));
             return;
@@ -282,119 +299,22 @@ impl AnyEngine<'_> {
         self.handle(node, ErasedEvent::Timer(slot), EventCause { event, depth });
     }
 
-    /// Adds a job to the workload and schedules its first requests.
-    pub(super) fn add_job(&mut self, schedule: JobSchedule) {
-        let job = self.workload.add(schedule);
-        self.start_job(job);
-        // The new job wakes up a quiescent run.
-        if matches!(self.run_state, RunState::Stopped(StopReason::Quiescent, _)) {
-            self.run_state = RunState::Running;
-        }
-    }
-
-    /// Schedules the first request of a job at each of its nodes. Each node gets a separate queue
-    /// entry, so that the limits are checked between requests.
-    pub(super) fn start_job(&mut self, job: JobIndex) {
-        self.start_clients(job);
-        let start_time = self.real_time.start_time().max(self.scheduler.now());
-        for (node, at) in self.workload.start(job, start_time.as_nanos()) {
-            if self.real_time.is_local(node) {
-                self.scheduler.push(SimTime::from_nanos(at), node, ScheduledEvent::Job(job));
-            }
-        }
-    }
-
-    fn on_job_due(&mut self, node: NodeId, job: JobIndex, at: SimTime) {
-        if self.real_time.is_workload_stopped() {
-            return;
-        }
-        let n = match self.closed_loops.on_due(node, job) {
-            // Each process of a real cluster counts only its own requests.
-            Some(n) if self.real_time.is_enabled() => self.workload.request_number(job, node, n),
-            Some(n) => n,
-            None => {
-                let (n, next_at) = self.workload.advance(job, node, at.as_nanos());
-                if let Some(at) = next_at {
-                    self.scheduler.push(SimTime::from_nanos(at), node, ScheduledEvent::Job(job));
-                }
-                self.workload.request_number(job, node, n)
-            }
-        };
-        if self.processes.is_busy_or_slow(node) {
-            self.enqueue_or_process(node, PendingInput::Job(job, n));
-        } else {
-            self.issue_job_request(node, job, n);
-        }
-    }
-
-    /// Issues a repetition (counting from 0) of a job to a node.
-    pub(super) fn issue_job_request(&mut self, node: NodeId, job: JobIndex, repetition: u64) {
-        let (slot, hash) = self.cluster.create_request(job, repetition, self.workload.seed);
-        self.issue_request(node, RequestOrigin { job: job.into(), repetition }, slot, hash);
-    }
-
-    /// Delivers a request that a job has created.
-    #[inline]
-    pub(super) fn issue_request(
-        &mut self,
-        node: NodeId,
-        origin: RequestOrigin,
-        slot: RequestSlot,
-        hash: u64,
-    ) {
-        if !self.closed_loops.is_empty() {
-            self.closed_loops.on_request(node, origin.job.into(), self.scheduler.now());
-        }
-        let event = self.event_log.last_event() + 1;
-        if let Some(recorder) = self.event_log.recorder() {
-            recorder.record_origin(event, origin);
-        }
-        self.deliver_request(node, slot, hash);
-    }
-
-    /// Delivers a request to a node. The request is skipped if the node is down.
-    pub(super) fn deliver_request(&mut self, node: NodeId, slot: RequestSlot, hash: u64) {
-        let request = ValueRef::Request(slot);
-        if !self.processes.is_up(node) {
-            self.event_log.counters_mut().requests_to_crashed += 1;
-            let event = self.event(EventKind::Skip, node, hash);
-            self.trace_event(event, EventId::NONE, node, |summarize| {
-                TraceEventKind::Skip(summarize(request))
-            });
-            return self.cluster.free(request);
-        }
-        self.event_log.counters_mut().requests += 1;
-        let event = self.event(EventKind::Request, node, hash);
-        self.trace_event(event, EventId::NONE, node, |summarize| {
-            TraceEventKind::Request(summarize(request))
-        });
-        self.observe(event, ErasedObservation::Requested(node, slot));
-        self.handle(node, ErasedEvent::Request(slot), EventCause { event, depth: 0 });
-    }
-
     /// Assigns the next event number and hashes the event into the fingerprint.
     #[inline]
-    pub(super) fn event(&mut self, kind: EventKind, node: NodeId, detail: u64) -> EventId {
+    fn event(&mut self, kind: EventKind, node: NodeId, detail: u64) -> EventId {
         self.event_log.register_event(self.scheduler.now(), kind, node, detail)
     }
 
     /// Pairs an event number with the current time.
     #[inline]
-    pub(super) fn moment(&self, event: EventId) -> Moment {
+    fn moment(&self, event: EventId) -> Moment {
         event.at(self.scheduler.now())
-    }
-
-    /// Records that a fault fired (had an effect) in `event`.
-    pub(super) fn record_fault_effect(&mut self, fault: FaultNumber, event: EventId) {
-        let moment = self.moment(event);
-        self.event_log.count_fault(fault, moment);
-        self.suspend_deadlines_on_first_effect(fault, event);
     }
 
     /// Appends an event to the trace if a trace is being recorded. `make_kind` builds the
     /// [`TraceEventKind`]. Its argument is a function that returns the summary of a value.
     #[inline(always)]
-    pub(super) fn trace_event(
+    fn trace_event(
         &mut self,
         id: EventId,
         cause: EventId,
@@ -431,7 +351,7 @@ impl AnyEngine<'_> {
     }
 
     /// Passes an observation to the checkers.
-    pub(super) fn observe(&mut self, event: EventId, observation: ErasedObservation) {
+    fn observe(&mut self, event: EventId, observation: ErasedObservation) {
         let moment = self.moment(event);
         self.report_unstable_network(event);
         if let Some(at) = self.faults.take_elapsed_gst(moment.at) {
@@ -445,7 +365,7 @@ impl AnyEngine<'_> {
 
     /// Reports once to the checkers that the time before the global stabilization time is not calm.
     #[inline]
-    pub(super) fn report_unstable_network(&mut self, event: EventId) {
+    fn report_unstable_network(&mut self, event: EventId) {
         if let Some(gst) = self.faults.take_unreported_gst() {
             let at = SimTime::ZERO;
             self.cluster
@@ -455,7 +375,7 @@ impl AnyEngine<'_> {
 
     /// Checks the invariants against the node states after an event at `node`.
     #[cold]
-    pub(super) fn check_invariants(&mut self, node: NodeId, event: EventId) {
+    fn check_invariants(&mut self, node: NodeId, event: EventId) {
         let moment = self.moment(event);
         let processes = &self.processes;
         self.cluster.check_invariants(moment, node, &|node| processes.is_up(node));
@@ -463,7 +383,7 @@ impl AnyEngine<'_> {
 }
 
 /// Creates the handler environment. `choice_seed` is the seed for the protocol's random choices.
-pub(super) fn environment(setup: &Setup, choice_seed: u64) -> Env {
+fn environment(setup: &Setup, choice_seed: u64) -> Env {
     let choices =
         ChoiceSource::Keyed { key: DrawKey::new(choice_seed, Purpose::Choice), choice_count: 0 };
     let mut env = Env::new(NodeId(0), setup.nodes, choices);

@@ -1,21 +1,111 @@
-//! Applies faults when they begin and reverts them when they end.
+//! Starts and ends faults, and reports their effects to the checkers.
 
 use kernel::id::NodeId;
 use kernel::property::Delayer;
 use kernel::time::SimTime;
 
-use super::activation::Activation;
-use super::crash::Crash;
-use super::fault::FaultEffect;
+use super::AnyEngine;
 use crate::sim::cluster::ErasedObservation;
-use crate::sim::engine::AnyEngine;
 use crate::sim::event_log::EventKind;
-use crate::sim::ids::FaultIndex;
+use crate::sim::faults::activation::Activation;
+use crate::sim::faults::crash::Crash;
+use crate::sim::faults::fault::{FaultEffect, late_joiners};
+use crate::sim::faults::schedule::Trigger;
+use crate::sim::ids::{EventCause, FaultIndex};
+use crate::sim::processes::flags::NodeFlags;
 use crate::trace::{EventId, FaultNumber, TraceEventKind};
 
 impl AnyEngine<'_> {
+    /// Schedules the timed faults and registers the triggers of all others.
+    pub(crate) fn schedule_faults(&mut self) {
+        for index in self.faults.indices() {
+            let fault = self.faults.definition(index);
+            let Some(activation) = self.real_time.first_activation(fault) else {
+                continue;
+            };
+            if let Trigger::AfterSends(node, _) = fault.schedule.start {
+                self.processes.set_flag(node, NodeFlags::SEND_TRIGGER, true);
+            }
+            self.faults.arm(index, activation, self.real_time.start_time(), &mut self.scheduler);
+        }
+    }
+
+    /// Begins the faults that precede the boot of the nodes.
+    pub(super) fn begin_initial_faults(&mut self) {
+        for (node, number) in late_joiners(self.faults.definitions()) {
+            if self.real_time.is_local(node) && self.real_time.start_time() == SimTime::ZERO {
+                self.start_absent(node, number);
+            }
+        }
+        for index in self.faults.indices() {
+            let fault = self.faults.definition(index);
+            if fault.schedule.start == Trigger::Start
+                && self.real_time.first_activation(fault) == Some(0)
+            {
+                self.begin_fault(index, EventId::NONE);
+            }
+        }
+    }
+
+    /// Begins the given faults, which were triggered by the event `cause`.
+    pub(super) fn begin_faults(&mut self, triggered: Vec<FaultIndex>, cause: EventId) {
+        for fault in triggered {
+            if self.faults.definition(fault).effect.changes_node_status() {
+                self.end_futile_event();
+            }
+            self.begin_fault(fault, cause);
+        }
+    }
+
+    /// Handles the scheduled start of a fault. `previous_time` is the time of the previous event.
+    pub(super) fn on_fault_start(&mut self, index: FaultIndex, previous_time: SimTime) {
+        let previous_event = self.event_log.last_event();
+        self.begin_fault(index, EventId::NONE);
+        let latest_event = self.event_log.last_event();
+        let effect = &self.faults.definition(index).effect;
+        if !effect.changes_node_status() || latest_event == previous_event {
+            self.idle_period.extend(previous_time, previous_event, latest_event);
+        }
+    }
+
+    /// Handles the scheduled end of a fault. `previous_time` is the time of the previous event.
+    pub(super) fn on_fault_end(&mut self, index: FaultIndex, previous_time: SimTime) {
+        let previous_event = self.event_log.last_event();
+        let fault = self.faults.definition(index);
+        // The event that records the end is no activity of a node, unless it is a restart.
+        let own_events = u64::from(!matches!(fault.effect, FaultEffect::Crash { .. }));
+        if let Some(node) = self.faults.end_activation(index) {
+            self.revert_effect(index, node);
+        }
+        let latest_event = self.event_log.last_event();
+        if latest_event <= previous_event + own_events {
+            self.idle_period.extend(previous_time, previous_event, latest_event);
+        }
+    }
+
+    /// Begins the next activation of a fault, and applies its effect.
+    fn begin_fault(&mut self, index: FaultIndex, cause: EventId) {
+        if matches!(self.faults.definition(index).effect, FaultEffect::Join) {
+            // A join that an event triggers can start a node that counted as gone.
+            self.net.clear_futility();
+        }
+        let start_time = self.real_time.start_time();
+        let Some(activation) =
+            self.faults.begin_activation(index, cause, start_time, &mut self.scheduler)
+        else {
+            return;
+        };
+        self.event_log.begin_fault(activation.number);
+        if self.apply_effect(activation) {
+            self.faults.keep_active(activation, &mut self.scheduler);
+        } else {
+            // The activation is over, so it must not suspend a deadline later.
+            self.faults.take_dormant(activation.number);
+        }
+    }
+
     /// Applies the effect of an activation. Returns whether there is something to revert at its end.
-    pub(crate) fn apply_effect(&mut self, activation: Activation) -> bool {
+    fn apply_effect(&mut self, activation: Activation) -> bool {
         let Activation { index, number, node, end, cause } = activation;
         match self.faults.definition(index).effect.clone() {
             FaultEffect::Crash { disk_lost, loses } => {
@@ -67,7 +157,7 @@ impl AnyEngine<'_> {
     }
 
     /// Reverts the effect of the fault at `index` on `node`, the target of its activation.
-    pub(crate) fn revert_effect(&mut self, index: FaultIndex, node: NodeId) {
+    fn revert_effect(&mut self, index: FaultIndex, node: NodeId) {
         let fault = self.faults.definition(index);
         let number = fault.number;
         let now = self.scheduler.now();
@@ -114,7 +204,7 @@ impl AnyEngine<'_> {
     }
 
     /// Registers and traces the start or the end of a fault. Returns the event number.
-    pub(crate) fn register_fault_event(
+    pub(super) fn register_fault_event(
         &mut self,
         kind: EventKind,
         node: NodeId,
@@ -129,9 +219,16 @@ impl AnyEngine<'_> {
         event
     }
 
+    /// Records that a fault fired (had an effect) in `event`.
+    pub(super) fn record_fault_effect(&mut self, fault: FaultNumber, event: EventId) {
+        let moment = self.moment(event);
+        self.event_log.count_fault(fault, moment);
+        self.suspend_deadlines_on_first_effect(fault, event);
+    }
+
     /// Suspends liveness deadlines if `fault` is temporary and has just had its first effect since
     /// it began.
-    pub(crate) fn suspend_deadlines_on_first_effect(&mut self, fault: FaultNumber, event: EventId) {
+    fn suspend_deadlines_on_first_effect(&mut self, fault: FaultNumber, event: EventId) {
         if let Some(until) = self.faults.take_dormant(fault)
             && until >= self.scheduler.now()
         {
@@ -141,7 +238,7 @@ impl AnyEngine<'_> {
 
     /// Records that `fault` keeps a node busy until `until`. If the fault is temporary, deadlines
     /// are suspended until then, even if the fault ends earlier.
-    pub(crate) fn record_delay(&mut self, fault: FaultNumber, event: EventId, until: SimTime) {
+    pub(super) fn record_delay(&mut self, fault: FaultNumber, event: EventId, until: SimTime) {
         self.record_fault_effect(fault, event);
         if self.faults.ends_before(fault, until) {
             self.suspend_deadlines(event, until, Some(fault));
@@ -149,7 +246,7 @@ impl AnyEngine<'_> {
     }
 
     /// Suspends deadlines from now to `until`. `fault` is the number of the responsible fault.
-    pub(crate) fn suspend_deadlines(
+    pub(super) fn suspend_deadlines(
         &mut self,
         event: EventId,
         until: SimTime,
@@ -160,14 +257,14 @@ impl AnyEngine<'_> {
     }
 
     /// Reports a node's first Byzantine deviation to the properties.
-    pub(crate) fn report_byzantine(&mut self, node: NodeId, event: EventId) {
+    pub(super) fn report_byzantine(&mut self, node: NodeId, event: EventId) {
         if self.faults.record_byzantine(node) {
             self.observe(event, ErasedObservation::Byzantine(node));
         }
     }
 
     /// Reports a node's first omission to the properties.
-    pub(crate) fn report_omission(&mut self, node: NodeId, event: EventId) {
+    pub(super) fn report_omission(&mut self, node: NodeId, event: EventId) {
         if self.faults.record_omission(node) {
             self.observe(event, ErasedObservation::Omitted(node));
         }
@@ -176,7 +273,7 @@ impl AnyEngine<'_> {
     /// Records that a temporary fault has ended. Does nothing if the fault never had an effect. A
     /// fault that recurs forever never counts as repaired, because each repair would extend the
     /// deadlines and none would ever expire.
-    pub(crate) fn record_repair(&mut self, event: EventId, fault: FaultNumber) {
+    fn record_repair(&mut self, event: EventId, fault: FaultNumber) {
         if self.event_log.faults()[fault.index()].fired == 0 {
             return;
         }
@@ -184,5 +281,37 @@ impl AnyEngine<'_> {
         if !self.faults.is_recurring() {
             self.observe(event, ErasedObservation::Healed);
         }
+    }
+
+    /// Counts an executed effect and begins the faults that it triggers.
+    #[inline(always)]
+    pub(super) fn count_effect(&mut self, node: NodeId, cause: EventCause) {
+        if self.faults.counts_effects() {
+            self.count_effect_slow(node, cause);
+        }
+    }
+
+    #[cold]
+    fn count_effect_slow(&mut self, node: NodeId, cause: EventCause) {
+        if self.processes.is_up(node) {
+            let triggered = self.faults.count_effect(node);
+            self.begin_faults(triggered, cause.event);
+        }
+    }
+
+    /// Counts a send to `others` receivers. If a trigger fires during the send, returns the number of
+    /// copies before it.
+    pub(super) fn sends_before_fault(&mut self, node: NodeId, others: u64) -> Option<u64> {
+        if !self.processes.has_any_flag(node, NodeFlags::SEND_TRIGGER) {
+            return None;
+        }
+        self.faults.count_sends(node, others)
+    }
+
+    /// Begins the faults whose send threshold the node has just reached.
+    pub(super) fn begin_faults_after_sends(&mut self, node: NodeId, cause: EventId) {
+        let triggered = self.faults.take_send_triggers(node);
+        self.processes.set_flag(node, NodeFlags::SEND_TRIGGER, self.faults.counts_sends(node));
+        self.begin_faults(triggered, cause);
     }
 }

@@ -11,10 +11,10 @@ use kernel::id::NodeId;
 use kernel::port::Group;
 use kernel::receivers::Receivers;
 
-use super::in_flight::Envelope;
+use super::AnyEngine;
 use crate::sim::cluster::Transmission;
-use crate::sim::engine::AnyEngine;
 use crate::sim::ids::{EnvelopeSlot, EventCause, PayloadSlot};
+use crate::sim::net::in_flight::Envelope;
 use crate::sim::processes::flags::NodeFlags;
 use crate::sim::schedule::ScheduledEvent;
 use crate::sim::value::ValueRef;
@@ -27,7 +27,7 @@ const AFFECTS_SENDING: NodeFlags =
 impl AnyEngine<'_> {
     /// Sends a message from a node.
     #[inline(always)]
-    pub(crate) fn transmit(
+    pub(super) fn transmit(
         &mut self,
         from: NodeId,
         transmission: &Transmission,
@@ -40,59 +40,6 @@ impl AnyEngine<'_> {
             }
             _ => self.send_to_group(from, transmission, cause),
         }
-    }
-
-    /// Returns whether a unicast can take the fast path. This requires that tracing is off and that
-    /// delay is the network's only effect on the message.
-    #[inline]
-    fn can_use_fast_path(&self, from: NodeId, to: NodeId, size: u32) -> bool {
-        const OBSERVES_SENDING: NodeFlags = NodeFlags::SEND_TRIGGER.with(NodeFlags::TAPPED);
-        self.net.can_compact(size)
-            && !self.processes.has_any_flag(from, AFFECTS_SENDING.with(OBSERVES_SENDING))
-            && self.faults.has_no_partitions()
-            && !self.event_log.is_recording()
-            && !self.links.is_futile_event
-            && to != from
-            && to.index() < self.processes.len()
-    }
-
-    /// Sends a unicast on the fast path, which covers nearly all unicasts. Equivalent to
-    /// [`AnyEngine::send`] without the checks for disabled features. Without this path, benchmark
-    /// W2 takes 1.5 times as long, and 2.5 times as long if a million messages are in flight.
-    #[inline(always)]
-    fn send_fast_path(
-        &mut self,
-        from: NodeId,
-        to: NodeId,
-        transmission: &Transmission,
-        cause: EventCause,
-    ) {
-        let now = self.scheduler.now();
-        let (first_event, first_message) = self.event_log.register_send(
-            now,
-            from,
-            transmission.to,
-            0..1,
-            [1, 0],
-            &transmission.digest,
-        );
-        self.event_log.counters_mut().frames += 1;
-        let size_and_depth = [transmission.digest.size, cause.depth];
-        let in_flight = &mut self.net.in_flight;
-        let scheduled =
-            if in_flight.insert_unicast(transmission.body, from, size_and_depth, first_message) {
-                ScheduledEvent::Unicast(transmission.body)
-            } else {
-                let message =
-                    self.build_envelope(from, transmission, cause, (first_event, first_message));
-                let slot = self.net.in_flight.insert(message);
-                self.set_expected_copies(slot, 1);
-                ScheduledEvent::Message(slot)
-            };
-        let draws = self.net.delay_draws(from, transmission.ordinal);
-        let delay = self.net.model().default_channel.latency.sample(draws, to.0);
-        self.scheduler.push(now.after(delay), to, scheduled);
-        self.update_pending_max();
     }
 
     /// Sends a unicast or multicast. If a fault trigger fires partway through a multicast, the
@@ -124,58 +71,8 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Sends a frame whose copies are not the protocol's messages, such as an acknowledgment, a
-    /// retransmission, a segment or a flood.
-    fn send_frame(
-        &mut self,
-        from: NodeId,
-        frame: &Transmission,
-        receivers: &Receivers,
-        cause: EventCause,
-    ) {
-        let starts_message = frame.is_link_sending && receivers.remote_count() > 0;
-        if starts_message && self.faults.fires_before_first_send(from) {
-            self.begin_faults_after_sends(from, cause.event);
-            if !self.processes.is_up(from) {
-                self.event_log.counters_mut().sends -= frame.link_sends;
-                return self.cluster.free(ValueRef::Message(frame.body));
-            }
-        }
-        let event = self.event_log.last_event() + 1;
-        self.send(from, frame, receivers, cause);
-        self.count_link_sends(from, frame.link_sends, event, cause);
-    }
-
-    /// Counts the messages that a link has accepted up to `event`, and begins the faults that they
-    /// trigger. Returns the number of messages before the node went down.
-    pub(crate) fn count_link_sends(
-        &mut self,
-        node: NodeId,
-        count: u64,
-        event: EventId,
-        cause: EventCause,
-    ) -> u64 {
-        if !self.has_environment_links() {
-            return count;
-        }
-        let mut remaining = count;
-        while remaining > 0 && self.processes.is_up(node) {
-            let before_fault = self.sends_before_fault(node, remaining);
-            remaining -= before_fault.unwrap_or(remaining);
-            if before_fault.is_some() {
-                self.begin_faults_after_sends(node, cause.event);
-            }
-        }
-        if let Some(recorder) = self.event_log.recorder() {
-            let at = self.scheduler.now();
-            (remaining..count)
-                .for_each(|_| recorder.record_counted_send(node, at, cause.event, event));
-        }
-        count - remaining
-    }
-
     /// Sends a copy to each of the receivers.
-    pub(crate) fn send(
+    pub(super) fn send(
         &mut self,
         from: NodeId,
         transmission: &Transmission,
@@ -241,6 +138,70 @@ impl AnyEngine<'_> {
         self.update_pending_max();
     }
 
+    /// Sends a frame whose copies are not the protocol's messages, such as an acknowledgment, a
+    /// retransmission, a segment or a flood.
+    fn send_frame(
+        &mut self,
+        from: NodeId,
+        frame: &Transmission,
+        receivers: &Receivers,
+        cause: EventCause,
+    ) {
+        let starts_message = frame.is_link_sending && receivers.remote_count() > 0;
+        if starts_message && self.faults.fires_before_first_send(from) {
+            self.begin_faults_after_sends(from, cause.event);
+            if !self.processes.is_up(from) {
+                self.event_log.counters_mut().sends -= frame.link_sends;
+                return self.cluster.free(ValueRef::Message(frame.body));
+            }
+        }
+        let event = self.event_log.last_event() + 1;
+        self.send(from, frame, receivers, cause);
+        self.count_link_sends(from, frame.link_sends, event, cause);
+    }
+
+    /// Counts the messages that a link has accepted up to `event`, and begins the faults that they
+    /// trigger. Returns the number of messages before the node went down.
+    pub(super) fn count_link_sends(
+        &mut self,
+        node: NodeId,
+        count: u64,
+        event: EventId,
+        cause: EventCause,
+    ) -> u64 {
+        if !self.has_environment_links() {
+            return count;
+        }
+        let mut remaining = count;
+        while remaining > 0 && self.processes.is_up(node) {
+            let before_fault = self.sends_before_fault(node, remaining);
+            remaining -= before_fault.unwrap_or(remaining);
+            if before_fault.is_some() {
+                self.begin_faults_after_sends(node, cause.event);
+            }
+        }
+        if let Some(recorder) = self.event_log.recorder() {
+            let at = self.scheduler.now();
+            (remaining..count)
+                .for_each(|_| recorder.record_counted_send(node, at, cause.event, event));
+        }
+        count - remaining
+    }
+
+    /// Returns the sender that a faulty node claims in its messages.
+    fn claimed_sender(&mut self, from: NodeId, event: EventId) -> NodeId {
+        let Some((sender, fault)) = self.processes.forged_sender(from) else {
+            return from;
+        };
+        // On authenticated links, the fault is not counted here. It is counted once for each copy
+        // that is rejected.
+        if !self.net.model().authenticated {
+            self.record_fault_effect(fault, event);
+        }
+        self.report_byzantine(from, event);
+        sender
+    }
+
     /// Fires the eavesdroppers that capture copies of a message. A copy is captured when it leaves
     /// the sender, even if the network then drops it.
     #[cold]
@@ -260,7 +221,7 @@ impl AnyEngine<'_> {
 
     /// Sets the number of copies of a message that will arrive, and frees the payload if there are
     /// none.
-    pub(crate) fn set_expected_copies(&mut self, slot: EnvelopeSlot, copies: u32) {
+    pub(super) fn set_expected_copies(&mut self, slot: EnvelopeSlot, copies: u32) {
         if let Some(body) = self.net.in_flight.set_remaining(slot, copies) {
             self.cluster.free(ValueRef::Message(body));
         }
@@ -324,5 +285,58 @@ impl AnyEngine<'_> {
                 kind: TraceEventKind::Send { msg: message + offset, to, text },
             });
         }
+    }
+
+    /// Returns whether a unicast can take the fast path. This requires that tracing is off and that
+    /// delay is the network's only effect on the message.
+    #[inline]
+    fn can_use_fast_path(&self, from: NodeId, to: NodeId, size: u32) -> bool {
+        const OBSERVES_SENDING: NodeFlags = NodeFlags::SEND_TRIGGER.with(NodeFlags::TAPPED);
+        self.net.can_compact(size)
+            && !self.processes.has_any_flag(from, AFFECTS_SENDING.with(OBSERVES_SENDING))
+            && self.faults.has_no_partitions()
+            && !self.event_log.is_recording()
+            && !self.links.is_futile_event
+            && to != from
+            && to.index() < self.processes.len()
+    }
+
+    /// Sends a unicast on the fast path, which covers nearly all unicasts. Equivalent to
+    /// [`AnyEngine::send`] without the checks for disabled features. Without this path, benchmark
+    /// W2 takes 1.5 times as long, and 2.5 times as long if a million messages are in flight.
+    #[inline(always)]
+    fn send_fast_path(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        transmission: &Transmission,
+        cause: EventCause,
+    ) {
+        let now = self.scheduler.now();
+        let (first_event, first_message) = self.event_log.register_send(
+            now,
+            from,
+            transmission.to,
+            0..1,
+            [1, 0],
+            &transmission.digest,
+        );
+        self.event_log.counters_mut().frames += 1;
+        let size_and_depth = [transmission.digest.size, cause.depth];
+        let in_flight = &mut self.net.in_flight;
+        let scheduled =
+            if in_flight.insert_unicast(transmission.body, from, size_and_depth, first_message) {
+                ScheduledEvent::Unicast(transmission.body)
+            } else {
+                let message =
+                    self.build_envelope(from, transmission, cause, (first_event, first_message));
+                let slot = self.net.in_flight.insert(message);
+                self.set_expected_copies(slot, 1);
+                ScheduledEvent::Message(slot)
+            };
+        let draws = self.net.delay_draws(from, transmission.ordinal);
+        let delay = self.net.model().default_channel.latency.sample(draws, to.0);
+        self.scheduler.push(now.after(delay), to, scheduled);
+        self.update_pending_max();
     }
 }

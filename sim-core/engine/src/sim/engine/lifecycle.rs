@@ -4,18 +4,18 @@ use kernel::id::NodeId;
 use kernel::property::CrashKind;
 use kernel::time::SimTime;
 
-use super::DownReason;
-use super::flags::NodeFlags;
+use super::AnyEngine;
 use crate::sim::cluster::{ErasedEvent, ErasedObservation};
-use crate::sim::engine::AnyEngine;
 use crate::sim::event_log::EventKind;
 use crate::sim::ids::EventCause;
+use crate::sim::processes::DownReason;
+use crate::sim::processes::flags::NodeFlags;
 use crate::sim::real_time::Output;
 use crate::trace::{EventId, FaultNumber, TraceEventKind};
 
 impl AnyEngine<'_> {
     /// Crashes a node, unless it is already down.
-    pub(crate) fn crash(
+    pub(super) fn crash(
         &mut self,
         node: NodeId,
         kind: CrashKind,
@@ -39,6 +39,30 @@ impl AnyEngine<'_> {
         self.discard_queues(node, fault);
     }
 
+    /// Restarts a node when the crash `fault` ends. The node boots with a new program and, unless
+    /// `disk_lost` is set, its previous disk.
+    pub(super) fn recover(&mut self, node: NodeId, fault: FaultNumber, disk_lost: bool) {
+        let Some(incarnation) = self.processes.recover(node) else {
+            return;
+        };
+        // The restart is the next event.
+        self.capture_state(node, self.event_log.last_event() + 1);
+        // Only the program is rebuilt. The node boots from its existing disk.
+        self.cluster.rebuild(node);
+        if disk_lost {
+            self.lose_disk(node);
+        }
+        self.real_time.emit_output(|| Output::Restarted(node, incarnation));
+        let cause = self.record_recovery(node, incarnation, fault);
+        self.boot(node, cause);
+    }
+
+    /// Boots a node from the contents of its disk.
+    pub(super) fn boot(&mut self, node: NodeId, cause: EventCause) {
+        let incarnation = self.processes.incarnation(node);
+        self.handle(node, ErasedEvent::Boot { incarnation }, cause);
+    }
+
     /// Clears the gauges and the pending work of a node that has stopped, and checks the
     /// invariants.
     fn clear_volatile_state(&mut self, node: NodeId, event: EventId) {
@@ -52,8 +76,29 @@ impl AnyEngine<'_> {
         self.discard_work(node);
     }
 
+    pub(super) fn lose_disk(&mut self, node: NodeId) {
+        self.cluster.wipe_disk(node);
+        self.processes.reset_disk_usage(node);
+        self.real_time.emit_output(|| Output::DiskLost(node));
+    }
+
+    /// Records that a node has restarted, and returns the cause for its boot event.
+    pub(super) fn record_recovery(
+        &mut self,
+        node: NodeId,
+        incarnation: u32,
+        fault: FaultNumber,
+    ) -> EventCause {
+        self.event_log.counters_mut().recoveries += 1;
+        self.faults.set_last_repair(self.scheduler.now(), fault);
+        let event = self.event(EventKind::Recover, node, u64::from(incarnation));
+        self.trace_event(event, EventId::NONE, node, |_| TraceEventKind::Recover(fault));
+        self.observe(event, ErasedObservation::Recovered(node));
+        EventCause { event, depth: 0 }
+    }
+
     /// Removes a node from the group. Its leave handler runs unless the node is busy.
-    pub(crate) fn leave(&mut self, node: NodeId, fault: FaultNumber, cause: EventId) {
+    pub(super) fn leave(&mut self, node: NodeId, fault: FaultNumber, cause: EventId) {
         if !self.processes.is_up(node) {
             return;
         }
@@ -73,7 +118,7 @@ impl AnyEngine<'_> {
     }
 
     /// Records that a node leaves, and returns the event.
-    pub(crate) fn record_leave(
+    pub(super) fn record_leave(
         &mut self,
         node: NodeId,
         fault: FaultNumber,
@@ -85,14 +130,14 @@ impl AnyEngine<'_> {
         event
     }
 
-    pub(crate) fn observe_absence(&mut self, node: NodeId, event: EventId) {
+    pub(super) fn observe_absence(&mut self, node: NodeId, event: EventId) {
         self.observe(event, ErasedObservation::Absent(node));
         self.observe(event, ErasedObservation::Crashed(node, CrashKind::Permanent));
     }
 
     /// Marks a node as absent at the start of the run. `fault` is the fault that later makes the
     /// node join.
-    pub(crate) fn start_absent(&mut self, node: NodeId, fault: FaultNumber) {
+    pub(super) fn start_absent(&mut self, node: NodeId, fault: FaultNumber) {
         let event = self.event(EventKind::Absent, node, u64::from(fault));
         self.trace_event(event, EventId::NONE, node, |_| TraceEventKind::Absent(fault));
         let moment = self.moment(event);
@@ -102,7 +147,7 @@ impl AnyEngine<'_> {
 
     /// Adds a node to the group, unless it is already a member. The node boots with a new program
     /// and its previous disk.
-    pub(crate) fn join(&mut self, node: NodeId, fault: FaultNumber, cause: EventId) {
+    pub(super) fn join(&mut self, node: NodeId, fault: FaultNumber, cause: EventId) {
         let Some(incarnation) = self.processes.join(node) else {
             return;
         };
@@ -118,47 +163,8 @@ impl AnyEngine<'_> {
         self.boot(node, EventCause { event, depth: 0 });
     }
 
-    /// Restarts a node when the crash `fault` ends. The node boots with a new program and, unless
-    /// `disk_lost` is set, its previous disk.
-    pub(crate) fn recover(&mut self, node: NodeId, fault: FaultNumber, disk_lost: bool) {
-        let Some(incarnation) = self.processes.recover(node) else {
-            return;
-        };
-        // The restart is the next event.
-        self.capture_state(node, self.event_log.last_event() + 1);
-        // Only the program is rebuilt. The node boots from its existing disk.
-        self.cluster.rebuild(node);
-        if disk_lost {
-            self.lose_disk(node);
-        }
-        self.real_time.emit_output(|| Output::Restarted(node, incarnation));
-        let cause = self.record_recovery(node, incarnation, fault);
-        self.boot(node, cause);
-    }
-
-    pub(crate) fn lose_disk(&mut self, node: NodeId) {
-        self.cluster.wipe_disk(node);
-        self.processes.reset_disk_usage(node);
-        self.real_time.emit_output(|| Output::DiskLost(node));
-    }
-
-    /// Records that a node has restarted, and returns the cause for its boot event.
-    pub(crate) fn record_recovery(
-        &mut self,
-        node: NodeId,
-        incarnation: u32,
-        fault: FaultNumber,
-    ) -> EventCause {
-        self.event_log.counters_mut().recoveries += 1;
-        self.faults.set_last_repair(self.scheduler.now(), fault);
-        let event = self.event(EventKind::Recover, node, u64::from(incarnation));
-        self.trace_event(event, EventId::NONE, node, |_| TraceEventKind::Recover(fault));
-        self.observe(event, ErasedObservation::Recovered(node));
-        EventCause { event, depth: 0 }
-    }
-
     /// Pauses a node until `end`. Returns `false` if the node is down.
-    pub(crate) fn pause(
+    pub(super) fn pause(
         &mut self,
         node: NodeId,
         timers_first: bool,

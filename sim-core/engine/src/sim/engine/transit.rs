@@ -6,74 +6,20 @@ use kernel::port::Group;
 use kernel::receivers::Receivers;
 use kernel::time::{SimDuration, SimTime};
 
-use super::copy::Transit;
-use super::in_flight::Envelope;
-use super::model::{ChannelModel, DelayedMessages, Loss, NetworkModel};
-use crate::sim::engine::AnyEngine;
+use super::AnyEngine;
 use crate::sim::event_log::EventKind;
 use crate::sim::ids::EnvelopeSlot;
+use crate::sim::net::copy::Transit;
+use crate::sim::net::in_flight::Envelope;
+use crate::sim::net::model::{ChannelModel, DelayedMessages, Loss, NetworkModel};
 use crate::sim::schedule::ScheduledEvent;
 use crate::sim::value::ValueRef;
 use crate::trace::{DropReason, FaultNumber, StringId, TraceEventKind};
 
 impl AnyEngine<'_> {
-    /// Transmits all copies of a message over a uniform, stateless network, and returns the number
-    /// of scheduled arrivals.
-    ///
-    /// This is a fast path. [`AnyEngine::transmit_each`] gives the same result, but makes a whole
-    /// run execute 1.4 times as many instructions: 1,281 instead of 929 per copy for a multicast to
-    /// 400 nodes with 1% loss.
-    pub(crate) fn transmit_uniform(
-        &mut self,
-        network: &NetworkModel,
-        from: NodeId,
-        receivers: &Receivers,
-        slot: EnvelopeSlot,
-        ordinal: u32,
-    ) -> u32 {
-        let now = self.scheduler.now();
-        let ChannelModel {
-            latency,
-            duplicate: duplication,
-            loss: Loss::Bernoulli(loss_probability),
-            fault_numbers,
-            ..
-        } = &network.default_channel
-        else {
-            unreachable!("a uniform network should have Bernoulli loss")
-        };
-        let delay = self.net.delay_draws(from, ordinal);
-        let loss = (!loss_probability.is_never()).then(|| self.net.loss_draws(from, ordinal));
-        let duplicate = (!duplication.is_never()).then(|| self.net.duplicate_draws(from, ordinal));
-        let mut arrivals = 0;
-        for to in receivers.iter() {
-            if to == from {
-                // A message to the sender itself bypasses the network.
-                arrivals += self.schedule_local_arrival(to, now, slot);
-                continue;
-            }
-            if loss.is_some_and(|draws| draws.chance(to.0, *loss_probability)) {
-                self.drop_copy(to, slot, DropReason::Lost(fault_numbers.loss));
-                continue;
-            }
-            arrivals += self.schedule_arrival(to, now.after(latency.sample(delay, to.0)), slot);
-            let duplicate_draws =
-                duplicate.filter(|(decision, _)| decision.chance(to.0, *duplication));
-            if let Some((_, duplicate_delay)) = duplicate_draws {
-                self.record_duplicate(to, slot, fault_numbers.duplicate);
-                arrivals += self.schedule_arrival(
-                    to,
-                    now.after(latency.sample(duplicate_delay, to.0)),
-                    slot,
-                );
-            }
-        }
-        arrivals
-    }
-
     /// Transmits each copy of a message through the full network and fault model. Returns the
     /// number of scheduled arrivals.
-    pub(crate) fn transmit_each(
+    pub(super) fn transmit_each(
         &mut self,
         network: &NetworkModel,
         from: NodeId,
@@ -94,54 +40,6 @@ impl AnyEngine<'_> {
             }
         }
         arrivals
-    }
-
-    /// Transmits all copies of a message without loss or delay, because an interleaving decides
-    /// their fate. Returns the number of scheduled arrivals.
-    #[cold]
-    pub(crate) fn transmit_unchanged(
-        &mut self,
-        from: NodeId,
-        receivers: &Receivers,
-        slot: EnvelopeSlot,
-        size: u32,
-    ) -> u32 {
-        let mut arrivals = 0;
-        for to in receivers.iter() {
-            match self.net.model().check_sendable(from, to, size.into()) {
-                Err(reason) if to != from => self.drop_copy(to, slot, reason),
-                _ => arrivals += self.schedule_local_arrival(to, self.scheduler.now(), slot),
-            }
-        }
-        arrivals
-    }
-
-    /// Loses a copy that has been removed from the queue. If its sender is down, the crash is the
-    /// reason.
-    pub(crate) fn lose_in_flight(&mut self, to: NodeId, copy: ScheduledEvent, fault: FaultNumber) {
-        let slot = envelope_slot(copy);
-        let crash = self.processes.down_fault(self.net.in_flight.get(slot).sender);
-        self.drop_copy(to, slot, crash.map_or(DropReason::Lost(fault), DropReason::SenderCrashed));
-        self.release_copy(to, slot);
-    }
-
-    /// Removes one expected arrival of a message, and frees the payload after the last one.
-    pub(crate) fn release_copy(&mut self, to: NodeId, slot: EnvelopeSlot) {
-        let copy = self.net.take_copy(slot, to);
-        if copy.is_last_copy {
-            self.cluster.free(ValueRef::Message(copy.body));
-        }
-    }
-
-    /// Lets a copy arrive one more time. The caller schedules the arrival.
-    pub(crate) fn duplicate_in_flight(
-        &mut self,
-        to: NodeId,
-        copy: ScheduledEvent,
-        fault: FaultNumber,
-    ) {
-        self.record_duplicate(to, envelope_slot(copy), fault);
-        self.net.in_flight.add_copy(envelope_slot(copy));
     }
 
     /// Transmits one copy. Returns the number of arrivals that were scheduled, or the reason that
@@ -171,7 +69,7 @@ impl AnyEngine<'_> {
 
     /// Applies the network's faults to a copy that leaves its sender now. Returns the number of
     /// arrivals that were scheduled, or the reason that the copy was dropped.
-    pub(crate) fn depart(
+    pub(super) fn depart(
         &mut self,
         network: &NetworkModel,
         copy: Transit,
@@ -212,13 +110,6 @@ impl AnyEngine<'_> {
         Ok(0)
     }
 
-    /// Returns the scripted additional delay of a copy.
-    fn scripted_delay(&mut self, extra_delay: &DelayedMessages, copy: Transit) -> SimDuration {
-        let body = self.net.in_flight.get(copy.slot).body;
-        let message = self.cluster.value(ValueRef::Message(body));
-        self.net.scripted_delay(&extra_delay.copies, copy, message)
-    }
-
     /// Schedules the arrival of a copy and of a possible duplicate, or holds the copy until a
     /// partition heals. Returns the number of arrivals.
     fn propagate(
@@ -256,6 +147,48 @@ impl AnyEngine<'_> {
         self.record_duplicate(copy.to, copy.slot, model.fault_numbers.duplicate);
         let at = self.net.arrival_time(copy, [delay, extra_delay], self.scheduler.now());
         copies + self.forward(Transit { transfer: None, ..copy }, at)
+    }
+
+    /// Returns the scripted additional delay of a copy.
+    fn scripted_delay(&mut self, extra_delay: &DelayedMessages, copy: Transit) -> SimDuration {
+        let body = self.net.in_flight.get(copy.slot).body;
+        let message = self.cluster.value(ValueRef::Message(body));
+        self.net.scripted_delay(&extra_delay.copies, copy, message)
+    }
+
+    /// Returns the delay that faults add to a copy, and the first temporary one among them.
+    /// Records their effects.
+    #[inline]
+    fn degraded_delay(&mut self, copy: Transit) -> (SimDuration, Option<FaultNumber>) {
+        let mut total = SimDuration::ZERO;
+        let mut temporary_fault = None;
+        let mut position = 0;
+        while let Some(active) =
+            self.processes.degradations(copy).and_then(|mut all| all.nth(position))
+        {
+            position += 1;
+            let delay = self.net.degraded_delay(copy, &active);
+            if delay == SimDuration::ZERO {
+                continue;
+            }
+            total = total.saturating_add(delay);
+            if active.degradation.is_temporary {
+                temporary_fault.get_or_insert(active.fault);
+            }
+            self.record_fault_effect(active.fault, self.net.send_event(copy));
+        }
+        (total, temporary_fault)
+    }
+
+    /// Returns the delay that a Byzantine sender adds to a copy.
+    fn byzantine_delay(&mut self, copy: Transit) -> SimDuration {
+        let Some((delay, fault)) = self.processes.send_delay(copy.from) else {
+            return SimDuration::ZERO;
+        };
+        let event = self.net.send_event(copy);
+        self.record_fault_effect(fault, event);
+        self.report_byzantine(copy.from, event);
+        delay
     }
 
     /// Flips one bit in a copy. Returns the slot of the corrupted message, or `None` if the
@@ -324,7 +257,7 @@ impl AnyEngine<'_> {
     }
 
     /// Records that the copy for `to` was dropped in transit.
-    pub(crate) fn drop_copy(&mut self, to: NodeId, slot: EnvelopeSlot, reason: DropReason) {
+    pub(super) fn drop_copy(&mut self, to: NodeId, slot: EnvelopeSlot, reason: DropReason) {
         let counters = self.event_log.counters_mut();
         let (counter, kind) = match reason {
             DropReason::Lost(_) => (&mut counters.lost, EventKind::Lost),
@@ -366,7 +299,7 @@ impl AnyEngine<'_> {
     }
 
     /// Records an event that `fault` caused while the copy for `to` was in transit.
-    pub(crate) fn record_copy_event(
+    pub(super) fn record_copy_event(
         &mut self,
         kind: EventKind,
         to: NodeId,
@@ -386,6 +319,108 @@ impl AnyEngine<'_> {
             self.report_omission(node, event);
         }
         self.trace_event(event, cause, node, |text| make_kind(msg, text(ValueRef::Message(body))));
+    }
+
+    /// Removes one expected arrival of a message, and frees the payload after the last one.
+    pub(super) fn release_copy(&mut self, to: NodeId, slot: EnvelopeSlot) {
+        let copy = self.net.take_copy(slot, to);
+        if copy.is_last_copy {
+            self.cluster.free(ValueRef::Message(copy.body));
+        }
+    }
+
+    /// Transmits all copies of a message without loss or delay, because an interleaving decides
+    /// their fate. Returns the number of scheduled arrivals.
+    #[cold]
+    pub(super) fn transmit_unchanged(
+        &mut self,
+        from: NodeId,
+        receivers: &Receivers,
+        slot: EnvelopeSlot,
+        size: u32,
+    ) -> u32 {
+        let mut arrivals = 0;
+        for to in receivers.iter() {
+            match self.net.model().check_sendable(from, to, size.into()) {
+                Err(reason) if to != from => self.drop_copy(to, slot, reason),
+                _ => arrivals += self.schedule_local_arrival(to, self.scheduler.now(), slot),
+            }
+        }
+        arrivals
+    }
+
+    /// Loses a copy that has been removed from the queue. If its sender is down, the crash is the
+    /// reason.
+    pub(super) fn lose_in_flight(&mut self, to: NodeId, copy: ScheduledEvent, fault: FaultNumber) {
+        let slot = envelope_slot(copy);
+        let crash = self.processes.down_fault(self.net.in_flight.get(slot).sender);
+        self.drop_copy(to, slot, crash.map_or(DropReason::Lost(fault), DropReason::SenderCrashed));
+        self.release_copy(to, slot);
+    }
+
+    /// Lets a copy arrive one more time. The caller schedules the arrival.
+    pub(super) fn duplicate_in_flight(
+        &mut self,
+        to: NodeId,
+        copy: ScheduledEvent,
+        fault: FaultNumber,
+    ) {
+        self.record_duplicate(to, envelope_slot(copy), fault);
+        self.net.in_flight.add_copy(envelope_slot(copy));
+    }
+
+    /// Transmits all copies of a message over a uniform, stateless network, and returns the number
+    /// of scheduled arrivals.
+    ///
+    /// This is a fast path. [`AnyEngine::transmit_each`] gives the same result, but makes a whole
+    /// run execute 1.4 times as many instructions: 1,281 instead of 929 per copy for a multicast to
+    /// 400 nodes with 1% loss.
+    pub(super) fn transmit_uniform(
+        &mut self,
+        network: &NetworkModel,
+        from: NodeId,
+        receivers: &Receivers,
+        slot: EnvelopeSlot,
+        ordinal: u32,
+    ) -> u32 {
+        let now = self.scheduler.now();
+        let ChannelModel {
+            latency,
+            duplicate: duplication,
+            loss: Loss::Bernoulli(loss_probability),
+            fault_numbers,
+            ..
+        } = &network.default_channel
+        else {
+            unreachable!("a uniform network should have Bernoulli loss")
+        };
+        let delay = self.net.delay_draws(from, ordinal);
+        let loss = (!loss_probability.is_never()).then(|| self.net.loss_draws(from, ordinal));
+        let duplicate = (!duplication.is_never()).then(|| self.net.duplicate_draws(from, ordinal));
+        let mut arrivals = 0;
+        for to in receivers.iter() {
+            if to == from {
+                // A message to the sender itself bypasses the network.
+                arrivals += self.schedule_local_arrival(to, now, slot);
+                continue;
+            }
+            if loss.is_some_and(|draws| draws.chance(to.0, *loss_probability)) {
+                self.drop_copy(to, slot, DropReason::Lost(fault_numbers.loss));
+                continue;
+            }
+            arrivals += self.schedule_arrival(to, now.after(latency.sample(delay, to.0)), slot);
+            let duplicate_draws =
+                duplicate.filter(|(decision, _)| decision.chance(to.0, *duplication));
+            if let Some((_, duplicate_delay)) = duplicate_draws {
+                self.record_duplicate(to, slot, fault_numbers.duplicate);
+                arrivals += self.schedule_arrival(
+                    to,
+                    now.after(latency.sample(duplicate_delay, to.0)),
+                    slot,
+                );
+            }
+        }
+        arrivals
     }
 }
 

@@ -11,11 +11,11 @@ use kernel::random::{DrawKey, Draws, Purpose};
 use kernel::time::{SimDuration, SimTime};
 
 use super::pending::{Pending, PendingEvent, PendingKind, Weight};
-use super::step::StepAction;
 use super::{Choice, InterleavingState};
 use crate::sim::cluster::Cluster;
 use crate::sim::engine::AnyEngine;
 use crate::sim::ids::node_id;
+use crate::sim::interleaving::{RandomWalk, StepAction};
 use crate::sim::net::NetworkState;
 
 /// The weight of a message that is not held.
@@ -65,27 +65,6 @@ struct Restarts {
 
 impl Restarts {
     const NONE: Restarts = Restarts { percent: 0, weight: 0 };
-}
-
-/// The bounds of a random walk.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct RandomWalk {
-    /// The seed of all choices.
-    pub seed: u64,
-    /// Maximum number of steps.
-    pub steps: u32,
-    /// Whether nodes can crash and restart. With a recovery mark, one node recovers at a time.
-    pub restarts: bool,
-    /// Whether messages can be duplicated.
-    pub duplicates: bool,
-    /// Whether a message is lost once its receiver has a message from a later incarnation of its
-    /// sender, as on a simulated reliable link.
-    pub drops_stale_messages: bool,
-}
-
-impl RandomWalk {
-    /// Maximum number of nodes.
-    pub const NODES_MAX: u32 = 16;
 }
 
 /// A sequence of random numbers.

@@ -1,0 +1,145 @@
+//! Decides whether the system is active. The futile retransmissions of [stalled
+//! links](crate::sim::links) are not activity.
+
+use kernel::id::NodeId;
+use kernel::time::SimTime;
+
+use super::AnyEngine;
+use crate::sim::schedule::ScheduledEvent;
+
+impl AnyEngine<'_> {
+    /// Returns whether the protocol has no timer, and no message can still arrive. A request or a
+    /// fault may be due.
+    pub(super) fn is_inactive(&self) -> bool {
+        let has_no_traffic = self.cluster.occupied_slots() == self.timers.tombstones()
+            && self.net.copies_in_flight() == 0;
+        (has_no_traffic || self.has_only_futile_traffic()) && self.processes.pending_inputs() == 0
+    }
+
+    /// Like the opposite of [`AnyEngine::is_inactive`], but ignores the values that a partition or
+    /// a faulty disk retains.
+    fn is_active(&self) -> bool {
+        let has_work = self.scheduler.internal_events() > self.timers.tombstones()
+            || self.processes.pending_inputs() > 0;
+        has_work && !self.is_inactive()
+    }
+
+    /// Reports the activity after the boot, and enables further reports if a checker needs them.
+    pub(super) fn start_reporting_activity(&mut self) {
+        let is_active = self.is_active();
+        let is_needed = !self.real_time.is_enabled()
+            && self.cluster.observe_activity(self.position(), is_active);
+        self.reported_activity = is_needed.then_some(is_active);
+    }
+
+    /// Reports the activity to the checkers if the last step has changed it.
+    #[cold]
+    pub(super) fn report_activity(&mut self) {
+        let is_active = self.is_active();
+        if self.reported_activity.replace(is_active) != Some(is_active) {
+            self.cluster.observe_activity(self.position(), is_active);
+        }
+    }
+
+    /// Returns whether a local node will never receive a message again.
+    #[must_use]
+    pub fn is_unreachable(&self, node: NodeId) -> bool {
+        self.is_gone(node) || self.faults.never_receives(node)
+    }
+
+    /// Declares that a node of another instance is [unreachable](AnyEngine::is_unreachable). This
+    /// changes no event, so a recording can omit it.
+    pub fn declare_gone(&mut self, node: NodeId) {
+        self.links.declare_gone(node);
+    }
+
+    /// Returns whether the nodes have a link layer that is not under test.
+    #[inline]
+    pub(super) fn has_environment_links(&self) -> bool {
+        self.step.env.link_sends.is_some() && self.links.are_environment()
+    }
+
+    /// Returns whether some link is stalled, and all timers and messages in flight are futile.
+    #[inline]
+    pub(super) fn has_only_futile_traffic(&self) -> bool {
+        self.timers.has_only_link_timers()
+            && self.net.has_only_futile_copies()
+            && self.are_all_links_stalled()
+    }
+
+    /// Calls `dispatch` for an event, and extends the idle period if that event is futile.
+    /// `previous_time` is the time of the previous event.
+    #[inline(always)]
+    pub(super) fn tracking_activity(
+        &mut self,
+        node: NodeId,
+        event: ScheduledEvent,
+        previous_time: SimTime,
+        dispatch: impl FnOnce(&mut Self),
+    ) {
+        let mut futile_after = None;
+        if self.has_environment_links() && self.is_futile(node, event) {
+            futile_after = Some(self.event_log.last_event());
+            self.links.is_futile_event = true;
+        }
+        dispatch(self);
+        if let Some(previous_event) = futile_after {
+            self.links.is_futile_event = false;
+            self.idle_period.extend(previous_time, previous_event, self.event_log.last_event());
+        }
+    }
+
+    fn is_futile(&self, node: NodeId, event: ScheduledEvent) -> bool {
+        match event {
+            ScheduledEvent::Timer(slot) => self.timers.is_link_timer(slot) && self.is_stalled(node),
+            _ => self.net.is_futile(event),
+        }
+    }
+
+    #[cold]
+    fn are_all_links_stalled(&self) -> bool {
+        self.timers.armed_nodes().all(|node| self.is_stalled(node))
+    }
+
+    /// Returns whether futile retransmissions can still start a fault, for which the run must wait.
+    #[cold]
+    pub(super) fn can_links_trigger(&self) -> bool {
+        self.timers.armed_nodes().any(|node| {
+            let link = self.cluster.link_state(node);
+            link.is_some_and(|link| {
+                self.faults.can_retransmissions_trigger(node, link, |it| self.processes.is_up(it))
+            })
+        })
+    }
+
+    /// Makes all frames count again if a futile event starts or stops a node.
+    pub(super) fn end_futile_event(&mut self) {
+        if std::mem::take(&mut self.links.is_futile_event) {
+            self.net.clear_futility();
+        }
+    }
+
+    fn is_stalled(&self, node: NodeId) -> bool {
+        let Some(link) = self.cluster.link_state(node) else {
+            return false;
+        };
+        // A flooded frame can take any path, and every node handles it.
+        let is_flooding = link.is_flooding();
+        let is_unreachable = |peer| self.is_gone(peer) || !is_flooding && self.is_cut(node, peer);
+        link.retransmits_only_to(&is_unreachable)
+    }
+
+    /// Returns whether a node is down and not scheduled to start, even after the time limit.
+    pub(super) fn is_gone(&self, node: NodeId) -> bool {
+        node.index() >= self.processes.len()
+            || !self.processes.is_up(node) && !self.faults.will_start(node)
+            || self.links.is_gone_elsewhere(node)
+    }
+
+    /// Returns whether no direct message from `from` will ever reach `to`.
+    fn is_cut(&self, from: NodeId, to: NodeId) -> bool {
+        from != to
+            && (self.step.env.overlay.neighbor_index(from, to).is_none()
+                || self.faults.blocks_forever(from, to))
+    }
+}

@@ -1,0 +1,272 @@
+//! The protocol-independent interface for the drivers of [real-time mode](crate::sim::real_time).
+
+use kernel::id::NodeId;
+use kernel::port::Group;
+use kernel::time::{SimDuration, SimTime};
+
+use super::AnyEngine;
+use super::run::RunState;
+use crate::sim::ids::{EnvelopeSlot, EventCause};
+use crate::sim::net::copy::Transit;
+use crate::sim::net::in_flight::Envelope;
+use crate::sim::net::model::MAX_HOLD_TIME;
+use crate::sim::outcome::{RealTimeMetrics, SimOutcome, StopReason};
+use crate::sim::processes::busy::PendingInput;
+use crate::sim::real_time::{BootState, InputError, Output, Packet};
+use crate::sim::value::ValueRef;
+use crate::trace::{EventId, FaultNumber};
+
+/// Maximum number of events per call of [`AnyEngine::advance`], so that the driver can poll its
+/// sockets in between.
+const MAX_EVENTS_PER_ADVANCE: usize = 4_096;
+
+impl AnyEngine<'_> {
+    /// Takes a metric snapshot as the clock passes each of the ascending `times`. Call it before
+    /// [`AnyEngine::start`].
+    pub fn schedule_snapshots(&mut self, times: Vec<SimTime>) {
+        self.real_time.schedule_snapshots(times);
+    }
+
+    /// Boots the local nodes from their persistent state.
+    ///
+    /// # Errors
+    /// Returns an error if a node is not local or its disk cannot be decoded. No node is booted in
+    /// that case.
+    ///
+    /// # Panics
+    /// Panics if the instance has already been started.
+    pub fn start(&mut self, boot_states: &[BootState]) -> Result<(), InputError> {
+        assert!(self.run_state == RunState::Ready, "the instance has already been started");
+        self.run_state = RunState::Running;
+        self.advance_clock(self.real_time.start_time());
+        for boot_state in boot_states {
+            self.ensure_local(boot_state.node)?;
+            if !self.cluster.restore(boot_state) {
+                return Err(InputError::Malformed);
+            }
+            self.processes.restore_counters(boot_state);
+        }
+        self.begin_initial_faults();
+        for boot_state in boot_states {
+            if self.processes.is_up(boot_state.node) {
+                let cause = if boot_state.incarnation == 0 {
+                    EventCause::NONE
+                } else {
+                    self.record_recovery(
+                        boot_state.node,
+                        boot_state.incarnation,
+                        FaultNumber::UNCOUNTED,
+                    )
+                };
+                self.boot(boot_state.node, cause);
+            }
+        }
+        Ok(())
+    }
+
+    /// Processes a batch of the events that are due at `now`. Call this method again while
+    /// [`AnyEngine::next_at`] is at or before `now`. Returns the stop reason if the run has ended.
+    /// Time is monotonic: if `now` is earlier than in a previous call, the previous value is used.
+    ///
+    /// Events are processed in time order, with one exception. A timer that is more than 10 ms
+    /// overdue was missed because the instance was suspended or starved of CPU. Such a timer is
+    /// postponed once, until after all messages that are due by now. This avoids spurious timeouts
+    /// for messages that have already arrived.
+    pub fn advance(&mut self, now: SimTime) -> Option<StopReason> {
+        let end = SimTime::ZERO.after(self.limits.max_time);
+        self.advance_clock(now.min(end));
+        let until = self.scheduler.now();
+        self.real_time.begin_catch_up(until);
+        for _ in 0..MAX_EVENTS_PER_ADVANCE {
+            if let Some(reason) = self.exceeded_limit().or_else(|| self.poll_early_stop()) {
+                return Some(reason);
+            }
+            match self.scheduler.next_at() {
+                Some(at) if at <= until.as_nanos() => self.step(),
+                _ => {
+                    self.real_time.end_catch_up(until);
+                    return (now >= end).then_some(StopReason::Time);
+                }
+            }
+        }
+        None
+    }
+
+    /// Submits an encoded request to a node's top-level port.
+    ///
+    /// # Errors
+    /// Returns an error if the node is not local or is down, or if the request cannot be decoded.
+    pub fn submit_request(
+        &mut self,
+        now: SimTime,
+        node: NodeId,
+        request: &[u8],
+    ) -> Result<(), InputError> {
+        self.ensure_local(node)?;
+        if !self.processes.is_up(node) {
+            return Err(InputError::NotLocal);
+        }
+        let request = self.cluster.decode_request(request);
+        let (slot, hash) = request.ok_or(InputError::Malformed)?;
+        self.advance_clock(now);
+        if self.processes.is_busy_or_slow(node) {
+            self.enqueue_or_process(node, PendingInput::Request(slot, hash));
+        } else {
+            self.deliver_request(node, slot, hash);
+        }
+        Ok(())
+    }
+
+    /// Stops the workload from issuing further requests.
+    pub fn stop_workload(&mut self) {
+        self.real_time.stop_workload();
+    }
+
+    /// Returns the time of the next scheduled event.
+    pub fn next_at(&mut self) -> Option<SimTime> {
+        self.scheduler.next_at().map(SimTime::from_nanos)
+    }
+
+    /// Returns the time limit, and whether the run stops as soon as it is quiescent.
+    #[must_use]
+    pub const fn limits(&self) -> (SimTime, bool) {
+        (SimTime::ZERO.after(self.limits.max_time), self.limits.stop_when_quiescent)
+    }
+
+    /// Returns the buffer of pending outputs. The driver is responsible for draining it.
+    ///
+    /// # Panics
+    /// Panics if the engine is not in real-time mode.
+    pub fn outputs(&mut self) -> &mut Vec<Output> {
+        self.real_time.outputs()
+    }
+
+    /// Returns an encoded snapshot of a node's disk.
+    ///
+    /// # Panics
+    /// Panics if the node does not exist.
+    #[must_use]
+    pub fn disk(&self, node: NodeId) -> Vec<u8> {
+        self.cluster.disk(node)
+    }
+
+    /// Ends the run and returns its outcome. `idle_since` is the time at which the whole cluster
+    /// became idle, or `None` if the cluster is still active.
+    pub fn end(&mut self, stop_reason: StopReason, idle_since: Option<SimTime>) -> SimOutcome {
+        self.outcome(stop_reason, idle_since)
+    }
+
+    /// Accepts an incoming packet and schedules its delivery after the packet's delay. With a delay
+    /// of zero, the next call of [`AnyEngine::advance`] delivers it.
+    ///
+    /// # Errors
+    /// Returns an error if the destination is not local, the sender is unknown, the delay is too
+    /// long or the payload cannot be decoded.
+    pub fn receive(&mut self, now: SimTime, packet: &Packet) -> Result<(), InputError> {
+        let Packet { from, to, .. } = *packet;
+        self.ensure_local(to)?;
+        if from.index() >= self.processes.len() {
+            return Err(InputError::UnknownSender);
+        }
+        // The delay is not authenticated, so limit it to values that an honest sender could use.
+        let fault_delay = self.faults.max_send_delay(MAX_HOLD_TIME);
+        if packet.delay > self.net.model().max_delay(from, to, fault_delay) {
+            return Err(InputError::DelayTooLong);
+        }
+        let body = self.cluster.decode_message(&packet.body);
+        let body = body.ok_or(InputError::Malformed)?;
+        self.advance_clock(now);
+        let size = u32::try_from(packet.body.len()).unwrap_or(u32::MAX);
+        let slot = self.net.in_flight.insert(Envelope {
+            body,
+            from,
+            // A packet from the network never counts as a node's message to itself, even if `from`
+            // equals `to`.
+            sender: if from == to { NodeId::ALL } else { from },
+            to: Group::One(to),
+            ordinal: u32::try_from(packet.number & u64::from(u32::MAX)).unwrap_or_default(),
+            first_receiver_index: 0,
+            sent_at: packet.sent_at,
+            first_event: EventId::new(packet.event),
+            first_message: packet.number,
+            depth: packet.depth,
+            remaining: 0,
+            size,
+            is_futile: self.has_environment_links() && self.is_gone(to),
+        });
+        self.set_expected_copies(slot, 1);
+        let at = self.scheduler.now().after(packet.delay);
+        self.net.receive_through_downlink(
+            Transit::new(from, to, slot, 0, size),
+            at,
+            &mut self.scheduler,
+        );
+        Ok(())
+    }
+
+    /// Emits a copy as a packet that is to be delivered at time `at`.
+    pub(super) fn emit_packet(&mut self, to: NodeId, at: SimTime, slot: EnvelopeSlot) {
+        let message = self.net.in_flight.get(slot);
+        let offset = message.copy_index(to, &self.net.model().overlay);
+        let payload = self.cluster.value(ValueRef::Message(message.body));
+        let key = (message.first_message, slot);
+        let Some(body) = self.real_time.encode_cached(key, |it| payload.encode_into(it)) else {
+            return;
+        };
+        let now = self.scheduler.now().as_nanos();
+        self.real_time.outputs().push(Output::Sent(Packet {
+            from: message.from,
+            to,
+            number: message.first_message + offset,
+            event: (message.first_event + offset).number(),
+            depth: message.depth,
+            sent_at: message.sent_at,
+            delay: SimDuration::from_nanos(at.as_nanos().saturating_sub(now)),
+            body,
+        }));
+    }
+
+    /// Returns whether all nodes of this real-time instance are
+    /// [unreachable](AnyEngine::is_unreachable).
+    #[must_use]
+    pub fn is_instance_unreachable(&self) -> bool {
+        self.real_time.instance().is_some_and(|instance| {
+            instance.local_nodes.iter().all(|node| self.is_unreachable(*node))
+        })
+    }
+
+    /// Returns an error unless `node` is in the cluster and runs in this instance.
+    pub(super) fn ensure_local(&self, node: NodeId) -> Result<(), InputError> {
+        if node.index() < self.processes.len() && self.real_time.is_local(node) {
+            Ok(())
+        } else {
+            Err(InputError::NotLocal)
+        }
+    }
+
+    /// Sets the clock, after taking the snapshots of earlier times.
+    fn advance_clock(&mut self, now: SimTime) {
+        while let Some(at) = self.real_time.due_snapshot(now) {
+            let snapshot = self.snapshot(at);
+            self.start_window(at);
+            self.real_time.add_snapshot(snapshot);
+        }
+        self.scheduler.advance(now);
+    }
+
+    /// Returns the snapshots and the final gauges. The gauges must just have been read.
+    pub(super) fn take_real_time_metrics(&mut self, stop_reason: StopReason) -> RealTimeMetrics {
+        let Some((snapshots, times)) = self.real_time.take_snapshots() else {
+            return RealTimeMetrics::default();
+        };
+        let is_idle = stop_reason == StopReason::Quiescent;
+        let later = if is_idle { times.get(snapshots.len()..).unwrap_or_default() } else { &[] };
+        let after_end = self.scheduler.now().after(SimDuration::from_nanos(1));
+        let final_gauges = self.event_log.gauges().map(|it| it.clone().read(after_end));
+        RealTimeMetrics {
+            snapshots,
+            idle_snapshots: Vec::from_iter(later.iter().map(|at| self.snapshot(*at))),
+            final_gauges: final_gauges.unwrap_or_default(),
+        }
+    }
+}

@@ -1,0 +1,142 @@
+//! Issues the requests of the workload, in open and closed loops.
+
+use kernel::id::NodeId;
+use kernel::time::SimTime;
+
+use super::AnyEngine;
+use super::run::RunState;
+use crate::sim::cluster::{ErasedEvent, ErasedObservation};
+use crate::sim::event_log::EventKind;
+use crate::sim::ids::{EventCause, JobIndex, RequestSlot};
+use crate::sim::outcome::StopReason;
+use crate::sim::processes::busy::PendingInput;
+use crate::sim::schedule::ScheduledEvent;
+use crate::sim::value::ValueRef;
+use crate::sim::workload::JobSchedule;
+use crate::trace::{EventId, RequestOrigin, TraceEventKind};
+
+impl AnyEngine<'_> {
+    /// Adds a job to the workload and schedules its first requests.
+    pub(in crate::sim) fn add_job(&mut self, schedule: JobSchedule) {
+        let job = self.workload.add(schedule);
+        self.start_job(job);
+        // The new job wakes up a quiescent run.
+        if matches!(self.run_state, RunState::Stopped(StopReason::Quiescent, _)) {
+            self.run_state = RunState::Running;
+        }
+    }
+
+    /// Schedules the first request of a job at each of its nodes. Each node gets a separate queue
+    /// entry, so that the limits are checked between requests.
+    pub(super) fn start_job(&mut self, job: JobIndex) {
+        self.start_clients(job);
+        let start_time = self.real_time.start_time().max(self.scheduler.now());
+        for (node, at) in self.workload.start(job, start_time.as_nanos()) {
+            if self.real_time.is_local(node) {
+                self.scheduler.push(SimTime::from_nanos(at), node, ScheduledEvent::Job(job));
+            }
+        }
+    }
+
+    pub(super) fn on_job_due(&mut self, node: NodeId, job: JobIndex, at: SimTime) {
+        if self.real_time.is_workload_stopped() {
+            return;
+        }
+        let n = match self.closed_loops.on_due(node, job) {
+            // Each process of a real cluster counts only its own requests.
+            Some(n) if self.real_time.is_enabled() => self.workload.request_number(job, node, n),
+            Some(n) => n,
+            None => {
+                let (n, next_at) = self.workload.advance(job, node, at.as_nanos());
+                if let Some(at) = next_at {
+                    self.scheduler.push(SimTime::from_nanos(at), node, ScheduledEvent::Job(job));
+                }
+                self.workload.request_number(job, node, n)
+            }
+        };
+        if self.processes.is_busy_or_slow(node) {
+            self.enqueue_or_process(node, PendingInput::Job(job, n));
+        } else {
+            self.issue_job_request(node, job, n);
+        }
+    }
+
+    /// Issues a repetition (counting from 0) of a job to a node.
+    pub(super) fn issue_job_request(&mut self, node: NodeId, job: JobIndex, repetition: u64) {
+        let (slot, hash) = self.cluster.create_request(job, repetition, self.workload.seed);
+        self.issue_request(node, RequestOrigin { job: job.into(), repetition }, slot, hash);
+    }
+
+    /// Delivers a request that a job has created.
+    #[inline]
+    pub(super) fn issue_request(
+        &mut self,
+        node: NodeId,
+        origin: RequestOrigin,
+        slot: RequestSlot,
+        hash: u64,
+    ) {
+        if !self.closed_loops.is_empty() {
+            self.closed_loops.on_request(node, origin.job.into(), self.scheduler.now());
+        }
+        let event = self.event_log.last_event() + 1;
+        if let Some(recorder) = self.event_log.recorder() {
+            recorder.record_origin(event, origin);
+        }
+        self.deliver_request(node, slot, hash);
+    }
+
+    /// Delivers a request to a node. The request is skipped if the node is down.
+    pub(super) fn deliver_request(&mut self, node: NodeId, slot: RequestSlot, hash: u64) {
+        let request = ValueRef::Request(slot);
+        if !self.processes.is_up(node) {
+            self.event_log.counters_mut().requests_to_crashed += 1;
+            let event = self.event(EventKind::Skip, node, hash);
+            self.trace_event(event, EventId::NONE, node, |summarize| {
+                TraceEventKind::Skip(summarize(request))
+            });
+            return self.cluster.free(request);
+        }
+        self.event_log.counters_mut().requests += 1;
+        let event = self.event(EventKind::Request, node, hash);
+        self.trace_event(event, EventId::NONE, node, |summarize| {
+            TraceEventKind::Request(summarize(request))
+        });
+        self.observe(event, ErasedObservation::Requested(node, slot));
+        self.handle(node, ErasedEvent::Request(slot), EventCause { event, depth: 0 });
+    }
+
+    /// Starts the clients of a job, if it has any.
+    fn start_clients(&mut self, job: JobIndex) {
+        let start_time = self.real_time.start_time();
+        for (node, total) in self.workload.clients(job) {
+            if self.real_time.is_local(node) {
+                self.closed_loops.start(
+                    node,
+                    job,
+                    total,
+                    start_time,
+                    &self.workload,
+                    &mut self.scheduler,
+                );
+            }
+        }
+    }
+
+    /// Lets the clients react to a response, a crash or a restart.
+    pub(super) fn update_clients(&mut self, observation: ErasedObservation) {
+        let loops = &mut self.closed_loops;
+        match observation {
+            ErasedObservation::Requested(node, _) | ErasedObservation::Indicated(node, _) => {
+                if let Some(correlation) = self.cluster.correlate(observation) {
+                    loops.on_exchange(node, correlation, &self.workload, &mut self.scheduler);
+                }
+            }
+            ErasedObservation::Crashed(node, _) => loops.on_crash(node, self.scheduler.now()),
+            ErasedObservation::Recovered(node) => {
+                loops.on_restart(node, &self.workload, &mut self.scheduler);
+            }
+            _ => (),
+        }
+    }
+}
