@@ -142,7 +142,8 @@ impl ClosedLoops {
         }
     }
 
-    /// Starts the `total` clients of a job at one node. `start_time` is the start of this engine instance.
+    /// Starts the `total` clients of a job at one node. `start_time` is the start of this engine
+    /// instance.
     pub(super) fn start(
         &mut self,
         node: NodeId,

@@ -40,7 +40,8 @@ impl<I: From<u32> + Into<u32>, T> IndexVec<I, T> {
         index
     }
 
-    /// Stores a value at `index`. If the vector is too short, it first grows with copies of `filler`.
+    /// Stores a value at `index`. If the vector is too short, it first grows with copies of
+    /// `filler`.
     #[inline(always)]
     pub(super) fn set(&mut self, index: I, value: T, filler: T)
     where

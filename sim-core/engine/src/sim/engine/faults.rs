@@ -299,8 +299,8 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Counts a send to `others` receivers. If a trigger fires during the send, returns the number of
-    /// copies before it.
+    /// Counts a send to `others` receivers. If a trigger fires during the send, returns the number
+    /// of copies before it.
     pub(super) fn sends_before_fault(&mut self, node: NodeId, others: u64) -> Option<u64> {
         if !self.processes.has_any_flag(node, NodeFlags::SEND_TRIGGER) {
             return None;

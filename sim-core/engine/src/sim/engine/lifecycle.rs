@@ -1,4 +1,15 @@
-//! The node lifecycle: crashes, restarts, pauses, joins and leaves.
+//! Crash-stop and crash-recovery failures, and the other changes of a node's status.
+//!
+//! * **Crash-stop:** the node takes no further step. It loses its timers, its waiting inputs, its
+//!   transmit queues and the remaining effects of its current handler. Messages that have left it
+//!   still arrive, unless the fault selects them for loss.
+//! * **Crash-recovery:** the node later restarts as a new incarnation. Its program is rebuilt and
+//!   boots from its disk, so only durable writes survive.
+//! * **Leave and join:** a node that leaves first runs a handler, and properties observe that it
+//!   left. A node that joins boots as after a restart.
+//! * **Pause:** the node keeps its state, and its inputs wait.
+//!
+//! Source: Cachin, Guerraoui and Rodrigues, §2.2.2 (crashes) and §2.2.4 (crashes with recoveries).
 
 use kernel::id::NodeId;
 use kernel::property::CrashKind;

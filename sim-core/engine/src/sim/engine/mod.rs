@@ -66,12 +66,13 @@ use super::value::ValueRef;
 use super::workload::Workload;
 use crate::trace::{EventId, Recorder, StringId, TraceEvent, TraceEventKind};
 use inspection::StateCapture;
-pub use inspection::Traffic;
 use interleaving::{InterleavingState, StepInputs};
+use state_text::StateCache;
+
+pub use inspection::Traffic;
 pub(super) use interleaving::{MAX_REQUESTS, PendingEvent, PendingKind};
 pub use run::FIRST_MEMORY_CHECK;
 pub(super) use run::RunState;
-use state_text::StateCache;
 
 /// The state of one run. `C` is a concrete cluster type during construction, and `dyn Cluster` in
 /// the code that executes the run.

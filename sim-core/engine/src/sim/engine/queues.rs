@@ -15,7 +15,8 @@ use crate::sim::schedule::ScheduledEvent;
 use crate::trace::{DropReason, FaultNumber, TraceEventKind};
 
 impl AnyEngine<'_> {
-    /// Lets the next packet of a transfer leave its sender. Returns `false` if a crash has discarded it.
+    /// Lets the next packet of a transfer leave its sender. Returns `false` if a crash has
+    /// discarded it.
     pub(super) fn on_departure(&mut self, id: TransferSlot) -> bool {
         match self.net.on_departure(id, &mut self.scheduler) {
             Departure::Partial => true,
@@ -39,7 +40,8 @@ impl AnyEngine<'_> {
         self.release_copy(copy.to, copy.slot);
     }
 
-    /// Sends a copy that has left its sender through the later queues. Returns the number of expected arrivals.
+    /// Sends a copy that has left its sender through the later queues. Returns the number of
+    /// expected arrivals.
     pub(super) fn forward_through_queues(&mut self, copy: Transit, at: SimTime) -> u32 {
         match self.net.forward_through_queues(copy, at, &mut self.scheduler) {
             Some(at) => self.schedule_arrival(copy.to, at, copy.slot),

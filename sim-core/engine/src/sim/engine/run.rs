@@ -101,8 +101,8 @@ impl AnyEngine<'_> {
     }
 
     /// Continues a run that has returned its outcome, with its workload and faults, up to
-    /// [`Limits::horizon`](crate::sim::Limits) and the event `max_events`. The checkers observe every
-    /// event, but open no new obligation. [`AnyEngine::run_until`] advances the run.
+    /// [`Limits::horizon`](crate::sim::Limits) and the event `max_events`. The checkers observe
+    /// every event, but open no new obligation. [`AnyEngine::run_until`] advances the run.
     pub fn continue_after_stop(&mut self, max_events: u64) {
         self.cluster.stop_opening(SimTime::ZERO.after(self.limits.max_time));
         self.limits.max_time = self.limits.max_time.max(self.limits.horizon);

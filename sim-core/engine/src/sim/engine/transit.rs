@@ -1,5 +1,10 @@
-//! Applies the network model to each message copy: loss, delay, duplication, corruption and
-//! partitions.
+//! Decides the fate of each message copy, and records it.
+//!
+//! 1. `transmit_copy` applies the faults of the sender, and queues the copy if its rate is limited.
+//! 2. `depart` applies partitions, loss and corruption.
+//! 3. `propagate` adds the delays, and schedules the arrival and a possible duplicate.
+//!
+//! The random decisions of the network are in `net/fair_loss.rs`.
 
 use kernel::id::NodeId;
 use kernel::port::Group;

@@ -70,8 +70,9 @@ impl Faults {
 
     /// Adds a crash to those that cover a node, or returns `None` if there are none.
     ///
-    /// Returns whether the crash has an effect: it delays or prevents the restart, or loses the disk.
-    /// If such a crash is permanent, the caller must [cancel the restart](Faults::cancel_restart).
+    /// Returns whether the crash has an effect: it delays or prevents the restart, or loses the
+    /// disk. If such a crash is permanent, the caller must [cancel the
+    /// restart](Faults::cancel_restart).
     pub(crate) fn extend_downtime(&mut self, node: NodeId, crash: &Crash) -> Option<bool> {
         let downtime = self.downtimes.get_mut(&node)?;
         let loses_disk = crash.disk_lost && !downtime.disk_lost;

@@ -1,4 +1,8 @@
 //! Network partitions: the links that each kind blocks.
+//!
+//! A partition applies when a message leaves its sender, so the messages in flight still arrive. A
+//! blocked message is dropped. If the network stands in for reliable links, it holds the message
+//! until the partition heals instead. Overlapping partitions block the union of their links.
 
 use kernel::id::NodeId;
 
@@ -23,18 +27,6 @@ pub enum NetworkPartition {
 }
 
 impl NetworkPartition {
-    pub(super) fn set_target(&mut self, target: NodeId) {
-        match self {
-            NetworkPartition::Isolated(side) => side.fill_or_exclude(target),
-            NetworkPartition::OneWay(from, to) => {
-                from.fill_or_exclude(target);
-                to.fill_or_exclude(target);
-            }
-            NetworkPartition::Except(_, partition) => partition.set_target(target),
-            NetworkPartition::Groups(_) | NetworkPartition::MajorityRing(_) => (),
-        }
-    }
-
     /// Returns whether messages from `from` to `to` are blocked.
     #[must_use]
     pub fn blocks(&self, from: NodeId, to: NodeId) -> bool {
@@ -61,6 +53,19 @@ impl NetworkPartition {
                 // side of it in the ring.
                 distance.min(nodes - distance) > (nodes / 2).div_ceil(2)
             }
+        }
+    }
+
+    /// Puts the target of an activation on the empty side, and removes it from the other.
+    pub(super) fn set_target(&mut self, target: NodeId) {
+        match self {
+            NetworkPartition::Isolated(side) => side.fill_or_exclude(target),
+            NetworkPartition::OneWay(from, to) => {
+                from.fill_or_exclude(target);
+                to.fill_or_exclude(target);
+            }
+            NetworkPartition::Except(_, partition) => partition.set_target(target),
+            NetworkPartition::Groups(_) | NetworkPartition::MajorityRing(_) => (),
         }
     }
 }

@@ -117,7 +117,8 @@ impl NetworkState {
         }
     }
 
-    /// Returns the total delay of the edges on the path of a copy. `key` and `entity` select the draws.
+    /// Returns the total delay of the edges on the path of a copy. `key` and `entity` select the
+    /// draws.
     #[inline]
     fn path_delay(
         &self,

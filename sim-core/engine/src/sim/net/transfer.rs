@@ -120,7 +120,8 @@ pub(crate) enum TransferEnd {
 }
 
 impl NetworkState {
-    /// Adds a copy to the transmit queue of its sender. Returns `false` if its path has no such queue.
+    /// Adds a copy to the transmit queue of its sender. Returns `false` if its path has no such
+    /// queue.
     #[inline]
     pub(crate) fn enqueue_at_sender(
         &mut self,

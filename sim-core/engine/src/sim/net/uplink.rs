@@ -35,7 +35,8 @@ impl UplinkForecast {
 }
 
 impl NetworkState {
-    /// Sets [`Env::uplink_backlog`] for a handler of `node`. Returns a forecast if its uplink is limited.
+    /// Sets [`Env::uplink_backlog`] for a handler of `node`. Returns a forecast if its uplink is
+    /// limited.
     #[cold]
     pub(crate) fn expose_uplink(
         &self,

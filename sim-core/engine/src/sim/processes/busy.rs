@@ -159,7 +159,8 @@ impl Processes {
         Some(due)
     }
 
-    /// Ends the pause of a node that has stopped. Removes and returns its current work and its backlog.
+    /// Ends the pause of a node that has stopped. Removes and returns its current work and its
+    /// backlog.
     pub(crate) fn take_all_work(&mut self, node: NodeId) -> (Work, VecDeque<PendingInput>) {
         let Some(state) = self.fault_state.get_mut(&node) else {
             return (Work::Idle, VecDeque::new());

@@ -1,5 +1,9 @@
-//! Per-node clocks with skew and drift. A node reads only its local clocks, and its timers use the
-//! monotonic clock.
+//! Per-node clocks with skew and drift. A node reads only its local clocks, never virtual time.
+//!
+//! * The monotonic clock advances by 1 + `ppm` / 10⁶ seconds per virtual second (drift). It never
+//!   jumps, and timers use it.
+//! * The wall clock is the monotonic clock plus an offset (skew). A step changes the offset, so the
+//!   wall clock can go backward.
 
 use kernel::time::{LocalTime, SimDuration, SimTime};
 

@@ -1,4 +1,14 @@
-//! The disk model: write latency, write failures and data loss on a crash.
+//! Stable storage: the state of a node that survives a crash.
+//!
+//! On a healthy disk, a write is atomic and durable before the node's next effect. Faults weaken
+//! that in three ways:
+//!
+//! * A slow write blocks the node and its later effects. A crash in the meantime loses the write.
+//! * A write fails, at random or because the disk is full. The node then crashes permanently.
+//! * The disk acknowledges writes early, so a crash loses the most recent ones. A torn write is
+//!   detected, and counts as lost.
+//!
+//! Source: Cachin, Guerraoui and Rodrigues, §2.2.4. `engine/disk.rs` executes the writes.
 
 use std::collections::VecDeque;
 
@@ -34,8 +44,8 @@ impl DiskFaults {
 }
 
 impl Processes {
-    /// Starts write number `ordinal`, of `size` bytes, on a faulty disk. If the disk is slow, returns
-    /// the latency and the responsible fault.
+    /// Starts write number `ordinal`, of `size` bytes, on a faulty disk. If the disk is slow,
+    /// returns the latency and the responsible fault.
     ///
     /// # Errors
     /// Returns the fault that makes the write fail.

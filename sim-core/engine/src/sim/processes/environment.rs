@@ -53,7 +53,8 @@ impl Processes {
         }
     }
 
-    /// Removes the node's faults from the environment after a handler, and returns those that fired.
+    /// Removes the node's faults from the environment after a handler, and returns those that
+    /// fired.
     #[cold]
     pub(crate) fn take_fired_faults(&mut self, node: NodeId, env: &mut Env) -> FiredFaults {
         let reads = env.reads;

@@ -213,7 +213,8 @@ impl Walker {
         }
     }
 
-    /// Draws a pending event by its weight, or a crash of one of `nodes` unless a node is recovering.
+    /// Draws a pending event by its weight, or a crash of one of `nodes` unless a node is
+    /// recovering.
     fn choose_weighted(
         &mut self,
         events: &mut [PendingEvent],
