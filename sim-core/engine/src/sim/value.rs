@@ -64,7 +64,7 @@ pub trait ErasedValue: Display {
     /// Returns the encoded size in bytes.
     fn size(&self) -> usize;
 
-    /// Returns the kind of a message. See [`Digest::kind`].
+    /// Returns the kind of a message. See [`Digest::kind`](kernel::canonical::Digest::kind).
     fn kind(&self) -> &'static str;
 
     /// Returns the kind of a message's outermost frame.

@@ -80,7 +80,7 @@ impl AnyEngine<'_> {
                 if let Some(recorder) = self.event_log.recorder() {
                     recorder.record_incomplete_write(cause.event);
                 }
-                self.drop_effects(node, effects);
+                self.cluster.drop_effects(node, effects);
             }
         }
         for input in backlog {

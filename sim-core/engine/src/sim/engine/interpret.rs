@@ -128,7 +128,7 @@ impl AnyEngine<'_> {
             }
             if !self.processes.is_up(node) {
                 // The node crashed between two effects, so the remaining effects are discarded.
-                self.drop_effects(node, effects.drain(index + 1..));
+                self.cluster.drop_effects(node, effects.drain(index + 1..));
                 break;
             }
         }
@@ -157,23 +157,7 @@ impl AnyEngine<'_> {
             }
             effects.pop_front();
         }
-        self.drop_effects(node, effects);
-    }
-
-    /// Discards effects without executing them and frees their values.
-    pub(super) fn drop_effects(
-        &mut self,
-        node: NodeId,
-        effects: impl IntoIterator<Item = ErasedEffect>,
-    ) {
-        let mut sends = 0;
-        for effect in effects {
-            sends += u32::from(matches!(effect, ErasedEffect::Send(_)));
-            if let Some(value) = effect.value() {
-                self.cluster.free(value);
-            }
-        }
-        self.cluster.roll_back_sends(node, sends);
+        self.cluster.drop_effects(node, effects);
     }
 
     /// Executes one effect. For a write to a slow disk, returns `Err` with the time at which the
@@ -323,7 +307,7 @@ impl AnyEngine<'_> {
         self.attribute_fault_effects(node, cause);
         if has_panicked {
             let effects = std::mem::take(&mut self.step.effects);
-            self.drop_effects(node, effects);
+            self.cluster.drop_effects(node, effects);
             let fault = self.processes.first_behavior_fault(node, fired);
             self.crash(node, CrashKind::Permanent, fault, cause.event);
         }

@@ -42,8 +42,8 @@ const MAX_PREFETCH: usize = 32;
 /// A point at which a run pauses. The run stops as soon as either bound is reached.
 #[derive(Clone, Copy, Debug)]
 struct Breakpoint {
-    /// Pause once the event with this number has been processed.
-    event: u64,
+    /// Pause once this event has been processed.
+    event: EventId,
     /// Pause before the first event after this time.
     at: SimTime,
 }
@@ -170,7 +170,7 @@ impl AnyEngine<'_> {
     /// Panics in the same cases as [`AnyEngine::run`].
     pub fn run_to(&mut self, event: u64) -> bool {
         let at = SimTime::from_nanos(u64::MAX);
-        self.run_to_breakpoint(Breakpoint { event, at })
+        self.run_to_breakpoint(Breakpoint { event: EventId::new(event), at })
     }
 
     /// Processes all events up to and including time `at`. Returns `false` if the run stops first.
@@ -178,13 +178,12 @@ impl AnyEngine<'_> {
     /// # Panics
     /// Panics in the same cases as [`AnyEngine::run`].
     pub fn run_until(&mut self, at: SimTime) -> bool {
-        let event = u64::MAX;
-        self.run_to_breakpoint(Breakpoint { event, at })
+        self.run_to_breakpoint(Breakpoint { event: EventId::MAX, at })
     }
 
     /// Like [`AnyEngine::run_to`] and [`AnyEngine::run_until`], whichever pauses first.
     pub fn run_to_either(&mut self, event: u64, at: SimTime) -> bool {
-        self.run_to_breakpoint(Breakpoint { event, at })
+        self.run_to_breakpoint(Breakpoint { event: EventId::new(event), at })
     }
 
     fn run_to_breakpoint(&mut self, breakpoint: Breakpoint) -> bool {
@@ -202,12 +201,10 @@ impl AnyEngine<'_> {
             RunState::Finished => panic!("the simulation has already finished"),
         }
         if let Some(event) = self.interleaving_start().filter(|event| *event <= breakpoint.event) {
-            if self.event_log.last_event_number() < event {
+            if self.event_log.last_event() < event {
                 self.event_loop(Breakpoint { event, ..breakpoint });
             }
-            if self.event_log.last_event_number() >= event
-                && self.state_bytes <= self.limits.max_memory
-            {
+            if self.event_log.last_event() >= event && self.state_bytes <= self.limits.max_memory {
                 self.start_interleaving();
             }
         }
@@ -219,8 +216,8 @@ impl AnyEngine<'_> {
     }
 
     /// Returns the event after which an interleaving will start.
-    fn interleaving_start(&self) -> Option<u64> {
-        self.interleaving.as_ref()?.start_event()
+    fn interleaving_start(&self) -> Option<EventId> {
+        self.interleaving.as_ref()?.start_event().map(EventId::new)
     }
 
     /// Boots all nodes that are up. Stops early if their states exceed the memory limit.
@@ -229,7 +226,7 @@ impl AnyEngine<'_> {
         self.measure_state_size(self.cluster.built_count());
         let exceeds_memory =
             self.cluster.built_count() < nodes || self.state_bytes > self.limits.max_memory;
-        if exceeds_memory || self.interleaving_start() == Some(0) {
+        if exceeds_memory || self.interleaving_start() == Some(EventId::NONE) {
             return;
         }
         self.report_unstable_network(EventId::NONE);
@@ -259,7 +256,7 @@ impl AnyEngine<'_> {
         if self.state_bytes > self.limits.max_memory {
             return Some((StopReason::Memory, None));
         }
-        let max_event = breakpoint.event.min(self.limits.max_events);
+        let max_event = breakpoint.event.min(EventId::new(self.limits.max_events));
         let mut next_check = self.next_check(max_event);
         loop {
             // A run of a fixed length also simulates futile retransmissions.
@@ -276,13 +273,13 @@ impl AnyEngine<'_> {
                 self.scheduler.advance(end);
                 return Some((StopReason::Time, idle_since));
             }
-            if self.event_log.last_event_number() >= next_check {
+            if self.event_log.last_event() >= next_check {
                 if let Some(reason) = self.exceeded_limit().or_else(|| self.poll_early_stop()) {
                     return Some((reason, None));
                 }
                 if self.event_log.last_event_number() >= self.next_memory_check {
                     self.measure_memory();
-                } else if self.event_log.last_event_number() >= max_event {
+                } else if self.event_log.last_event() >= max_event {
                     return None;
                 }
                 next_check = self.next_check(max_event);
@@ -310,8 +307,8 @@ impl AnyEngine<'_> {
     }
 
     /// Returns the event after which the event loop must examine its limits.
-    fn next_check(&self, max_event: u64) -> u64 {
-        max_event.min(self.next_memory_check).min(self.early_stop.next_poll().number())
+    fn next_check(&self, max_event: EventId) -> EventId {
+        max_event.min(EventId::new(self.next_memory_check)).min(self.early_stop.next_poll())
     }
 
     /// Estimates the memory of the nodes and checkers during a run, and schedules the next

@@ -397,7 +397,7 @@ impl AnyEngine<'_> {
                 }
             }
         }
-        self.drop_effects(node, effects);
+        self.cluster.drop_effects(node, effects);
         if crashes {
             self.crash(node, crash_kind, fault, cause.event);
         }
