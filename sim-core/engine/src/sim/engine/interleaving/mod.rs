@@ -1,7 +1,7 @@
 //! Executes the steps of an [`Interleaving`].
 //!
 //! While an interleaving is active, the queue holds only its next step and the phases of faults.
-//! All messages, timers and requests are [pending](pending) until a step selects them. A step runs
+//! All messages, timers and requests are [pending] until a step selects them. A step runs
 //! the same code as any other event, so it is traced and checked as usual.
 
 mod pending;
