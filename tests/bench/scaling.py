@@ -40,7 +40,7 @@ SUPERLINEAR = {
 # In these scenarios, the number of events is linear in the parameter `n`. A latency of seconds keeps all operations pending at once.
 SLOW = 'network: (latency: Uniform(min: "1s", max: "1100ms"))'
 BURST = 'every: "100us", at: "2s", count: "n"'
-MULTICAST = 'nodes: "n", workload: [(at: "1ms", node: 0, do: Multicast("x"))], expect: ["always no_duplication", "always no_creation"]'
+MULTICAST = 'nodes: "n", workload: [(at: "1ms", node: 0, do: Multicast("x"))], expect: ["always no_duplication", "always no_creation", "eventually quiescent within 5s"]'
 SIZE = 4000  # Large enough that both runs include the periodic measurements of memory.
 SCENARIOS = {
     ("Services", "concurrency"): 'services: {"a": (queue: 1000000, on: {"g": [Io("5s")]})}, ' f'workload: [({BURST}, do: Call("a.g"))]',

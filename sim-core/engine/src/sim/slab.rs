@@ -9,6 +9,7 @@ pub(super) struct Slab<I, T> {
     slots: Vec<Slot<T>>,
     /// Head of the free list, or [`NONE`].
     next_free: u32,
+    occupied: u32,
     index: PhantomData<fn(I)>,
 }
 
@@ -26,7 +27,7 @@ const NONE: u32 = u32::MAX;
 
 impl<I: Copy + From<u32> + Into<u32>, T> Slab<I, T> {
     pub(super) const fn new() -> Self {
-        Slab { slots: Vec::new(), next_free: NONE, index: PhantomData }
+        Slab { slots: Vec::new(), next_free: NONE, occupied: 0, index: PhantomData }
     }
 
     /// Returns the total number of slots, occupied or vacant.
@@ -35,15 +36,9 @@ impl<I: Copy + From<u32> + Into<u32>, T> Slab<I, T> {
         self.slots.len()
     }
 
-    /// Counts the occupied slots in linear time.
-    pub(super) fn occupied(&self) -> usize {
-        let mut count = self.slots.len();
-        let mut free = self.next_free;
-        while let Some(Slot::Vacant(next)) = self.slots.get(free as usize) {
-            count -= 1;
-            free = *next;
-        }
-        count
+    /// Returns the number of occupied slots. The engine may need it after every event.
+    pub(super) const fn occupied(&self) -> usize {
+        self.occupied as usize
     }
 
     /// Returns whether a slot holds a value.
@@ -64,11 +59,14 @@ impl<I: Copy + From<u32> + Into<u32>, T> Slab<I, T> {
     pub(super) fn clear(&mut self) {
         self.slots.clear();
         self.next_free = NONE;
+        self.occupied = 0;
     }
 
     /// Inserts a value and returns its slot.
     #[inline]
     pub(super) fn insert(&mut self, value: T) -> I {
+        // The conversion below detects an overflow.
+        self.occupied = self.occupied.wrapping_add(1);
         let index = self.next_free;
         if let Some(slot) = self.slots.get_mut(index as usize) {
             if let Slot::Vacant(next) = *slot {
@@ -118,6 +116,7 @@ impl<I: Copy + From<u32> + Into<u32>, T> Slab<I, T> {
             panic_vacant_slot()
         };
         self.next_free = index.into();
+        self.occupied = self.occupied.wrapping_sub(1);
         value
     }
 }
