@@ -11,9 +11,6 @@ use std::path::{Path, PathBuf};
 /// The remaining import cycles between sibling modules, each after the directory of its crate. This
 /// list may only shrink: do not add an entry, or a module to an entry.
 const KNOWN_CYCLES: &[&str] = &[
-    "protocols/links: byzantine::{layer, twins}",
-    "protocols/links: tcp::{connection, endpoint}",
-    "protocols/links: {any, reporter}",
     "scenarios/format: expect::{bound, metric, outputs, parser}",
     "scenarios/format: syntax::{fields, forms, params, scalars}",
     "scenarios/format: {checks, confidentiality, expect, fault_model, scenario, sweep, \
@@ -21,13 +18,6 @@ const KNOWN_CYCLES: &[&str] = &[
     "scenarios/search: {budget, byzantine, chaos, constraints, coverage, fault_class, generate, \
         perturbation, plan, policy, report, reseed, result, runner, settings, shrink, \
         shrink_steps, timed_faults, trial, walk}",
-    "sim-core/engine: sim::faults::{fault, partition, schedule}",
-    "sim-core/engine: sim::interleaving::{pending, walk}",
-    "sim-core/engine: sim::net::{fragmentation, model, transit}",
-    "sim-core/engine: sim::processes::{busy, clock, disk, fault_state}",
-    "sim-core/engine: sim::{closed_loop, cluster, early_stop, engine, event_log, faults, idle, \
-        inspection, interleaving, interpret, links, net, outcome, processes, real_time, run, \
-        schedule, setup, state_text, workload}",
     // The host and its transport emit the effects of the layer that owns them.
     "adapter/external: servers::{host, layer, transport}",
     // All replicated logs use the messages of `in_sync`, which uses their common settings.
