@@ -67,9 +67,9 @@ fn run_file(file: &Path, max_events: u64) -> Vec<LibraryRun> {
         let scenario = parsed.scenario;
         let mut scenario = scenario.unwrap_or_else(|| panic!("{file:?}: {:?}", parsed.diagnostics));
         let limit = scenario.stop.events;
-        scenario.stop.events = limit.min(max_events);
+        scenario.environment.stop.events = limit.min(max_events);
         let run = run_unexplained(&scenario);
-        scenario.stop.events = limit;
+        scenario.environment.stop.events = limit;
         let is_prefix = run.stop_reason == StopReason::Events && limit > max_events;
         assert!(
             is_prefix || run.verdict == Verdict::Pass,

@@ -11,13 +11,8 @@ use std::path::{Path, PathBuf};
 /// The remaining import cycles between sibling modules, each after the directory of its crate. This
 /// list may only shrink: do not add an entry, or a module to an entry.
 const KNOWN_CYCLES: &[&str] = &[
+    // The rules of a recursive-descent parser call each other.
     "scenarios/format: expect::{bound, metric, outputs, parser}",
-    "scenarios/format: syntax::{fields, forms, params, scalars}",
-    "scenarios/format: {checks, confidentiality, expect, fault_model, scenario, sweep, \
-        sweep_assertions}",
-    "scenarios/search: {budget, byzantine, chaos, constraints, coverage, fault_class, generate, \
-        perturbation, plan, policy, report, reseed, result, runner, settings, shrink, \
-        shrink_steps, timed_faults, trial, walk}",
     // The host and its transport emit the effects of the layer that owns them.
     "adapter/external: servers::{host, layer, transport}",
     // All replicated logs use the messages of `in_sync`, which uses their common settings.

@@ -166,7 +166,7 @@ fn explore_one(
         memory: args.memory.unwrap_or(defaults.memory),
         demands_proof: args.prove,
     };
-    let (explored, report) = match explore_and_report(out, loader, scenario, options, deadline) {
+    let (explored, report) = match explore_and_report(out, scenario, options, deadline) {
         Ok(result) => result,
         Err(diagnostic) => {
             print_diagnostic(out, sources, &diagnostic);

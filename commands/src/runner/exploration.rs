@@ -12,7 +12,7 @@ use registry::LinkGuarantee;
 use run::report::{format_note, wrap};
 use run::{Verdict, most_varied_field};
 use search::{
-    ExplorationBudget, ExploreOptions, ExploredScenario, ExploredStatus, ScenarioLoader,
+    ExplorationBudget, ExploreOptions, ExploredScenario, ExploredStatus,
     explore as explore_scenario,
 };
 
@@ -24,14 +24,13 @@ use crate::output::run_report::format_params;
 /// Explores a scenario, and returns the result with its report.
 pub fn explore_and_report(
     out: Console,
-    loader: ScenarioLoader<'_>,
     scenario: &Scenario,
     options: ExploreOptions,
     deadline: Option<Instant>,
 ) -> Result<(ExploredScenario, String), Box<Diagnostic>> {
     let mut progress = Progress::status(out.is_quiet());
     let mut stop_reason = "reached the limit on the number of states".to_owned();
-    let result = explore_scenario(loader, scenario, options, &mut |now| {
+    let result = explore_scenario(scenario, options, &mut |now| {
         progress.update_status(&|| format_progress(now));
         stop_reason = if deadline.is_some_and(|deadline| Instant::now() > deadline) {
             "reached the time limit".to_owned()

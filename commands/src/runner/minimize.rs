@@ -23,12 +23,7 @@ use crate::runner::{RunnerArgs, run_all, run_without_saving};
 use crate::shell::{program_name, shell_quote};
 
 /// Shrinks a scenario and shows the progress. After Ctrl-C, returns the best result so far.
-pub fn minimize(
-    loader: ScenarioLoader<'_>,
-    scenario: &Scenario,
-    failure: &Failure,
-    out: Console,
-) -> MinimizedScenario {
+pub fn minimize(scenario: &Scenario, failure: &Failure, out: Console) -> MinimizedScenario {
     let progress = Mutex::new(Progress::unbounded(out.is_quiet()));
     let with_progress = |message: &dyn Fn(&mut Progress)| {
         if let Ok(mut progress) = progress.lock() {
@@ -37,7 +32,7 @@ pub fn minimize(
     };
     with_progress(&|progress| progress.set_message(&format!("shrinking {}", failure.property)));
     let deadline = shrink_deadline(None, scenario);
-    let minimized = shrink(loader, scenario, failure, ShrinkOptions::default(), &|| {
+    let minimized = shrink(scenario, failure, ShrinkOptions::default(), &|| {
         with_progress(&Progress::increment);
         match deadline.is_some_and(|deadline| Instant::now() > deadline) {
             true => ControlFlow::Break(()),

@@ -214,7 +214,7 @@ fn run_one(
     let mut scenario = Cow::Borrowed(scenario);
     if run.stop_reason == StopReason::Interrupted {
         // The saved scenario must repeat the saved run.
-        scenario.to_mut().stop.events = run.metrics.events;
+        scenario.to_mut().environment.stop.events = run.metrics.events;
     }
     let scenario = &*scenario;
     let describe = |run: &Run| {

@@ -321,8 +321,7 @@ impl Check {
     ) -> Result<(), Error> {
         let loader = planned.loader(sources, &self.registry);
         let options = search::ExploreOptions::new(&planned.scenario, bounds);
-        let result =
-            explore_and_report(Console::plain(), loader, &planned.scenario, options, deadline);
+        let result = explore_and_report(Console::plain(), &planned.scenario, options, deadline);
         let (explored, text) = result.map_err(|diagnostic| {
             let message = render_diagnostic(sources, &diagnostic, DiagnosticStyle::Plain);
             Error::unlabeled(Exit::Usage, message)

@@ -148,17 +148,12 @@ impl FrontEnd for Seeds {
 
 /// Shrinks the violation of a property, or a panic. The test's own assertions and the metrics refer
 /// to all of its requests, so they are not shrunk.
-fn minimize(
-    loader: ScenarioLoader<'_>,
-    result: &SearchResult,
-    run: &Run,
-    scenario: &Scenario,
-) -> Option<MinimizedScenario> {
+fn minimize(result: &SearchResult, run: &Run, scenario: &Scenario) -> Option<MinimizedScenario> {
     let groups = result.failures();
     let mut failures = groups.iter().flat_map(|it| it.failures()).map(|(failure, _)| failure);
     let failure = failures.find(|it| it.occurs_in(run) && it.kind != FailureKind::Metric)?;
     let options = ShrinkOptions { is_brief: true, ..ShrinkOptions::default() };
-    Some(shrink(loader, scenario, failure, options, &|| ControlFlow::Continue(())))
+    Some(shrink(scenario, failure, options, &|| ControlFlow::Continue(())))
 }
 
 /// Saves the recording of a run, and appends its report to `text`.
@@ -202,7 +197,7 @@ fn describe_run(
     path.write(&content).map_err(Error::io)?;
     let mut sources = loader.sources.clone();
     let mut reproduced = name.clone();
-    if let Some(minimized) = minimize(loader, result, run, scenario) {
+    if let Some(minimized) = minimize(result, run, scenario) {
         let path = directory.join(format!("{stem}-minimized.ron"));
         let content = minimized.text_in(&directory);
         path.write(&content).map_err(Error::io)?;

@@ -114,7 +114,7 @@ fn mirror_reports_message_locations() {
     let parsed = read(&sources, file, &Overrides::default(), builtin_registry().entries());
     let mut scenario = parsed.scenario.expect("the scenario should be valid");
     for seed in 1..=20 {
-        scenario.seed = seed;
+        scenario.environment.seed = seed;
         let run = evaluate(&scenario, RunOptions::default());
         assert_eq!(run.verdict, Verdict::Pass, "{seed}: {:?}", run.assertions);
     }

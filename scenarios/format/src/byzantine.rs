@@ -2,14 +2,17 @@
 
 use kernel::id::NodeId;
 use kernel::time::SimDuration;
+use serde::ser::SerializeStructVariant;
+use serde::{Serialize, Serializer};
 
-use super::fault_value::{FaultValue, NodeFilter, declare_keywords};
+use super::fault_value::{FaultFields, FaultValue, NodeFilter, declare_keywords};
 use super::nodes::{NodeSet, node, nodes};
+use crate::reduce::{Reduce, Selector};
 use crate::syntax::choices::{OptionParser, options};
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
 use crate::syntax::forms::{Form, list, optional};
-use crate::syntax::resolved::RonValue;
+use crate::syntax::node_names::NodeNames;
 use crate::syntax::scalars::{integer, positive_time, text};
 
 declare_keywords! {
@@ -23,7 +26,7 @@ declare_keywords! {
         /// Affected message kinds. An empty list matches all kinds.
         kinds: Vec<String> = list(text()),
         /// Receivers whose messages are dropped
-        to: NodeSet = nodes().or(NodeSet::All),
+        to: NodeSet = nodes(); or NodeSet::All,
     }
     /// Sends conflicting messages to different nodes
     Equivocate("Equivocate(values: [\"a\", \"b\"])") {
@@ -32,7 +35,7 @@ declare_keywords! {
         /// Original value and its replacement. `None` flips a bit instead.
         values: Option<[String; 2]> => parse_values,
         /// Receivers of the altered message. `All` stands for the second half of the nodes.
-        to: NodeSet = nodes().or(NodeSet::All),
+        to: NodeSet = nodes(); or NodeSet::All,
     }
     /// Corrupts outgoing messages
     Mutate("Mutate()") {
@@ -70,10 +73,22 @@ declare_keywords! {
     }
 }
 
+impl Serialize for BehaviorSpec {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let out = serializer.serialize_struct_variant("Behavior", 0, self.name(), 1)?;
+        let mut fields = FaultFields { out, names: &NodeNames::default() };
+        self.write_fields(&mut fields)?;
+        fields.out.end()
+    }
+}
+
 impl FaultValue for Vec<BehaviorSpec> {
-    fn write(&self, name: &'static str, parent: &mut RonValue) {
-        let behaviors = self.iter().map(BehaviorSpec::to_ron);
-        parent.set(name, RonValue::List(behaviors.collect()));
+    fn write<S: SerializeStructVariant>(
+        &self,
+        name: &'static str,
+        out: &mut FaultFields<'_, S>,
+    ) -> Result<(), S::Error> {
+        out.add(name, self)
     }
 
     fn retain_nodes(&mut self, _: &'static str, filter: &mut NodeFilter<'_>) -> bool {

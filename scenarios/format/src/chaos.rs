@@ -1,12 +1,15 @@
 //! The `Chaos(..)` fault, which configures the random faults that a search injects.
 
-use super::fault_value::FaultValue;
+use serde::ser::SerializeStructVariant;
+
+use super::fault_value::{FaultFields, FaultValue};
+use crate::reduce::irreducible;
 use crate::syntax::choices::options;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
 use crate::syntax::forms::list;
-use crate::syntax::resolved::RonValue;
-use crate::syntax::scalars::{integer, to_unquoted_ron};
+use crate::syntax::scalars::integer;
+use crate::syntax::serialize::Literal;
 
 pub use kernel::protocol_spec::FaultFamily;
 
@@ -69,12 +72,20 @@ pub(super) fn chaos(f: &mut Fields<'_>) -> ChaosSettings {
     ChaosSettings { is_explicit: !only.is_empty(), families, max_faulty }
 }
 
+irreducible!(ChaosSettings);
+
 impl FaultValue for ChaosSettings {
-    fn write(&self, _: &'static str, parent: &mut RonValue) {
+    fn write<S: SerializeStructVariant>(
+        &self,
+        _: &'static str,
+        out: &mut FaultFields<'_, S>,
+    ) -> Result<(), S::Error> {
         let listed = FAMILIES.names().zip(FAMILIES.values);
         let listed = listed.filter(|(_, it)| self.families.contains(it) == self.is_explicit);
-        let listed = RonValue::List(listed.map(|(name, _)| to_unquoted_ron(&name)).collect());
-        parent.set(if self.is_explicit { "only" } else { "except" }, listed);
-        self.max_faulty.map(u64::from).write("faulty", parent);
+        let listed = Vec::from_iter(listed.map(|(name, _)| Literal(name)));
+        if !listed.is_empty() {
+            out.add(if self.is_explicit { "only" } else { "except" }, listed)?;
+        }
+        self.max_faulty.map(u64::from).write("faulty", out)
     }
 }

@@ -10,7 +10,7 @@ use super::links::{LinkSpec, links_brief};
 use super::network::Routing;
 use super::scenario::Scenario;
 use super::triggers::TriggerSpec;
-use super::workload::{RequestInterval, RequestSchedule, WorkloadEntry};
+use super::workload::RequestSchedule;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
 use crate::syntax::message_text::{join_names, sanitize_input};
@@ -60,34 +60,13 @@ pub(super) fn check_edge_bandwidths(f: &mut Fields<'_>, scenario: &Scenario) {
     }
 }
 
-/// Estimates the number of distinct payloads of a workload entry. Returns `None` if only a run can
-/// determine it.
-pub(super) fn distinct_payloads(scenario: &Scenario, entry: &WorkloadEntry) -> Option<u64> {
-    match &entry.schedule {
-        RequestSchedule::Repeated { every, from, until, count, .. } if entry.is_numbered => {
-            let end = until.unwrap_or(scenario.stop.at).min(scenario.stop.at);
-            let periods = |period: &SimDuration| {
-                end.as_nanos().saturating_sub(from.as_nanos()) / period.as_nanos().max(1)
-            };
-            let nodes = entry.node.size(scenario.nodes);
-            let by_time = match every {
-                RequestInterval::Period(period) => Some(periods(period).saturating_mul(nodes)),
-                RequestInterval::Poisson(mean) => Some(periods(mean)),
-                RequestInterval::Random(_) | RequestInterval::ClosedLoop { .. } => None,
-            };
-            by_time.into_iter().chain(count.map(|it| it.saturating_mul(nodes))).min()
-        }
-        _ => Some(1),
-    }
-}
-
 /// Rejects a workload whose distinct payloads exceed the memory limit, because the checkers keep
 /// all of them.
 pub(super) fn check_payload_memory(f: &mut Fields<'_>, scenario: &Scenario) {
     let mut total = 0_u64;
     for entry in &scenario.workload {
         let Some(size) = entry.size else { continue };
-        let payloads = distinct_payloads(scenario, entry).unwrap_or(1);
+        let payloads = scenario.distinct_payloads(entry).unwrap_or(1);
         total = total.saturating_add(payloads.saturating_mul(size));
         if total > scenario.stop.memory {
             let title = format!(

@@ -1,12 +1,13 @@
 //! Declares the fields of the `Skew` and `Drift` faults.
 
 use kernel::time::SimDuration;
+use serde::ser::SerializeStructVariant;
 
-use super::fault_value::FaultValue;
+use super::fault_value::{FaultFields, FaultValue};
+use crate::reduce::{Reduce, Selector};
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
-use crate::syntax::resolved::RonValue;
-use crate::syntax::scalars::{integer, signed_integer, signed_time, time, to_unquoted_ron};
+use crate::syntax::scalars::{integer, signed_integer, signed_time, time};
 use crate::syntax::units::Offset;
 
 /// The offset of a skewed clock.
@@ -20,10 +21,23 @@ pub enum Skew {
 }
 
 impl FaultValue for Skew {
-    fn write(&self, _: &'static str, parent: &mut RonValue) {
+    fn write<S: SerializeStructVariant>(
+        &self,
+        _: &'static str,
+        out: &mut FaultFields<'_, S>,
+    ) -> Result<(), S::Error> {
         match self {
-            Skew::By(by) => by.write("by", parent),
-            Skew::Within(width) => width.write("within", parent),
+            Skew::By(by) => by.write("by", out),
+            Skew::Within(width) => out.add("within", width),
+        }
+    }
+}
+
+impl Reduce for Skew {
+    fn reduce(&mut self, selector: &mut Selector) {
+        match self {
+            Skew::By(by) => by.reduce(selector),
+            Skew::Within(width) => width.reduce(selector),
         }
     }
 }
@@ -39,10 +53,23 @@ pub enum Drift {
 }
 
 impl FaultValue for Drift {
-    fn write(&self, _: &'static str, parent: &mut RonValue) {
+    fn write<S: SerializeStructVariant>(
+        &self,
+        _: &'static str,
+        out: &mut FaultFields<'_, S>,
+    ) -> Result<(), S::Error> {
         match self {
-            Drift::Ppm(ppm) => parent.set("ppm", to_unquoted_ron(ppm)),
-            Drift::Within(width) => parent.set("within", to_unquoted_ron(width)),
+            Drift::Ppm(ppm) => out.add("ppm", ppm),
+            Drift::Within(width) => out.add("within", width),
+        }
+    }
+}
+
+impl Reduce for Drift {
+    fn reduce(&mut self, selector: &mut Selector) {
+        match self {
+            Drift::Ppm(ppm) => selector.replace(ppm, [*ppm / 10, *ppm / 2]),
+            Drift::Within(width) => selector.replace(width, [*width / 10, *width / 2]),
         }
     }
 }

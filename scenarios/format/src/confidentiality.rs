@@ -6,19 +6,14 @@
 //! follows from the links and the fault counts, and needs no checker.
 
 use engine::sim::{FaultCount, PropertyVerdict};
-use kernel::property::{CheckResult, Moment, PropertyInfo, PropertyKind, Violation};
+use kernel::property::{CheckResult, Moment, Violation};
 use kernel::summary::pluralize;
 use links::LinkConfig;
 use links::tcp::Tls;
 
 use crate::{FaultKind, Scenario};
 
-/// The name and description of the property.
-pub const INFO: PropertyInfo = PropertyInfo::new(
-    "confidentiality",
-    PropertyKind::Safety,
-    "An eavesdropper without keys cannot read any message that it captures.",
-);
+pub use crate::expect::CONFIDENTIALITY as INFO;
 
 /// Returns whether `name` refers to this property. A protocol's own property with the same name
 /// takes precedence.

@@ -1,14 +1,17 @@
 //! Declares the delay distributions, which several fields share.
 
+use std::sync::Arc;
+
 use kernel::random::{Delay, DelayError};
 use kernel::time::SimDuration;
+use serde::{Serialize, Serializer};
 
+use crate::reduce::{Reduce, Selector, rounded_down};
 use crate::syntax::choices::{OptionParser, options};
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
 use crate::syntax::forms::{Constructor, list};
-use crate::syntax::resolved::RonValue;
-use crate::syntax::scalars::{number, time, to_quoted_ron, to_unquoted_ron};
+use crate::syntax::scalars::{number, time};
 
 options! {
     pub(super) DISTRIBUTIONS: OptionParser<Delay> = {
@@ -100,35 +103,98 @@ fn parse_delay(f: &mut Fields<'_>) -> Delay {
     delay
 }
 
-/// Returns a delay distribution in scenario syntax.
-pub(super) fn write_delay(delay: &Delay) -> RonValue {
-    let time = to_quoted_ron::<SimDuration>;
-    let (name, mut fields, max) = match delay {
-        Delay::Fixed(delay) => ("Fixed", vec![("delay", time(delay))], &None),
-        Delay::Uniform { min, max } => {
-            ("Uniform", vec![("min", time(min)), ("max", time(max))], &None)
+/// A delay distribution that serializes in scenario syntax.
+#[derive(Serialize)]
+#[serde(transparent)]
+pub(super) struct Distribution<'d>(#[serde(with = "DelaySyntax")] pub(super) &'d Delay);
+
+#[derive(Serialize)]
+#[serde(remote = "Delay")]
+enum DelaySyntax {
+    Fixed(SimDuration),
+    Uniform {
+        min: SimDuration,
+        max: SimDuration,
+    },
+    Exponential {
+        mean: SimDuration,
+        #[serde(skip_serializing_if = "is_zero")]
+        min: SimDuration,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        max: Option<SimDuration>,
+    },
+    Normal {
+        mean: SimDuration,
+        sd: SimDuration,
+        #[serde(skip_serializing_if = "is_zero")]
+        min: SimDuration,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        max: Option<SimDuration>,
+    },
+    LogNormal {
+        median: SimDuration,
+        p99: SimDuration,
+        #[serde(skip_serializing_if = "is_zero")]
+        min: SimDuration,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        max: Option<SimDuration>,
+    },
+    Pareto {
+        scale: SimDuration,
+        #[serde(rename = "shape", serialize_with = "serialize_ppm")]
+        shape_ppm: u32,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        max: Option<SimDuration>,
+    },
+    Empirical(#[serde(serialize_with = "<[_]>::serialize")] Arc<[SimDuration]>),
+}
+
+fn is_zero(duration: &SimDuration) -> bool {
+    *duration == SimDuration::ZERO
+}
+
+fn serialize_ppm<S: Serializer>(ppm: &u32, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_f64(f64::from(*ppm) / 1e6)
+}
+
+/// Returns the longest delay of a distribution, or [`SimDuration::MAX`] if it has no bound.
+pub(super) fn upper_bound(delay: &Delay) -> SimDuration {
+    delay.sampler().map_or(SimDuration::MAX, |it| it.upper_bound())
+}
+
+/// A distribution may narrow, but not widen: the protocol may rely on its bounds. A constant comes
+/// first, because it does not depend on the seed.
+impl Reduce for Delay {
+    fn reduce(&mut self, selector: &mut Selector) {
+        let (min, typical, max) = match *self {
+            Delay::Fixed(_) => return,
+            Delay::Empirical(ref delays) => {
+                let mut delays = delays.to_vec();
+                let extremes = [delays.iter().max(), delays.iter().min()];
+                selector.replace(self, extremes.into_iter().flatten().copied().map(Delay::Fixed));
+                if !selector.is_done() {
+                    selector.remove_items(&mut delays, |_| true);
+                    *self = Delay::Empirical(delays.into());
+                }
+                return;
+            }
+            Delay::Uniform { min, max } => (min, min, Some(max)),
+            Delay::Exponential { mean, min, max } => (min, mean, max),
+            Delay::Normal { mean, sd: _, min, max } => (min, mean, max),
+            Delay::LogNormal { median, p99: _, min, max } => (min, median, max),
+            Delay::Pareto { scale, shape_ppm: _, max } => (scale, scale, max),
+        };
+        let bounds = min..=max.unwrap_or(SimDuration::MAX);
+        let round_values = |delay: SimDuration| {
+            let rounded = rounded_down(delay.as_nanos()).map(SimDuration::from_nanos);
+            rounded.into_iter().chain([delay]).filter(|it| bounds.contains(it))
+        };
+        let constants = max.into_iter().chain([typical]).flat_map(round_values);
+        selector.replace(self, constants.map(Delay::Fixed));
+        if let Delay::Uniform { max, .. } = self {
+            selector.replace(max, round_values(*max));
         }
-        Delay::Empirical(delays) => ("Empirical", vec![("delays", RonValue::texts(delays))], &None),
-        Delay::Exponential { mean, min, max } => {
-            let fields = vec![("mean", time(mean)), ("min", time(min))];
-            ("Exponential", fields, max)
-        }
-        Delay::Normal { mean, sd, min, max } => {
-            let fields = vec![("mean", time(mean)), ("sd", time(sd)), ("min", time(min))];
-            ("Normal", fields, max)
-        }
-        Delay::LogNormal { median, p99, min, max } => {
-            let fields = [("median", median), ("p99", p99), ("min", min)];
-            ("LogNormal", fields.map(|(key, it)| (key, time(it))).into(), max)
-        }
-        Delay::Pareto { scale, shape_ppm, max } => {
-            let shape = to_unquoted_ron(&(f64::from(*shape_ppm) / 1e6));
-            let fields = vec![("scale", time(scale)), ("shape", shape)];
-            ("Pareto", fields, max)
-        }
-    };
-    fields.extend(max.map(|max| ("max", time(&max))));
-    RonValue::Struct(name.to_owned(), fields)
+    }
 }
 
 fn to_ppm(number: f64) -> u32 {

@@ -5,19 +5,10 @@ use kernel::protocol_spec::{FaultAssumptions, FaultFamily, FaultModel, FaultTole
 use links::LinkConfig;
 use registry::{LinkGuarantee, NodeKind};
 
-use super::Scenario;
+use crate::scenario::{Scenario, StatedFaultModel};
 use crate::syntax::choices::options;
 use crate::syntax::fields::Fields;
 use crate::syntax::scalars::integer;
-
-/// The value of `fault_model`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct StatedFaultModel {
-    /// The way in which nodes fail.
-    pub model: FaultModel,
-    /// The maximum number of faulty nodes, if it is stated.
-    pub max_faulty: Option<u32>,
-}
 
 options! {
     FAULT_MODELS: FaultModel = {

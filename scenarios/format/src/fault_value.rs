@@ -1,24 +1,49 @@
-//! Declares a fault or a Byzantine behavior once, and derives its type, its parser and its writer.
+//! Declares a fault or a Byzantine behavior once, and derives its type, its parser, its serializer
+//! and its reductions.
 
 use kernel::id::NodeId;
 use kernel::random::{Delay, Probability};
 use kernel::time::SimDuration;
+use serde::Serialize;
+use serde::ser::SerializeStructVariant;
 
-use super::delay::write_delay;
+use super::delay::Distribution;
 use super::nodes::NodeSet;
+use crate::reduce::{Reduce, Selector, irreducible, rounded_down};
 use crate::syntax::expr::format_number;
-use crate::syntax::resolved::RonValue;
-use crate::syntax::scalars::{to_quoted_ron, to_unquoted_ron};
+use crate::syntax::node_names::NodeNames;
+use crate::syntax::serialize::{Literal, Quoted};
 use crate::syntax::units::Offset;
+
+/// The serializer of a fault's fields.
+pub(crate) struct FaultFields<'n, S> {
+    pub(crate) out: S,
+    /// The names that replace the IDs of the fault's targets.
+    pub(crate) names: &'n NodeNames,
+}
+
+impl<S: SerializeStructVariant> FaultFields<'_, S> {
+    pub(crate) fn add(
+        &mut self,
+        name: &'static str,
+        value: impl Serialize,
+    ) -> Result<(), S::Error> {
+        self.out.serialize_field(name, &value)
+    }
+}
 
 /// A callback that receives the name of a field and a node set in it. It may edit the set, and
 /// returns whether to keep it.
 pub(crate) type NodeFilter<'f> = dyn FnMut(&'static str, &mut NodeSet) -> bool + 'f;
 
 /// The type of a field of a fault.
-pub(crate) trait FaultValue {
-    /// Adds the value to `parent` in scenario syntax, usually as the field `name`.
-    fn write(&self, name: &'static str, parent: &mut RonValue);
+pub(crate) trait FaultValue: Reduce {
+    /// Serializes the value, usually as the field `name`.
+    fn write<S: SerializeStructVariant>(
+        &self,
+        name: &'static str,
+        out: &mut FaultFields<'_, S>,
+    ) -> Result<(), S::Error>;
 
     /// Passes each node set in the value to the filter. Returns `false` if the value is meaningless
     /// without the sets that the filter rejects. Every type that contains node IDs must override
@@ -28,14 +53,17 @@ pub(crate) trait FaultValue {
     }
 }
 
-/// Implements [`FaultValue`] for types without node IDs, given a function that converts each to
-/// RON.
+/// Implements [`FaultValue`] for types without node IDs, given the value to serialize for each.
 macro_rules! plain_values {
-    ($($type:ty => $to_ron:expr,)+) => {$(
-        impl $crate::fault_value::FaultValue for $type {
-            fn write(&self, name: &'static str, parent: &mut RonValue) {
-                let to_ron: fn(&$type) -> RonValue = $to_ron;
-                parent.set(name, to_ron(self));
+    ($($type:ty => |$value:ident| $serialized:expr,)+) => {$(
+        impl FaultValue for $type {
+            fn write<S: SerializeStructVariant>(
+                &self,
+                name: &'static str,
+                out: &mut FaultFields<'_, S>,
+            ) -> Result<(), S::Error> {
+                let $value = self;
+                out.add(name, $serialized)
             }
         }
     )+};
@@ -43,21 +71,51 @@ macro_rules! plain_values {
 pub(super) use plain_values;
 
 plain_values! {
-    u64 => to_unquoted_ron,
-    f64 => |number| RonValue::Leaf(format_number(*number)),
-    Probability => to_unquoted_ron,
-    SimDuration => to_quoted_ron,
-    Offset => to_quoted_ron,
-    Delay => write_delay,
-    Vec<String> => |strings| RonValue::texts(strings),
-    [String; 2] => |strings| RonValue::texts(strings),
+    u64 => |number| number,
+    f64 => |number| Literal(format_number(*number)),
+    Probability => |probability| Literal(probability),
+    SimDuration => |duration| duration,
+    Offset => |offset| Quoted(offset),
+    Delay => |delay| Distribution(delay),
+    String => |text| text,
+    [String; 2] => |texts| texts.as_slice(),
 }
 
-impl<T: FaultValue> FaultValue for Option<T> {
-    fn write(&self, name: &'static str, parent: &mut RonValue) {
-        if let Some(value) = self {
-            value.write(name, parent);
-        }
+irreducible!(Probability, NodeId, String, [String; 2]);
+
+impl Reduce for f64 {
+    fn reduce(&mut self, selector: &mut Selector) {
+        let factor = *self;
+        let candidates = [2.0, 3.0, (factor / 2.0).floor(), factor.floor()];
+        selector.replace(self, candidates.into_iter().filter(|it| *it < factor));
+    }
+}
+
+impl Reduce for Offset {
+    fn reduce(&mut self, selector: &mut Selector) {
+        let sign = self.as_nanos().signum();
+        let sizes = rounded_down(self.as_nanos().unsigned_abs());
+        selector.replace(self, sizes.map(|it| Offset::from_nanos(sign * it.cast_signed())));
+    }
+}
+
+impl FaultValue for Vec<String> {
+    fn write<S: SerializeStructVariant>(
+        &self,
+        name: &'static str,
+        out: &mut FaultFields<'_, S>,
+    ) -> Result<(), S::Error> {
+        if self.is_empty() { Ok(()) } else { out.add(name, self) }
+    }
+}
+
+impl<T: FaultValue + PartialEq> FaultValue for Option<T> {
+    fn write<S: SerializeStructVariant>(
+        &self,
+        name: &'static str,
+        out: &mut FaultFields<'_, S>,
+    ) -> Result<(), S::Error> {
+        self.as_ref().map_or(Ok(()), |value| value.write(name, out))
     }
 
     fn retain_nodes(&mut self, name: &'static str, filter: &mut NodeFilter<'_>) -> bool {
@@ -66,8 +124,15 @@ impl<T: FaultValue> FaultValue for Option<T> {
 }
 
 impl FaultValue for NodeSet {
-    fn write(&self, name: &'static str, parent: &mut RonValue) {
-        parent.set(name, self.to_ron());
+    fn write<S: SerializeStructVariant>(
+        &self,
+        name: &'static str,
+        out: &mut FaultFields<'_, S>,
+    ) -> Result<(), S::Error> {
+        match out.names.name_of_set(self) {
+            Some(set) => out.add(name, set),
+            None => out.add(name, self),
+        }
     }
 
     fn retain_nodes(&mut self, name: &'static str, filter: &mut NodeFilter<'_>) -> bool {
@@ -76,8 +141,12 @@ impl FaultValue for NodeSet {
 }
 
 impl FaultValue for NodeId {
-    fn write(&self, name: &'static str, parent: &mut RonValue) {
-        parent.set(name, to_unquoted_ron(&self.0));
+    fn write<S: SerializeStructVariant>(
+        &self,
+        name: &'static str,
+        out: &mut FaultFields<'_, S>,
+    ) -> Result<(), S::Error> {
+        NodeSet::One(self.0).write(name, out)
     }
 
     fn retain_nodes(&mut self, name: &'static str, filter: &mut NodeFilter<'_>) -> bool {
@@ -94,8 +163,8 @@ impl FaultValue for NodeId {
 /// examples and parsers.
 ///
 /// A variant is written as `Name("example", metadata) { fields }`. A field is written as
-/// `name: Type = form`, or as `name: Type => parser` if a custom parser declares its syntax. Each
-/// docstring is the help text.
+/// `name: Type = form` or `name: Type = form; or default`, or as `name: Type => parser` if a custom
+/// parser declares its syntax. Each docstring is the help text.
 ///
 /// The order of the fields is that of the positional arguments.
 macro_rules! declare_keywords {
@@ -106,7 +175,7 @@ macro_rules! declare_keywords {
             $(#[doc = $help:literal])+
             $variant:ident($example:literal $(, $metadata:expr)?) {$(
                 $(#[doc = $field_help:literal])+
-                $field:ident: $type:ty $(= $form:expr)? $(=> $parser:expr)?,
+                $field:ident: $type:ty $(= $form:expr $(; or $default:expr)?)? $(=> $parser:expr)?,
             )*}
         )+
     ) => {
@@ -125,7 +194,7 @@ macro_rules! declare_keywords {
             $($(#[doc = $help])+ $example => (($($metadata)?), |_fields| $name::$variant {$(
                 $field: {
                     let _help = concat!($($field_help),+).trim_ascii_start();
-                    $(_fields.field(stringify!($field), $form, _help))?
+                    $(_fields.field(stringify!($field), $form$(.or($default))?, _help))?
                     $({ let parse: OptionParser<$type> = $parser; parse(_fields) })?
                 },
             )*}),)+
@@ -145,20 +214,38 @@ macro_rules! declare_keywords {
                 $table.value_of(f.name()).1(f)
             }
 
-            /// Returns the keyword and its fields in scenario syntax.
-            pub(super) fn to_ron(&self) -> RonValue {
-                let mut ron = RonValue::Struct(self.name().to_owned(), Vec::new());
+            /// Serializes the fields that differ from their defaults.
+            pub(super) fn write_fields<S: SerializeStructVariant>(
+                &self,
+                out: &mut FaultFields<'_, S>,
+            ) -> Result<(), S::Error> {
                 match self {
-                    $($name::$variant { $($field),* } => {
-                        $($field.write(stringify!($field), &mut ron);)* })+
+                    $($name::$variant { $($field),* } => {$(
+                        $($(if *$field != $default)?)? {
+                            $field.write(stringify!($field), out)?;
+                        }
+                    )*})+
                 }
-                ron
+                Ok(())
             }
 
             /// Calls `filter` on the node sets of each field until a call returns `false`.
             pub fn retain_nodes(&mut self, filter: &mut NodeFilter<'_>) -> bool {
                 match self {
                     $($name::$variant { $($field),* } => true $(&& $field.retain_nodes(stringify!($field), filter))*,)+
+                }
+            }
+        }
+
+        impl Reduce for $name {
+            fn reduce(&mut self, selector: &mut Selector) {
+                match self {
+                    $($name::$variant { $($field),* } => {$(
+                        $($(selector.reset($field, $default);)?)?
+                        $($(if *$field != $default)?)? {
+                            $field.reduce(selector);
+                        }
+                    )*})+
                 }
             }
         }

@@ -1,5 +1,6 @@
 //! Faults, as specified in a scenario. The parser, the planner and search share these types.
 
+use std::fmt;
 use std::ops::Deref;
 
 use FaultEnd::{Heal, Instant, Never, Optional, Required, Restart, Window};
@@ -9,26 +10,30 @@ use kernel::id::NodeId;
 use kernel::random::{Delay, Probability};
 use kernel::time::SimDuration;
 use registry::ConfiguredProtocol;
+use serde::ser::SerializeStructVariant;
+use serde::{Serialize, Serializer};
 
 use super::FaultFamily;
 use super::byzantine::{BEHAVIORS, BEHAVIORS_MAX, BehaviorSpec};
 use super::chaos::{ChaosSettings, chaos};
 use super::clocks::{Drift, Skew, parse_drift, parse_skew, report_zero};
 use super::delay::delay_distribution;
-use super::fault_value::{FaultValue, NodeFilter, declare_keywords, plain_values};
+use super::fault_value::{FaultFields, FaultValue, NodeFilter, declare_keywords, plain_values};
 use super::nodes::{NodeSet, fault_targets, node, nodes};
 use super::partitions::{parse_groups, require_nodes};
 use super::triggers::{
     FaultEnd, FaultInfo, FaultStart, TriggerEvent, TriggerSpec, check_mark_exists, parse_end,
     parse_trigger,
 };
+use crate::reduce::{Reduce, Selector, irreducible};
 use crate::syntax::choices::{OptionParser, options};
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
 use crate::syntax::forms::{list, optional};
 use crate::syntax::message_text::{join_names, sanitize_input};
-use crate::syntax::resolved::RonValue;
-use crate::syntax::scalars::{integer, number, probability, signed_time, size, to_unquoted_ron};
+use crate::syntax::node_names::NodeNames;
+use crate::syntax::scalars::{integer, number, probability, signed_time, size};
+use crate::syntax::serialize::to_line;
 use crate::syntax::source_span::SourceSpan;
 use crate::syntax::units::{Offset, format_size};
 
@@ -40,8 +45,6 @@ pub struct FaultSpec {
     pub index: usize,
     /// The kind and timing of the fault.
     pub definition: FaultDefinition,
-    /// The fault as one line of RON, with all defaults filled in.
-    pub text: String,
     /// The source location of the fault.
     pub span: SourceSpan,
 }
@@ -111,26 +114,51 @@ impl FaultDefinition {
             }
         }
     }
+}
 
-    /// Returns the fault in scenario syntax. Parsing the result yields the same definition.
-    pub fn to_ron(&self) -> RonValue {
-        let mut fault = self.kind.to_ron();
-        if let Some((name, value)) = self.trigger.as_ref().map(TriggerSpec::to_field) {
-            fault.set(name, value);
-        }
-        match (self.end, self.kind.info().end) {
+/// Formats the fault in scenario syntax.
+impl fmt::Display for FaultDefinition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&to_line(&NamedFault { fault: self, names: &NodeNames::default() }))
+    }
+}
+
+/// A fault that is serialized with the names of its targets.
+pub(super) struct NamedFault<'f> {
+    pub(super) fault: &'f FaultDefinition,
+    pub(super) names: &'f NodeNames,
+}
+
+impl Serialize for NamedFault<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let FaultDefinition { kind, repetition, trigger, end } = self.fault;
+        let out = serializer.serialize_struct_variant("Fault", 0, kind.name(), 1)?;
+        let mut fields = FaultFields { out, names: self.names };
+        kind.write_fields(&mut fields)?;
+        trigger.write("at", &mut fields)?;
+        match (end, kind.info().end) {
             (FaultDuration::Forever, _) | (_, Never) => {}
-            (FaultDuration::Until(at), _) => at.write("until", &mut fault),
+            (FaultDuration::Until(at), _) => fields.add("until", at)?,
             (FaultDuration::For(length) | FaultDuration::Recurring(length), _) => {
-                length.write("for", &mut fault)
+                fields.add("for", length)?;
             }
         }
-        if let Some(Repetition { every, until, count }) = self.repetition {
-            every.write("every", &mut fault);
-            until.write("until", &mut fault);
-            count.write("count", &mut fault);
+        if let Some(Repetition { every, until, count }) = repetition {
+            every.write("every", &mut fields)?;
+            until.write("until", &mut fields)?;
+            count.write("count", &mut fields)?;
         }
-        fault
+        fields.out.end()
+    }
+}
+
+impl Reduce for FaultSpec {
+    fn reduce(&mut self, selector: &mut Selector) {
+        let FaultDefinition { kind, repetition, trigger, end } = &mut self.definition;
+        repetition.reduce(selector);
+        kind.reduce(selector);
+        trigger.reduce(selector);
+        end.reduce(selector);
     }
 }
 
@@ -163,9 +191,9 @@ declare_keywords! {
         node: NodeSet = fault_targets(),
         /// A file, or a directory from which a random file is chosen. A relative path starts at
         /// `/data`.
-        path: String = crate::syntax::scalars::text().or("/data".to_owned()),
+        path: String = crate::syntax::scalars::text(); or "/data".to_owned(),
         /// The change, which is at a random position
-        damage: FileDamage = FILE_DAMAGES.choice().or(FileDamage::FlipBit),
+        damage: FileDamage = FILE_DAMAGES.choice(); or FileDamage::FlipBit,
     }
     // The node keeps its disk contents in case it rejoins.
     /// A node leaves the group, and notifies its peers if the protocol supports that
@@ -194,14 +222,14 @@ declare_keywords! {
         downtime: Delay = delay_distribution(),
         /// Probability that a node crashes instead of leaving gracefully, so that its peers must
         /// detect the failure
-        crashes: Probability = probability().or(Probability::NEVER),
+        crashes: Probability = probability(); or Probability::NEVER,
     }
     /// A node stops processing events temporarily, and incoming events are queued
     Pause("Pause(node: 1, at: \"2ms\", for: \"500ms\")", timing(OnTrigger, Required)) {
         /// Nodes to pause. Their incoming events are queued.
         node: NodeSet = fault_targets(),
         /// Order in which queued events are processed after the pause
-        resume_order: ResumeOrder = RESUME_ORDERS.choice().or(ResumeOrder::InOrder),
+        resume_order: ResumeOrder = RESUME_ORDERS.choice(); or ResumeOrder::InOrder,
     }
     /// A node takes time to process each event
     Slow("Slow(node: 1, processing: Exponential(mean: \"20ms\"))", ONGOING) {
@@ -223,9 +251,9 @@ declare_keywords! {
         /// Nodes that drop messages
         node: NodeSet = fault_targets(),
         /// Probability of dropping an outgoing message
-        send: Probability = probability().or(Probability::NEVER),
+        send: Probability = probability(); or Probability::NEVER,
         /// Probability of dropping an incoming message
-        receive: Probability = probability().or(Probability::NEVER),
+        receive: Probability = probability(); or Probability::NEVER,
     }
     /// An adversary controls a node
     Byzantine("Byzantine(node: 7, behavior: [Silent(to: [0, 1]), Replay()], at: \"1ms\")", timing(OptionalTrigger, Never)) {
@@ -239,9 +267,9 @@ declare_keywords! {
     /// A passive attacker captures messages, and can read them unless the links are encrypted
     Eavesdrop("Eavesdrop(from: 0, to: [1, 2], at: \"1ms\", for: \"1s\")", ONGOING) {
         /// Senders whose messages are captured
-        from: NodeSet = fault_targets().or(NodeSet::All),
+        from: NodeSet = fault_targets(); or NodeSet::All,
         /// Receivers whose messages from these senders are captured
-        to: NodeSet = nodes().or(NodeSet::All),
+        to: NodeSet = nodes(); or NodeSet::All,
     }
     /// Every disk write takes time
     SlowDisk("SlowDisk(node: All, latency: Uniform(min: \"1ms\", max: \"20ms\"))", ONGOING) {
@@ -315,12 +343,12 @@ declare_keywords! {
     /// The network loses or delays more messages for a while, but no node is faulty
     Degrade("Degrade(from: 0, to: [1, 2], delay: \"300ms\", at: \"1ms\", for: \"2s\")", ONGOING) {
         /// Senders of the affected channels
-        from: NodeSet = fault_targets().or(NodeSet::All),
+        from: NodeSet = fault_targets(); or NodeSet::All,
         /// Receivers of the affected channels
-        to: NodeSet = nodes().or(NodeSet::All),
+        to: NodeSet = nodes(); or NodeSet::All,
         /// Probability that a packet is lost, in addition to the loss of `network`. Assumed links
         /// allow no loss.
-        loss: Probability = probability().or(Probability::NEVER),
+        loss: Probability = probability(); or Probability::NEVER,
         /// Distribution of the delay that is added to each message, even beyond the bound of
         /// partial synchrony
         delay: Option<Delay> = optional(delay_distribution()),
@@ -496,7 +524,7 @@ pub struct FaultTraits {
 }
 
 /// The order in which a node processes the events that were queued while it was paused.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum ResumeOrder {
     /// Arrival order.
     InOrder,
@@ -515,7 +543,7 @@ options! {
 }
 
 /// The change that `CorruptFile` makes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum FileDamage {
     /// One bit is inverted.
     FlipBit,
@@ -534,7 +562,7 @@ options! {
 }
 
 /// The state of a node's disk after a crash.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum DiskAfterCrash {
     /// The disk keeps its contents.
     Durable,
@@ -542,12 +570,20 @@ pub enum DiskAfterCrash {
     Lost,
 }
 
+impl Reduce for DiskAfterCrash {
+    fn reduce(&mut self, selector: &mut Selector) {
+        selector.reset(self, DiskAfterCrash::Durable);
+    }
+}
+
 impl FaultValue for DiskAfterCrash {
-    fn write(&self, name: &'static str, parent: &mut RonValue) {
+    fn write<S: SerializeStructVariant>(
+        &self,
+        name: &'static str,
+        out: &mut FaultFields<'_, S>,
+    ) -> Result<(), S::Error> {
         // A crash without a restart does not accept this field, not even with its default value.
-        if *self == DiskAfterCrash::Lost {
-            parent.set(name, to_unquoted_ron(&"Lost"));
-        }
+        if *self == DiskAfterCrash::Lost { out.add(name, self) } else { Ok(()) }
     }
 }
 
@@ -561,9 +597,19 @@ fn parse_lost_receivers(f: &mut Fields<'_>) -> LostReceivers {
     LostReceivers(f.optional("loses", nodes(), doc))
 }
 
+impl Reduce for LostReceivers {
+    fn reduce(&mut self, selector: &mut Selector) {
+        Reduce::reduce(&mut self.0, selector);
+    }
+}
+
 impl FaultValue for LostReceivers {
-    fn write(&self, name: &'static str, parent: &mut RonValue) {
-        self.0.write(name, parent);
+    fn write<S: SerializeStructVariant>(
+        &self,
+        name: &'static str,
+        out: &mut FaultFields<'_, S>,
+    ) -> Result<(), S::Error> {
+        self.0.write(name, out)
     }
 
     /// A crash keeps its meaning without any receivers.
@@ -578,11 +624,12 @@ impl FaultValue for LostReceivers {
 pub struct DiskCapacity(pub u64);
 
 plain_values! {
-    String => |text| RonValue::text(text),
- FileDamage => |damage| RonValue::Leaf(format!("{damage:?}")),
-ResumeOrder => |order| RonValue::Leaf(format!("{order:?}")),
-    DiskCapacity => |capacity| RonValue::text(&format_size(capacity.0)),
+    FileDamage => |damage| damage,
+    ResumeOrder => |order| order,
+    DiskCapacity => |capacity| format_size(capacity.0),
 }
+
+irreducible!(FileDamage, ResumeOrder, DiskCapacity);
 
 /// An optional trigger and an optional end. By default, the fault lasts for the whole run.
 const ONGOING: FaultInfo = timing(OptionalTrigger, Optional);
@@ -608,11 +655,6 @@ pub fn fault_kinds() -> impl Iterator<Item = (&'static str, FaultInfo)> {
     FAULTS.names().zip(FAULTS.values.iter().map(|(info, _)| *info))
 }
 
-/// Returns whether the field `name` ends or interrupts a fault.
-pub fn is_fault_end_field(name: &str) -> bool {
-    matches!(name, "until" | "for" | "every" | "count")
-}
-
 /// Parses the `faults` list.
 pub(super) fn parse_faults(
     f: &mut Fields<'_>,
@@ -623,11 +665,8 @@ pub(super) fn parse_faults(
     let kinds = FAULTS.form_with(|f| parse_fault(f, marks.as_deref(), messages.as_deref()));
     let doc = "Faults to inject. Each has the ID `faults[i]`.";
     let mut faults = f.field("faults", list(kinds), doc);
-    let texts = f.item_lines("faults");
-    let entries = f.retained_indices("faults").zip(texts);
-    for (fault, (index, text)) in faults.iter_mut().zip(entries) {
+    for (fault, index) in faults.iter_mut().zip(f.retained_indices("faults")) {
         fault.index = index;
-        fault.text = text;
     }
     check_behavior_limits(f, &faults);
     check_chaos_is_last(f, &faults);
@@ -731,13 +770,12 @@ fn parse_fault(
     }
     let (end, repetition) = parse_end(f, &info, trigger.as_ref());
     if let FaultKind::Crash { disk, loses, .. } = &mut kind {
-        *disk = parse_disk_after_crash(f, end);
+        *disk = parse_disk_after_crash(f);
         *loses = parse_lost_receivers(f);
     }
     FaultSpec {
         index: 0,
         definition: FaultDefinition { kind, repetition, trigger, end },
-        text: String::new(),
         span: f.span(),
     }
 }
@@ -785,7 +823,7 @@ fn check_fields(f: &mut Fields<'_>, kind: &FaultKind, is_valid: bool) {
 }
 
 /// Parses the `disk` field of a crash. The field is valid only if the node restarts.
-fn parse_disk_after_crash(f: &mut Fields<'_>, end: FaultDuration) -> DiskAfterCrash {
+fn parse_disk_after_crash(f: &mut Fields<'_>) -> DiskAfterCrash {
     let doc = "State of the disk after the crash. Default: `Durable`.";
     let disks = DISKS.form_with(|f| *DISKS.value_of(f.name()));
     let explicit_disk = f.optional("disk", disks, doc);
@@ -795,10 +833,6 @@ fn parse_disk_after_crash(f: &mut Fields<'_>, end: FaultDuration) -> DiskAfterCr
         let diagnostic = Diagnostic::error(Code::S103, f.span_of("disk"), title);
         let help = "add `for: \"1s\"` to restart the node 1s after the crash";
         f.report(diagnostic.label("unused field").help(help, Vec::new()));
-    }
-    if end != FaultDuration::Forever && explicit_disk.is_none() {
-        let durable = RonValue::Leaf("Durable".to_owned());
-        f.record("disk", RonValue::Default(Box::new(durable)));
     }
     explicit_disk.unwrap_or(DiskAfterCrash::Durable)
 }

@@ -227,7 +227,7 @@ pub(super) fn parse_links(
         && !f.is_describing()
         && protocol.is_some()
         && links.guarantee().implies(required)
-        && let Some(layer) = f.resolved_value("links").and_then(|it| it.children().next())
+        && let Some(layer) = f.resolved_value("links").and_then(|it| it.children().pop())
     {
         let layer = brief(layer).to_line();
         let name = if links.is_tcp() { "Tcp" } else { links.guarantee().name() };

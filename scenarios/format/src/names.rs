@@ -1,8 +1,7 @@
 //! Declares the `names` field, and resolves the names of nodes.
 
-use std::collections::BTreeMap;
-
 use registry::ConfiguredProtocol;
+use serde::{Serialize, Serializer};
 
 use super::nodes::{NodeSet, nodes};
 use crate::syntax::context::Context;
@@ -11,7 +10,6 @@ use crate::syntax::fields::Fields;
 use crate::syntax::forms::Map;
 use crate::syntax::message_text::sanitize_input;
 use crate::syntax::node_names::{NodeNames, is_valid_name};
-use crate::syntax::resolved::RonValue;
 use crate::syntax::source_span::SourceSpan;
 
 /// Parses `names`. Call this after the number of nodes is known.
@@ -73,25 +71,31 @@ fn check_unused(cx: &Context<'_>, name: &str, span: SourceSpan) {
     }
 }
 
-/// Replaces the `node` of each fault in a scenario with a name that resolves to the same text.
-/// Draws are keyed by that text, so they do not change.
-pub fn name_fault_targets(mut tree: RonValue, names: &NodeNames) -> RonValue {
-    let sets = names
-        .sets()
-        .map(|(name, members)| (NodeSet::from_members(members).to_ron().to_line(), name));
-    let sets: BTreeMap<String, &String> = sets.collect();
-    if let Some(RonValue::List(faults)) = tree.field_mut("faults") {
-        let targets = faults.iter_mut().filter_map(|fault| fault.field_mut("node"));
-        for target in targets.filter(|target| !target.is_default()) {
-            let text = target.to_line();
-            let name = match text.parse() {
-                Ok(node) => names.name_of(node),
-                Err(_) => sets.get(&text).map(|name| (*name).clone()),
-            };
-            if let Some(name) = name {
-                *target = RonValue::text(&name);
-            }
+impl NodeNames {
+    /// Returns a name that resolves to exactly this set.
+    pub(crate) fn name_of_set(&self, set: &NodeSet) -> Option<String> {
+        if let NodeSet::One(node) = set {
+            return self.name_of(*node);
         }
+        let (name, _) = self.sets().find(|(_, members)| NodeSet::from_members(members) == *set)?;
+        Some(name.clone())
     }
-    tree
+
+    /// Renumbers the entries of `names`, and removes those that become empty.
+    pub(crate) fn remove_node(&mut self, removed: u32) {
+        self.declared.retain_mut(|(_, members)| {
+            let mut set = NodeSet::from_members(members);
+            let is_kept = set.remove_node(removed);
+            *members = set.static_ranges(u32::MAX).unwrap_or_default();
+            is_kept
+        });
+    }
+}
+
+impl Serialize for NodeNames {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let entries = self.declared.iter();
+        serializer
+            .collect_map(entries.map(|(name, members)| (name, NodeSet::from_members(members))))
+    }
 }

@@ -1,5 +1,8 @@
 //! Network, routing and timing models, as specified in a scenario.
 
+mod reduce;
+mod serialize;
+
 use std::fmt::Display;
 use std::ops::Deref;
 use std::str::FromStr;
@@ -42,7 +45,7 @@ pub enum Routing {
 }
 
 /// The timing model of the system.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub enum Timing {
     /// Message delays are unbounded.
     Asynchronous,
@@ -94,6 +97,21 @@ impl NetworkSpec {
     }
 }
 
+impl Default for NetworkSpec {
+    fn default() -> NetworkSpec {
+        NetworkSpec {
+            default_channel: ChannelSpec::DEFAULT,
+            checksum: true,
+            default_host: HostSpec::default(),
+            hosts: Vec::new(),
+            mtu: None,
+            overrides: Vec::new(),
+            regions: None,
+            delayed_messages: Vec::new(),
+        }
+    }
+}
+
 impl Deref for NetworkSpec {
     type Target = ChannelSpec;
 
@@ -103,7 +121,7 @@ impl Deref for NetworkSpec {
 }
 
 /// The limits on the total traffic of one node.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct HostSpec {
     /// The rate at which the node can send, or `None` if it is unlimited.
     pub uplink: Option<Rate>,
@@ -140,6 +158,19 @@ pub struct ChannelSpec {
     pub queue_bytes: u64,
 }
 
+impl ChannelSpec {
+    /// The channel of a scenario without `network`.
+    const DEFAULT: ChannelSpec = ChannelSpec {
+        latency: Delay::Fixed(DEFAULT_LATENCY),
+        loss: Loss::NEVER,
+        duplicate: Probability::NEVER,
+        corrupt: Probability::NEVER,
+        fifo: false,
+        bandwidth: None,
+        queue_bytes: DEFAULT_QUEUE_BYTES,
+    };
+}
+
 /// An override of the default [`ChannelSpec`] for the channels between two sets of nodes.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ChannelOverride {
@@ -153,8 +184,6 @@ pub struct ChannelOverride {
     pub is_bidirectional: bool,
     /// The overridden settings.
     pub changes: ChannelChanges,
-    /// The entry as one line of RON, with all defaults filled in.
-    pub text: String,
     /// The source location of the entry.
     pub span: SourceSpan,
 }
@@ -195,6 +224,8 @@ impl ChannelChanges {
     }
 }
 
+const DEFAULT_LATENCY: SimDuration = SimDuration::from_millis(1);
+
 /// Default capacity of a queue in the network, in bytes.
 pub const DEFAULT_QUEUE_BYTES: u64 = 64 << 10;
 
@@ -205,16 +236,7 @@ const MTU_MIN: u64 = 68;
 pub(super) fn parse_network(f: &mut Fields<'_>) -> NetworkSpec {
     let default_changes = parse_channel(f, true);
     let may_be_limited = f.has("bandwidth");
-    let default_channel = default_changes.apply_to(&ChannelSpec {
-        latency: Delay::Fixed(SimDuration::from_millis(1)),
-        loss: Loss::NEVER,
-        duplicate: Probability::NEVER,
-        corrupt: Probability::NEVER,
-        fifo: false,
-        bandwidth: None,
-
-        queue_bytes: DEFAULT_QUEUE_BYTES,
-    });
+    let default_channel = default_changes.apply_to(&ChannelSpec::DEFAULT);
     let doc = "Add a checksum to each frame, so that corrupted frames are dropped";
     let checksum = f.field("checksum", flag().or(true), doc);
     let doc = "Rate at which each node can send, to all receivers together. Default: unlimited.";
@@ -242,11 +264,8 @@ pub(super) fn parse_network(f: &mut Fields<'_>) -> NetworkSpec {
         and `mtu`. The last matching entry takes precedence.";
     let entries = list(structure(|f| parse_channel_override(f, may_be_limited)));
     let mut overrides = f.field("between", entries, doc);
-    let texts = f.item_lines("between");
-    let positions = f.retained_indices("between").zip(texts);
-    for (entry, (index, text)) in overrides.iter_mut().zip(positions) {
+    for (entry, index) in overrides.iter_mut().zip(f.retained_indices("between")) {
         entry.index = index;
-        entry.text = text;
     }
     let doc = "Uplinks and downlinks of specific nodes. The last matching entry takes precedence.";
     let host = structure(|f| parse_host(f, default_host.queue_bytes));
@@ -347,15 +366,7 @@ fn parse_channel_override(f: &mut Fields<'_>, may_be_limited: bool) -> ChannelOv
         ));
     }
     check_queue_is_used(f, may_be_limited);
-    ChannelOverride {
-        index: 0,
-        from,
-        to,
-        is_bidirectional,
-        changes,
-        text: String::new(),
-        span: f.span(),
-    }
+    ChannelOverride { index: 0, from, to, is_bidirectional, changes, span: f.span() }
 }
 
 /// Parses the settings of a channel. If `is_default_channel` is true, omitted fields get their

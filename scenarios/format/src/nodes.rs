@@ -1,10 +1,13 @@
 //! Node sets: `3`, `[1, 4]`, `0..=3`, `All`, `First(k)`, `Random(count: 2)`.
 
 use std::collections::BTreeSet;
+use std::fmt;
 
 use kernel::id::NodeId;
 use kernel::random::{Draws, Probability};
+use serde::{Serialize, Serializer};
 
+use crate::reduce::{Reduce, Selector};
 use crate::syntax::context::Context;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::expr::Value;
@@ -16,6 +19,7 @@ use crate::syntax::range::parse_range;
 use crate::syntax::raw::{RawRon, ShallowValue};
 use crate::syntax::resolved::RonValue;
 use crate::syntax::scalars::{integer, probability, text, to_unquoted_ron};
+use crate::syntax::serialize::to_line;
 use crate::syntax::source_span::SourceSpan;
 use crate::syntax::vocabulary::{NOTHING, Vocabulary};
 
@@ -124,31 +128,105 @@ impl NodeSet {
         }
     }
 
-    /// Returns the set in scenario syntax.
-    pub fn to_ron(&self) -> RonValue {
-        let list = |nodes: &[u32]| RonValue::List(nodes.iter().map(to_unquoted_ron).collect());
-        let random = |key, value, except| {
-            RonValue::Struct("Random".to_owned(), vec![(key, value), ("except", except)])
-        };
-        match self {
-            NodeSet::One(node) => to_unquoted_ron(node),
-            NodeSet::List(nodes) => list(nodes),
-            NodeSet::Range(first, last) => RonValue::Leaf(format!("{first}..={last}")),
-            NodeSet::All => RonValue::Leaf("All".to_owned()),
-            NodeSet::First(count) => {
-                RonValue::Tuple("First".to_owned(), vec![to_unquoted_ron(count)])
+    /// Removes a node from the cluster, and decrements the higher IDs. Returns `false` if the set
+    /// becomes empty.
+    pub(crate) fn remove_node(&mut self, removed: u32) -> bool {
+        match *self {
+            NodeSet::One(ref mut node) => renumber(node, removed),
+            NodeSet::List(ref mut nodes) => {
+                nodes.retain_mut(|node| renumber(node, removed));
+                !nodes.is_empty()
             }
-            NodeSet::Count { count, except } => {
-                random("count", to_unquoted_ron(count), list(except))
+            NodeSet::Range(first, last) if first == last && first == removed => false,
+            NodeSet::Range(first, last) => {
+                let first = first - u32::from(removed < first);
+                let last = last - u32::from(removed <= last);
+                *self = NodeSet::from_members(&[(first, last)]);
+                true
             }
-            NodeSet::Fraction { fraction, except } => {
-                random("fraction", to_unquoted_ron(fraction), list(except))
+            NodeSet::First(ref mut count) => {
+                *count -= u32::from(removed < *count);
+                *count > 0
             }
-            NodeSet::Marked(name) => {
-                RonValue::Tuple("Marked".to_owned(), vec![RonValue::text(name)])
+            NodeSet::Count { ref mut except, .. } | NodeSet::Fraction { ref mut except, .. } => {
+                except.retain_mut(|node| renumber(node, removed));
+                true
             }
+            NodeSet::All | NodeSet::Marked(_) => true,
         }
     }
+
+    /// Returns the set as an untyped value, which can be a setting of a protocol.
+    fn to_ron(&self) -> RonValue {
+        let list =
+            |nodes: &[u32]| RonValue::List(nodes.iter().copied().map(RonValue::Node).collect());
+        let random = |size, except: &[u32]| {
+            let mut fields = vec![size];
+            if !except.is_empty() {
+                fields.push(("except", list(except)));
+            }
+            RonValue::Struct("Random", fields)
+        };
+        match self {
+            NodeSet::One(node) => RonValue::Node(*node),
+            NodeSet::List(nodes) => list(nodes),
+            NodeSet::Range(first, last) => RonValue::NodeRange(*first, *last),
+            NodeSet::All => RonValue::Tuple("All", Vec::new()),
+            NodeSet::First(count) => RonValue::Tuple("First", vec![to_unquoted_ron(count)]),
+            NodeSet::Count { count, except } => random(("count", to_unquoted_ron(count)), except),
+            NodeSet::Fraction { fraction, except } => {
+                random(("fraction", to_unquoted_ron(fraction)), except)
+            }
+            NodeSet::Marked(name) => RonValue::Tuple("Marked", vec![RonValue::text(name)]),
+        }
+    }
+}
+
+impl Serialize for NodeSet {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.to_ron().serialize(serializer)
+    }
+}
+
+/// Formats the set in scenario syntax.
+impl fmt::Display for NodeSet {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&to_line(self))
+    }
+}
+
+/// A set is reduced only to its subsets. A fault with other targets could cause another failure.
+impl Reduce for NodeSet {
+    fn reduce(&mut self, selector: &mut Selector) {
+        match *self {
+            NodeSet::All => selector.replace(self, (0..3).map(NodeSet::One)),
+            NodeSet::List(ref mut nodes) => match nodes[..] {
+                [node] => selector.reset(self, NodeSet::One(node)),
+                _ => selector.remove_items(nodes, |_| true),
+            },
+            NodeSet::Range(first, last) if first < last => {
+                let middle = first.midpoint(last);
+                let halves = [(first, middle), (middle + 1, last)];
+                selector.replace(self, halves.map(|it| NodeSet::from_members(&[it])));
+            }
+            NodeSet::First(ref mut count) | NodeSet::Count { ref mut count, .. } => {
+                count.reduce(selector);
+            }
+            NodeSet::One(_)
+            | NodeSet::Range(..)
+            | NodeSet::Fraction { .. }
+            | NodeSet::Marked(_) => {}
+        }
+    }
+}
+
+/// Decrements `node` if it is higher than the removed node. Returns `false` if it is that node.
+pub(crate) const fn renumber(node: &mut u32, removed: u32) -> bool {
+    let is_kept = *node != removed;
+    if *node > removed {
+        *node -= 1;
+    }
+    is_kept
 }
 
 /// Returns `fraction * nodes`, rounded to the nearest integer.
@@ -202,7 +280,7 @@ static NODE_SET_VOCABULARY: Vocabulary = Vocabulary { noun: "node set", ..NOTHIN
 /// Returns a parser for the ID of an existing node.
 #[must_use]
 pub fn node() -> Leaf<NodeId> {
-    let ron = |node: &NodeId| to_unquoted_ron(&node.0);
+    let ron = |node: &NodeId| RonValue::Node(node.0);
     Leaf::new("node", NodeId(0), ron, |field, raw| field.parse_node(raw).map(NodeId))
 }
 

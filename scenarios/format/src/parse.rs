@@ -1,6 +1,7 @@
 //! Parses the top level of a scenario.
 
-use kernel::time::SimDuration;
+use std::sync::Arc;
+
 use registry::{ConfiguredProtocol, NodeKind, RegistryEntry};
 
 use super::checks::{
@@ -8,6 +9,7 @@ use super::checks::{
     check_payload_memory, check_reachability, warn_if_after_stop,
 };
 use super::churn::check_activation_limit;
+use super::environment::Environment;
 use super::expect::{self, Assertion, AssertionKind, AssertionOrigin, AssertionVocabulary};
 use super::fault_model::parse_fault_model;
 use super::faults::parse_faults;
@@ -16,8 +18,10 @@ use super::links::{links_brief, parse_links};
 use super::names::{define_groups, parse_names};
 use super::network::{parse_interleaving, parse_network, parse_timing};
 use super::nodes::NODES_MAX;
-use super::scenario::{Scenario, StopConditions, StopWhen, TraceLevel};
+use super::resolved_settings::ResolvedSettings;
+use super::scenario::{Scenario, ScenarioOrigin, TraceLevel};
 use super::shorthand::{implied_node_count, parse_shorthand, reject_protocol};
+use super::stop::parse_stop_conditions;
 use super::sweep::parse_sweep;
 use super::topology::{build_overlay, graph_node_count, parse_routing, parse_topology};
 use super::workload::{parse_operation, parse_workload};
@@ -30,8 +34,7 @@ use crate::syntax::forms::{Constructor, Form, Leaf, list, structure};
 use crate::syntax::message_text::sanitize_input;
 use crate::syntax::params::parse_params;
 use crate::syntax::raw::{RawRon, ShallowValue};
-use crate::syntax::resolved::RonValue;
-use crate::syntax::scalars::{integer, size, text, time, to_quoted_ron, to_unquoted_ron};
+use crate::syntax::scalars::{integer, text, to_quoted_ron, to_unquoted_ron};
 use crate::syntax::source_span::SourceSpan;
 use crate::syntax::units::{format_size, format_size_rounded};
 use crate::syntax::vocabulary::{NOTHING, Vocabulary};
@@ -142,38 +145,52 @@ pub(super) fn parse_scenario(
         {\"path\": value}` works like `--set`.";
     f.take("variants", notation, doc);
 
+    let protocol = protocol?;
+    let registered = registry.iter().find(|it| it.info.name == protocol_name);
+    let origin = ScenarioOrigin {
+        sources: f.cx.sources.clone(),
+        path: f.cx.path().to_owned(),
+        trust: f.cx.trust(),
+        protocol: registered.unwrap_or(&protocol.entry).clone(),
+        params: f.resolved_value("params")?.clone(),
+    };
+    let environment = Environment {
+        seed,
+        nodes,
+        names: f.cx.node_names.take(),
+        settings: ResolvedSettings::new(f, shorthand),
+        network,
+        timing,
+        workload,
+        faults,
+        interleaving,
+        expect,
+        expect_violation: violations.into_iter().map(|(_, property)| property).collect(),
+        stop,
+    };
     let parsed = Scenario {
         name,
         description,
-        seed,
         params,
-        nodes,
-        names: f.cx.node_names.take(),
+        environment,
         topology,
         overlay,
         edge_delays,
         routing,
-        network,
-        timing,
-        protocol: protocol?,
+        protocol,
         protocol_name,
         protocol_text,
         protocol_brief,
         free_settings: f.cx.free_settings.take(),
         links,
         links_brief: links_brief(f),
-        workload,
         stated_fault_model,
-        faults,
-        interleaving,
-        expect,
-        expect_violation: violations.into_iter().map(|(_, property)| property).collect(),
-        stop,
         trace,
         sweep,
         measure: Vec::new(),
         spans,
-        parsed: None,
+        stated_trace: trace,
+        origin: Arc::new(origin),
     };
     // An interleaving issues requests regardless of their times.
     if parsed.interleaving.is_none() {
@@ -289,10 +306,6 @@ fn parse_assertions(
     let mut texts = f.raw_strings("expect", "Assertions to check");
     let own_count = texts.len();
     texts.extend(extra.iter().map(|raw| (*raw, raw.text.to_owned())));
-    f.record(
-        "expect",
-        RonValue::List(texts.iter().map(|(_, text)| RonValue::text(text)).collect()),
-    );
     let parsed = |(index, (raw, text)): (usize, (RawRon<'_>, String))| {
         let origin = match index < own_count {
             true => AssertionOrigin::Scenario,
@@ -330,51 +343,6 @@ fn warn_unchecked_violations(
             f.report(diagnostic);
         }
     }
-}
-
-/// Returns the default number of events in a run, and after an unexpected violation. Slower nodes
-/// get fewer.
-const fn default_event_limits(nodes: NodeKind) -> (u64, Option<u64>) {
-    match nodes {
-        NodeKind::Native | NodeKind::Hosted => (10_000_000, Some(50_000)),
-        NodeKind::Interpreted => (1_000_000, Some(5_000)),
-        NodeKind::Program => (2_000_000, Some(20_000)),
-        // The cost of these runs depends on their duration, and hardly on their events.
-        NodeKind::BlackBox | NodeKind::RealTime => (10_000_000, None),
-    }
-}
-
-fn parse_stop_conditions(f: &mut Fields<'_>, nodes: NodeKind) -> StopConditions {
-    let at = time().or(SimDuration::from_secs(60));
-    let when = STOP_CONDITIONS.choice().or(StopWhen::Quiescent);
-    let doc = "Condition for stopping early. A run is quiescent when no messages, timers or \
-        scheduled events are pending.";
-    let at = f.field("at", at, "Maximum simulated time");
-    let when = f.field("when", when, doc);
-    let doc = "Maximum number of events. Default: 10 million, 1 million for Python or 2 million for \
-        programs, and few after an unexpected violation.";
-    let (events, events_after_violation) = match f.optional("events", integer(1..=u64::MAX), doc) {
-        Some(events) => (events, None),
-        None => default_event_limits(nodes),
-    };
-    StopConditions {
-        at,
-        when,
-        events,
-        events_after_violation,
-        memory: f.field("memory", size().or(4 << 30), "Maximum memory use"),
-    }
-}
-
-options! {
-    STOP_CONDITIONS: StopWhen = {
-        noun: "condition",
-        example_template: "stop: (when: ..)",
-    }
-    /// Stop as soon as no events are pending
-    "Quiescent" => StopWhen::Quiescent,
-    /// Stop only when one of the other limits is reached
-    "Never" => StopWhen::Never,
 }
 
 options! {

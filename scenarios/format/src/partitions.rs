@@ -2,18 +2,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::fault_value::{FaultValue, NodeFilter};
+use serde::ser::SerializeStructVariant;
+
+use super::fault_value::{FaultFields, FaultValue, NodeFilter};
 use super::nodes::{NodeSet, nodes};
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
 use crate::syntax::forms::{Form, list};
-use crate::syntax::resolved::RonValue;
 
 /// The groups of a partition.
 impl FaultValue for Vec<NodeSet> {
-    fn write(&self, name: &'static str, parent: &mut RonValue) {
-        let groups = self.iter().map(NodeSet::to_ron);
-        parent.set(name, RonValue::List(groups.collect()));
+    fn write<S: SerializeStructVariant>(
+        &self,
+        name: &'static str,
+        out: &mut FaultFields<'_, S>,
+    ) -> Result<(), S::Error> {
+        out.add(name, self)
     }
 
     fn retain_nodes(&mut self, name: &'static str, filter: &mut NodeFilter<'_>) -> bool {

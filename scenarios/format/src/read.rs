@@ -6,7 +6,6 @@ mod variants;
 
 use std::path::PathBuf;
 
-use kernel::protocol_spec::Trust;
 use registry::RegistryEntry;
 
 use super::scenario::Scenario;
@@ -17,7 +16,6 @@ use crate::syntax::fields::Fields;
 use crate::syntax::message_text::sanitize_input;
 use crate::syntax::overrides::{Node, RelativeOverride, Segment};
 use crate::syntax::raw::{Entry as Field, Origin, RawRon, ShallowValue};
-use crate::syntax::resolved::RonValue;
 use crate::syntax::source_span::{SourceId, SourceSpan, Sources};
 use crate::syntax::tokens::{Token, Tokens, trimmed_range};
 use crate::syntax::vocabulary::FieldDoc;
@@ -58,31 +56,20 @@ pub fn read(
     read_variant(sources, file, overrides, registry, selected_variant)
 }
 
-/// Reads a scenario from a modified RON tree as if it were the file at `path`. Returns `None` if
-/// the scenario is invalid.
-///
-/// A tree always serializes to valid RON, so the syntax is not checked.
-pub fn read_tree(
+/// Reads a file that was written from a scenario of `protocol`, so its syntax needs no check.
+pub(crate) fn read_generated(
     sources: &Sources,
-    path: &str,
-    trust: Trust,
-    tree: &RonValue,
-    registry: &[RegistryEntry],
-) -> Option<Scenario> {
-    let mut sources = sources.clone();
-    let file = sources.add_with_trust(path, tree.without_defaults().to_line(), trust);
-    let raw =
-        RawRon { text: sources.text(file), span: sources.full_span(file), origin: Origin::Source };
-    // The pretty-printed scenario must fit the file size limit. Pretty-printing expands the text by
-    // less than a factor of eight, so only long scenarios need to be checked.
-    if raw.text.len() > parse_errors::BYTES_MAX / 8
-        && tree.without_defaults().to_file_text().len() > parse_errors::BYTES_MAX
-    {
-        return None;
-    }
-    let cx = Context::new(&sources, file, false);
-    let scenario = read_scenario(&cx, raw, &[], &Overrides::default(), registry, None);
-    if has_no_errors(&cx.diagnostics.borrow()) { scenario } else { None }
+    file: SourceId,
+    overrides: &Overrides,
+    protocol: &RegistryEntry,
+) -> Result<Scenario, Vec<Diagnostic>> {
+    let text = sources.text(file).trim_end();
+    let span = SourceSpan { source: file, start: 0, end: text.len() };
+    let raw = RawRon { text, span, origin: Origin::Source };
+    let cx = Context::new(sources, file, false);
+    let scenario = read_scenario(&cx, raw, &[], overrides, std::slice::from_ref(protocol), None);
+    let diagnostics = cx.diagnostics.into_inner();
+    scenario.filter(|_| has_no_errors(&diagnostics)).ok_or(diagnostics)
 }
 
 fn has_no_errors(diagnostics: &[Diagnostic]) -> bool {
@@ -206,9 +193,6 @@ fn read_once(
             let variants = parse_variants(&cx, &fields);
             let scenario =
                 read_scenario(&cx, raw, &variants, overrides, registry, selected_variant);
-            if let Some(scenario) = &scenario {
-                reject_inapplicable_faults(&cx, scenario);
-            }
             (scenario, variants.into_iter().map(|(variant, _)| variant).collect())
         }
         Err(diagnostic) => {
@@ -306,9 +290,9 @@ fn read_scenario<'s>(
         &extra_assertions,
         registry,
     );
-    let resolved = fields.finish();
+    fields.finish();
     let mut scenario = parsed?;
-    scenario.set_parsed(resolved);
+    reject_inapplicable_faults(cx, &scenario);
     cx.sources.permitted_programs.iter().for_each(|it| scenario.use_permit(it));
     if let Some(permit) = cx.trust().permit() {
         scenario.protocol.grant(permit);

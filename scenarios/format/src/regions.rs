@@ -4,15 +4,21 @@
 use std::collections::BTreeMap;
 
 use kernel::time::SimDuration;
+use serde::ser::SerializeStruct;
+use serde::{Serialize, Serializer};
 
 use crate::overlay::duration_from_nanos;
 use crate::overlay::file::row;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
+use crate::syntax::file::FileReference;
 use crate::syntax::file_form::file;
 use crate::syntax::forms::{Form, list};
 use crate::syntax::message_text::sanitize_input;
 use crate::syntax::scalars::{flag, positive_time, text};
+use crate::syntax::serialize::{OptionalFields, unless};
+
+const DEFAULT_UNIT: SimDuration = SimDuration::from_millis(1);
 
 /// Parses the regions and the placement of nodes in them. Returns `None` after reporting an error.
 pub(super) fn parse_regions(f: &mut Fields<'_>) -> Option<Regions> {
@@ -22,7 +28,7 @@ pub(super) fn parse_regions(f: &mut Fields<'_>) -> Option<Regions> {
     let doc = "Treat the values as round-trip times";
     let round_trip = f.field("round_trip", flag().or(false), doc);
     let doc = "Unit of plain numbers in the matrix. A cell may specify a different unit.";
-    let unit = f.field("unit", positive_time().or(SimDuration::from_millis(1)), doc);
+    let unit = f.field("unit", positive_time().or(DEFAULT_UNIT), doc);
     let doc = "Region of each node in order, repeated as needed. By default, nodes are assigned \
         round-robin to all regions.";
     let placement = f.optional("of", list(text().spanned()), doc);
@@ -77,7 +83,16 @@ pub(super) fn parse_regions(f: &mut Fields<'_>) -> Option<Regions> {
         return None;
     }
     let delays = delays.into_iter().map(Option::unwrap_or_default).collect();
-    Some(Regions { names, delays, node_regions })
+    let has_placement = placement.is_some();
+    Some(Regions {
+        names,
+        delays,
+        node_regions,
+        matrix: table.name,
+        round_trip,
+        unit,
+        has_placement,
+    })
 }
 
 /// The region names, and the latencies in row-major order. An empty cell is `None`.
@@ -202,6 +217,39 @@ pub struct Regions {
     pub delays: Vec<SimDuration>,
     /// The region index of each node. The list repeats if there are more nodes than entries.
     pub node_regions: Vec<u32>,
+    /// The file from which the names and the delays were read.
+    pub(crate) matrix: FileReference,
+    round_trip: bool,
+    unit: SimDuration,
+    /// Whether `of` lists the regions. If so, the rest of the matrix may be incomplete.
+    has_placement: bool,
+}
+
+impl Regions {
+    /// Removes one of `nodes` nodes. The others keep their regions.
+    pub(crate) fn remove_node(&mut self, removed: u32, nodes: u32) {
+        if removed + 1 < nodes {
+            let placement = (0..nodes).zip(self.node_regions.iter().cycle());
+            let others = placement.filter(|(node, _)| *node != removed);
+            self.node_regions = others.map(|(_, region)| *region).collect();
+            self.has_placement = true;
+        }
+    }
+}
+
+impl Serialize for Regions {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let Regions { names, delays: _, node_regions, matrix, round_trip, unit, has_placement } =
+            self;
+        let mut out = serializer.serialize_struct("Regions", 1)?;
+        out.serialize_field("matrix", &matrix.source_path)?;
+        out.optional("round_trip", unless(false, *round_trip))?;
+        out.optional("unit", unless(DEFAULT_UNIT, *unit))?;
+        if *has_placement {
+            out.list("of", node_regions.iter().map(|it| &names[*it as usize]))?;
+        }
+        out.end()
+    }
 }
 
 #[cfg(test)]

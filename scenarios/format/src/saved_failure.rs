@@ -4,95 +4,97 @@
 //! shrinking has reduced together. The current scenario supplies the system under test, which may
 //! contain a fix.
 
-use kernel::protocol_spec::ExternalProgram;
+use std::path::Path;
 
-use super::{Assertion, AssertionKind, LinkSpec, Scenario};
-use crate::syntax::file::FileReference;
-use crate::syntax::resolved::RonValue;
-use crate::syntax::source_span::PermittedProgram;
+use kernel::protocol_spec::Trust;
 
-/// The fields that the saved file supplies.
-const ENVIRONMENT_FIELDS: [&str; 9] =
-    ["seed", "interleaving", "nodes", "names", "network", "timing", "workload", "faults", "stop"];
+use crate::editor::{Change, edit};
+use crate::expect::{Assertion, AssertionKind};
+use crate::links::LinkSpec;
+use crate::resolved_settings::ResolvedSettings;
+use crate::scenario::Scenario;
 
 impl Scenario {
-    /// Returns the run that decides whether `current` still has this saved failure.
-    pub fn applied_to(&self, current: &Scenario) -> RonValue {
-        let mut tree = current.tree();
-        let saved = self.tree();
-        // Shrinking replaces a link layer with its guarantee, and the saved schedule fits only
-        // those links.
-        let is_abstraction = matches!(self.links, LinkSpec::Assumed(..))
-            && self.links.guarantee() == current.links.guarantee();
-        for name in ENVIRONMENT_FIELDS.into_iter().chain(is_abstraction.then_some("links")) {
-            match saved.field(name) {
-                Some(value) => tree.set(name, value.clone()),
-                None => tree.remove(name),
+    /// Returns the run that decides whether `current` still has this saved failure, or `None` if
+    /// its faults, requests or assertions do not fit `current`.
+    pub fn applied_to(&self, current: &Scenario) -> Option<Scenario> {
+        let directory = Path::new(&current.origin.path).parent().filter(|it| it.is_dir());
+        let directory = directory.unwrap_or(Path::new("."));
+        let mut environment = self.environment.clone();
+        environment.settings = self.settings_for(current);
+        environment.expect = self.assertions_for(current);
+        environment.expect_violation.clone_from(&current.expect_violation);
+        environment.names.groups.clone_from(&current.names.groups);
+        if self.has_implied_size() {
+            environment.nodes = current.nodes;
+        }
+        // The environment can refer to files from both locations.
+        let mut environment = environment.with_paths(|file| file.path_from(directory));
+        // The saved file may come from someone else.
+        let result = current.rebuild(&environment, Trust::Received, None).or_else(|_| {
+            // A fix can require more nodes than the minimized scenario has.
+            environment.nodes = current.nodes;
+            current.rebuild(&environment, Trust::Received, None)
+        });
+        result.ok().filter(|it| it.protocol.hosting.program == current.protocol.hosting.program)
+    }
+
+    /// Returns the settings of `current`, with the changes that the search and the shrinker made.
+    fn settings_for(&self, current: &Scenario) -> ResolvedSettings {
+        let mut settings = current.settings.clone();
+        if self.protocol_name == current.protocol_name {
+            for setting in &current.free_settings {
+                settings.copy_from(&self.settings, setting);
             }
         }
-        // A corrected deadline or bound is a fix too.
-        let corrected = |saved: &'_ Assertion| {
-            let is_same = |it: &&Assertion| match (&it.kind, &saved.kind) {
-                _ if it.scope != saved.scope => false,
-                (
-                    AssertionKind::Eventually { property: a, .. },
-                    AssertionKind::Eventually { property: b, .. },
-                ) => a == b,
-                (
-                    AssertionKind::Metric { expr: a, comparison: x, .. },
-                    AssertionKind::Metric { expr: b, comparison: y, .. },
-                ) => (a.to_string(), x) == (b.to_string(), y),
-                _ => false,
-            };
-            let same: Vec<_> =
-                current.expect.iter().filter(|it| it.is_enabled()).filter(is_same).collect();
-            Vec::from_iter(
-                if same.is_empty() { vec![saved] } else { same }
-                    .iter()
-                    .map(|it| RonValue::text(&it.text)),
-            )
-        };
-        tree.set(
-            "expect",
-            RonValue::List(
-                self.expect.iter().filter(|it| it.is_enabled()).flat_map(corrected).collect(),
-            ),
-        );
-        tree
-    }
-
-    /// Lets this scenario start its program if `other` may start the same one, with the same
-    /// settings.
-    pub fn inherit_permit(&mut self, other: &Scenario) {
-        other.permitted_program().iter().for_each(|it| self.use_permit(it));
-    }
-
-    /// Returns the program of this scenario, if it has one and may start it.
-    #[must_use]
-    pub fn permitted_program(&self) -> Option<PermittedProgram> {
-        let program = self.protocol.hosting.program.clone()?;
-        let permit = self.protocol.permit()?;
-        Some(PermittedProgram { settings: self.protocol_identity(&self.tree()).0, program, permit })
-    }
-
-    pub(crate) fn use_permit(&mut self, permitted: &PermittedProgram) {
-        let PermittedProgram { settings, program, permit } = permitted;
-        if self.protocol_identity(&self.tree()) == (settings.clone(), Some(program)) {
-            self.protocol.grant(*permit);
+        settings.renumber_like(&self.settings, current.nodes.saturating_sub(self.nodes));
+        // Shrinking replaces a link layer with its guarantee, and the saved schedule fits only
+        // those links.
+        if let LinkSpec::Assumed(guarantee) = self.links
+            && self.links.guarantee() == current.links.guarantee()
+        {
+            settings.assume_links(guarantee);
         }
+        settings
     }
 
-    /// Returns a value that identifies the protocol and its settings in `tree`, which is a version
-    /// of this scenario.
-    pub fn protocol_identity(&self, tree: &RonValue) -> (Option<String>, Option<&ExternalProgram>) {
-        let shorthand = self.protocol.entry.info.shorthand.and_then(|it| tree.field(it.field));
-        // The text of the settings does not identify a directory, but the program has its absolute
-        // path.
-        let settings = shorthand.or(tree.field("protocol")).map(canonical);
-        (settings, self.protocol.hosting.program.as_ref())
+    /// Returns the current version of each saved assertion, because a corrected deadline or bound
+    /// is a fix too.
+    fn assertions_for(&self, current: &Scenario) -> Vec<Assertion> {
+        let mut assertions = Vec::new();
+        for saved in self.expect.iter().filter(|it| it.is_enabled()) {
+            let enabled = current.expect.iter().filter(|it| it.is_enabled());
+            let mut versions =
+                Vec::from_iter(enabled.filter(|it| differs_only_in_limit(it, saved)));
+            if versions.is_empty() {
+                versions.push(saved);
+            }
+            for version in versions {
+                assertions.push(Assertion { condition: None, ..version.clone() });
+            }
+        }
+        assertions
+    }
+
+    /// Returns the `text` of a saved failure in `directory`, with this scenario's `protocol`.
+    pub fn replace_protocol_in(&self, text: &str, directory: &Path) -> Option<String> {
+        let moved = self.with_paths(|file| file.path_from(directory));
+        let protocol = moved.settings.field("protocol")?.to_line();
+        edit(text, None, &["protocol"], &Change::Set(protocol))
     }
 }
 
-fn canonical(value: &RonValue) -> String {
-    value.map_file_names(&FileReference::content_hash).to_line()
+fn differs_only_in_limit(first: &Assertion, second: &Assertion) -> bool {
+    match (&first.kind, &second.kind) {
+        _ if first.scope != second.scope => false,
+        (
+            AssertionKind::Eventually { property: a, .. },
+            AssertionKind::Eventually { property: b, .. },
+        ) => a == b,
+        (
+            AssertionKind::Metric { expr: a, comparison: x, .. },
+            AssertionKind::Metric { expr: b, comparison: y, .. },
+        ) => (a.to_string(), x) == (b.to_string(), y),
+        _ => false,
+    }
 }

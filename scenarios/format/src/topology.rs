@@ -15,7 +15,7 @@ use crate::syntax::context::ClusterSize;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
 use crate::syntax::file_form::file;
-use crate::syntax::scalars::{integer, positive_time, probability, to_unquoted_ron};
+use crate::syntax::scalars::{integer, positive_time, probability};
 
 options! {
     TOPOLOGIES: OptionParser<TopologySpec> = {
@@ -102,7 +102,6 @@ pub(super) fn graph_node_count(f: &mut Fields<'_>, shape: &TopologySpec) -> Opti
     let count = parsed.map_or(1, |file| file.overlay.nodes().max(1));
     *f.cx.cluster_size.borrow_mut() =
         Some(ClusterSize { nodes: count, span, expression: String::new() });
-    f.record_before("topology", "nodes", to_unquoted_ron(&count));
     Some(count)
 }
 

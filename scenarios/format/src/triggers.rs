@@ -5,15 +5,18 @@ use std::fmt;
 use engine::sim::{FaultDuration, Repetition};
 use kernel::random::Delay;
 use kernel::time::SimDuration;
+use serde::Serialize;
+use serde::ser::SerializeStructVariant;
 
-use super::delay::{delay_distribution, write_delay};
+use super::delay::delay_distribution;
+use super::fault_value::{FaultFields, FaultValue};
+use crate::reduce::{Reduce, Selector};
 use crate::syntax::choices::{OptionParser, options};
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
 use crate::syntax::forms::{Form, either};
 use crate::syntax::message_text::{closest_match, sanitize_input};
-use crate::syntax::resolved::RonValue;
-use crate::syntax::scalars::{integer, positive_time, text, time, to_quoted_ron, to_unquoted_ron};
+use crate::syntax::scalars::{integer, positive_time, text, time};
 
 /// The condition that activates a fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,7 +32,7 @@ pub enum TriggerSpec {
 }
 
 /// An event that triggers a fault. If the count is zero, the fault fires immediately.
-#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum TriggerEvent {
     /// The node has sent this number of messages to other nodes.
     AfterSends(u64),
@@ -55,26 +58,79 @@ pub enum TriggerEvent {
     },
 }
 
-impl TriggerSpec {
-    /// Returns the name and the value of the field that specifies this trigger.
-    pub(super) fn to_field(&self) -> (&'static str, RonValue) {
-        let (keyword, subject, count) = match self {
-            TriggerSpec::At(at) => return ("at", to_quoted_ron(at)),
-            TriggerSpec::Between(first, last) => {
-                return ("at", write_delay(&Delay::Uniform { min: *first, max: *last }));
-            }
+/// The syntax of a [`TriggerEvent`], whose own serialization is the key of a fault's draws.
+#[derive(Serialize)]
+enum EventSyntax<'e> {
+    AfterRecv(&'e str, u64),
+    Mark(&'e str, u64),
+    #[serde(untagged)]
+    Other(&'e TriggerEvent),
+}
+
+impl FaultValue for TriggerSpec {
+    fn write<S: SerializeStructVariant>(
+        &self,
+        _: &'static str,
+        out: &mut FaultFields<'_, S>,
+    ) -> Result<(), S::Error> {
+        let event = match self {
+            TriggerSpec::At(at) => return out.add("at", at),
+            &TriggerSpec::Between(min, max) => return Delay::Uniform { min, max }.write("at", out),
             TriggerSpec::When(event) => match event {
-                TriggerEvent::AfterSends(count) => ("AfterSends", None, count),
-                TriggerEvent::AfterReceipts(count) => ("AfterReceipts", None, count),
-                TriggerEvent::AfterRecv { kind, count } => ("AfterRecv", Some(kind), count),
-                TriggerEvent::AfterWrites(count) => ("AfterWrites", None, count),
-                TriggerEvent::AfterEffects(count) => ("AfterEffects", None, count),
-                TriggerEvent::Mark { name, count } => ("Mark", Some(name), count),
+                TriggerEvent::AfterRecv { kind, count } => EventSyntax::AfterRecv(kind, *count),
+                TriggerEvent::Mark { name, count } => EventSyntax::Mark(name, *count),
+                other => EventSyntax::Other(other),
             },
         };
-        let subject = subject.map(to_quoted_ron).into_iter();
-        let arguments = subject.chain([to_unquoted_ron(count)]);
-        ("when", RonValue::tuple(keyword, arguments))
+        out.add("when", event)
+    }
+}
+
+impl Reduce for TriggerSpec {
+    fn reduce(&mut self, selector: &mut Selector) {
+        match self {
+            TriggerSpec::At(at) => at.reduce(selector),
+            &mut TriggerSpec::Between(first, last) => {
+                selector.replace(self, [first, last].map(TriggerSpec::At));
+            }
+            TriggerSpec::When(
+                TriggerEvent::AfterSends(count)
+                | TriggerEvent::AfterReceipts(count)
+                | TriggerEvent::AfterRecv { kind: _, count }
+                | TriggerEvent::AfterWrites(count)
+                | TriggerEvent::AfterEffects(count)
+                | TriggerEvent::Mark { name: _, count },
+            ) => count.reduce(selector),
+        }
+    }
+}
+
+impl Reduce for FaultDuration {
+    fn reduce(&mut self, selector: &mut Selector) {
+        if !selector.limits.keeps_recovery {
+            selector.reset(self, FaultDuration::Forever);
+        }
+        match self {
+            FaultDuration::Forever => {}
+            FaultDuration::Until(time)
+            | FaultDuration::For(time)
+            | FaultDuration::Recurring(time) => {
+                time.reduce(selector);
+            }
+        }
+    }
+}
+
+/// The period and the limits stay in force, because the fault must not repeat more often.
+impl Reduce for Repetition {
+    fn reduce(&mut self, selector: &mut Selector) {
+        let Repetition { every: _, until, count } = self;
+        if let Some(until) = until {
+            until.reduce(selector);
+        }
+        if let Some(count) = count {
+            count.reduce(selector);
+        }
     }
 }
 

@@ -151,7 +151,7 @@ fn for_each_line(scenario: &Scenario, mut visit: impl FnMut(SimTime, &str) + Sen
     };
     let options = RunOptions { no_recording_limit: true, ..RunOptions::default() };
     let mut scenario = scenario.clone();
-    scenario.stop.keep_running();
+    scenario.environment.stop.keep_running();
     evaluate_into(&scenario, options, &mut sink)
 }
 

@@ -107,7 +107,8 @@ pub(super) fn bounds_of_faults(scenario: &Scenario) -> Bounds {
 }
 
 /// Returns whether the network corrupts messages. With a checksum, it then drops them.
-pub(super) fn may_corrupt(Scenario { network, .. }: &Scenario) -> bool {
+pub(super) fn may_corrupt(scenario: &Scenario) -> bool {
+    let network = &scenario.network;
     let overrides = network.overrides.iter().filter_map(|it| it.changes.corrupt);
     overrides.chain([network.corrupt]).any(|p| !p.is_never())
 }

@@ -1,18 +1,10 @@
-//! The default number of runs of a search, which follows from an amount of work.
+//! The amount of work from which the default number of runs of a search follows.
 //!
 //! The work of a run is estimated from its events, and never measured, so that a search has the
 //! same runs on every machine.
 
-use std::ops::ControlFlow;
-
 use format::Scenario;
 use kernel::time::SimDuration;
-
-use super::policy::Policy;
-use super::{Search, SearchSeeds};
-
-const RUNS_MIN: u64 = 10;
-const RUNS_MAX: u64 = 200_000;
 
 const MICROSECOND: u64 = 1_000;
 const MILLISECOND: u64 = 1_000 * MICROSECOND;
@@ -28,7 +20,7 @@ pub(super) struct Costs {
     /// The cost of one second of virtual time.
     second: u64,
     /// Maximum number of runs from which the mean cost is estimated.
-    samples: u64,
+    pub(super) samples: u64,
 }
 
 impl Costs {
@@ -62,40 +54,5 @@ impl Costs {
             (self.second / 1_000).saturating_mul(duration.as_nanos() / MILLISECOND),
         ];
         parts.into_iter().fold(0, u64::saturating_add)
-    }
-}
-
-impl Search<'_> {
-    /// Returns the seeds whose runs take about five seconds of one core with a Rust protocol, 20
-    /// with a Python class, and one or two minutes with programs. It executes a few of them.
-    #[must_use]
-    pub fn default_seeds(&self) -> SearchSeeds {
-        let costs = Policy::of(self.scenario).costs;
-        let mut work = 0_u64;
-        let mut runs = 0;
-        let mut failed_runs = 0;
-        let mut has_runaway = false;
-        let samples = SearchSeeds::unsharded(1, costs.samples);
-        self.run(&samples, 1, &|| ControlFlow::Continue(()), &mut |trial| {
-            runs += 1;
-            if !trial.failures.is_empty() {
-                failed_runs += 1;
-                has_runaway |= trial.is_cut_short;
-            }
-            work = work.saturating_add(costs.of_run(self.scenario, trial.events, trial.duration));
-            // The estimate must not use much of the budget.
-            if work > costs.budget / 20 {
-                ControlFlow::Break(())
-            } else {
-                ControlFlow::Continue(())
-            }
-        });
-        // Further runs would mostly repeat the same expensive failure.
-        if has_runaway && 2 * failed_runs > runs {
-            return SearchSeeds::unsharded(1, RUNS_MIN);
-        }
-        let count = (costs.budget * runs / work.max(1)).clamp(RUNS_MIN, RUNS_MAX);
-        let unit = 10_u64.pow(count.ilog10());
-        SearchSeeds::unsharded(1, (count + unit / 2) / unit * unit)
     }
 }

@@ -51,7 +51,11 @@ impl Reached {
         });
         let has_other_latencies = network.default_channel.latency
             != base.network.default_channel.latency
-            || network.overrides.iter().any(|it| it.text.is_empty());
+            || network.overrides.iter().map(|it| &it.changes).ne(base
+                .network
+                .overrides
+                .iter()
+                .map(|it| &it.changes));
         let is_walk = scenario.interleaving.as_ref().is_some_and(|it| it.walk.is_some());
         let others = [
             (FaultFamily::Delays, (has_other_latencies || is_walk) && counters.messages > 0),

@@ -294,7 +294,7 @@ impl Driver<'_> {
             let simpler = Vec::from_iter(known.iter().filter(|it| *it != failure).cloned());
             let options = ShrinkOptions { known: &simpler, runs_max, ..runs.shrink_options() };
             let count = AtomicU64::new(0);
-            Some(shrink(runs.loader, &scenario, failure, options, &|| {
+            Some(shrink(&scenario, failure, options, &|| {
                 control.observer.progress(Progress::Shrunk(count.fetch_add(1, Ordering::Relaxed)));
                 control.poll(Activity::Shrinking)
             }))

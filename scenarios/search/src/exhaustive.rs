@@ -8,20 +8,19 @@ use engine::sim::{
     ExplorationProgress, ExploreError, FaultDuration, Interleaving, PropertyCoverage, Violated,
 };
 use format::{
-    Assertion, AssertionKind, Code, Diagnostic, DiskAfterCrash, FaultKind, FaultSpec,
-    RequestInterval, RequestSchedule, RonValue, Scenario, SourceSpan,
+    Assertion, AssertionKind, Code, Diagnostic, DiskAfterCrash, FaultKind, FaultSpec, Probability,
+    RequestInterval, RequestSchedule, Scenario, SourceSpan, StopWhen,
 };
 use kernel::property::Quiescence;
 use kernel::time::SimDuration;
 use run::report::Note;
 use run::{Run, Unexplored, Verdict, explore_engine, may_duplicate, property_assertions};
 
-use super::ScenarioLoader;
 use super::bounds::{Omission, bounds_of_faults, may_corrupt, omitted_faults};
 use super::failure::Failure;
 use super::policy::Policy;
-use super::reseed::{assumable_guarantee, assuming_links};
-use super::shrink::{MinimizedScenario, run_without_explanations};
+use super::shrink::MinimizedScenario;
+use super::steps::run_without_explanations;
 
 /// The number of states of the budget that allow one call of a handler in an interpreter.
 const STATES_PER_INTERPRETED_CALL: u64 = 20;
@@ -49,7 +48,7 @@ impl ExploreOptions {
     pub fn assumes_links(&self, scenario: &Scenario) -> bool {
         let Bounds { restarts, losses, duplicates, .. } = self.bounds;
         scenario.spans.links.is_none()
-            && assumable_guarantee(scenario).is_some()
+            && scenario.assumable_guarantee().is_some()
             && self.from == 0
             && [restarts, losses, duplicates] == [0; 3]
     }
@@ -148,7 +147,6 @@ fn has_random_workload(scenario: &Scenario) -> bool {
 /// Returns a diagnostic if the scenario has a feature that the explorer does not support, or if the
 /// run has fewer than `from` events.
 pub fn explore(
-    loader: ScenarioLoader<'_>,
     scenario: &Scenario,
     options: ExploreOptions,
     progress: &mut dyn FnMut(ExplorationProgress) -> ControlFlow<()>,
@@ -157,28 +155,27 @@ pub fn explore(
     let policy = Policy::of(scenario);
     let span = scenario.spans.protocol.expect("a scenario should have a protocol");
     check_support(scenario, span, from, bounds)?;
-    let assumed = if options.assumes_links(scenario) { assuming_links(scenario) } else { None };
-    let mut tree = assumed.unwrap_or_else(|| scenario.tree());
-    if let Some(stop) = tree.field_mut("stop") {
-        stop.set("when", RonValue::Default(Box::new(RonValue::Leaf("Quiescent".to_owned()))));
+    let mut environment = scenario.environment.clone();
+    if options.assumes_links(scenario)
+        && let Some(guarantee) = scenario.assumable_guarantee()
+    {
+        environment.assume_links(guarantee);
     }
+    environment.stop.when = StopWhen::Quiescent;
     if from == 0 {
-        for name in ["faults", "expect_violation"] {
-            tree.set(name, RonValue::Default(Box::new(RonValue::List(Vec::new()))));
-        }
+        environment.faults.clear();
+        environment.expect_violation.clear();
         // Protocols filter duplicates only if the network can produce them.
-        if let Some(network) = tree.field_mut("network")
-            && bounds.duplicates > 0
-            && !may_duplicate(scenario)
-        {
-            network.set("duplicate", RonValue::Leaf("0.01".to_owned()));
+        if bounds.duplicates > 0 && !may_duplicate(scenario) {
+            environment.network.default_channel.duplicate =
+                Probability::ratio(1, 100).expect("the ratio should be below 1");
         }
     }
-    let explored = loader.read(&tree);
-    let mut explored = explored
-        .ok_or_else(|| unsupported(span, "the scenario is invalid without its faults", ""))?;
+    let mut explored = scenario
+        .with(environment)
+        .map_err(|_| unsupported(span, "the scenario is invalid without its faults", ""))?;
     let assertions = explored.expect.clone();
-    explored.expect.retain(|assertion| skip_reason(assertion).is_none());
+    explored.environment.expect.retain(|assertion| skip_reason(assertion).is_none());
     let mut exceeded = None;
     let mut on_progress = |now| {
         exceeded = options.exceeded(policy, now);
@@ -219,7 +216,7 @@ pub fn explore(
         omissions: omitted_faults(scenario, bounds),
         notes,
     };
-    Ok(evaluate(loader, &explored, &assertions, outcome, &gap))
+    Ok(evaluate(&explored, &assertions, outcome, &gap))
 }
 
 /// Returns the best status that an assertion can have, if `bounds` exclude some executions of the
@@ -372,7 +369,6 @@ struct Outcome {
 /// Returns the result of each of the `assertions`, of which `scenario` has only those that were
 /// explored.
 fn evaluate(
-    loader: ScenarioLoader<'_>,
     scenario: &Scenario,
     assertions: &[Assertion],
     Outcome { exploration, exceeded, may_hide_state, demands_proof, mut omissions, notes }: Outcome,
@@ -388,7 +384,7 @@ fn evaluate(
         Violated::Property(position) => Some(checked[position as usize]),
         Violated::Panic => None,
     });
-    let counterexample = found.and_then(|found| confirm(loader, scenario, found, violated));
+    let counterexample = found.and_then(|found| confirm(scenario, found, violated));
     let enabled = assertions.iter().filter(|it| it.is_enabled());
     let assertions: Vec<_> = enabled
         .map(|assertion| {
@@ -534,23 +530,21 @@ fn status(
 /// Writes a counterexample into the scenario, and returns the result if the timed engine reproduces
 /// the violation. `violated` is `None` for a panic.
 fn confirm(
-    loader: ScenarioLoader<'_>,
     scenario: &Scenario,
     counterexample: &Counterexample,
     violated: Option<&Assertion>,
 ) -> Option<MinimizedScenario> {
-    let mut listed = scenario.clone();
+    let mut listed = scenario.environment.clone();
     let steps = counterexample.steps.clone();
     listed.interleaving =
         Some(Interleaving { after: counterexample.after, steps, ..Interleaving::default() });
-    let mut tree = listed.tree();
-    tree.set("expect_violation", RonValue::Default(Box::new(RonValue::List(Vec::new()))));
+    listed.expect_violation.clear();
     if let Some(assertion) = violated {
-        tree.set("expect", RonValue::texts(&[&assertion.text]));
+        listed.expect = vec![Assertion { condition: None, ..assertion.clone() }];
     }
     let mut end = SimDuration::from_nanos(counterexample.end.as_nanos());
     if counterexample.ending == CounterexampleEnd::Violation {
-        tree.field_mut("stop")?.set("when", RonValue::Leaf("Never".to_owned()));
+        listed.stop.when = StopWhen::Never;
     } else {
         end = end.saturating_add(scenario.stop.at);
     }
@@ -560,14 +554,15 @@ fn confirm(
     {
         end = end.saturating_add(*within);
     }
-    tree.field_mut("stop")?.set("at", RonValue::text(&end.to_string()));
-    let run = run_without_explanations(&loader.read(&tree)?, false);
+    listed.stop.at = end;
+    let listed = scenario.with(listed).ok()?;
+    let run = run_without_explanations(&listed, false);
     let failure = Failure::from_run(&run).into_iter().next()?;
     (run.panicked.is_none() == violated.is_some()).then(|| MinimizedScenario {
         runs: 1,
         deliveries: run.metrics.counters.received,
         is_minimal: true,
         failure,
-        tree: tree.without_defaults(),
+        scenario: Box::new(listed),
     })
 }

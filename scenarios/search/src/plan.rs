@@ -2,12 +2,10 @@
 
 use format::{ChaosSettings, FaultFamily, Scenario};
 use run::RunOptions;
+use serde::{Deserialize, Serialize};
 
-use super::result::UntriedFamily;
+use super::seeds::RUNS_PER_SEARCH_SEED;
 use super::{Chaos, ScenarioLoader, Search, SearchSeeds, ShrinkOptions};
-
-/// The distance between the seeds of the first runs of two consecutive search seeds.
-pub(super) const RUNS_PER_SEARCH_SEED: u64 = 1_000_000_000;
 
 /// The runs of a search of one scenario, and the rules for its verdict.
 pub struct SearchPlan<'p> {
@@ -87,6 +85,17 @@ pub enum PlanError {
         String::from_iter(.0.iter().map(|(family, reason)| format!("\n  {family}: {reason}")))
     )]
     NoFaults(Vec<(&'static str, &'static str)>),
+}
+
+/// A selected fault family that does not apply to the scenario.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UntriedFamily {
+    /// The command-line name of the family.
+    pub family: String,
+    /// The reason why it does not apply.
+    pub reason: String,
+    /// Whether the user listed the family, instead of selecting all.
+    pub was_named: bool,
 }
 
 impl<'p> SearchPlan<'p> {

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use run::report::NoteCounts;
 use serde::{Deserialize, Serialize};
 
-use super::{Coverage, Doubt, DoubtKind, Failure, Search, Trial};
+use super::{Coverage, Doubt, DoubtKind, Failure, Goal, Search, Trial};
 
 /// Number of runs that are shrunk before a failure counts as the same as a known one.
 const MAX_SHRINK_CANDIDATES: usize = 4;
@@ -59,15 +59,6 @@ pub struct SearchReport {
     pub coverage: Coverage,
     /// Each distinct sequence of failures within one run, in ascending order.
     failure_patterns: Vec<(Vec<Failure>, Occurrences)>,
-}
-
-/// An assertion that only one run of a search needs to satisfy.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Goal {
-    /// The text of the assertion.
-    pub assertion: String,
-    /// Whether the goal is an expected violation, instead of a `sometimes` assertion.
-    pub is_violation: bool,
 }
 
 /// The runs in which a failure or a doubt occurred.

@@ -8,7 +8,7 @@ use kernel::summary::pluralize;
 use run::Verdict;
 use serde::{Deserialize, Serialize};
 
-use super::plan::seed_of;
+use super::plan::{UntriedFamily, seed_of};
 use super::{Failure, FailureGroup, FailureKind, Goal, SearchPlan, SearchReport};
 
 /// Everything that a front end shows about the search of one scenario.
@@ -53,17 +53,6 @@ pub enum Varied {
     Faults,
     /// The seed, the faults, the protocol's settings and the workload.
     FaultsAndSettings,
-}
-
-/// A selected fault family that does not apply to the scenario.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct UntriedFamily {
-    /// The command-line name of the family.
-    pub family: String,
-    /// The reason why it does not apply.
-    pub reason: String,
-    /// Whether the user listed the family, instead of selecting all.
-    pub was_named: bool,
 }
 
 /// The result of running a minimized scenario that an earlier search saved.

@@ -1,32 +1,26 @@
-//! Runs a scenario with many seeds and random faults, and reports the failures.
-
-use std::collections::BTreeMap;
-use std::ops::ControlFlow;
+//! Derives the scenario of each run from its seed.
 
 use engine::sim::StopReason;
 use format::{
-    Assertion, AssertionKind, AssertionOrigin, FaultFamily, RonValue, Scenario, TraceLevel,
+    Assertion, AssertionKind, AssertionOrigin, FaultFamily, LinkSpec, Scenario, TraceLevel,
 };
 use registry::LinkGuarantee;
-use run::pool::run_in_order;
 use run::{CheckSelection, Replications, Run, RunOptions, property_assertions};
+use serde::{Deserialize, Serialize};
 
 use super::chaos::Chaos;
+use super::chaos::perturbation::Perturbation;
+use super::chaos::walk::is_safety;
 use super::failure::Failure;
 use super::fault_class::fails_for_same_reason;
-use super::perturbation::Perturbation;
-use super::report::Goal;
-use super::reseed::assuming_links;
-use super::seeds::SearchSeeds;
-use super::shrink::{ProgressCallback, ShrinkOptions, run_without_explanations};
-use super::trial::Trial;
-use super::walk::{is_safety, with_listed_steps};
+use super::shrink::ShrinkOptions;
+use super::steps::{run_without_explanations, with_listed_steps};
 use super::{ScenarioLoader, settings};
 
 /// The source of the runs of a search.
 #[derive(Clone, Copy)]
 pub struct Search<'h> {
-    /// The loader that parses modified scenarios.
+    /// The loader of saved failures.
     pub loader: ScenarioLoader<'h>,
     /// The base scenario.
     pub scenario: &'h Scenario,
@@ -36,7 +30,7 @@ pub struct Search<'h> {
 
 /// Number of consecutive seeds that share one combination of sampled settings. Seeds share a
 /// combination because each new one needs extra runs to calibrate the fault generator.
-const RUNS_PER_COMBINATION: u64 = 10;
+pub(super) const RUNS_PER_COMBINATION: u64 = 10;
 
 /// The assertions that one run checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -47,85 +41,23 @@ pub(super) enum Checks {
     Safety,
 }
 
+/// An assertion that only one run of a search needs to satisfy.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Goal {
+    /// The text of the assertion.
+    pub assertion: String,
+    /// Whether the goal is an expected violation, instead of a `sometimes` assertion.
+    pub is_violation: bool,
+}
+
 /// A scenario with sampled settings, and the fault generator calibrated for it.
-struct Combination {
-    number: u64,
+pub(super) struct Combination {
+    pub(super) number: u64,
     scenario: Scenario,
     chaos: Chaos,
 }
 
 impl Search<'_> {
-    /// Executes the runs, at most `jobs` in parallel, and passes their results to `on_trial` in the
-    /// order of the seeds. Returns the number of runs that were skipped because their scenarios are
-    /// invalid, for example because they have too many Byzantine behaviors.
-    ///
-    /// `progress` is called before each run. Either callback can stop the search. The results
-    /// depend only on the seeds, not on the number of jobs.
-    pub fn run(
-        &self,
-        runs: &SearchSeeds,
-        jobs: usize,
-        progress: &ProgressCallback<'_>,
-        on_trial: &mut dyn FnMut(Trial) -> ControlFlow<()>,
-    ) -> u64 {
-        let options = RunOptions::default();
-        let mut skipped = 0;
-        self.run_each(&options, runs.count(), &|it| runs.seed(it), jobs, progress, &mut |trial| {
-            skipped += u64::from(trial.is_none());
-            trial.map_or(ControlFlow::Continue(()), &mut *on_trial)
-        });
-        skipped
-    }
-
-    /// Like [`Search::run`], for `count` runs whose positions `seed_at` maps to seeds. A run that
-    /// is skipped has no trial.
-    pub(super) fn run_each(
-        &self,
-        options: &RunOptions,
-        count: u64,
-        seed_at: &(dyn Fn(u64) -> u64 + Sync),
-        jobs: usize,
-        progress: &ProgressCallback<'_>,
-        on_trial: &mut dyn FnMut(Option<Trial>) -> ControlFlow<()>,
-    ) {
-        let worker = || {
-            // Each set of checks and links has its own engine.
-            let mut last: BTreeMap<(Checks, bool), Replications> = BTreeMap::new();
-            let mut combination: Option<Combination> = None;
-            move |index: u64| {
-                let mut is_discarded = false;
-                let trial = progress().is_continue().then(|| {
-                    let seed = seed_at(index);
-                    let is_current = |it: &Combination| it.number == seed / RUNS_PER_COMBINATION;
-                    let number = |it: &Option<Combination>| it.as_ref().map(|it| it.number);
-                    let previous = number(&combination);
-                    combination =
-                        combination.take().filter(is_current).or_else(|| self.combination(seed));
-                    if previous != number(&combination) {
-                        last.clear();
-                    }
-                    let search = self.with_combination(combination.as_ref());
-                    let (perturbation, checks) = search.generate(seed);
-                    let is_walk = perturbation.as_ref().is_some_and(|it| it.walk.is_some());
-                    let reused = last.remove(&(checks, is_walk));
-                    let mut replications =
-                        search.replication(reused, seed, perturbation, checks)?;
-                    let run = search.run_within_fault_model(&mut replications, options);
-                    let trial = Trial::new(&search, replications.scenario(), &run, options, checks);
-                    last.insert((checks, is_walk), replications);
-                    is_discarded =
-                        run.stop_reason == StopReason::Interrupted && trial.failures.is_empty();
-                    Some(trial)
-                });
-                if is_discarded { None } else { trial }
-            }
-        };
-        run_in_order(count, jobs, worker, |trial| match trial {
-            Some(trial) => on_trial(trial),
-            None => ControlFlow::Break(()),
-        });
-    }
-
     /// Returns whether the search checks this assertion.
     ///
     /// If the search injects faults, it skips metric and `outputs` assertions, and the properties
@@ -152,7 +84,7 @@ impl Search<'_> {
     }
 
     /// Returns the random faults of a run, and the assertions that it can decide.
-    fn generate(&self, seed: u64) -> (Option<Perturbation>, Checks) {
+    pub(super) fn generate(&self, seed: u64) -> (Option<Perturbation>, Checks) {
         let Some(chaos) = self.chaos else { return (None, Checks::All) };
         let perturbation = chaos.generate(seed);
         let is_partial = perturbation.checks_only_safety() || chaos.has_scaled_durations;
@@ -181,7 +113,11 @@ impl Search<'_> {
 
     /// Runs the current scenario, without the random crashes that the protocol cannot tolerate
     /// while other nodes recover.
-    fn run_within_fault_model(&self, replications: &mut Replications, options: &RunOptions) -> Run {
+    pub(super) fn run_within_fault_model(
+        &self,
+        replications: &mut Replications,
+        options: &RunOptions,
+    ) -> Run {
         loop {
             let run = replications.run_with(options);
             if !self.chaos.is_some_and(|it| {
@@ -209,26 +145,23 @@ impl Search<'_> {
         } else if scenario.fault_assumptions().recovery_mark.is_some()
             || chaos.timed_faults.is_some()
         {
-            let mut replications =
-                Replications::checking(self.loader.read(&scenario.tree())?, CheckSelection::NONE);
+            let mut replications = Replications::checking(scenario, CheckSelection::NONE);
             search.run_within_fault_model(&mut replications, &RunOptions::default());
             scenario = replications.scenario().clone();
         }
-        let links = std::mem::replace(&mut scenario.links, search.scenario.links);
-        let mut tree =
-            if links == scenario.links { scenario.tree() } else { assuming_links(&scenario)? };
-        if let (Checks::Safety, Some(RonValue::List(assertions))) =
-            (checks, tree.field_mut("expect"))
-        {
-            let mut parsed = scenario.expect.iter();
-            assertions.retain(|_| parsed.next().is_some_and(|it| is_safety(&scenario, it)));
+        let mut environment = scenario.environment.clone();
+        if let LinkSpec::Assumed(guarantee) = scenario.links {
+            environment.assume_links(guarantee);
         }
-        let mut result = self.loader.read(&tree)?;
+        if checks == Checks::Safety {
+            environment.expect.retain(|it| is_safety(&scenario, it));
+        }
+        let mut result = scenario.with(environment).ok()?;
         // The event limit of a search is not an explicit `stop.events`. However, an assertion that
         // the search skips must not end the run.
         if property_assertions(&scenario).all(|(index, ..)| search.checks(&scenario.expect[index]))
         {
-            result.stop = scenario.stop;
+            result.environment.stop = scenario.stop;
         }
         Some(result)
     }
@@ -247,10 +180,10 @@ impl Search<'_> {
         {
             let run = run_without_explanations(&failed, false);
             if run.stop_reason == StopReason::Violation {
-                failed.stop.events = run.metrics.events;
+                failed.environment.stop.events = run.metrics.events;
             }
         }
-        Some(settings::reset_unneeded(self.loader, self.scenario, failed, still_fails))
+        Some(settings::reset_unneeded(self.scenario, failed, still_fails))
     }
 
     /// Returns the options for shrinking a failure of this search. The shrinker must not delay what
@@ -284,9 +217,7 @@ impl Search<'_> {
             scenario.fault_assumptions().tolerance.map_or(scenario.nodes - 1, |it| it.max_faulty)
         };
         let tolerates_two = |nodes: &u32| {
-            let mut tree = self.scenario.tree();
-            tree.set("nodes", RonValue::Leaf(nodes.to_string()));
-            self.loader.read(&tree).is_some_and(|it| max_faulty(&it) >= 2)
+            self.scenario.edited(|it| it.nodes = *nodes).is_ok_and(|it| max_faulty(&it) >= 2)
         };
         if max_faulty(self.scenario) >= 2 || !self.scenario.roles().is_empty() {
             return None;
@@ -296,15 +227,10 @@ impl Search<'_> {
     }
 
     /// Samples the settings of a run. Returns `None` if the search does not vary settings.
-    fn combination(&self, seed: u64) -> Option<Combination> {
+    pub(super) fn combination(&self, seed: u64) -> Option<Combination> {
         let faults = &self.chaos.filter(|chaos| chaos.varies_settings)?.settings;
         let number = seed / RUNS_PER_COMBINATION;
-        let (mut scenario, has_scaled_durations) =
-            settings::sample(self.loader, self.scenario, number)?;
-        // The syntax tree lists all assertions in `expect`, wherever they came from.
-        for (copy, original) in scenario.expect.iter_mut().zip(&self.scenario.expect) {
-            copy.origin = original.origin;
-        }
+        let (scenario, has_scaled_durations) = settings::sample(self.scenario, number);
         let mut chaos = Chaos::profile(&scenario, faults, 1);
         chaos.has_scaled_durations = has_scaled_durations;
         Some(Combination { number, scenario, chaos })
@@ -312,7 +238,10 @@ impl Search<'_> {
 
     /// Returns a copy of this search that uses the scenario and fault generator of `combination`,
     /// if given.
-    fn with_combination<'c>(&'c self, combination: Option<&'c Combination>) -> Search<'c> {
+    pub(super) fn with_combination<'c>(
+        &'c self,
+        combination: Option<&'c Combination>,
+    ) -> Search<'c> {
         Search {
             scenario: combination.map_or(self.scenario, |it| &it.scenario),
             chaos: combination.map(|it| &it.chaos).or(self.chaos),
@@ -322,7 +251,7 @@ impl Search<'_> {
 
     /// Returns the run for `seed`, or `None` if it is invalid. Reuses the scenario and the engine
     /// of the previous run if possible, because parsing takes several times as long as a short run.
-    fn replication(
+    pub(super) fn replication(
         &self,
         previous: Option<Replications>,
         seed: u64,
@@ -341,14 +270,7 @@ impl Search<'_> {
         if let Some((chaos, perturbation)) = self.chaos.zip(perturbation)
             && !chaos.apply(perturbation, self.scenario, next.scenario_mut())
         {
-            // A walk has no syntax.
-            let interleaving = next.scenario().interleaving.clone();
-            let links = next.scenario().links;
-            let stop = next.scenario().stop;
-            next = new(self.loader.read(&next.scenario().tree())?);
-            next.scenario_mut().interleaving = interleaving;
-            next.scenario_mut().links = links;
-            next.scenario_mut().stop = stop;
+            self.scenario.with(next.scenario().environment.clone()).ok()?;
         }
         next.scenario_mut().trace = TraceLevel::Off;
         Some(next)
@@ -356,8 +278,6 @@ impl Search<'_> {
 
     /// Returns a copy of the base scenario with another seed.
     fn seeded(&self, seed: u64) -> Option<Scenario> {
-        let mut tree = self.scenario.tree();
-        tree.set("seed", RonValue::Leaf(seed.to_string()));
-        self.loader.read(&tree)
+        self.scenario.edited(|it| it.seed = seed).ok()
     }
 }

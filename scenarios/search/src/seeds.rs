@@ -6,6 +6,9 @@ use std::str::FromStr;
 use format::{check_range_notation, parse_range};
 use run::Shard;
 
+/// The distance between the seeds of the first runs of two consecutive search seeds.
+pub(super) const RUNS_PER_SEARCH_SEED: u64 = 1_000_000_000;
+
 /// The seeds of a search in the order in which they are tried, or those of one shard.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SearchSeeds {

@@ -1,45 +1,28 @@
 //! Random protocol settings and workload operations, for `check --vary-settings`.
 
-use format::{AssertionKind, FreeSetting, RequestSchedule, RonValue, Scenario, Variation};
+use format::{AssertionKind, FreeSetting, RequestSchedule, Scenario, Variation, WorkloadEntry};
 use kernel::id::NodeId;
 use kernel::time::SimDuration;
+use rand::RngExt;
+use rand_chacha::ChaCha8Rng;
 
-use super::ScenarioLoader;
-use super::generate::round_duration;
-use super::rng::FaultRng;
-use super::walk::has_safety_runs;
+use super::chaos::generate::round_duration;
+use super::chaos::walk::has_safety_runs;
+use super::sampling::{Stream, one_of};
 
 /// Maximum number of operations that are added to a workload.
 const MAX_OPERATIONS: u64 = 6;
 
 /// The percentage of the combinations whose durations are scaled.
-const SCALED_PERCENT: u64 = 35;
+const SCALED_PERCENT: u32 = 35;
 /// The candidates for the factor of one duration, and for that of all together.
 const SCALE_PERCENTS: [u64; 6] = [10, 30, 100, 100, 300, 1_000];
 const LONGER_PERCENTS: [u64; 3] = [200, 300, 1_000];
-
-/// The random stream of this module. The others select faults.
-const STREAM: u64 = 3;
 
 /// Returns the names of the settings that `check --vary-settings` samples.
 #[must_use]
 pub fn varied_settings(scenario: &Scenario) -> Vec<&'static str> {
     eligible_settings(scenario).map(|it| it.name).collect()
-}
-
-/// Returns whether `scenario` has the protocol of `base`, apart from the settings that a search may
-/// sample.
-pub(super) fn is_variation_of(scenario: &Scenario, base: &Scenario) -> bool {
-    let [own, original] = [scenario, base].map(|scenario| {
-        let mut tree = scenario.tree();
-        for setting in &base.free_settings {
-            if let Some(parent) = parent_struct(&mut tree, setting) {
-                parent.remove(setting.name);
-            }
-        }
-        scenario.protocol_identity(&tree)
-    });
-    own == original
 }
 
 fn eligible_settings(scenario: &Scenario) -> impl Iterator<Item = &FreeSetting> {
@@ -53,35 +36,25 @@ fn eligible_settings(scenario: &Scenario) -> impl Iterator<Item = &FreeSetting> 
 /// Multiplies the durations that declare no values. Returns `None` if they must stay as they are.
 ///
 /// A protocol with timing assumptions gets one factor above 1, which amounts to a faster network.
-fn scale_durations(base: &Scenario, tree: &mut RonValue, rng: &mut FaultRng) -> Option<()> {
+fn scale_durations(base: &Scenario, varied: &Scenario, rng: &mut ChaCha8Rng) -> Option<Scenario> {
     let keeps_ratios = base.timing_assumption().is_some();
-    if keeps_ratios && has_explicit_duration(tree.field("protocol")?) {
+    if keeps_ratios && varied.settings.has_stated_duration() {
         return None;
     }
-    let common = *rng.choose(&LONGER_PERCENTS);
-    let mut has_changed = false;
+    let common = *one_of(rng, &LONGER_PERCENTS);
+    let mut settings = varied.settings.clone();
     for setting in eligible_settings(base).filter(|it| it.variation.is_none()) {
-        let value = parent(tree, setting).and_then(|it| it.field_mut(setting.name)).cloned();
-        let Some(default) = value.and_then(|mut it| as_duration(it.expand_default())) else {
-            continue;
-        };
-        let percent = if keeps_ratios { common } else { *rng.choose(&SCALE_PERCENTS) };
+        let Some(default) = settings.duration(setting) else { continue };
+        let percent = if keeps_ratios { common } else { *one_of(rng, &SCALE_PERCENTS) };
         let scaled = SimDuration::from_nanos((default.as_nanos() / 100).saturating_mul(percent));
         if scaled != default {
-            set_value(tree, setting, &format!("\"{scaled}\""))?;
-            has_changed = true;
+            settings.set_duration(setting, scaled);
         }
     }
-    has_changed.then_some(())
-}
-
-fn as_duration(value: &RonValue) -> Option<SimDuration> {
-    value.as_string()?.parse().ok()
-}
-
-fn has_explicit_duration(value: &RonValue) -> bool {
-    !value.is_default()
-        && (as_duration(value).is_some() || value.children().any(has_explicit_duration))
+    if settings == varied.settings {
+        return None;
+    }
+    varied.edited(|it| it.settings = settings).ok()
 }
 
 /// Returns whether the variation preserves all properties that the scenario asserts.
@@ -100,71 +73,43 @@ fn allows_variation(scenario: &Scenario, variation: &Variation) -> bool {
 /// Each combination changes only some of the settings, as in swarm testing (Groce et al. 2012). A
 /// change is skipped if the protocol rejects it, for example because it conflicts with an earlier
 /// one.
-pub(super) fn sample(
-    loader: ScenarioLoader<'_>,
-    base: &Scenario,
-    combination: u64,
-) -> Option<(Scenario, bool)> {
-    let mut rng = FaultRng::new(combination, STREAM);
-    let mut varied = loader.read(&base.tree())?;
-    let mut apply = |change: &dyn Fn(&mut RonValue) -> Option<()>| {
-        let mut tree = varied.tree();
-        if let Some(changed) = change(&mut tree).and_then(|()| loader.read(&tree)) {
-            varied = changed;
-        }
-    };
-    let percent = *rng.choose(&[25, 50, 75]);
+pub(super) fn sample(base: &Scenario, combination: u64) -> (Scenario, bool) {
+    let rng = &mut Stream::Settings.rng(combination);
+    let mut varied = base.clone();
+    let percent = *one_of(rng, &[25, 50, 75]);
     for setting in eligible_settings(base) {
         if let Some(variation) = setting.variation
-            && rng.percent(percent)
+            && rng.random_ratio(percent, 100)
         {
-            let value = rng.choose(variation.values);
-            apply(&|tree| set_value(tree, setting, value));
+            let value = one_of(rng, variation.values);
+            varied = varied.with_setting(setting, value).unwrap_or(varied);
         }
     }
-    for job in random_jobs(base, &mut rng) {
-        apply(&|tree| {
-            let RonValue::List(jobs) = tree.field_mut("workload")?.expand_default() else {
-                return None;
-            };
-            jobs.push(RonValue::Leaf(job.clone()));
-            Some(())
-        });
+    for entry in random_requests(base, &varied, rng) {
+        varied = varied.edited(|it| it.workload.push(entry)).unwrap_or(varied);
     }
-    let mut tree = varied.tree();
-    let mut is_scaled = false;
     // The first runs check every assertion.
     if combination > 0
-        && rng.percent(SCALED_PERCENT)
-        && scale_durations(base, &mut tree, &mut rng).is_some()
-        && let Some(scaled) = loader.read(&tree)
+        && rng.random_ratio(SCALED_PERCENT, 100)
+        && let Some(scaled) = scale_durations(base, &varied, rng)
     {
-        varied = scaled;
-        is_scaled = true;
+        return (scaled, true);
     }
-    debug_assert!(
-        is_variation_of(&varied, base),
-        "a saved failure should be able to repeat {}",
-        varied.protocol_text
-    );
-    Some((varied, is_scaled))
+    (varied, false)
 }
 
 /// Resets each sampled setting of `varied` to its default, as long as `still_fails` holds.
 pub(super) fn reset_unneeded(
-    loader: ScenarioLoader<'_>,
     base: &Scenario,
     mut varied: Scenario,
     still_fails: impl Fn(&Scenario) -> bool,
 ) -> Scenario {
     // Go in reverse order, because a later setting may require an earlier one.
     for setting in base.free_settings.iter().rev() {
-        let mut tree = varied.tree();
-        if let Some(RonValue::Struct(_, fields)) = parent(&mut tree, setting) {
-            fields.retain(|(name, value)| *name != setting.name || value.is_default());
-        }
-        if tree != varied.tree()
-            && let Some(simpler) = loader.read(&tree).filter(&still_fails)
+        let mut settings = varied.settings.clone();
+        if settings.reset(setting)
+            && let Ok(simpler) = varied.edited(|it| it.settings = settings)
+            && still_fails(&simpler)
         {
             varied = simpler;
         }
@@ -172,49 +117,8 @@ pub(super) fn reset_unneeded(
     varied
 }
 
-/// Returns the names of the fields on the path to a setting, without variant names such as `Raft`.
-fn parent_fields(setting: &FreeSetting) -> impl Iterator<Item = &str> {
-    let names = setting.parent.split('.').skip(1);
-    names.filter(|name| !name.starts_with(char::is_uppercase))
-}
-
-fn parent<'t>(tree: &'t mut RonValue, setting: &FreeSetting) -> Option<&'t mut RonValue> {
-    parent_fields(setting).try_fold(tree, |parent, name| parent.field_mut(name))
-}
-
-/// Gives the settings that `current` leaves to the search their values from a `saved` failure of
-/// the same protocol.
-pub(super) fn copy_sampled(saved: &Scenario, current: &Scenario, tree: &mut RonValue) {
-    let mut sampled = saved.tree();
-    let is_same = saved.protocol.entry.info.name == current.protocol.entry.info.name;
-    if is_same {
-        for setting in current.free_settings.iter() {
-            let value = parent(&mut sampled, setting).and_then(|it| it.field(setting.name));
-            if let Some(value) = value.filter(|it| !it.is_default()) {
-                set_value(tree, setting, &value.without_defaults().to_line());
-            }
-        }
-    }
-}
-
-fn set_value(tree: &mut RonValue, setting: &FreeSetting, value: &str) -> Option<()> {
-    parent_struct(tree, setting)?.set(setting.name, RonValue::Leaf(value.to_owned()));
-    Some(())
-}
-
-/// Like [`parent`], but first converts the parent to a form that has fields.
-fn parent_struct<'t>(tree: &'t mut RonValue, setting: &FreeSetting) -> Option<&'t mut RonValue> {
-    let parent = parent(tree, setting)?.expand_default();
-    if let RonValue::Tuple(name, items) = parent
-        && items.is_empty()
-    {
-        *parent = RonValue::Struct(std::mem::take(name), Vec::new());
-    }
-    Some(parent)
-}
-
-/// Returns random jobs in RON syntax, scheduled around the same time as the scenario's own jobs.
-fn random_jobs(base: &Scenario, rng: &mut FaultRng) -> Vec<String> {
+/// Returns random requests that `varied` accepts, at about the same time as those of `base`.
+fn random_requests(base: &Scenario, varied: &Scenario, rng: &mut ChaCha8Rng) -> Vec<WorkloadEntry> {
     let variations = base.protocol.spec.sample_operations().iter();
     let operations: Vec<&str> = variations
         .filter(|variation| allows_variation(base, variation))
@@ -233,15 +137,14 @@ fn random_jobs(base: &Scenario, rng: &mut FaultRng) -> Vec<String> {
     });
     let last_start = starts.fold(SimDuration::from_millis(10), SimDuration::max);
     let window = last_start.saturating_mul(2).as_nanos().min(base.stop.at.as_nanos() / 2);
-    let count = rng.below(MAX_OPERATIONS + 1);
-    let job = |number: u64| {
-        let operation = rng
-            .choose(&operations)
+    let count = rng.random_range(0..=MAX_OPERATIONS);
+    let request = |number: u64| {
+        let operation = one_of(rng, &operations)
             .replace("{n}", &number.to_string())
-            .replace("{node}", &rng.below(base.nodes.into()).to_string());
-        let at = round_duration(rng.below(window));
-        let node = rng.choose(&clients);
-        format!("(at: \"{at}\", node: {node}, do: {operation})")
+            .replace("{node}", &rng.random_range(0..base.nodes).to_string());
+        let at = round_duration(rng.random_range(0..window.max(1)));
+        let node = NodeId(*one_of(rng, &clients));
+        varied.with_only_request(at, node, &operation).ok()?.environment.workload.pop()
     };
-    (1..=count).map(job).collect()
+    (1..=count).filter_map(request).collect()
 }

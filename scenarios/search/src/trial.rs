@@ -14,8 +14,7 @@ use super::failure::{Failure, FailureKind};
 use super::fault_class::classify;
 use super::policy::Policy;
 use super::runner::{Checks, Search};
-use super::shrink::run_without_explanations;
-use super::walk::with_listed_steps;
+use super::steps::{run_without_explanations, with_listed_steps};
 
 /// The result of one run of a search.
 #[derive(Debug, Default)]

@@ -151,9 +151,9 @@ impl Budget {
             return Some(replications.run());
         }
         let limit = replications.scenario().stop.memory;
-        replications.scenario_mut().stop.memory = limit / self.total * shares;
+        replications.scenario_mut().environment.stop.memory = limit / self.total * shares;
         let run = replications.run();
-        replications.scenario_mut().stop.memory = limit;
+        replications.scenario_mut().environment.stop.memory = limit;
         (!run.metrics.is_memory_limited).then_some(run)
     }
 }

@@ -8,8 +8,8 @@ use std::path::PathBuf;
 
 use engine::trace::MODEL_VERSION;
 use format::{
-    AssertionKind, Diagnostic, MetricExpr, Overrides, ReadResult, RonValue, Scenario, Severity,
-    SourceId, Sources, Sweep, SweepSeeds, TraceLevel, Value, includes_point, read,
+    AssertionKind, Diagnostic, MetricExpr, Overrides, ReadResult, Scenario, Severity, SourceId,
+    Sources, Sweep, SweepSeeds, TraceLevel, Value, includes_point, read,
 };
 use kernel::canonical::StableHasher;
 use registry::RegistryEntry;
@@ -334,9 +334,7 @@ impl Plan {
                 let limit = scenario.stop.memory;
                 self.concurrency_max.push(limit / scenario.unmeasured_memory().max(1));
                 self.smallest_memory_limit = self.smallest_memory_limit.min(limit);
-                let mut substituted = scenario.tree();
-                substituted.set("params", RonValue::Map(Vec::new()));
-                inputs[point].write_bytes(substituted.to_line().as_bytes());
+                inputs[point].write_bytes(scenario.environment_text().as_bytes());
                 let mut identity = StableHasher::default();
                 identity.write_bytes(scenario.identity().as_bytes());
                 for replicate in 0..self.description.seeds {
@@ -467,7 +465,7 @@ impl Plan {
             metrics.extend(expr.filter(|it| !metrics.contains(it)));
         }
         scenario.measure = metrics;
-        scenario.stop.keep_running();
+        scenario.environment.stop.keep_running();
     }
 
     /// Returns the theoretical predictions for the metrics of a run.

@@ -118,7 +118,7 @@ pub(super) fn documented_cost(
     };
     // Other operations have other costs.
     let operation = entry.operation_names().next()?;
-    if operations(scenario).any(|it| it.operation_name != operation) {
+    if operations(scenario).any(|it| it.operation.name != operation) {
         return None;
     }
     let costs = match entry.info.messages {
@@ -158,7 +158,7 @@ fn operations(scenario: &Scenario) -> impl Iterator<Item = &WorkloadEntry> {
     scenario
         .workload
         .iter()
-        .filter(|it| scenario.protocol.spec.operation_start(it.operation).is_some())
+        .filter(|it| scenario.protocol.spec.operation_start(it.operation.index).is_some())
 }
 
 /// Returns the formula and the value of a run's message count, given the cost of one request.
@@ -176,7 +176,7 @@ fn total_messages(scenario: &Scenario, formula: &str, value: f64) -> Option<(Str
     }
     let requests = u32::try_from(operations(scenario).count()).ok()?;
     let always_starts = |entry: &WorkloadEntry| {
-        scenario.protocol.spec.operation_start(entry.operation) == Some(Boundary::Start)
+        scenario.protocol.spec.operation_start(entry.operation.index) == Some(Boundary::Start)
     };
     if requests > 1 && !operations(scenario).all(always_starts) {
         return None;

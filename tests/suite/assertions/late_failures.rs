@@ -1,12 +1,10 @@
 //! A violation after `stop.at` fails the run, is explained, and is shrunk like any other.
 
-use builtin::builtin_registry;
-use format::Sources;
 use run::{RunOptions, Verdict};
 use search::{Failure, ShrinkOptions, shrink};
 
 use crate::golden::run_unexplained;
-use crate::search::{never_cancel, scenario, scenario_loader};
+use crate::search::{never_cancel, scenario};
 
 /// The redelivery at 30 s that satisfies the first assertion also violates the second.
 const QUEUE: &str = r#"(name: "queue", nodes: 3, network: (loss: 0.2), protocol: Queue,
@@ -37,9 +35,7 @@ fn a_minimized_scenario_includes_its_violation() {
 fn check_minimized(text: &str) {
     let original = scenario(text);
     let failure = &Failure::from_run(&run_unexplained(&original))[0];
-    let sources = Sources::new();
-    let loader = scenario_loader(&sources, builtin_registry().entries());
-    let text = shrink(loader, &original, failure, ShrinkOptions::default(), &never_cancel).text();
+    let text = shrink(&original, failure, ShrinkOptions::default(), &never_cancel).text();
     let run = run_unexplained(&scenario(&text));
     assert!(failure.occurs_in(&run) && run.late_failure().is_none(), "{text}");
     assert_eq!(run.assertions.len(), 1, "{text}");

@@ -6,9 +6,9 @@ use std::path::Path;
 
 use builtin::builtin_registry;
 use engine::sim::ExplorationProgress;
-use format::{AssertionClass, AssertionKind, Overrides, Scenario, Sources, Trust, read};
+use format::{AssertionClass, AssertionKind, Overrides, Scenario, Sources, read};
 use run::{AssertionResult, AssertionStatus, Run, Verdict};
-use search::{ScenarioLoader, default_bounds, explore};
+use search::{default_bounds, explore};
 
 use crate::golden::{library_runs, run_unexplained};
 
@@ -18,9 +18,9 @@ const SHORT_RUN_EVENTS: u64 = 400;
 /// Parses a scenario again with additional faults. Returns `None` if the faults make it invalid.
 pub fn with_faults(path: &Path, scenario: &Scenario, extra_faults: &[&str]) -> Option<Scenario> {
     let scripted_faults = scenario.faults.iter().filter(|fault| fault.kind.chaos().is_none());
-    let faults: Vec<&str> = scripted_faults
-        .map(|fault| fault.text.as_str())
-        .chain(extra_faults.iter().copied())
+    let faults: Vec<String> = scripted_faults
+        .map(|fault| fault.to_string())
+        .chain(extra_faults.iter().map(ToString::to_string))
         .collect();
     let mut sources = Sources::new();
     let file = sources.add(path.display().to_string(), scenario.resolved_text());
@@ -128,7 +128,7 @@ fn assert_longer_deadlines_add_no_violation(max_events: u64) {
     for tested in library_runs(max_events) {
         let scenario = with_faults(&tested.file, &tested.scenario, &[]);
         let mut scenario = scenario.expect("the resolved scenario should be valid");
-        for assertion in &mut scenario.expect {
+        for assertion in &mut scenario.environment.expect {
             if let AssertionKind::Eventually { within, .. } = &mut assertion.kind {
                 *within = within.saturating_mul(3);
             }
@@ -180,7 +180,7 @@ fn equal_payloads_hide_no_violation(max_events: u64) {
     for tested in library_runs(max_events).filter(|it| !it.scenario.expect_violation.is_empty()) {
         let mut scenario = with_faults(&tested.file, &tested.scenario, &[])
             .expect("the resolved scenario should be valid");
-        scenario.workload.iter_mut().for_each(|it| it.is_numbered = false);
+        scenario.environment.workload.iter_mut().for_each(|it| it.has_unique_payloads = false);
         let equal = run_unexplained(&scenario);
         // Compare only if the payloads did not change the protocol's behavior.
         if equal.metrics.events == tested.run.metrics.events {
@@ -242,19 +242,11 @@ fn explore_passes_nothing_that_a_run_refutes(max_events: u64) {
     let mut compared = 0;
     for tested in library_runs(max_events).filter(|it| !it.scenario.expect_violation.is_empty()) {
         let scenario = &tested.scenario;
-        let path = tested.file.display().to_string();
-        let loader = ScenarioLoader {
-            sources: &Sources::new(),
-            path: &path,
-            trust: Trust::Received,
-            registry: builtin_registry().entries(),
-        };
         let mut limit = |now: ExplorationProgress| match now.states > max_events.min(1_000) * 20 {
             true => ControlFlow::Break(()),
             false => ControlFlow::Continue(()),
         };
         let Ok(explored) = explore(
-            loader,
             scenario,
             search::ExploreOptions::new(scenario, default_bounds(scenario)),
             &mut limit,

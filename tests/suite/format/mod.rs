@@ -1,6 +1,7 @@
 //! The scenario language and its editor support.
 
 mod editor;
+mod environments;
 mod language;
 mod malformed;
 mod named_nodes;

@@ -16,7 +16,7 @@ use kernel::settings::{Named, SpannedText};
 use macros::Settings;
 use registry::Registry;
 use run::{RunOptions, Verdict, run};
-use search::{Failure, ScenarioLoader, ShrinkOptions, shrink};
+use search::{Failure, ShrinkOptions, shrink};
 
 #[derive(Clone, Debug, Settings)]
 struct Services {
@@ -238,7 +238,7 @@ fn services_select_the_protocol_and_the_nodes() {
     assert!(
         base.protocol_text.contains(r#"[Cached(in: "d", miss: [])]), Pool(size: 10)], "nop": []"#)
     );
-    assert!(base.tree().without_defaults().to_line().contains(r#""db": ()"#));
+    assert!(base.text().contains(r#""db": ()"#));
     assert_eq!(base.roles(), ["api.0", "api.1", "api.2", "db"]);
     assert_eq!(scenario(&fixture("nodes: 5")).roles()[4], "client");
     let resolved = Fixture::new(&base.resolved_text()).set("services.api.replicas=5");
@@ -312,19 +312,11 @@ fn reports_and_minimized_scenarios_show_names() {
     );
     let scenario = scenario(&fixture);
     assert!(scenario.resolved_text().contains(r#"Pause(node: "api""#));
-    assert!(scenario.faults[1].text.starts_with("Crash(node: 3"));
+    assert!(scenario.faults[1].to_string().starts_with("Crash(node: 3"));
     let run = run(&scenario, RunOptions::default());
     assert_eq!(run.assertions[0].violation.as_ref().unwrap().message, "db crashed");
-    let registry = registry();
-    let loader = ScenarioLoader {
-        sources: &fixture.sources,
-        path: "s.ron",
-        trust: format::Trust::Received,
-        registry: registry.entries(),
-    };
     let failure = &Failure::from_run(&run)[0];
     let text = shrink(
-        loader,
         &scenario,
         failure,
         ShrinkOptions { runs_max: 500, ..ShrinkOptions::default() },
@@ -341,7 +333,7 @@ fn rate_is_divided_among_nodes_and_labels_are_measured() {
         r#"params: {"r": 150.25}, workload: [(rate: "2*r/s", until: "10s", do: Call)],
         expect: ["calls > 2800", "calls < 3200", "calls( api.0 ) after 5s > 400", "calls(api.0) after 5s < 600"]"#,
     ));
-    assert!(scenario.workload[0].text.contains(r#"rate: "300.5/s""#));
+    assert!(scenario.workload[0].to_string().contains(r#"rate: "300.5/s""#));
     assert_eq!(scenario.port_metrics().len(), 3);
     let expr = scenario.parse_metric("calls(my-api -> db)").unwrap();
     scenario.measure.push(expr.clone());
@@ -383,7 +375,7 @@ fn variant_sets_paths() {
     let scenario = try_read(&fixture.variant("v").without("faults.Crash")).unwrap();
     assert!(scenario.protocol_text.contains("Pool(size: 40)"));
     assert_eq!(
-        (scenario.faults[0].index, &*scenario.faults[0].text),
+        (scenario.faults[0].index, &*scenario.faults[0].to_string()),
         (1, r#"Leave(node: 1, at: "2s")"#)
     );
 }

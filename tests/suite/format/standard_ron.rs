@@ -5,9 +5,9 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 use builtin::builtin_registry;
-use format::{Overrides, Sources, Trust, read};
+use format::{Overrides, Sources, read};
 use run::{RunOptions, evaluate};
-use search::{Failure, ScenarioLoader, ShrinkOptions, shrink};
+use search::{Failure, ShrinkOptions, shrink};
 
 use crate::golden::all_files;
 use crate::imports::root;
@@ -95,15 +95,12 @@ fn no_shorthand_reaches_a_resolved_or_minimized_scenario() {
         if scenario.nodes > 5 {
             continue;
         }
-        scenario.stop.events = 200;
+        scenario.environment.stop.events = 200;
         if let Some(failure) =
             Failure::from_run(&evaluate(&scenario, RunOptions::default())).first()
         {
-            let loader =
-                ScenarioLoader { sources: &sources, path: &path, trust: Trust::Received, registry };
             let options = ShrinkOptions { runs_max: 30, ..ShrinkOptions::default() };
-            let text =
-                shrink(loader, &scenario, failure, options, &|| ControlFlow::Continue(())).text();
+            let text = shrink(&scenario, failure, options, &|| ControlFlow::Continue(())).text();
             assert!(is_standard(&text), "{text}");
             minimized += 1;
         }

@@ -42,7 +42,7 @@ fn every_example_runs(max_events: u64) {
         let Some(mut scenario) = parsed.scenario else {
             panic!("{path}:\n{}\n{text}", errors.join("\n"))
         };
-        scenario.stop.events = scenario.stop.events.min(max_events);
+        scenario.environment.stop.events = scenario.stop.events.min(max_events);
         let run = run::run(&scenario, options.clone());
         assert_eq!(run.panicked, None, "{path}\n{text}");
         assert_eq!(run.divergence, None, "{path}\n{text}");

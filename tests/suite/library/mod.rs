@@ -31,8 +31,7 @@ fn every_scenario_has_description_and_look_at_line() {
     }
 }
 
-/// The resolved scenario, with every default written out, is the same scenario and gives the same
-/// run.
+/// A scenario that is written and read again gives the same run, with or without its defaults.
 fn the_resolved_scenario_gives_the_same_run(max_events: u64) {
     for tested in library_runs(max_events) {
         let mut sources = Sources::new();
@@ -52,6 +51,9 @@ fn the_resolved_scenario_gives_the_same_run(max_events: u64) {
         );
         let rerun = run_unexplained(&reparsed);
         assert_eq!(rerun.fingerprint, tested.run.fingerprint, "{}", tested.scenario.name);
+        let copy = tested.scenario.edited(|_| ()).expect("the copy should be valid");
+        assert_eq!(copy.identity(), tested.scenario.identity());
+        assert_eq!(run_unexplained(&copy).fingerprint, rerun.fingerprint, "{}", copy.name);
     }
 }
 

@@ -294,7 +294,7 @@ impl Comparison {
             .bytes()
             .fold(scenario.seed, |seed, byte| seed.rotate_left(7) ^ u64::from(byte));
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
-        scenario.stop.events = scenario.stop.events.min(MAX_EVENTS);
+        scenario.environment.stop.events = scenario.stop.events.min(MAX_EVENTS);
         let (mut observations, mut end) = record_history(&scenario);
         if observations.len() > MAX_OBSERVATIONS {
             truncate(&mut observations, &mut end);

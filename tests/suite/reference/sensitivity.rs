@@ -114,7 +114,7 @@ fn without_faults(path: &str, scenario: &Scenario, copies: usize) -> Option<Scen
     let mut sources = Sources::new();
     let file = sources.add(path, scenario.resolved_text());
     let workload: String =
-        scenario.workload.iter().map(|it| format!("{},", it.text).repeat(copies)).collect();
+        scenario.workload.iter().map(|it| format!("{it},").repeat(copies)).collect();
     let sets = [
         "faults=[]",
         "network=()",
@@ -125,8 +125,8 @@ fn without_faults(path: &str, scenario: &Scenario, copies: usize) -> Option<Scen
     let overrides =
         Overrides { sets: sets.map(|it| sources.add("--set", it)).into(), ..Overrides::default() };
     let mut scenario = read(&sources, file, &overrides, builtin_registry().entries()).scenario?;
-    scenario.stop.events = MAX_EVENTS;
-    (!scenario.workload.iter().any(|it| it.repeats_payload)).then_some(scenario)
+    scenario.environment.stop.events = MAX_EVENTS;
+    (!scenario.workload.iter().any(|it| it.repeats_payload())).then_some(scenario)
 }
 
 /// Returns the name of an output's enum variant or struct, from its `Debug` form.

@@ -31,9 +31,9 @@ fn events(scenario: &Scenario) -> Vec<(u64, String)> {
 /// Returns a `--set` argument that puts entries before and after those of the list `workload` or
 /// `faults`.
 fn surround(scenario: &Scenario, list: &str, before: &str, after: &str) -> String {
-    let entries: Vec<&String> = match list {
-        "workload" => scenario.workload.iter().map(|it| &it.text).collect(),
-        _ => scenario.faults.iter().map(|it| &it.text).collect(),
+    let entries: Vec<String> = match list {
+        "workload" => scenario.workload.iter().map(|it| it.to_string()).collect(),
+        _ => scenario.faults.iter().map(|it| it.to_string()).collect(),
     };
     let entries: String = entries.iter().map(|it| format!("{it},")).collect();
     format!("{list}=[{before} {entries} {after}]")
@@ -41,7 +41,7 @@ fn surround(scenario: &Scenario, list: &str, before: &str, after: &str) -> Strin
 
 /// Returns the end of a workload entry that has the operation of the scenario's first entry.
 fn operation(scenario: &Scenario) -> Option<String> {
-    Some(format!("do: {},", scenario.workload.first()?.text.split_once("do: ")?.1))
+    Some(format!("do: {},", scenario.workload.first()?.to_string().split_once("do: ")?.1))
 }
 
 /// Adds entries that make every kind of random draw and end at `t`, because few library scenarios

@@ -93,9 +93,9 @@ fn explanations_are_true_of_their_run(cases: u64) {
 fn whole_trace(scenario: &Scenario, run: &Run) -> Trace {
     let end = run.continuation.map_or(scenario.stop.at, |it| it.at.since(SimTime::ZERO));
     let mut longer = scenario.clone();
-    longer.expect.clear();
-    longer.stop.at = end.saturating_add(SimDuration::from_millis(300));
-    longer.stop.when = StopWhen::Never;
+    longer.environment.expect.clear();
+    longer.environment.stop.at = end.saturating_add(SimDuration::from_millis(300));
+    longer.environment.stop.when = StopWhen::Never;
     evaluate(&longer, RunOptions { record_all: true, ..RunOptions::default() }).trace.unwrap()
 }
 
@@ -133,14 +133,17 @@ fn check_necessary_faults(scenario: &Scenario, report: &RunReport, context: &str
         };
         for CitedFault { id, .. } in faults {
             let mut edited = scenario.clone();
-            edited.faults.retain(|it| *id != format!("faults[{}]", it.index));
-            let perfect =
-                crate::search::scenario(r#"(name: "a", nodes: 2, protocol: Raft)"#).network;
+            edited.environment.faults.retain(|it| *id != format!("faults[{}]", it.index));
+            let perfect = crate::search::scenario(r#"(name: "a", nodes: 2, protocol: Raft)"#)
+                .environment
+                .network;
             match id.as_str() {
                 "network.loss" => {
-                    edited.network.default_channel.loss = perfect.default_channel.loss
+                    edited.environment.network.default_channel.loss = perfect.default_channel.loss
                 }
-                "network.duplicate" => edited.network.default_channel.duplicate = perfect.duplicate,
+                "network.duplicate" => {
+                    edited.environment.network.default_channel.duplicate = perfect.duplicate
+                }
                 _ => (),
             }
             assert_eq!(fails(&edited), fails_without, "{id}\n{context}");

@@ -41,7 +41,7 @@ fn every_execution_ends_at_the_same_event_after_a_violation() {
 #[test]
 fn a_run_continues_if_the_violation_is_expected_or_the_limit_is_explicit() {
     let mut measured = storm("");
-    measured.stop.keep_running();
+    measured.environment.stop.keep_running();
     for scenario in [
         storm(r#"expect_violation: ["no_duplication"]"#),
         storm("stop: (events: 10000000)"),
@@ -64,7 +64,7 @@ fn an_interrupted_run_keeps_its_violations_and_never_passes() {
     let mut scenario = storm("");
     let failed = run(&scenario, options.clone());
     assert_eq!((failed.verdict, failed.stop_reason), (Verdict::Fail, StopReason::Interrupted));
-    scenario.expect.clear();
+    scenario.environment.expect.clear();
     assert_eq!(run(&scenario, options).verdict, Verdict::Inconclusive);
 }
 

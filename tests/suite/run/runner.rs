@@ -177,8 +177,9 @@ fn chaos_injects_only_supported_faults() {
             scenario,
             chaos: Some(&Chaos::new(scenario, scenario.chaos().unwrap())),
         };
-        let faults = (0..60)
-            .flat_map(|seed| search.scenario(seed).expect("the faults should be valid").faults);
+        let faults = (0..60).flat_map(|seed| {
+            search.scenario(seed).expect("the faults should be valid").environment.faults
+        });
         let names: Vec<_> = faults.map(|it| it.kind.name()).collect();
         assert!(names.contains(&"Crash"), "{names:?}");
     }

@@ -48,7 +48,7 @@ fn minimized_message_count(bug: &str, property: &str) -> u64 {
         first_failure(loader, &scenario, &families, 10_000, filter).expect(bug);
     // The hand-minimized scenario may use other classes of fault than the first failing run.
     let failure = Failure::new(&failure.property, failure.kind);
-    shrink(loader, &failing_scenario, &failure, ShrinkOptions::default(), &never_cancel).deliveries
+    shrink(&failing_scenario, &failure, ShrinkOptions::default(), &never_cancel).deliveries
 }
 
 /// Asserts that each shrunk failure has at most 25% more messages than the hand-minimized one. Each

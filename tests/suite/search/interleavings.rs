@@ -88,7 +88,7 @@ fn the_recorded_steps_of_a_run_repeat_it(cases: u64) {
         // The steps pass through their syntax, so that only their texts identify the messages.
         let steps = steps.iter().map(|it| it.to_string().parse().expect("a step should parse"));
         let mut listed = scenario(&fields);
-        listed.interleaving = Some(Interleaving {
+        listed.environment.interleaving = Some(Interleaving {
             steps: steps.collect(),
             ends_run: true,
             ..Interleaving::default()
@@ -249,7 +249,7 @@ fn a_minimized_failure_passes_with_the_corrected_protocol() {
         let mut plan = SearchPlan::new(loader, &base).with_faults(&faults).unwrap();
         plan.seed = Some(seed);
         let text = search(&plan, &()).minimized.remove(0).scenario;
-        let steps = parse(builtin_registry(), &text).interleaving.unwrap().steps;
+        let steps = parse(builtin_registry(), &text).environment.interleaving.unwrap().steps;
         let is_needless = |it: &InterleavingStep| it.crashes() || it.action == StepAction::Restart;
         assert!(steps.len() <= 25 && !steps.iter().any(is_needless), "{text}");
         let fixed = parse(builtin_registry(), &text.replace("(bug: IgnoresVotes)", ""));

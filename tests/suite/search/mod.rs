@@ -150,7 +150,7 @@ fn fault_free_only_property_is_checked_on_request() {
     let chaos = Chaos::for_families(&scenario, &[FaultFamily::Pauses], None);
     let failure_count = |origin| {
         let mut scenario = scenario.clone();
-        scenario.expect[0].origin = origin;
+        scenario.environment.expect[0].origin = origin;
         let search = Search {
             loader: scenario_loader(&sources, builtin_registry().entries()),
             scenario: &scenario,
@@ -171,8 +171,6 @@ fn fault_free_only_property_is_checked_on_request() {
 /// needed for this violation.
 #[test]
 fn shrinking_keeps_only_necessary_messages() {
-    let sources = Sources::new();
-    let loader = scenario_loader(&sources, builtin_registry().entries());
     let original = scenario(
         "(name: \"chat\", nodes: 6, seed: 4, protocol: FifoMulticast(over: BestEffort),
             network: (latency: Uniform(min: \"1ms\", max: \"30ms\")),
@@ -182,7 +180,7 @@ fn shrinking_keeps_only_necessary_messages() {
     );
     let failures = Failure::from_run(&run(&original, RunOptions::default()));
     let failure = failures.first().expect("reordering should violate causal order");
-    let shrunk = shrink(loader, &original, failure, ShrinkOptions::default(), &never_cancel);
+    let shrunk = shrink(&original, failure, ShrinkOptions::default(), &never_cancel);
     let minimized = scenario(&shrunk.text());
     assert!(deliveries(&minimized).len() <= 3 && minimized.faults.is_empty(), "{}", shrunk.text());
     let rerun = run(&minimized, RunOptions::default());
@@ -193,8 +191,6 @@ fn shrinking_keeps_only_necessary_messages() {
 /// scripted the times at which the timers fire, it can remove those messages.
 #[test]
 fn shrinking_removes_messages_that_only_reset_timers() {
-    let sources = Sources::new();
-    let loader = scenario_loader(&sources, builtin_registry().entries());
     let original = scenario(
         "(name: \"s\", nodes: 3, protocol: Raft(pre_vote: false, check_quorum: false,
             batch: 1, bug: SkipsFirstEntryCheck), faults: [Pause(node: All,
@@ -203,7 +199,7 @@ fn shrinking_removes_messages_that_only_reset_timers() {
     );
     let failures = Failure::from_run(&run(&original, RunOptions::default()));
     let failure = failures.first().expect("two leaders should write conflicting entries");
-    let shrunk = shrink(loader, &original, failure, ShrinkOptions::default(), &never_cancel);
+    let shrunk = shrink(&original, failure, ShrinkOptions::default(), &never_cancel);
     let minimized = scenario(&shrunk.text());
     assert!(shrunk.deliveries <= 12, "{}", shrunk.text());
     assert!(minimized.faults.is_empty(), "{}", shrunk.text());
@@ -213,12 +209,10 @@ fn shrinking_removes_messages_that_only_reset_timers() {
 
 /// Returns the minimized scenario for the first failure of a scenario.
 fn shrink_first_failure(text: &str) -> Scenario {
-    let sources = Sources::new();
     let original = scenario(text);
-    let loader = scenario_loader(&sources, builtin_registry().entries());
     let failures = Failure::from_run(&run(&original, RunOptions::default()));
     let failure = failures.first().expect("the scenario should fail");
-    scenario(&shrink(loader, &original, failure, ShrinkOptions::default(), &never_cancel).text())
+    scenario(&shrink(&original, failure, ShrinkOptions::default(), &never_cancel).text())
 }
 
 /// Correct Raft loses a vote if a disk is wiped. The scenario has no planted bug and no slow node,
@@ -267,8 +261,6 @@ fn shrinking_adds_no_faults_for_fault_free_only_property() {
 /// message.
 #[test]
 fn shrinking_makes_duplication_explicit() {
-    let sources = Sources::new();
-    let loader = scenario_loader(&sources, builtin_registry().entries());
     let original = scenario(
         "(name: \"s\", nodes: 4, protocol: BestEffortMulticast, links: Weaker(FairLoss),
             network: (latency: Uniform(min: \"1ms\", max: \"30ms\"), duplicate: 0.5),
@@ -277,7 +269,7 @@ fn shrinking_makes_duplication_explicit() {
     );
     let failures = Failure::from_run(&run(&original, RunOptions::default()));
     let failure = failures.first().expect("some message should be delivered twice");
-    let shrunk = shrink(loader, &original, failure, ShrinkOptions::default(), &never_cancel);
+    let shrunk = shrink(&original, failure, ShrinkOptions::default(), &never_cancel);
     let minimized = scenario(&shrunk.text());
     let [one, other] = &deliveries(&minimized)[..] else {
         panic!("{}", shrunk.text());
@@ -289,8 +281,6 @@ fn shrinking_makes_duplication_explicit() {
 /// scenario crashes only that node.
 #[test]
 fn shrinking_names_the_crashing_node() {
-    let sources = Sources::new();
-    let loader = scenario_loader(&sources, builtin_registry().entries());
     let original = scenario(
         "(name: \"s\", nodes: 5, protocol: BestEffortMulticast,
             expect: [\"eventually agreement within 1s\"], faults: [Pause(node: 1, at: \"5ms\",
@@ -299,7 +289,7 @@ fn shrinking_names_the_crashing_node() {
     );
     let failures = Failure::from_run(&run(&original, RunOptions::default()));
     let failure = failures.first().expect("the sender's crash should violate agreement");
-    let shrunk = shrink(loader, &original, failure, ShrinkOptions::default(), &never_cancel);
+    let shrunk = shrink(&original, failure, ShrinkOptions::default(), &never_cancel);
     let minimized = scenario(&shrunk.text());
     let [crash] = &minimized.faults[..] else {
         panic!("{}", shrunk.text());
@@ -313,8 +303,6 @@ fn shrinking_names_the_crashing_node() {
 /// A corrected protocol may need all of the time that the scenario gives it.
 #[test]
 fn a_minimized_liveness_violation_keeps_its_stop_time() {
-    let sources = Sources::new();
-    let loader = scenario_loader(&sources, builtin_registry().entries());
     let original = scenario(
         "(name: \"s\", nodes: 3, protocol: Raft, network: (loss: 1.0),
             expect: [\"eventually no_lost_command within 1s\"], workload: [(at: \"10ms\",
@@ -323,7 +311,7 @@ fn a_minimized_liveness_violation_keeps_its_stop_time() {
     let failures = Failure::from_run(&run(&original, RunOptions::default()));
     let failure =
         failures.first().expect("the command should be lost because no leader is elected");
-    let shrunk = shrink(loader, &original, failure, ShrinkOptions::default(), &never_cancel);
+    let shrunk = shrink(&original, failure, ShrinkOptions::default(), &never_cancel);
     let minimized = scenario(&shrunk.text());
     assert_eq!((minimized.nodes, minimized.stop.at), (2, original.stop.at), "{}", shrunk.text());
 }
@@ -331,8 +319,6 @@ fn a_minimized_liveness_violation_keeps_its_stop_time() {
 /// If shrinking is canceled, it returns the smallest scenario found so far, which still fails.
 #[test]
 fn partially_shrunk_failure_still_fails() {
-    let sources = Sources::new();
-    let loader = scenario_loader(&sources, builtin_registry().entries());
     let original = scenario(
         "(name: \"s\", nodes: 9, protocol: BestEffortMulticast,
             expect: [\"eventually agreement within 1s\"], faults: [Pause(node: 5, at: \"1ms\",
@@ -346,7 +332,7 @@ fn partially_shrunk_failure_still_fails() {
         0..5 => ControlFlow::Continue(()),
         _ => ControlFlow::Break(()),
     };
-    let shrunk = shrink(loader, &original, failure, ShrinkOptions::default(), &progress);
+    let shrunk = shrink(&original, failure, ShrinkOptions::default(), &progress);
     // The run of the original scenario cannot be skipped.
     assert!(!shrunk.is_minimal && shrunk.runs == 1 + 5, "{shrunk:?}");
     let rerun = run(&scenario(&shrunk.text()), RunOptions::default());
@@ -357,8 +343,6 @@ fn partially_shrunk_failure_still_fails() {
 /// may therefore remove only faults.
 #[test]
 fn shrinking_metric_failure_keeps_workload() {
-    let sources = Sources::new();
-    let loader = scenario_loader(&sources, builtin_registry().entries());
     let original = scenario(
         "(name: \"s\", nodes: 4, protocol: EagerMulticast,
             expect: [\"max(delivery_latency) <= 50ms\"], faults: [Pause(node: 3, at: \"1ms\",
@@ -367,11 +351,10 @@ fn shrinking_metric_failure_keeps_workload() {
     );
     let failures = Failure::from_run(&run(&original, RunOptions::default()));
     let failure = failures.first().expect("node 2 should deliver late");
-    let minimized = scenario(
-        &shrink(loader, &original, failure, ShrinkOptions::default(), &never_cancel).text(),
-    );
+    let minimized =
+        scenario(&shrink(&original, failure, ShrinkOptions::default(), &never_cancel).text());
     assert_eq!((minimized.nodes, minimized.faults.len()), (4, 1));
-    assert_eq!(minimized.workload[0].text, original.workload[0].text);
+    assert_eq!(minimized.workload[0].to_string(), original.workload[0].to_string());
 }
 
 /// Fault families that do not apply to a scenario are reported, not silently skipped.
@@ -467,7 +450,6 @@ fn minimized_failures(text: &str, families: &[FaultFamily], runs: u64) -> Vec<Sc
     let minimize = |(seed, failure): &(u64, Failure)| {
         scenario(
             &shrink(
-                loader,
                 &search.scenario(*seed).expect("the run should be valid"),
                 failure,
                 search.shrink_options(),
@@ -493,7 +475,7 @@ fn faults_that_only_renumber_messages_are_removed() {
     let abandons_write = |it: &Scenario, fault: &FaultSpec| {
         let FaultKind::Crash { node, .. } = &fault.kind else { return false };
         let own = Vec::from_iter(it.workload.iter().filter(|entry| entry.node == *node));
-        own.len() > 1 && own[0].operation_name == "Write"
+        own.len() > 1 && own[0].operation.name == "Write"
     };
     let with_faults =
         minimized.iter().filter(|it| !it.faults.iter().all(|fault| abandons_write(it, fault)));

@@ -2,13 +2,12 @@
 
 use std::ops::ControlFlow;
 
-use builtin::builtin_registry;
 use engine::sim::Bounds;
-use format::{Scenario, Sources};
+use format::Scenario;
 use run::Verdict::{self, Fail, Inconclusive, Pass};
 use search::{ExploreOptions, Omission, default_bounds, explore};
 
-use crate::search::{scenario, scenario_loader};
+use crate::search::scenario;
 
 fn prove(fields: &str, crashes: Option<u8>) -> (Verdict, Vec<Omission>) {
     let scenario = scenario(&format!(
@@ -22,9 +21,7 @@ fn prove_scenario(scenario: &Scenario, crashes: Option<u8>) -> (Verdict, Vec<Omi
     let defaults = default_bounds(scenario);
     let bounds = Bounds { crashes: crashes.unwrap_or(defaults.crashes), ..defaults };
     let options = ExploreOptions { demands_proof: true, ..ExploreOptions::new(scenario, bounds) };
-    let sources = Sources::new();
-    let loader = scenario_loader(&sources, builtin_registry().entries());
-    let result = explore(loader, scenario, options, &mut |_| ControlFlow::Continue(()));
+    let result = explore(scenario, options, &mut |_| ControlFlow::Continue(()));
     let result = result.expect("the scenario should be explorable");
     (result.verdict, result.omissions)
 }

@@ -49,9 +49,9 @@ pub fn search_targets(sources: &mut Sources, path: &str, text: String) -> Vec<Se
         let Some(mut scenario) = fault_free.scenario else {
             panic!("{path}: {:?}", fault_free.diagnostics);
         };
-        let expected_violations = original.expect_violation;
+        let expected_violations = original.environment.expect_violation;
         // A search then checks these assertions even if they hold only without faults.
-        for assertion in &mut scenario.expect {
+        for assertion in &mut scenario.environment.expect {
             if expected_violations.iter().any(|it| it == assertion.kind.subject()) {
                 assertion.origin = format::AssertionOrigin::CommandLine;
             }

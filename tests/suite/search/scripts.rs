@@ -7,14 +7,13 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use builtin::builtin_registry;
 use consensus::PaxosSettings;
 use consensus::raft::RaftSettings;
-use format::{Sources, Trust, fault_kinds};
+use format::fault_kinds;
 use kernel::id::NodeId;
 use kernel::time::SimDuration;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use run::testing::parse;
 use run::{RunOptions, Verdict, evaluate};
-use search::ScenarioLoader;
 use search::script::{ScriptError, Session, record};
 use stormglass::testing::{Check, ScenarioSource, Simulation, simulate};
 use tempfile::TempDir;
@@ -132,13 +131,6 @@ fn act_at_random(
 
 fn a_recording_repeats_the_scripted_run(seeds: u64) {
     let registry = builtin_registry();
-    let sources = Sources::new();
-    let loader = ScenarioLoader {
-        sources: &sources,
-        path: "s.ron",
-        trust: Trust::Received,
-        registry: registry.entries(),
-    };
     let mut injected = BTreeSet::new();
     for (index, (fields, operation)) in (0..).zip(SCENARIOS) {
         for seed in (0..seeds).map(|it| it * 10 + index) {
@@ -150,8 +142,7 @@ fn a_recording_repeats_the_scripted_run(seeds: u64) {
                         .expect("the actions should be possible"),
                 )
             };
-            let recording =
-                record(loader, &scenario, None, script).expect("the recording should be valid");
+            let recording = record(&scenario, None, script).expect("the recording should be valid");
             let text = recording.scenario.resolved_text();
             let plain = evaluate(&parse(registry, &text), RunOptions::default());
             assert!(recording.is_repeated_by(&plain), "{text}");

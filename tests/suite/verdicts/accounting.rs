@@ -13,7 +13,7 @@ fn every_opened_obligation_has_one_outcome(corpus: &[Sample]) {
         let crashed = sample.edited(Edit::adding([crash]));
         // An event limit leaves obligations open.
         let events = (sample.run.metrics.events / 2).max(1);
-        let cut_short = sample.changed(|it| it.stop.events = events);
+        let cut_short = sample.changed(|it| it.environment.stop.events = events);
         for sample in [Some(sample), crashed.as_ref(), cut_short.as_ref()].into_iter().flatten() {
             for result in sample.properties().filter(|it| it.class == AssertionClass::Eventually) {
                 let Some(report) = &result.obligations else { continue };

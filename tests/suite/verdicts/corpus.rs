@@ -61,8 +61,8 @@ impl Edit {
 impl Sample {
     /// Runs a scenario. Returns `None` if the protocol panics, as it may outside its fault model.
     pub fn new(file: PathBuf, mut scenario: Scenario) -> Option<Sample> {
-        scenario.stop.events = scenario.stop.events.min(MAX_EVENTS);
-        scenario.stop.keep_running();
+        scenario.environment.stop.events = scenario.stop.events.min(MAX_EVENTS);
+        scenario.environment.stop.keep_running();
         let run = evaluate(&scenario, RunOptions { record: true, ..RunOptions::default() });
         run.panicked.is_none().then_some(Sample { file, scenario, run })
     }
@@ -70,7 +70,7 @@ impl Sample {
     /// Runs a modified scenario. Returns `None` if it is invalid, or if the protocol panics.
     pub fn edited(&self, edit: Edit) -> Option<Sample> {
         let scripted = self.scenario.faults.iter().filter(|it| it.kind.chaos().is_none());
-        let faults = Vec::from_iter(scripted.map(|it| it.text.clone()).chain(edit.faults));
+        let faults = Vec::from_iter(scripted.map(|it| it.to_string()).chain(edit.faults));
         let mut sets = vec![format!("faults=[{}]", faults.join(", "))];
         if !edit.expect.is_empty() {
             sets.extend([format!("expect={:?}", edit.expect), "expect_violation=[]".to_owned()]);

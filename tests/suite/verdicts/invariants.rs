@@ -46,7 +46,7 @@ fn removes_violation(old: &AssertionResult, new: &AssertionResult) -> bool {
 }
 
 fn deadlines(scenario: &mut Scenario) -> impl Iterator<Item = &mut SimDuration> {
-    scenario.expect.iter_mut().filter_map(|it| match &mut it.kind {
+    scenario.environment.expect.iter_mut().filter_map(|it| match &mut it.kind {
         AssertionKind::Eventually { within, .. } => Some(within),
         _ => None,
     })
@@ -114,7 +114,8 @@ fn every_simulated_event_is_checked(corpus: &[Sample]) {
         let violations = sample.properties().filter_map(AssertionResult::violating_event);
         let times = violations.map(|it| it.at).chain(sample.first_request().map(|it| it.at));
         for at in times.flat_map(|it| [it.as_nanos().saturating_sub(1), it.as_nanos() + 1]) {
-            let stopped_at = |at| sample.changed(|it| it.stop.at = SimDuration::from_nanos(at));
+            let stopped_at =
+                |at| sample.changed(|it| it.environment.stop.at = SimDuration::from_nanos(at));
             let Some(short) = stopped_at(at.max(1)) else { continue };
             let Some(end) = short.run.continuation else { continue };
             let Some(long) = stopped_at(end.at.as_nanos()) else { continue };

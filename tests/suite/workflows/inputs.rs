@@ -224,7 +224,7 @@ fn crashes_only_client(scenario: &Scenario, fault: &FaultSpec) -> bool {
     };
     scenario.workload.iter().any(|entry| {
         let mut similar =
-            scenario.workload.iter().filter(|it| it.operation_name == entry.operation_name);
+            scenario.workload.iter().filter(|it| it.operation.name == entry.operation.name);
         similar.all(|it| it.node == *node)
     })
 }

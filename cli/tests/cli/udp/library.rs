@@ -94,7 +94,7 @@ impl UntimedScenario {
         // order two writes correctly only while the writes are far enough apart.
         let omits_faults = simulated.faults.iter().any(|it| it.outside_model.is_some());
         if omits_faults {
-            scenario.faults.clear();
+            scenario.environment.faults.clear();
             simulated = run(&scenario, RunOptions::default());
         }
         let duration_ns = simulated.metrics.virtual_time_ns.min(DURATION_MAX_NS);
@@ -102,7 +102,8 @@ impl UntimedScenario {
             simulated.stop_reason == StopReason::Quiescent && duration_ns < DURATION_MAX_NS;
         let mut received = simulated.metrics.counters.received;
         if !is_quiescent {
-            scenario.stop.at = SimDuration::from_nanos(duration_ns.saturating_sub(SLACK_NS));
+            scenario.environment.stop.at =
+                SimDuration::from_nanos(duration_ns.saturating_sub(SLACK_NS));
             received = run(&scenario, RunOptions::default()).metrics.counters.received;
         }
         let mut entries = builtin_registry().entries().iter();

@@ -70,7 +70,7 @@ pub(super) fn shrink(
     };
     let dir =
         failures_dir(&OutputPath::named(args.out.clone().unwrap_or_default()), &scenario.name);
-    let minimized = minimize(loader, &scenario, failure, out);
+    let minimized = minimize(&scenario, failure, out);
     out.note(format_args!("{} runs", minimized.runs));
     let result = save_and_run(out, loader, &dir, &minimized, &RunnerArgs::with_runs_dir(runs));
     let exit = result.map_or_else(|error| out.report(error), |(exit, _)| exit);

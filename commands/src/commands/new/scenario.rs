@@ -323,7 +323,7 @@ impl ScenarioSkeleton<'_> {
         }
         let mut scenario = read_result.scenario?;
         scenario.trace = TraceLevel::Off;
-        scenario.stop.keep_running();
+        scenario.environment.stop.keep_running();
         Some(evaluate(&scenario, RunOptions::default()))
     }
 

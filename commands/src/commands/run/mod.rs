@@ -82,7 +82,7 @@ pub fn run(
         measure(&mut planned, text)?;
     }
     if !args.measure.is_empty() || args.runner.snapshot || args.runner.update_snapshots {
-        planned.iter_mut().for_each(|it| it.scenario.stop.keep_running());
+        planned.iter_mut().for_each(|it| it.scenario.environment.stop.keep_running());
     }
     let runner = RunnerArgs {
         is_typed_run: args.seeds.is_none() && matches!(&planned[..], [only] if only.file != "-"),

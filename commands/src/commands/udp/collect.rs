@@ -99,8 +99,8 @@ pub(super) fn check(
     if is_stopped_early {
         // The simulation must cover the same period to be comparable, and counts could still have
         // grown.
-        scenario.stop.at = stopped_at.since(SimTime::ZERO);
-        scenario.stop.when = StopWhen::Quiescent;
+        scenario.environment.stop.at = stopped_at.since(SimTime::ZERO);
+        scenario.environment.stop.when = StopWhen::Quiescent;
         for part in &mut parts.parts {
             part.outcome.end_time = part.outcome.end_time.min(stopped_at);
         }
@@ -111,7 +111,7 @@ pub(super) fn check(
     let panicked = (outcome.stop_reason == StopReason::Panicked)
         .then(|| ProtocolPanic::new(end, "from a recording".to_owned()));
     let mut run = evaluate_outcome(&scenario, outcome, panicked, simulated.metrics.steps);
-    scenario.stop = stop;
+    scenario.environment.stop = stop;
     let uncertainty = clock_uncertainty(&contents);
     parts.apply_clock_uncertainty(&scenario, uncertainty, &mut run);
     // The time limit also interrupts an idle node, if the clock of a peer is behind.

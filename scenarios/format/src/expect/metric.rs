@@ -9,7 +9,6 @@ use registry::metrics::{MetricInfo, MetricKind};
 use super::metric_syntax::{EXPECTED_STATISTIC, WindowSyntax, Word};
 use super::parser::{AssertionParser, Construct};
 use super::{AssertionVocabulary, MetricExpr, MetricSyntax, Statistic, TimeWindow};
-use crate::scenario::Scenario;
 use crate::syntax::context::{ClusterSize, Context, Param};
 use crate::syntax::diagnostic::Diagnostic;
 use crate::syntax::expr::Value;
@@ -83,32 +82,29 @@ impl fmt::Display for MetricError {
     }
 }
 
-impl Scenario {
-    /// Parses a metric, such as `p99(call_latency) after 5s`. The plain name of a distribution
-    /// stands for its mean, and that of a gauge for its maximum. To measure the metric, add it to
-    /// [`Scenario::measure`].
-    ///
-    /// # Errors
-    /// Fails if the text is not a metric of this scenario.
-    pub fn parse_metric(&self, text: &str) -> Result<MetricExpr, MetricError> {
-        let mut sources = Sources::new();
-        let source = sources.add("metric", text);
-        let span = sources.full_span(source);
-        let cx = Context::new(&sources, source, false);
-        for (name, value) in &self.params {
-            let param = Param { name: name.clone(), value: Some(Value::parse(value)), span };
-            cx.params.borrow_mut().0.push(param);
-        }
-        let size = ClusterSize { nodes: self.nodes, span, expression: String::new() };
-        cx.cluster_size.replace(Some(size));
-        let raw = RawRon { text, span, origin: Origin::Unquoted };
-        let vocabulary = AssertionVocabulary::new(self.protocol_name, &self.protocol);
-        let expr = parse_metric(&cx, raw, text, &vocabulary);
-        match cx.diagnostics.take().into_iter().next() {
-            None => Ok(expr.expect("an invalid metric should have a diagnostic")),
-            Some(diagnostic) => {
-                Err(MetricError { diagnostic: diagnostic.into(), zero_count: expr.map(Box::new) })
-            }
+/// Parses a metric that is not part of a file, given the parameters and the number of nodes.
+pub(crate) fn parse_metric_text(
+    text: &str,
+    params: &[(String, String)],
+    nodes: u32,
+    vocabulary: &AssertionVocabulary<'_>,
+) -> Result<MetricExpr, MetricError> {
+    let mut sources = Sources::new();
+    let source = sources.add("metric", text);
+    let span = sources.full_span(source);
+    let cx = Context::new(&sources, source, false);
+    for (name, value) in params {
+        let param = Param { name: name.clone(), value: Some(Value::parse(value)), span };
+        cx.params.borrow_mut().0.push(param);
+    }
+    let size = ClusterSize { nodes, span, expression: String::new() };
+    cx.cluster_size.replace(Some(size));
+    let raw = RawRon { text, span, origin: Origin::Unquoted };
+    let expr = parse_metric(&cx, raw, text, vocabulary);
+    match cx.diagnostics.take().into_iter().next() {
+        None => Ok(expr.expect("an invalid metric should have a diagnostic")),
+        Some(diagnostic) => {
+            Err(MetricError { diagnostic: diagnostic.into(), zero_count: expr.map(Box::new) })
         }
     }
 }

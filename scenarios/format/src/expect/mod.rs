@@ -30,10 +30,11 @@ use crate::syntax::source_span::SourceSpan;
 
 pub(super) use bound::unit_mismatch;
 pub use metric::MetricError;
-pub(super) use metric::{parse_metric, resolve_metric};
+pub(super) use metric::{parse_metric, parse_metric_text, resolve_metric};
 pub use metric_syntax::{MetricSyntax, SyntaxError};
 pub(super) use parser::{Construct, parse_assertion};
 pub(super) use vocabulary::AssertionVocabulary;
+pub use vocabulary::CONFIDENTIALITY;
 
 /// One assertion from `expect` or `--expect`.
 #[derive(Clone, Debug, PartialEq)]

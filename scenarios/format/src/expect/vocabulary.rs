@@ -4,12 +4,18 @@ use kernel::property::{PropertyInfo, Quiescence};
 use registry::metrics::MetricInfo;
 use registry::{ConfiguredProtocol, metrics};
 
-use crate::confidentiality;
 use crate::metric_labels::labeled_metric;
 use crate::syntax::context::Context;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::message_text::{join_names, sanitize_input};
 use crate::syntax::source_span::SourceSpan;
+
+/// The name and description of the `confidentiality` property, which every protocol has.
+pub const CONFIDENTIALITY: PropertyInfo = PropertyInfo::new(
+    "confidentiality",
+    kernel::property::PropertyKind::Safety,
+    "An eavesdropper without keys cannot read any message that it captures.",
+);
 
 /// The names that assertions can use with one protocol: its properties, metrics, marks and message
 /// kinds.
@@ -36,9 +42,9 @@ impl<'p> AssertionVocabulary<'p> {
             properties.push(Quiescence::INFO);
         }
         let mut invariants = configured.entry.invariants.clone();
-        if properties.iter().all(|it| it.name != confidentiality::INFO.name) {
-            properties.push(confidentiality::INFO);
-            invariants.push(confidentiality::INFO.name);
+        if properties.iter().all(|it| it.name != CONFIDENTIALITY.name) {
+            properties.push(CONFIDENTIALITY);
+            invariants.push(CONFIDENTIALITY.name);
         }
         let is_measurable = |metric: &MetricInfo| {
             metric.name != metrics::MEMORY.name || configured.nodes.has_comparable_states()

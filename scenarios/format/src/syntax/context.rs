@@ -112,8 +112,12 @@ impl<'s> Context<'s> {
 
     /// Returns the directory of the scenario file.
     pub(crate) fn directory(&self) -> &'s Path {
-        let file = Path::new(self.sources.name(self.file));
-        file.parent().unwrap_or(Path::new(""))
+        Path::new(self.path()).parent().unwrap_or(Path::new(""))
+    }
+
+    /// Returns the path of the scenario file.
+    pub(crate) fn path(&self) -> &'s str {
+        self.sources.name(self.file)
     }
 
     /// Returns the origin of the scenario file.

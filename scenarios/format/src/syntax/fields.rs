@@ -12,10 +12,14 @@ use super::overrides::{Node, RelativeOverride};
 use super::parse_errors;
 use super::raw::{Entry, Origin, RawRon, ShallowValue};
 use super::resolved::RonValue;
-use super::scalars::DURATION;
 use super::source_span::SourceSpan;
 use super::variation::{FreeSetting, Variation};
 use super::vocabulary::{FieldDoc, Vocabulary};
+
+pub(super) use items::struct_to_map_edits;
+
+/// The type of a duration field.
+pub(super) const DURATION: &str = "duration";
 
 /// A struct whose fields are being parsed. In describe mode, there is no input, and declaring a
 /// field only collects its documentation.
@@ -24,7 +28,7 @@ use super::vocabulary::{FieldDoc, Vocabulary};
 pub struct Fields<'r> {
     pub(crate) cx: &'r Context<'r>,
     pub(crate) path: String,
-    pub(crate) name: String,
+    pub(crate) name: &'static str,
     /// The name that diagnostics use for the struct, such as `a scenario`. If empty, they use the
     /// struct's own name.
     display_name: String,
@@ -91,7 +95,7 @@ impl<'r> Fields<'r> {
     /// for an anonymous struct.
     #[must_use]
     pub fn name(&self) -> &str {
-        &self.name
+        self.name
     }
 
     /// Returns the span of the whole struct.
@@ -147,7 +151,7 @@ impl<'r> Fields<'r> {
         Fields {
             cx,
             path,
-            name: String::new(),
+            name: "",
             display_name: String::new(),
             span: opening_span,
             opening_span,
@@ -165,7 +169,7 @@ impl<'r> Fields<'r> {
         cx: &'r Context<'r>,
         node: Node<'r>,
         span: SourceSpan,
-        name: &str,
+        name: &'static str,
     ) -> Fields<'r> {
         let base = Fields::empty(cx, String::new(), span);
         let field = name.to_lowercase();
@@ -178,9 +182,9 @@ impl<'r> Fields<'r> {
     }
 
     /// Returns an empty struct for `option`, which is an option of the field `name`.
-    pub(crate) fn empty_option(&self, name: &str, option: &str) -> Fields<'r> {
+    pub(crate) fn empty_option(&self, name: &str, option: &'static str) -> Fields<'r> {
         Fields {
-            name: option.to_owned(),
+            name: option,
             ..Fields::empty(
                 self.cx,
                 format!("{}.{option}", self.child_path(name)),
@@ -193,10 +197,7 @@ impl<'r> Fields<'r> {
     /// documented or reported.
     pub(crate) fn placeholder<T>(&self, read: impl FnOnce(&mut Fields<'_>) -> T) -> T {
         let cx = Context::new(self.cx.sources, self.span.source, false);
-        read(&mut Fields {
-            name: self.name.clone(),
-            ..Fields::empty(&cx, String::new(), self.span)
-        })
+        read(&mut Fields { name: self.name, ..Fields::empty(&cx, String::new(), self.span) })
     }
 
     /// Declares a field and returns its input. Reports an error if a required field is missing.
@@ -270,12 +271,6 @@ impl<'r> Fields<'r> {
         node
     }
 
-    /// Returns the items of the list field `name`, which must already be parsed. Each item is
-    /// formatted on one line with all defaults filled in.
-    pub(crate) fn item_lines(&self, name: &str) -> Vec<String> {
-        self.resolved_value(name).map(RonValue::item_lines).unwrap_or_default()
-    }
-
     /// Returns the resolved value of a parsed field.
     pub(crate) fn resolved_value(&self, name: &str) -> Option<&RonValue> {
         self.resolved.iter().find(|(field_name, _)| *field_name == name).map(|(_, ron)| ron)
@@ -291,18 +286,10 @@ impl<'r> Fields<'r> {
         self.resolved.push((name, ron));
     }
 
-    /// Records the resolved value of a field, ordered before the field `other`.
-    pub(crate) fn record_before(&mut self, other: &str, name: &'static str, ron: RonValue) {
-        let span = self.resolved.iter().position(|(field_name, _)| *field_name == other);
-        let span = span.unwrap_or(self.resolved.len());
-        self.resolved.insert(span, (name, ron));
-    }
-
     /// Orders the field `name` after all fields declared so far. Use this for a field that must be
     /// parsed early.
     pub(crate) fn move_to_end(&mut self, name: &str) {
         self.declared_fields.sort_by_key(|field| *field == name);
-        self.resolved.sort_by_key(|(field, _)| *field == name);
         if let Some(docs) = &self.cx.docs {
             let path = self.child_path(name);
             docs.borrow_mut().sort_by_key(|doc| doc.path.starts_with(&path));
@@ -311,7 +298,7 @@ impl<'r> Fields<'r> {
 
     /// Returns the name used for this struct in diagnostics.
     fn name_for_diagnostics(&self) -> String {
-        match (self.display_name.as_str(), self.name.as_str()) {
+        match (self.display_name.as_str(), self.name) {
             ("", "") => format!("`{}`", self.path.rsplit('.').next().unwrap_or_default()),
             ("", name) => format!("`{}`", sanitize_input(name)),
             (display_name, _) => display_name.to_owned(),
@@ -329,7 +316,7 @@ impl<'r> Fields<'r> {
             .iter()
             .zip(&self.declared_fields)
             .any(|((name, _), declared)| name != declared);
-        if self.omits_names && !has_gap || self.resolved.is_empty() && !self.name.is_empty() {
+        if !self.name.is_empty() && (self.omits_names && !has_gap || self.resolved.is_empty()) {
             return RonValue::Tuple(
                 self.name,
                 self.resolved.into_iter().map(|(_, ron)| ron).collect(),
@@ -392,7 +379,7 @@ impl<'r> Fields<'r> {
         &self,
         field: &str,
         node: Node<'r>,
-        names: &[&str],
+        names: &[&'static str],
         vocabulary: Option<&Vocabulary>,
     ) -> Option<Fields<'r>> {
         let base = Fields::empty(self.cx, self.child_path(field), self.opening_span);
@@ -435,14 +422,14 @@ impl<'r> Fields<'r> {
                 return None;
             }
         };
-        if !names.contains(&name) {
+        let Some(&name) = names.iter().find(|it| **it == name) else {
             self.report_unknown_name(raw, field, name, names, vocabulary);
             return None;
-        }
+        };
         let opening_span =
             if raw.origin == Origin::Default { raw.span } else { raw.opening_span() };
         Some(Fields {
-            name: name.to_owned(),
+            name,
             span: raw.span,
             opening_span,
             entries,

@@ -10,7 +10,7 @@ use super::variation::Variation;
 use super::vocabulary::Vocabulary;
 
 /// A parser for a field's value, together with its documentation.
-pub trait Form: Sized {
+pub(crate) trait Form: Sized {
     /// The parsed value.
     type Value;
 
@@ -53,7 +53,6 @@ impl Fields<'_> {
     ///
     /// ```ignore
     /// let fanout = args.field("fanout", integer(1..=20).or(3), "Number of peers to gossip to");
-    /// let order = args.field("order", one_of([Order::Random, Order::Fixed]), "Order in which peers are selected");
     /// let timeout = args.optional("timeout", time(), "Response timeout. Default: unlimited.");
     /// ```
     ///
@@ -321,22 +320,14 @@ impl<T, R: FnMut(&mut Fields<'_>) -> T> Form for Structure<R> {
     }
 }
 
-/// See [`constructor`].
+/// A form for a name with arguments, like an enum variant. The name must be one of `names`.
+/// `read` parses the arguments and gets the selected name from [`Fields::name`]. In describe mode,
+/// `read` is called once for each name.
 pub struct Constructor<R> {
     names: Vec<&'static str>,
     vocabulary: Option<&'static Vocabulary>,
     default: Option<&'static str>,
     read: R,
-}
-
-/// Returns a form for a name with arguments, like an enum variant. The name must be one of `names`.
-/// `read` parses the arguments and gets the selected name from [`Fields::name`]. In describe mode,
-/// `read` is called once for each name.
-pub fn constructor<T, R>(names: &[&'static str], read: R) -> Constructor<R>
-where
-    R: FnMut(&mut Fields<'_>) -> T,
-{
-    Constructor::new(names.to_vec(), None, read)
 }
 
 impl<R> Constructor<R> {

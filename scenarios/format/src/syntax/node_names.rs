@@ -6,7 +6,7 @@ use kernel::id::{NameScope, NodeId};
 pub(crate) type Members = Vec<(u32, u32)>;
 
 /// The names that a scenario gives to its nodes.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NodeNames {
     /// The node groups of the protocol.
     pub(crate) groups: Vec<(String, Members)>,

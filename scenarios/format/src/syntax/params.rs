@@ -2,13 +2,13 @@
 
 use super::amount::Amount;
 use super::context::{Context, Param};
-use super::diagnostic::{Code, Diagnostic, Edits};
+use super::diagnostic::{Code, Diagnostic};
 use super::expr::{self, Value};
-use super::fields::{FieldType, Fields};
+use super::fields::{FieldType, Fields, struct_to_map_edits};
 use super::message_text::{join_names_or_none, sanitize_input};
 use super::overrides::Node;
 use super::range::parse_range;
-use super::raw::{Entry, RawRon, ShallowValue};
+use super::raw::{RawRon, ShallowValue};
 use super::resolved::RonValue;
 use super::source_span::SourceSpan;
 
@@ -125,19 +125,6 @@ fn suggest_unit(original: RawRon<'_>, replacement: RawRon<'_>) -> Option<String>
     number.parse::<f64>().ok()?;
     let unit = original.trim().trim_start_matches(|c: char| !c.is_alphabetic());
     Some(format!("{number}{unit}"))
-}
-
-/// Returns the edits that convert a struct to a map.
-pub(super) fn struct_to_map_edits(raw: RawRon<'_>, fields: &[Entry<'_>]) -> Edits {
-    let SourceSpan { start, end, .. } = raw.span;
-    let names = fields.iter().map(|field| {
-        let name = RonValue::text(&sanitize_input(&field.key)).to_line();
-        (field.key_span.range(), name)
-    });
-    let mut edits = vec![(start..start + 1, "{".to_owned())];
-    edits.extend(names);
-    edits.push((end - 1..end, "}".to_owned()));
-    edits
 }
 
 impl Context<'_> {

@@ -1,22 +1,31 @@
-//! Resolved values and their canonical RON formatting.
-
-use std::fmt::Write;
+//! The values that the reader has resolved. They represent the parts of a scenario whose types only
+//! a protocol knows.
 
 use kernel::time::SimDuration;
+use serde::ser::{SerializeStruct, SerializeStructVariant, SerializeTupleVariant};
+use serde::{Serialize, Serializer};
 
 use super::file::FileReference;
+use super::serialize::{Literal, WIDTH, to_line};
 
 /// A value with every default filled in.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum RonValue {
-    /// A number, string or name in its RON form.
+pub(crate) enum RonValue {
+    /// A number, a Boolean or the name of an option.
     Leaf(String),
+    /// A string, or a quantity with a unit.
+    Text(String),
+    Duration(SimDuration),
+    /// A node ID.
+    Node(u32),
+    /// An inclusive range of node IDs.
+    NodeRange(u32, u32),
     /// The name of a file.
     File(FileReference),
     /// `Name(a: 1)`, or `(a: 1)` without a name.
-    Struct(String, Vec<(&'static str, RonValue)>),
-    /// `Name(1, 2)`, or `Name` without arguments, or `(1, 2)`.
-    Tuple(String, Vec<RonValue>),
+    Struct(&'static str, Vec<(&'static str, RonValue)>),
+    /// `Name(1, 2)`, or `Name` without arguments.
+    Tuple(&'static str, Vec<RonValue>),
     /// `[1, 2]`
     List(Vec<RonValue>),
     /// `{ "a": 1 }`
@@ -25,106 +34,65 @@ pub enum RonValue {
     Default(Box<RonValue>),
 }
 
-/// The opening bracket, the closing bracket, and the children with their keys.
-type Parts<'r> = (String, &'static str, Vec<(String, &'r RonValue)>);
-
 /// Maximum width of a list in a brief line. If the line exceeds [`WIDTH`],
 /// [`RonValue::to_brief_line`] replaces wider lists with `[..]`.
 const LIST_WIDTH: usize = 20;
 
-/// Maximum line width before wrapping.
-const WIDTH: usize = 100;
+impl Serialize for RonValue {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        const TYPE: &str = "Value";
+        match self {
+            RonValue::Leaf(text) => Literal(text).serialize(serializer),
+            RonValue::Text(text) => text.serialize(serializer),
+            RonValue::Duration(duration) => duration.serialize(serializer),
+            RonValue::Node(node) => node.serialize(serializer),
+            RonValue::NodeRange(first, last) => (first..=last).serialize(serializer),
+            RonValue::File(file) => file.source_path.serialize(serializer),
+            RonValue::Struct("", fields) => {
+                let mut out = serializer.serialize_struct(TYPE, fields.len())?;
+                for (name, value) in fields {
+                    out.serialize_field(name, value)?;
+                }
+                out.end()
+            }
+            RonValue::Struct(name, fields) => {
+                let mut out = serializer.serialize_struct_variant(TYPE, 0, name, fields.len())?;
+                for (name, value) in fields {
+                    out.serialize_field(name, value)?;
+                }
+                out.end()
+            }
+            RonValue::Tuple(name, items) if items.is_empty() => {
+                serializer.serialize_unit_variant(TYPE, 0, name)
+            }
+            RonValue::Tuple(name, items) => {
+                let mut out = serializer.serialize_tuple_variant(TYPE, 0, name, items.len())?;
+                for item in items {
+                    out.serialize_field(item)?;
+                }
+                out.end()
+            }
+            RonValue::List(items) => items.serialize(serializer),
+            RonValue::Map(entries) => {
+                serializer.collect_map(entries.iter().map(|(key, value)| (key, value)))
+            }
+            RonValue::Default(value) => value.serialize(serializer),
+        }
+    }
+}
 
 impl RonValue {
     /// Creates a quoted string.
-    pub fn text(text: &str) -> RonValue {
-        let mut out = String::from("\"");
-        for c in text.chars() {
-            match c {
-                '"' => out.push_str("\\\""),
-                '\\' => out.push_str("\\\\"),
-                '\n' => out.push_str("\\n"),
-                '\t' => out.push_str("\\t"),
-                '\r' => out.push_str("\\r"),
-                c if super::message_text::is_printable(c) => out.push(c),
-                c => out.extend(c.escape_unicode()),
-            }
-        }
-        out.push('"');
-        RonValue::Leaf(out)
-    }
-
-    /// Creates `name(1, 2, ..)`.
-    pub(crate) fn tuple(name: &str, items: impl IntoIterator<Item = RonValue>) -> RonValue {
-        RonValue::Tuple(name.to_owned(), items.into_iter().collect())
-    }
-
-    /// Creates a list of quoted strings.
-    pub fn texts<T: ToString>(items: &[T]) -> RonValue {
-        let text = |item: &T| RonValue::text(&item.to_string());
-        RonValue::List(items.iter().map(text).collect())
-    }
-
-    /// Formats the value as a file, with one top-level field per line.
-    pub fn to_file_text(&self) -> String {
-        let mut out = String::new();
-        self.write(&mut out, 0, true);
-        out.push('\n');
-        out
-    }
-
-    /// Returns a copy in which each file name is replaced using `name`.
-    pub fn map_file_names(&self, name: &dyn Fn(&FileReference) -> String) -> RonValue {
-        self.map_leaves(&|leaf| match leaf {
-            RonValue::File(file) => RonValue::text(&name(file)),
-            _ => leaf.clone(),
-        })
-    }
-
-    /// Returns a copy in which durations have no quotes, which the parser accepts as a shorthand.
-    pub(crate) fn with_bare_durations(&self) -> RonValue {
-        self.map_leaves(&|leaf| match leaf.as_string() {
-            Some(text) if text.parse::<SimDuration>().is_ok() => RonValue::Leaf(text),
-            _ => leaf.clone(),
-        })
-    }
-
-    fn map_leaves(&self, map: &dyn Fn(&RonValue) -> RonValue) -> RonValue {
-        let visit = |value: &RonValue| value.map_leaves(map);
-        let all = |items: &[RonValue]| items.iter().map(visit).collect();
-        match self {
-            RonValue::Leaf(_) | RonValue::File(_) => map(self),
-            RonValue::Struct(word, fields) => {
-                let fields = fields.iter().map(|(key, value)| (*key, visit(value)));
-                RonValue::Struct(word.clone(), fields.collect())
-            }
-            RonValue::Tuple(word, items) => RonValue::Tuple(word.clone(), all(items)),
-            RonValue::List(items) => RonValue::List(all(items)),
-            RonValue::Map(entries) => {
-                let entries = entries.iter();
-                RonValue::Map(entries.map(|(key, value)| (key.clone(), visit(value))).collect())
-            }
-            RonValue::Default(value) => RonValue::Default(Box::new(visit(value))),
-        }
-    }
-
-    /// Formats each item of a list on one line. Returns no lines if the value is not a list. File
-    /// paths are replaced by content hashes, because random draws are keyed by these lines, and
-    /// moving a file must not change the run.
-    pub(crate) fn item_lines(&self) -> Vec<String> {
-        let line = |item: &RonValue| item.map_file_names(&FileReference::content_hash).to_line();
-        match self {
-            RonValue::List(items) => items.iter().map(line).collect(),
-            RonValue::Default(value) => value.item_lines(),
-            _ => Vec::new(),
-        }
+    pub(crate) fn text(text: &str) -> RonValue {
+        RonValue::Text(text.to_owned())
     }
 
     /// Formats the value on one line.
-    pub fn to_line(&self) -> String {
-        let mut out = String::new();
-        self.write_flat(&mut out);
-        out
+    pub(crate) fn to_line(&self) -> String {
+        match self {
+            RonValue::Leaf(text) => text.clone(),
+            value => to_line(value),
+        }
     }
 
     /// Formats the value on one line, omitting default fields. If the line is too long, also elides
@@ -157,20 +125,65 @@ impl RonValue {
     }
 
     /// Returns the items or field values.
-    pub fn children(&self) -> impl Iterator<Item = &RonValue> {
-        self.parts().into_iter().flat_map(|(.., parts)| parts).map(|(_, it)| it)
+    pub(crate) fn children(&self) -> Vec<&RonValue> {
+        match self.resolved() {
+            RonValue::Struct(_, fields) => fields.iter().map(|(_, value)| value).collect(),
+            RonValue::Tuple(_, items) | RonValue::List(items) => items.iter().collect(),
+            RonValue::Map(entries) => entries.iter().map(|(_, value)| value).collect(),
+            _ => Vec::new(),
+        }
     }
 
-    /// Returns the contents of a string literal.
-    pub fn as_string(&self) -> Option<String> {
-        match self.resolved() {
-            RonValue::Leaf(literal) => ron::from_str(literal).ok(),
-            _ => None,
+    /// Returns the items or field values, unless the value is a default.
+    fn stated_children(&mut self) -> Vec<&mut RonValue> {
+        match self {
+            RonValue::Struct(_, fields) => fields.iter_mut().map(|(_, value)| value).collect(),
+            RonValue::Tuple(_, items) | RonValue::List(items) => items.iter_mut().collect(),
+            RonValue::Map(entries) => entries.iter_mut().map(|(_, value)| value).collect(),
+            _ => Vec::new(),
+        }
+    }
+
+    /// Returns the node IDs that the scenario states, at any depth.
+    pub(crate) fn nodes_mut(&mut self) -> Vec<&mut u32> {
+        match self {
+            RonValue::Node(node) => vec![node],
+            RonValue::NodeRange(first, last) => vec![first, last],
+            value => value.stated_children().into_iter().flat_map(RonValue::nodes_mut).collect(),
+        }
+    }
+
+    /// Pairs each stated node ID with the ID in the same place of `other`, which may be a default.
+    pub(crate) fn node_pairs(&mut self, other: &RonValue) -> Vec<(&mut u32, u32)> {
+        match (self, other.resolved()) {
+            (RonValue::Node(node), RonValue::Node(other)) => vec![(node, *other)],
+            (RonValue::NodeRange(first, last), RonValue::NodeRange(from, to)) => {
+                vec![(first, *from), (last, *to)]
+            }
+            (RonValue::Struct(_, fields), other) => {
+                let shared =
+                    fields.iter_mut().filter_map(|(name, it)| Some((it, other.field(name)?)));
+                shared.flat_map(|(value, other)| value.node_pairs(other)).collect()
+            }
+            (value, other) if value.children().len() == other.children().len() => {
+                let items = value.stated_children().into_iter().zip(other.children());
+                items.flat_map(|(value, other)| value.node_pairs(other)).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    /// Returns the files and directories, at any depth.
+    pub(crate) fn files_mut(&mut self) -> Vec<&mut FileReference> {
+        match self {
+            RonValue::File(file) => vec![file],
+            RonValue::Default(value) => value.files_mut(),
+            value => value.stated_children().into_iter().flat_map(RonValue::files_mut).collect(),
         }
     }
 
     /// Returns the field `name` of a struct.
-    pub fn field(&self, name: &str) -> Option<&RonValue> {
+    pub(crate) fn field(&self, name: &str) -> Option<&RonValue> {
         let RonValue::Struct(_, fields) = self.resolved() else {
             return None;
         };
@@ -178,7 +191,7 @@ impl RonValue {
     }
 
     /// Returns the field `name`, even if it has its default value.
-    pub fn field_mut(&mut self, name: &str) -> Option<&mut RonValue> {
+    pub(crate) fn field_mut(&mut self, name: &str) -> Option<&mut RonValue> {
         let RonValue::Struct(_, fields) = self.expand_default() else {
             return None;
         };
@@ -187,7 +200,7 @@ impl RonValue {
     }
 
     /// Marks a default value as explicitly specified.
-    pub fn expand_default(&mut self) -> &mut RonValue {
+    pub(crate) fn expand_default(&mut self) -> &mut RonValue {
         if let RonValue::Default(value) = self {
             *self = std::mem::replace(&mut **value, RonValue::List(Vec::new()));
         }
@@ -195,14 +208,19 @@ impl RonValue {
     }
 
     /// Removes a field of a struct, if it exists.
-    pub fn remove(&mut self, name: &str) {
+    pub(crate) fn remove(&mut self, name: &str) {
         if let RonValue::Struct(_, fields) = self.expand_default() {
             fields.retain(|(key, _)| *key != name);
         }
     }
 
     /// Sets a field, adding it if necessary.
-    pub fn set(&mut self, name: &'static str, value: RonValue) {
+    pub(crate) fn set(&mut self, name: &'static str, value: RonValue) {
+        if let RonValue::Tuple(keyword, items) = self.expand_default()
+            && items.is_empty()
+        {
+            *self = RonValue::Struct(keyword, Vec::new());
+        }
         if let RonValue::Struct(_, fields) = self.expand_default() {
             match fields.iter_mut().find(|(key, _)| *key == name) {
                 Some((_, old)) => *old = value,
@@ -212,21 +230,20 @@ impl RonValue {
     }
 
     /// Returns the value without its default fields.
-    pub fn without_defaults(&self) -> RonValue {
+    pub(crate) fn without_defaults(&self) -> RonValue {
         match self {
             RonValue::Default(value) => value.without_defaults(),
             RonValue::Struct(name, fields) => {
                 // A default path depends on the scenario's location, so a copy elsewhere must state
                 // it.
-                let is_path =
-                    |value: &RonValue| matches!(value.without_defaults(), RonValue::File(_));
+                let is_path = |value: &RonValue| matches!(value.resolved(), RonValue::File(_));
                 let explicit =
                     fields.iter().filter(|(_, value)| !value.is_default() || is_path(value));
                 let explicit: Vec<_> =
                     explicit.map(|(key, value)| (*key, value.without_defaults())).collect();
                 match explicit.is_empty() && !name.is_empty() {
-                    true => RonValue::Leaf(name.clone()),
-                    false => RonValue::Struct(name.clone(), explicit),
+                    true => RonValue::Tuple(name, Vec::new()),
+                    false => RonValue::Struct(name, explicit),
                 }
             }
             RonValue::List(items) => {
@@ -243,12 +260,10 @@ impl RonValue {
 
     /// Returns whether the value is a default. An anonymous struct is a default if all its fields
     /// are.
-    pub fn is_default(&self) -> bool {
+    pub(crate) fn is_default(&self) -> bool {
         match self {
             RonValue::Default(_) => true,
-            RonValue::Struct(name, fields) if name.is_empty() => {
-                fields.iter().all(|(_, value)| value.is_default())
-            }
+            RonValue::Struct("", fields) => fields.iter().all(|(_, value)| value.is_default()),
             _ => false,
         }
     }
@@ -266,97 +281,6 @@ impl RonValue {
         }
         self
     }
-
-    /// Returns the brackets and the children, each with its key prefix (empty if it has no key).
-    fn parts(&self) -> Option<Parts<'_>> {
-        let part = |value| (String::new(), value);
-        match self {
-            RonValue::Leaf(_) | RonValue::File(_) => None,
-            RonValue::Default(value) => value.parts(),
-            RonValue::Tuple(name, items) if items.is_empty() && !name.is_empty() => None,
-            RonValue::Struct(name, fields) => {
-                let fields =
-                    fields.iter().map(|(key, value)| (format!("{key}: "), value)).collect();
-                Some((format!("{name}("), ")", fields))
-            }
-            RonValue::Tuple(name, items) => {
-                Some((format!("{name}("), ")", items.iter().map(part).collect()))
-            }
-            RonValue::List(items) => Some(("[".to_owned(), "]", items.iter().map(part).collect())),
-            RonValue::Map(entries) => {
-                let entries = entries
-                    .iter()
-                    .map(|(key, value)| (format!("{}: ", RonValue::text(key).to_line()), value))
-                    .collect();
-                Some(("{".to_owned(), "}", entries))
-            }
-        }
-    }
-
-    fn write_flat(&self, out: &mut String) {
-        let mut write_delimited =
-            |name: &str,
-             [open, close]: [char; 2],
-             parts: &mut dyn Iterator<Item = (&str, &RonValue)>| {
-                out.push_str(name);
-                out.push(open);
-                for (index, (key, value)) in parts.enumerate() {
-                    if index > 0 {
-                        out.push_str(", ");
-                    }
-                    if !key.is_empty() {
-                        out.extend([key, ": "]);
-                    }
-                    value.write_flat(out);
-                }
-                out.push(close);
-            };
-        let item = |value| ("", value);
-        match self {
-            RonValue::Leaf(text) => out.push_str(text),
-            RonValue::Tuple(name, items) if items.is_empty() && !name.is_empty() => {
-                out.push_str(name)
-            }
-            RonValue::File(file) => RonValue::text(&file.source_path).write_flat(out),
-            RonValue::Default(value) => value.write_flat(out),
-            RonValue::Struct(name, fields) => {
-                write_delimited(
-                    name,
-                    ['(', ')'],
-                    &mut fields.iter().map(|(key, value)| (*key, value)),
-                );
-            }
-            RonValue::Tuple(name, items) => {
-                write_delimited(name, ['(', ')'], &mut items.iter().map(item))
-            }
-            RonValue::List(items) => write_delimited("", ['[', ']'], &mut items.iter().map(item)),
-            RonValue::Map(entries) => {
-                let keys: Vec<String> =
-                    entries.iter().map(|(key, _)| RonValue::text(key).to_line()).collect();
-                let values = entries.iter().map(|(_, value)| value);
-                write_delimited("", ['{', '}'], &mut keys.iter().map(String::as_str).zip(values));
-            }
-        }
-    }
-
-    fn write(&self, out: &mut String, indent: usize, force_multiline: bool) {
-        let flat = self.to_line();
-        let column = out.len() - out.rfind('\n').map_or(0, |at| at + 1);
-        match self.parts() {
-            Some((open, close, parts))
-                if !parts.is_empty() && (force_multiline || column + flat.len() > WIDTH) =>
-            {
-                out.push_str(&open);
-                for (key, value) in parts {
-                    let _ = write!(out, "\n{:1$}{key}", "", indent + 4);
-                    value.write(out, indent + 4, false);
-                    out.push(',');
-                }
-                let _ = write!(out, "\n{:1$}{close}", "", indent);
-            }
-            _ => out.push_str(&flat),
-        }
-    }
 }
 
 #[cfg(test)]
@@ -364,36 +288,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn wraps_only_long_values() {
-        let long: Vec<RonValue> = (0..4).map(|_| RonValue::text(&"x".repeat(30))).collect();
-        let value = RonValue::Struct(
-            "S".to_owned(),
-            vec![("a", RonValue::Tuple("All".to_owned(), vec![])), ("b", RonValue::List(long))],
-        );
-        let x = "x".repeat(30);
-        let item = format!("        \"{x}\",\n");
-        assert_eq!(
-            value.to_file_text(),
-            format!("S(\n    a: All,\n    b: [\n{}    ],\n)\n", item.repeat(4))
-        );
-    }
-
-    #[test]
     fn brief_form_omits_defaults() {
         let leaf = |text: &str| RonValue::Leaf(text.to_owned());
         let default = |value| RonValue::Default(Box::new(value));
         let eager_protocol = |relay, cores| {
-            let server = RonValue::Struct(String::new(), vec![("cores", cores)]);
+            let server = RonValue::Struct("", vec![("cores", cores)]);
             let fields = vec![("relay", relay), ("server", server)];
-            RonValue::Struct("Eager".to_owned(), fields)
+            RonValue::Struct("Eager", fields)
         };
         let plain = eager_protocol(default(leaf("true")), default(leaf("1")));
         assert_eq!(plain.to_line(), "Eager(relay: true, server: (cores: 1))");
         assert_eq!(plain.to_brief_line(), "Eager");
         let other = eager_protocol(default(leaf("true")), leaf("2"));
         assert_eq!(other.to_brief_line(), "Eager(server: (cores: 2))");
-        let budget = RonValue::Struct(String::new(), vec![("ratio", default(leaf("0.1")))]);
-        let retry_policy = |budget| RonValue::Struct("Retry".to_owned(), vec![("budget", budget)]);
+        let budget = RonValue::Struct("", vec![("ratio", default(leaf("0.1")))]);
+        let retry_policy = |budget| RonValue::Struct("Retry", vec![("budget", budget)]);
         assert_eq!(retry_policy(budget.clone()).to_brief_line(), "Retry");
         assert_eq!(
             retry_policy(budget.mark_present()).to_brief_line(),
@@ -403,7 +312,7 @@ mod tests {
             let short = RonValue::List(vec![leaf("1")]);
             let long = RonValue::List(vec![leaf("12345678"); count]);
             let fields = vec![("a", short), ("b", long)];
-            RonValue::Struct("Queue".to_owned(), fields).to_brief_line()
+            RonValue::Struct("Queue", fields).to_brief_line()
         };
         assert_eq!(lists(3), "Queue(a: [1], b: [12345678, 12345678, 12345678])");
         assert_eq!(lists(50), "Queue(a: [1], b: [..])");
@@ -411,7 +320,7 @@ mod tests {
 
     #[test]
     fn strings_round_trip() {
-        for text in ["", "a\"b\\c\n\t\r", "\u{0}\u{1b}\u{202e}", "åß∂ 🦀"] {
+        for text in ["", "a\"b\\c\n\t\r", "\u{0}\u{1b}\u{202e}", "åß∂ 🦀", r"'a' \' \\'"] {
             assert_eq!(ron::from_str::<String>(&RonValue::text(text).to_line()).unwrap(), text);
         }
     }

@@ -1,7 +1,6 @@
 //! Forms for scalars: numbers, strings, durations, sizes and options. A string in a numeric field
 //! is an expression.
 
-use std::fmt::Debug;
 use std::ops::RangeInclusive;
 
 use kernel::random::{Probability, ProbabilityError};
@@ -11,6 +10,7 @@ use super::amount::{Amount, Dimension};
 use super::context::{Context, parse_u64 as whole_literal};
 use super::diagnostic::{Code, Diagnostic};
 use super::expr::{self, Value, format_number};
+use super::fields::DURATION;
 use super::fields::{FieldContext, FieldType, Fields};
 use super::forms::Leaf;
 use super::message_text::sanitize_input;
@@ -127,25 +127,32 @@ pub fn text() -> Leaf<String> {
     Leaf::new("string", String::new(), |text| RonValue::text(text), |at, raw| at.read_string(raw))
 }
 
-/// The type of a duration field.
-pub(super) const DURATION: &str = "duration";
-
 /// Returns a form for a duration.
 #[must_use]
 pub fn time() -> Leaf<SimDuration> {
-    Leaf::new(DURATION, SimDuration::ZERO, to_quoted_ron, |at, raw| at.read_duration(raw))
+    Leaf::new(
+        DURATION,
+        SimDuration::ZERO,
+        |it| RonValue::Duration(*it),
+        |at, raw| at.read_duration(raw),
+    )
 }
 
 /// Returns a form for a positive duration.
 #[must_use]
 pub fn positive_time() -> Leaf<SimDuration> {
-    Leaf::new(DURATION, SimDuration::ZERO, to_quoted_ron, |at, raw| {
-        let time = at.read_duration(raw)?;
-        if time == SimDuration::ZERO {
-            at.parent.report_zero(at.name, "found a duration of zero");
-        }
-        Some(time)
-    })
+    Leaf::new(
+        DURATION,
+        SimDuration::ZERO,
+        |it| RonValue::Duration(*it),
+        |at, raw| {
+            let time = at.read_duration(raw)?;
+            if time == SimDuration::ZERO {
+                at.parent.report_zero(at.name, "found a duration of zero");
+            }
+            Some(time)
+        },
+    )
 }
 
 /// Returns a form for a signed duration.
@@ -200,24 +207,8 @@ pub fn size() -> Leaf<u64> {
     })
 }
 
-/// Returns a form for one of `values`, selected by its `Debug` name. If the input is a quoted
-/// string, it names a parameter whose value selects the option.
-pub fn one_of<T, const N: usize>(values: [T; N]) -> Leaf<T>
-where
-    T: Copy + Debug + PartialEq + 'static,
-{
-    choice(values.map(|value| (format!("{value:?}"), value)), None)
-}
-
 /// Returns a form for one of `values`, selected by the name that it is paired with. If the input is
 /// a quoted string, it names a parameter whose value selects the option.
-pub fn one_of_named<T, const N: usize>(values: [(&str, T); N]) -> Leaf<T>
-where
-    T: Copy + PartialEq + 'static,
-{
-    choice(values.map(|(name, value)| (name.to_owned(), value)), None)
-}
-
 pub(crate) fn choice<T: Copy + PartialEq + 'static>(
     values: impl IntoIterator<Item = (String, T)>,
     vocabulary: Option<&'static Vocabulary>,
@@ -516,7 +507,8 @@ mod tests {
     #[test]
     fn option_named_none_round_trips() {
         let jitters = |f: &mut Fields<'_>| {
-            let jitter = || one_of([Jitter::None, Jitter::Full]);
+            let jitter =
+                || choice([Jitter::None, Jitter::Full].map(|it| (format!("{it:?}"), it)), None);
             let one = f.field("one", jitter().or(Jitter::None), "");
             (one, f.field("many", list(jitter()), ""))
         };

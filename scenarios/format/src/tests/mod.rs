@@ -128,25 +128,10 @@ impl Fixture {
 
 /// Returns the contents of a scenario without source locations, for comparisons.
 pub(super) fn comparable_text(scenario: &Scenario) -> String {
-    let Scenario {
-        name,
-        description,
-        seed,
-        params,
-        nodes,
-        topology,
-        routing,
-        network,
-        timing,
-        protocol,
-        links,
-        stop,
-        trace,
-        workload,
-        faults,
-        expect,
-        ..
-    } = scenario;
+    let Scenario { name, description, params, topology, routing, protocol, links, trace, .. } =
+        scenario;
+    let Environment { seed, nodes, network, timing, stop, workload, faults, expect, .. } =
+        &scenario.environment;
     let topology = match topology {
         crate::overlay::TopologySpec::File { text, .. } => format!("File {text}"),
         other => format!("{other:?}"),
@@ -155,23 +140,13 @@ pub(super) fn comparable_text(scenario: &Scenario) -> String {
     let between: Vec<_> = network
         .overrides
         .iter()
-        .map(|entry| {
-            (
-                entry.index,
-                &entry.from,
-                &entry.to,
-                entry.is_bidirectional,
-                &entry.changes,
-                &entry.text,
-            )
-        })
+        .map(|entry| (entry.index, &entry.from, &entry.to, entry.is_bidirectional, &entry.changes))
         .collect();
-    let entries: Vec<_> =
-        workload.iter().map(|job| (&job.schedule, &job.node, job.operation, &job.text)).collect();
-    let faults: Vec<_> = faults
+    let entries: Vec<_> = workload
         .iter()
-        .map(|fault| (fault.index, &fault.kind, &fault.trigger, fault.end, &fault.text))
+        .map(|job| (&job.schedule, &job.node, &job.operation, job.size, job.stream))
         .collect();
+    let faults: Vec<_> = faults.iter().map(|fault| (fault.index, &fault.definition)).collect();
     let expect: Vec<_> = expect
         .iter()
         .map(|assertion| (&assertion.text, &assertion.kind, &assertion.condition))

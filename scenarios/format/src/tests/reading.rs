@@ -24,7 +24,10 @@ fn parses_first_example() {
         scenario.workload[0].schedule,
         RequestSchedule::Once { at: SimDuration::from_millis(1) }
     );
-    assert_eq!((&scenario.workload[0].node, scenario.workload[0].operation), (&NodeSet::One(0), 0));
+    assert_eq!(
+        (&scenario.workload[0].node, scenario.workload[0].operation.index),
+        (&NodeSet::One(0), 0)
+    );
     let crash = FaultKind::Crash {
         node: NodeSet::One(0),
         disk: DiskAfterCrash::Durable,
@@ -162,32 +165,11 @@ fn minimal_scenario_uses_defaults() {
     let scenario = Fixture::new("(name: \"s\", nodes: 3, protocol: PushGossip)").scenario();
     assert_eq!(
         scenario.resolved_text(),
-        r#"(
+        r#"Scenario(
     name: "s",
-    about: "",
-    params: {},
-    seed: 0,
     nodes: 3,
-    topology: Complete,
-    routing: Direct,
-    network: (
-        latency: Fixed(delay: "1ms"),
-        loss: 0,
-        duplicate: 0,
-        corrupt: 0,
-        fifo: false,
-        checksum: true,
-        between: [],
-    ),
-    timing: Asynchronous,
     protocol: PushGossip(fanout: 3),
     links: FairLoss,
-    workload: [],
-    faults: [],
-    expect: [],
-    expect_violation: [],
-    stop: (at: "1min", when: Quiescent, memory: "4GiB"),
-    trace: Messages,
 )
 "#
     );
@@ -233,10 +215,8 @@ fn workload_repeats_at_fixed_or_random_intervals() {
         count: None,
     };
     assert_eq!(period.schedule, repeated);
-    // Omitted optional fields must not appear in the text, because the text keys the entry's random
-    // draws.
     let text = r#"(every: "5ms", until: "1s", node: 0, do: Multicast("x"))"#;
-    assert_eq!(period.text, text);
+    assert_eq!(period.to_string(), text);
     let random = schedule("every: Exponential(mean: \"lag\"), at: \"1s\", count: 1_000_000");
     let mean = ms(5);
     let min = SimDuration::ZERO;
@@ -249,8 +229,8 @@ fn workload_repeats_at_fixed_or_random_intervals() {
         count: Some(1_000_000),
     };
     assert_eq!(random.schedule, repeated);
-    let text = r#"(at: "1s", every: Exponential(mean: "5ms", min: "0s"), count: 1000000, node: 0, do: Multicast("x"))"#;
-    assert_eq!(random.text, text);
+    let text = r#"(at: "1s", every: Exponential(mean: "5ms"), count: 1000000, node: 0, do: Multicast("x"))"#;
+    assert_eq!(random.to_string(), text);
     let set = scenario_with(
         "workload: [(every: Pareto(scale: \"1ms\", shape: 2), until: \"1s\", node: 0, do: \
          Multicast(\"x\"))],",
@@ -258,8 +238,8 @@ fn workload_repeats_at_fixed_or_random_intervals() {
     let fixture =
         Fixture::new(&set).set("workload.0.every.scale=\"7ms\"").set("workload.0.count=3");
     let entry = fixture.scenario().workload[0].clone();
-    assert!(entry.text.contains("scale: \"7ms\""), "{}", entry.text);
-    assert!(entry.text.contains("count: 3"), "{}", entry.text);
+    assert!(entry.to_string().contains("scale: \"7ms\""), "{entry}");
+    assert!(entry.to_string().contains("count: 3"), "{entry}");
 }
 
 #[test]
@@ -325,7 +305,7 @@ fn removing_a_fault_preserves_other_indexes() {
         .scenario();
     let indexes: Vec<_> = scenario.faults.iter().map(|fault| fault.index).collect();
     assert_eq!(indexes, [0, 2]);
-    assert!(scenario.faults[1].text.contains("node: 1"));
+    assert!(scenario.faults[1].to_string().contains("node: 1"));
     assert_eq!(scenario.stop.at, SimDuration::from_secs(60));
     let short = Fixture::new(&text).without("faults[3]").short_diagnostics();
     assert_eq!(short, ["--without:1:8: error[S101]: `faults` has no item `3`"]);

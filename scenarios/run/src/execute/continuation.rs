@@ -36,9 +36,9 @@ impl Extent {
     /// Returns the scenario whose own run has exactly these events, up to an event limit.
     pub(crate) fn scenario(&self, original: &Scenario) -> Scenario {
         let mut scenario = original.clone();
-        scenario.stop.at = self.at.since(SimTime::ZERO);
-        scenario.stop.when = StopWhen::Never;
-        scenario.stop.keep_running();
+        scenario.environment.stop.at = self.at.since(SimTime::ZERO);
+        scenario.environment.stop.when = StopWhen::Never;
+        scenario.environment.stop.keep_running();
         scenario
     }
 }

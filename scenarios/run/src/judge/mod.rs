@@ -151,7 +151,7 @@ impl Run {
     pub fn extend_to_failure(&self, scenario: &Scenario) -> Option<Scenario> {
         self.late_failure()?;
         let mut extended = scenario.clone();
-        extended.stop.at =
+        extended.environment.stop.at =
             SimDuration::from_millis(self.continuation?.at.as_nanos().div_ceil(1_000_000));
         Some(extended)
     }

@@ -489,7 +489,7 @@ impl FaultWording {
                 match to {
                     NodeSet::All => {}
                     NodeSet::One(node) => action += &format!(" toward {}", NodeId(*node).named()),
-                    nodes => action += &format!(" toward {}", nodes.to_ron().to_line()),
+                    nodes => action += &format!(" toward {}", nodes),
                 }
                 repair = Some("the network returned to normal");
             }
@@ -550,7 +550,7 @@ pub(super) fn describe(fault: &FaultSpec) -> String {
             NodeSet::One(node) => {
                 format!(", losing its undelivered messages to {}", NodeId(*node).named())
             }
-            nodes => format!(", losing its undelivered messages to {}", nodes.to_ron().to_line()),
+            nodes => format!(", losing its undelivered messages to {}", nodes),
         });
     }
     match fault.end {

@@ -81,7 +81,7 @@ fn job_identity(scenario: &Scenario, job: &WorkloadEntry) -> Option<DrawIdentity
     (has_random_times || job.node.is_random()).then(|| {
         let is_client = |node| scenario.protocol.roles.accepts_requests(NodeId(node));
         let node = lowest_member(scenario, &job.node, is_client);
-        DrawIdentity::Job { operation: job.operation_name, start, node }
+        DrawIdentity::Job { operation: job.operation.name, start, node }
     })
 }
 

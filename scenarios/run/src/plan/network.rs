@@ -173,7 +173,7 @@ fn message_script<'m>(
 /// Returns the latency that the geographic placement of nodes adds.
 fn distances(scenario: &Scenario) -> Distances {
     match &scenario.network.regions {
-        Some(Regions { names, delays, node_regions }) => Distances::Regions {
+        Some(Regions { names, delays, node_regions, .. }) => Distances::Regions {
             node_regions: node_regions.clone(),
             count: to_u32(names.len()),
             delays: delays.clone(),

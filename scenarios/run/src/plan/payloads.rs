@@ -51,11 +51,11 @@ impl Payloads {
         entry: &WorkloadEntry,
         job: &Job<usize>,
     ) -> Option<Text> {
-        if entry.repeats_payload {
+        if entry.repeats_payload() {
             return None;
         }
-        let written = entry.payload.as_ref()?;
-        let is_series = entry.is_numbered && (job.repeat.is_some() || job.nodes.len() > 1);
+        let written = entry.operation.payload.as_ref()?;
+        let is_series = entry.is_numbered() && (job.repeat.is_some() || job.nodes.len() > 1);
         let is_rival =
             |nodes: &Rc<[NodeId]>| scope == PayloadScope::Cluster || overlap(&job.nodes, nodes);
         let mut payload = Text::from(written.unpadded());

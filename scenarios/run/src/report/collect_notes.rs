@@ -62,7 +62,7 @@ fn collect(scenario: &Scenario, run: &Run) -> Vec<Note> {
     notes.extend(model_limits(scenario, run));
     let caveats = BTreeSet::from_iter(run.assertions.iter().flat_map(|it| &it.caveats));
     notes.extend(caveats.into_iter().map(|it| Note::Caveat { description: it.0.to_owned() }));
-    if scenario.workload.iter().any(|it| it.repeats_payload) {
+    if scenario.workload.iter().any(|it| it.repeats_payload()) {
         notes.push(Note::EqualPayloads);
     }
     notes.extend(stop_note(scenario, run));

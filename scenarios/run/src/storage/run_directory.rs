@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! runs/eager-sender-crash/s42-5d1e0c/   id = seed + hash(resolved scenario, referenced files, model version)
-//!   scenario.resolved.ron   defaults filled in, parameters substituted; running this file reproduces the run
+//!   scenario.resolved.ron   settings filled in, parameters substituted; running this file reproduces the run
 //!   report.txt              the printed report
 //!   result.json             verdict, assertion results, metrics, fault counts, fingerprint, command to reproduce
 //!   trace.bin               the trace (see `trace`); named `trace.part` during the run, or `trace.<pid>.part` if another

@@ -47,7 +47,7 @@ pub fn search(
             result.report.skip(seed);
             continue;
         };
-        let recording = record(runs.loader, &scenario, terminal.cloned(), &mut *script)?;
+        let recording = record(&scenario, terminal.cloned(), &mut *script)?;
         let run = evaluate(&recording.scenario, plan.options.clone());
         let mut trial = Trial::new(&runs, &recording.scenario, &run, &plan.options, Checks::All);
         match recording.result {

@@ -15,8 +15,8 @@ use std::sync::Arc;
 use engine::sim::Traffic;
 use format::editor::{Change, edit, source_of};
 use format::{
-    BYTES_MAX, DiagnosticStyle, DiskAfterCrash, FaultDuration, FaultEnd, FaultKind, FaultSpec,
-    Overrides, ResumeOrder, RonValue, Scenario, Severity, Sources, Trust, read, render_diagnostic,
+    BYTES_MAX, DiskAfterCrash, FaultDuration, FaultEnd, FaultKind, FaultSpec, InvalidScenario,
+    ResumeOrder, Scenario, StopWhen, WorkloadEntry,
 };
 use kernel::id::NodeId;
 use kernel::protocol::StateSummary;
@@ -24,8 +24,6 @@ use kernel::protocol_spec::Terminal;
 use kernel::random::{DrawKey, Purpose};
 use kernel::time::{SimDuration, SimTime};
 use run::{Interruption, LiveRun, RecordedObservation, Run};
-
-use crate::ScenarioLoader;
 
 mod driver;
 
@@ -48,19 +46,27 @@ pub enum ScriptError {
     Unsupported(&'static str),
 }
 
+impl From<InvalidScenario> for ScriptError {
+    fn from(error: InvalidScenario) -> ScriptError {
+        ScriptError::Invalid(match error {
+            InvalidScenario::TooLarge(bytes) => format!(
+                "the recording of this test has {bytes} bytes, but a scenario may have only \
+                 {BYTES_MAX}; issue fewer or smaller requests, or move some to the scenario's `workload`"
+            ),
+            InvalidScenario::Rejected { .. } => error.to_string(),
+        })
+    }
+}
+
 /// A fault that a script has injected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FaultHandle(usize);
 
 /// A paused run, with the actions that a script has taken so far.
 pub struct Session {
-    /// The context in which the scenario was read.
-    origin: (Sources, String, Trust),
     /// The scenario with the injected faults, but without the requests.
     scenario: Scenario,
-    /// The scenario without its workload and its faults, in which an entry is parsed.
-    frame: RonValue,
-    requests: Vec<RonValue>,
+    requests: Vec<WorkloadEntry>,
     /// The position of each injected fault in the scenario, and its indices in the engine.
     faults: Vec<(usize, Vec<engine::sim::FaultIndex>)>,
     run: LiveRun,
@@ -110,7 +116,6 @@ impl Recording {
 /// Fails if the scenario runs in real time or has an interleaving, or if the recording is too
 /// large.
 pub fn record(
-    loader: ScenarioLoader<'_>,
     scenario: &Scenario,
     terminal: Option<Arc<dyn Terminal>>,
     script: impl FnOnce(&mut Session) + Send,
@@ -122,16 +127,10 @@ pub fn record(
         return Err(ScriptError::Unsupported("a script cannot be combined with `interleaving`"));
     }
     let mut scenario = scenario.clone();
-    scenario.faults.truncate(scenario.fixed_fault_count());
-    let mut frame = scenario.tree();
-    ["workload", "faults", "expect", "expect_violation", "measure", "sweep"]
-        .into_iter()
-        .for_each(|it| frame.remove(it));
+    scenario.environment.faults.truncate(scenario.fixed_fault_count());
     LiveRun::drive(&scenario, terminal, |run| {
         let mut session = Session {
-            origin: (loader.sources.clone(), loader.path.to_owned(), loader.trust),
             scenario: scenario.clone(),
-            frame,
             requests: Vec::new(),
             faults: Vec::new(),
             run,
@@ -221,15 +220,9 @@ impl Session {
     /// workload has the same payload, or if the run has ended.
     pub fn request(&mut self, node: NodeId, operation: &str) -> Result<Vec<u8>, ScriptError> {
         let at = self.run.reserve_instant()?;
-        let fields = vec![
-            ("at", RonValue::text(&at.to_string())),
-            ("node", RonValue::Leaf(node.0.to_string())),
-            ("do", RonValue::Leaf(operation.to_owned())),
-        ];
-        let entry = RonValue::Struct(String::new(), fields);
-        let parsed = self.parse_entry("workload", entry.clone())?;
+        let parsed = single_action(self.scenario.with_only_request(at, node, operation)?)?;
         let request = self.run.add_request(&parsed).map_err(ScriptError::Unsupported)?;
-        self.requests.push(entry);
+        self.requests.extend(parsed.environment.workload);
         self.run_until(SimTime::ZERO.after(at)).map(|()| request)
     }
 
@@ -256,11 +249,11 @@ impl Session {
             ));
         }
         let index = self.scenario.faults.len();
-        self.scenario.faults.push(FaultSpec { index, text: String::new(), ..parsed });
+        self.scenario.environment.faults.push(FaultSpec { index, ..parsed });
         let indices = self
             .run
             .add_fault(&self.scenario, at)
-            .inspect_err(|_| self.scenario.faults.truncate(index));
+            .inspect_err(|_| self.scenario.environment.faults.truncate(index));
         self.faults.push((index, indices.map_err(ScriptError::Unsupported)?));
         self.run_until(SimTime::ZERO.after(at))?;
         Ok(FaultHandle(self.faults.len() - 1))
@@ -275,7 +268,7 @@ impl Session {
             .faults
             .get(fault.0)
             .ok_or(ScriptError::Unsupported("this fault belongs to another run"))?;
-        let definition = &mut self.scenario.faults[*index].definition;
+        let definition = &mut self.scenario.environment.faults[*index].definition;
         if matches!(definition.kind.info().end, FaultEnd::Never | FaultEnd::Instant) {
             return Err(ScriptError::Unsupported("this kind of fault has no end"));
         }
@@ -302,8 +295,8 @@ impl Session {
             edit(text, None, &[field], &Change::Set(format!("\"{time}\"")))
                 .unwrap_or_else(|| text.to_owned())
         };
-        let parse = |text| {
-            self.parse_entry("faults", RonValue::Leaf(text)).map(|mut it| it.faults.swap_remove(0))
+        let parse = |text: String| {
+            single_action(self.scenario.with_only_fault(&text)?).map(|it| it.faults[0].clone())
         };
         let timed = with(fault, "at", at);
         parse(timed.clone()).or_else(|error| {
@@ -320,17 +313,6 @@ impl Session {
         })
     }
 
-    /// Parses the scenario with `entry` as the only item of `list`.
-    fn parse_entry(&self, list: &'static str, entry: RonValue) -> Result<Scenario, ScriptError> {
-        let mut tree = self.frame.clone();
-        tree.set(list, RonValue::List(vec![entry]));
-        let scenario = parse(&self.origin, &self.scenario, &tree)?;
-        match scenario.workload.len() + scenario.faults.len() {
-            1 => Ok(scenario),
-            _ => Err(ScriptError::Unsupported("an action must be a single operation or fault")),
-        }
-    }
-
     fn finish(
         mut self,
         failure: Option<(String, Option<String>)>,
@@ -338,7 +320,7 @@ impl Session {
         let at = self.now();
         let limit = self.scenario.stop.at;
         for (index, _) in &self.faults {
-            let fault = &mut self.scenario.faults[*index].definition;
+            let fault = &mut self.scenario.environment.faults[*index].definition;
             // The disk of a node that never restarts makes no difference.
             if let (FaultKind::Crash { disk, .. }, FaultDuration::Forever) =
                 (&mut fault.kind, fault.end)
@@ -351,20 +333,14 @@ impl Session {
         let shortened =
             failure.as_ref().map(|_| at.since(SimTime::ZERO).max(SimDuration::from_nanos(1)));
 
-        let mut recorded = |stop| {
-            self.scenario.stop.at = stop;
-            let mut tree = self.scenario.tree();
-            if stop != limit
-                && let Some(stop) = tree.field_mut("stop")
-            {
-                stop.set("when", RonValue::Leaf("Never".to_owned()));
-            }
-            let own = tree.field("workload").into_iter().flat_map(RonValue::children).cloned();
-            tree.set(
-                "workload",
-                RonValue::List(own.chain(self.requests.iter().cloned()).collect()),
-            );
-            parse(&self.origin, &self.scenario, &tree)
+        let recorded = |stop| {
+            self.scenario.edited(|environment| {
+                environment.workload.extend_from_slice(&self.requests);
+                environment.stop.at = stop;
+                if stop != limit {
+                    environment.stop.when = StopWhen::Never;
+                }
+            })
         };
         let scenario =
             shortened.and_then(|it| recorded(it).ok()).map_or_else(|| recorded(limit), Ok)?;
@@ -410,25 +386,10 @@ fn can_inject(kind: &FaultKind) -> bool {
     is_late_bound && kind.target_mark().is_none()
 }
 
-/// Parses a modified tree of `scenario`.
-fn parse(
-    (sources, path, trust): &(Sources, String, Trust),
-    scenario: &Scenario,
-    tree: &RonValue,
-) -> Result<Scenario, ScriptError> {
-    let mut sources = sources.clone();
-    let text = tree.without_defaults().to_file_text();
-    if text.len() > BYTES_MAX {
-        return Err(ScriptError::Invalid(format!(
-            "the recording of this test has {} bytes, but a scenario may have only {BYTES_MAX}; \
-             issue fewer or smaller requests, or move some to the scenario's `workload`",
-            text.len()
-        )));
+/// Rejects an action whose text was a list of several entries.
+fn single_action(scenario: Scenario) -> Result<Scenario, ScriptError> {
+    match scenario.workload.len() + scenario.faults.len() {
+        1 => Ok(scenario),
+        _ => Err(ScriptError::Unsupported("an action must be a single operation or fault")),
     }
-    let file = sources.add_with_trust(path, text, *trust);
-    let result =
-        read(&sources, file, &Overrides::default(), std::slice::from_ref(&scenario.protocol.entry));
-    let errors = result.diagnostics.iter().filter(|it| it.severity == Severity::Error);
-    let render = |it| render_diagnostic(&sources, it, DiagnosticStyle::Plain);
-    result.scenario.ok_or_else(|| ScriptError::Invalid(errors.map(render).collect()))
 }

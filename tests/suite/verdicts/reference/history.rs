@@ -100,10 +100,11 @@ impl History {
         };
         let end = stop.max(last_scheduled_change(scenario)).saturating_add(limit);
         let mut longer = scenario.clone();
-        longer.expect.clear();
-        longer.stop.at = end.saturating_add(MARGIN).max(SimDuration::from_nanos(simulated.at + 1));
-        longer.stop.when = StopWhen::Quiescent;
-        longer.stop.events = CONTINUATION_EVENTS;
+        longer.environment.expect.clear();
+        longer.environment.stop.at =
+            end.saturating_add(MARGIN).max(SimDuration::from_nanos(simulated.at + 1));
+        longer.environment.stop.when = StopWhen::Quiescent;
+        longer.environment.stop.events = CONTINUATION_EVENTS;
         let run = evaluate(&longer, RunOptions { record_all: true, ..RunOptions::default() });
         let trace = run.trace.expect("the run should have a trace");
         assert_eq!(trace.unrecorded_events, 0);

@@ -1,10 +1,9 @@
 //! List items and map entries, with command-line overrides applied.
 
 use super::Fields;
-use crate::syntax::diagnostic::{Code, Diagnostic};
+use crate::syntax::diagnostic::{Code, Diagnostic, Edits};
 use crate::syntax::message_text::{join_names_or_none, sanitize_input};
 use crate::syntax::overrides::{Node, RelativeOverride};
-use crate::syntax::params::struct_to_map_edits;
 use crate::syntax::raw::{Entry, Origin, RawRon, ShallowValue};
 use crate::syntax::resolved::RonValue;
 use crate::syntax::source_span::SourceSpan;
@@ -175,4 +174,17 @@ fn select_item(
                 .help("select the item by its index", vec![(span.range(), first.to_string())])
         }
     }))
+}
+
+/// Returns the edits that convert a struct to a map.
+pub(crate) fn struct_to_map_edits(raw: RawRon<'_>, fields: &[Entry<'_>]) -> Edits {
+    let SourceSpan { start, end, .. } = raw.span;
+    let names = fields.iter().map(|field| {
+        let name = RonValue::text(&sanitize_input(&field.key)).to_line();
+        (field.key_span.range(), name)
+    });
+    let mut edits = vec![(start..start + 1, "{".to_owned())];
+    edits.extend(names);
+    edits.push((end - 1..end, "}".to_owned()));
+    edits
 }

@@ -33,7 +33,7 @@ pub(super) struct Baseline {
 
 /// The effects of one node.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Activity {
+pub(crate) struct Activity {
     /// The number of the protocol's messages to other nodes.
     pub(super) sends: u64,
     /// The number of effects of any kind.

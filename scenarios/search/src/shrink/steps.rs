@@ -8,18 +8,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use engine::sim::{Interleaving, InterleavingStep, StepAction, StepOrigin, recorded_steps};
-use engine::trace::{FaultNumber, Trace, TraceEventKind};
-use format::{FaultDuration, RonValue, Scenario};
+use engine::trace::{Trace, TraceEventKind};
+use format::{FaultDuration, NodeSet, Scenario, steps_without_node};
 use kernel::env::LinkEvent;
 use kernel::time::{SimDuration, SimTime};
-use run::{Run, RunOptions, evaluate};
+use run::Run;
 
-use super::reductions::NODES_MAX;
-use super::remove_node::{steps_without_node, without_node};
 use super::requests::expand_workload;
-use super::reseed::assuming_links;
-use super::shrink::{Shrinker, run_without_explanations};
-use super::walk::UNLIMITED;
+use super::{NODES_MAX, Shrinker};
+use crate::steps::{UNLIMITED, record, run_without_explanations, written};
 
 /// Maximum number of steps of a run that is converted.
 const STEPS_MAX: usize = 20_000;
@@ -47,23 +44,6 @@ enum Test {
     SameNeeds,
     /// It may need fewer, because only faults were removed.
     Equivalent,
-}
-
-/// Runs a scenario with the trace from which its steps can be recorded.
-pub(super) fn record(scenario: &Scenario) -> Run {
-    evaluate(scenario, RunOptions { record_all: true, record_types: true, ..RunOptions::default() })
-}
-
-/// Returns the steps as a scenario file can state them.
-pub(super) fn written(
-    mut steps: Vec<InterleavingStep>,
-    keeps_times: bool,
-) -> Vec<InterleavingStep> {
-    for step in &mut steps {
-        step.origin = None;
-        step.at = step.at.take_if(|_| keeps_times);
-    }
-    steps
 }
 
 fn is_timed(steps: &[InterleavingStep]) -> bool {
@@ -94,7 +74,7 @@ fn size(scenario: &Scenario, steps: &[InterleavingStep]) -> impl Ord + use<> {
 
 impl Shrinker<'_> {
     /// Returns the scenario with a short interleaving, or `None` if that loses the failure.
-    pub(super) fn as_interleaving(&mut self, tree: &RonValue) -> Option<RonValue> {
+    pub(super) fn as_interleaving(&mut self, current: &Scenario) -> Option<Scenario> {
         let policy = self.constraints.policy;
         if !self.constraints.allows_interleaving
             || policy.uses_only_timed_faults
@@ -103,7 +83,7 @@ impl Shrinker<'_> {
             return None;
         }
         let needs = self.failure.needs.clone();
-        let listed = self.convert(tree).and_then(|mut listed| {
+        let listed = self.convert(current).and_then(|mut listed| {
             self.reduce_steps(&mut listed);
             let is_too_long = policy.limits_steps && listed.steps.len() > LIMITED_STEPS_MAX;
             (!is_too_long).then(|| self.write(listed))?
@@ -115,31 +95,30 @@ impl Shrinker<'_> {
     }
 
     /// Repeats a run as an interleaving.
-    fn convert(&mut self, tree: &RonValue) -> Option<Listed> {
-        let mut original = self.loader.read(tree)?;
+    fn convert(&mut self, current: &Scenario) -> Option<Listed> {
+        let mut original = current.clone();
         // The later restarts show which crashes are temporary.
-        original.stop.at = original.stop.at.max(self.duration);
+        original.environment.stop.at = original.stop.at.max(self.duration);
         let run = record(&original);
         let until = self.last_relevant_event(&run)?;
         let trace = run.trace?;
-        let stays = |number: FaultNumber| {
-            original.faults.get(number.index()).is_some_and(|fault| {
+        let stays = |position: usize| {
+            original.faults.get(position).is_some_and(|fault| {
                 let traits = fault.kind.traits();
                 traits.has_no_steps || traits.is_partition && fault.end == FaultDuration::Forever
             })
         };
-        let steps = recorded_steps(&trace, until, &stays);
+        let steps = recorded_steps(&trace, until, &|it| stays(it.index()));
         let is_program = self.constraints.policy.has_processes;
         if steps.len() > if is_program { LIMITED_STEPS_MAX } else { STEPS_MAX } {
             return None;
         }
-        let mut tree = original.with_edited_faults(|number, _| stays(FaultNumber(number)));
-        tree.remove("interleaving");
-        let mut expanded = tree.clone();
-        expanded.set("workload", expand_workload(&original, &trace, until)?);
-        [expanded, tree]
-            .iter()
-            .find_map(|tree| self.replay(self.loader.read(tree)?, steps.clone(), Test::Equivalent))
+        let expanded = expand_workload(&original, &trace, until);
+        expanded.iter().chain([&original.environment]).find_map(|environment| {
+            let mut candidate = environment.with_edited_faults(|position, _| stays(position));
+            candidate.interleaving = None;
+            self.replay(original.with(candidate).ok()?, steps.clone(), Test::Equivalent)
+        })
     }
 
     /// Returns the violating event. For a missed deadline, returns the last event before the calm
@@ -170,9 +149,10 @@ impl Shrinker<'_> {
         // A missed deadline must remain after the last step, when the network is fair again.
         let ends_run = !self.failure.is_liveness();
         if ends_run {
-            scenario.stop.at = UNLIMITED;
+            scenario.environment.stop.at = UNLIMITED;
         }
-        scenario.interleaving = Some(Interleaving { steps, ends_run, ..Interleaving::default() });
+        scenario.environment.interleaving =
+            Some(Interleaving { steps, ends_run, ..Interleaving::default() });
         let run = self.run(&scenario, false)?;
         let is_accepted = match test {
             Test::SameNeeds => self.is_reproduced(&scenario, &run),
@@ -188,7 +168,7 @@ impl Shrinker<'_> {
         if !keeps_times {
             steps.iter_mut().for_each(|it| it.at = None);
         }
-        scenario.interleaving = None;
+        scenario.environment.interleaving = None;
         Some(Listed { scenario, steps, trace, until })
     }
 
@@ -346,13 +326,8 @@ impl Shrinker<'_> {
 
     /// Reduces the workload to the requests of the steps.
     fn remove_requests(&mut self, listed: &mut Listed) -> bool {
-        let mut tree = listed.scenario.tree();
-        let workload = expand_workload(&listed.scenario, &listed.trace, listed.until);
-        let scenario = workload.and_then(|workload| {
-            tree.set("workload", workload);
-            self.loader.read(&tree)
-        });
-        let Some(scenario) = scenario else { return false };
+        let expanded = expand_workload(&listed.scenario, &listed.trace, listed.until);
+        let Some(Ok(scenario)) = expanded.map(|it| listed.scenario.with(it)) else { return false };
         self.try_candidate(listed, (scenario, listed.steps.clone()), Test::SameNeeds)
     }
 
@@ -360,8 +335,8 @@ impl Shrinker<'_> {
     /// may have to lose one more step.
     fn remove_node(&mut self, listed: &mut Listed) -> bool {
         for node in (0..listed.scenario.nodes).rev().take(NODES_MAX) {
-            let tree = without_node(&listed.scenario, node);
-            let Some(scenario) = tree.and_then(|it| self.loader.read(&it)) else { continue };
+            let Some(smaller) = listed.scenario.without_node(node) else { continue };
+            let Ok(scenario) = listed.scenario.with(smaller) else { continue };
             let steps = steps_without_node(&listed.steps, node);
             let further = if steps.len() <= PAIRS_MAX { steps.len() } else { 0 };
             for removed in [None].into_iter().chain((0..further).rev().map(Some)) {
@@ -379,8 +354,6 @@ impl Shrinker<'_> {
     fn bypass_forwarding(&mut self, listed: &mut Listed) -> bool {
         (0..listed.steps.len()).any(|position| {
             let candidate = redirect_request(listed, position);
-            let candidate =
-                candidate.and_then(|(tree, steps)| Some((self.loader.read(&tree)?, steps)));
             candidate.is_some_and(|it| self.try_candidate(listed, it, Test::SameNeeds))
         })
     }
@@ -406,15 +379,16 @@ impl Shrinker<'_> {
 
     /// Replaces the link layer with its guarantee, and its frames with the protocol's messages.
     fn assume_links(&mut self, listed: &mut Listed) {
-        let tree = assuming_links(&listed.scenario);
-        if let Some(scenario) = tree.and_then(|it| self.loader.read(&it)) {
+        if let Some(guarantee) = listed.scenario.assumable_guarantee()
+            && let Ok(scenario) = listed.scenario.edited(|it| it.assume_links(guarantee))
+        {
             self.try_candidate(listed, (scenario, without_frames(listed)), Test::SameNeeds);
         }
     }
 
     /// Returns the scenario file of the steps, with round times and without digests if possible.
     /// It spends a few runs even if the shrinker has stopped, because its work would be lost.
-    fn write(&mut self, Listed { mut scenario, steps, trace, .. }: Listed) -> Option<RonValue> {
+    fn write(&mut self, Listed { mut scenario, steps, trace, .. }: Listed) -> Option<Scenario> {
         let exact = written(steps, true);
         let mut plain = exact.clone();
         plain.iter_mut().for_each(|it| it.digest = None);
@@ -427,17 +401,18 @@ impl Shrinker<'_> {
         };
         if !self.failure.is_liveness() {
             let end = trace.events.last().map_or(SimTime::ZERO, |it| it.at).as_nanos();
-            scenario.stop.at = SimDuration::from_nanos((end + 1).next_multiple_of(100_000_000));
+            scenario.environment.stop.at =
+                SimDuration::from_nanos((end + 1).next_multiple_of(100_000_000));
         }
         let units = [1_000_000, 1_000, 1];
         let candidates = [plain, exact].map(|steps| units.map(|unit| rounded(&steps, unit)));
         candidates.into_iter().flatten().find_map(|steps| {
-            scenario.interleaving = Some(Interleaving { steps, ..Interleaving::default() });
-            let parsed = self.loader.read(&scenario.tree())?;
+            let interleaving = Interleaving { steps, ..Interleaving::default() };
+            let parsed = scenario.edited(|it| it.interleaving = Some(interleaving)).ok()?;
             self.runs += 1;
             let run = run_without_explanations(&parsed, false);
             let is_exact = run.interleaving.skipped.is_empty() && self.failure.occurs_in(&run);
-            is_exact.then(|| parsed.tree())
+            is_exact.then_some(parsed)
         })
     }
 }
@@ -497,21 +472,20 @@ fn bypass_timer(steps: &mut Vec<InterleavingStep>, position: usize) {
 
 /// If the step at `position` receives a message that a request has caused, returns the scenario and
 /// the steps in which that step is the request.
-fn redirect_request(listed: &Listed, position: usize) -> Option<(RonValue, Vec<InterleavingStep>)> {
+fn redirect_request(listed: &Listed, position: usize) -> Option<(Scenario, Vec<InterleavingStep>)> {
     let delivery = listed.steps.get(position).filter(|it| it.sender().is_some())?;
     let parent = delivery.origin?.parent;
     let job = listed.trace.requests.get(&parent)?.job as usize;
     let request =
         listed.steps.iter().position(|it| it.origin.is_some_and(|it| it.event == parent))?;
-    let mut tree = listed.scenario.tree();
-    let RonValue::List(jobs) = tree.field_mut("workload")? else { return None };
-    jobs.get_mut(job)?.set("node", RonValue::Leaf(delivery.node.0.to_string()));
+    let receiver = NodeSet::One(delivery.node.0);
+    let scenario = listed.scenario.edited(|it| it.workload[job].node = receiver).ok()?;
     let mut steps = listed.steps.clone();
     steps[position].action = StepAction::Request;
     steps[position].text.clone_from(&listed.steps[request].text);
     steps[position].digest = None;
     steps.remove(request);
-    Some((tree, steps))
+    Some((scenario, steps))
 }
 
 /// Returns the steps of the protocol above the link: one for each message that the link passed on.

@@ -1,12 +1,20 @@
 //! Configures random fault injection within the protocol's fault model.
 
+mod baseline;
+mod byzantine;
+pub(crate) mod generate;
+pub(crate) mod perturbation;
+mod rounds;
+mod storm;
+mod timed_faults;
+pub(crate) mod walk;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use engine::sim::FaultDuration;
 use format::{
-    AssertionKind, AssumedGuarantee, ChaosSettings, FaultFamily, LinkSpec, RonValue, Scenario,
-    TriggerSpec,
+    AssertionKind, AssumedGuarantee, ChaosSettings, FaultFamily, LinkSpec, Scenario, TriggerSpec,
 };
 use kernel::id::NodeId;
 use kernel::protocol_spec::{FaultModel, FaultTolerance};
@@ -15,11 +23,11 @@ use registry::LinkGuarantee;
 use run::report::{Note, NoteCounts};
 use run::{CheckSelection, Replications, Run, RunOptions, evaluate_into, percentile};
 
-use super::baseline::{Activity, Baseline};
-use super::perturbation::{Perturbation, WorkloadSize};
-use super::policy::Policy;
-use super::timed_faults::TimedFaults;
-use super::walk::{allows_walks, walk_links, workload_sizes};
+use crate::policy::Policy;
+use baseline::{Activity, Baseline};
+use perturbation::{Perturbation, WorkloadSize};
+use timed_faults::TimedFaults;
+use walk::{allows_walks, walk_links, workload_sizes};
 
 /// The longest outage that is added to a short run.
 const OUTAGE_MAX: SimDuration = SimDuration::from_secs(5);
@@ -82,7 +90,8 @@ pub struct Chaos {
     pub(super) is_fair_loss: bool,
     /// The activity of each node in the baseline run.
     pub(super) activity: Arc<BTreeMap<NodeId, Activity>>,
-    /// The largest numbers of sends and of effects of one node in the baseline run.
+    /// The largest numbers of sends and of effects of one node in the baseline run. The first is
+    /// at least 1.
     pub(super) sends_max: u64,
     pub(super) effects_max: u64,
     /// The message kinds and the marks of the profiled runs, each with its largest count in one
@@ -280,7 +289,7 @@ impl Chaos {
             latency_bound: max_latency.clamp(SimDuration::from_micros(1), horizon),
             has_link_overrides: !scenario.network.overrides.is_empty(),
             writes: 0,
-            sends_max: profile.nodes.values().map(|it| it.sends).max().unwrap_or_default(),
+            sends_max: profile.nodes.values().map(|it| it.sends).fold(1, u64::max),
             effects_max: profile.nodes.values().map(|it| it.effects).max().unwrap_or_default(),
             activity: Arc::new(profile.nodes),
             is_fair_loss: !scenario.links.is_assumed(),
@@ -392,11 +401,10 @@ impl Chaos {
             is_aimed && self.timed_faults.as_ref().is_some_and(|timed| timed.is_late(&listed[*it]))
         });
         let excess = BTreeSet::from_iter(excess.chain(late));
-        excess.iter().rev().for_each(|it| drop(scenario.faults.remove(*it)));
+        excess.iter().rev().for_each(|it| drop(scenario.environment.faults.remove(*it)));
         if !excess.is_empty() {
-            for (index, fault) in scenario.faults.iter_mut().enumerate().skip(first) {
+            for (index, fault) in scenario.environment.faults.iter_mut().enumerate().skip(first) {
                 fault.index = index;
-                fault.text = String::new();
             }
         }
         !excess.is_empty()
@@ -426,7 +434,7 @@ impl Chaos {
         base: &Scenario,
         scenario: &mut Scenario,
     ) -> bool {
-        scenario.stop.events = self.event_limit;
+        scenario.environment.stop.events = self.event_limit;
         for (name, _) in base.protocol.entry.info.unsupported_faults {
             perturbation.faults.retain(|it| it.kind.name() != *name);
         }
@@ -441,7 +449,7 @@ impl Chaos {
             } else {
                 None
             };
-        scenario.stop.at = self
+        scenario.environment.stop.at = self
             .extended_stop
             .map_or(base.stop.at, |it| it.saturating_add(overhang.unwrap_or_default()));
         let is_valid = perturbation.is_always_valid(base);
@@ -463,13 +471,6 @@ fn recovery_time(scenario: &Scenario) -> SimDuration {
 
 /// Returns the distinct string arguments of the workload's operations.
 fn workload_payloads(scenario: &Scenario) -> Vec<String> {
-    let tree = scenario.tree();
-    let mut all = BTreeSet::new();
-    let entries = tree.field("workload").into_iter().flat_map(RonValue::children);
-    let mut values: Vec<&RonValue> = entries.filter_map(|it| it.field("do")).collect();
-    while let Some(value) = values.pop() {
-        all.extend(value.as_string());
-        values.extend(value.children());
-    }
-    all.into_iter().collect()
+    let strings = scenario.workload.iter().flat_map(|it| it.operation.strings());
+    BTreeSet::from_iter(strings).into_iter().map(str::to_owned).collect()
 }

@@ -3,27 +3,22 @@
 //! A walk is unfair to the end, and a deadline is meant for the scenario's own workload, so neither
 //! can decide a liveness property.
 
-use engine::sim::{Interleaving, RandomWalk, recorded_steps};
-use engine::trace::FaultNumber;
+use engine::sim::RandomWalk;
 use format::{
     Assertion, AssertionKind, AssumedGuarantee, FaultFamily, FaultKind, RequestSchedule, Scenario,
 };
-use kernel::time::SimDuration;
+use rand::RngExt;
+use rand_chacha::ChaCha8Rng;
 
-use super::chaos::Chaos;
+use super::Chaos;
 use super::perturbation::{Perturbation, WorkloadSize};
-use super::policy::Policy;
-use super::reseed::assumable_guarantee;
-use super::rng::FaultRng;
-use super::shrink_steps::{record, written};
-
-/// The stop time of a run that ends with its last step.
-pub(super) const UNLIMITED: SimDuration = SimDuration::from_secs(1_000_000_000);
+use crate::policy::Policy;
+use crate::sampling::fault_probability;
 
 /// Maximum number of steps of a walk, per node.
 const STEPS_PER_NODE: u32 = 160;
 /// The percentage of the walks that duplicate messages, if the network may do so.
-const DUPLICATING_PERCENT: u64 = 25;
+const DUPLICATING_PERCENT: u32 = 25;
 /// The sizes of a workload.
 const SIZES: [WorkloadSize; 4] = [
     WorkloadSize::AtMost(1),
@@ -33,7 +28,7 @@ const SIZES: [WorkloadSize; 4] = [
 ];
 
 /// Returns whether an assertion must hold with any timing, and with any number of requests.
-pub(super) fn is_safety(scenario: &Scenario, assertion: &Assertion) -> bool {
+pub(crate) fn is_safety(scenario: &Scenario, assertion: &Assertion) -> bool {
     let AssertionKind::Always { property } = &assertion.kind else { return false };
     let entry = &scenario.protocol.entry;
     assertion.is_enabled()
@@ -42,7 +37,7 @@ pub(super) fn is_safety(scenario: &Scenario, assertion: &Assertion) -> bool {
 }
 
 /// Returns whether a search of the scenario can use runs that check only safety.
-pub(super) fn has_safety_runs(scenario: &Scenario) -> bool {
+pub(crate) fn has_safety_runs(scenario: &Scenario) -> bool {
     !Policy::of(scenario).has_processes
         && scenario.expect_violation.is_empty()
         && scenario.interleaving.is_none()
@@ -50,7 +45,7 @@ pub(super) fn has_safety_runs(scenario: &Scenario) -> bool {
 }
 
 /// Returns whether a walk stays within the protocol's model and the selected fault families.
-pub(super) fn allows_walks(scenario: &Scenario, families: &[FaultFamily]) -> bool {
+pub(crate) fn allows_walks(scenario: &Scenario, families: &[FaultFamily]) -> bool {
     // A walk has no time scale, so it cannot follow a schedule of faults.
     let has_schedule = scenario.faults.iter().any(|fault| {
         !matches!(fault.kind, FaultKind::Chaos { .. } | FaultKind::Byzantine { .. })
@@ -67,17 +62,17 @@ pub(super) fn allows_walks(scenario: &Scenario, families: &[FaultFamily]) -> boo
 
 /// Returns the guarantee that replaces the link layer in a walk. Acknowledgments would use up its
 /// steps, and retransmissions would overtake its held messages.
-pub(super) fn walk_links(
+pub(crate) fn walk_links(
     scenario: &Scenario,
     families: &[FaultFamily],
 ) -> Option<AssumedGuarantee> {
     // A simulated FIFO link also drops the messages for an earlier incarnation.
     let restarts = families.contains(&FaultFamily::Restarts);
-    assumable_guarantee(scenario).filter(|it| *it != AssumedGuarantee::Fifo || !restarts)
+    scenario.assumable_guarantee().filter(|it| *it != AssumedGuarantee::Fifo || !restarts)
 }
 
 /// Returns the sizes that change the scenario's workload, if its assertions allow that.
-pub(super) fn workload_sizes(scenario: &Scenario) -> Vec<WorkloadSize> {
+pub(crate) fn workload_sizes(scenario: &Scenario) -> Vec<WorkloadSize> {
     let changes = |size: &WorkloadSize| {
         scenario.workload.iter().any(|job| match job.schedule {
             RequestSchedule::Repeated { count, .. } => size.apply(count) != count,
@@ -91,10 +86,10 @@ pub(super) fn workload_sizes(scenario: &Scenario) -> Vec<WorkloadSize> {
 }
 
 impl Chaos {
-    pub(super) fn generate_walk(&self, seed: u64, rng: &mut FaultRng) -> Perturbation {
+    pub(crate) fn generate_walk(&self, seed: u64, rng: &mut ChaCha8Rng) -> Perturbation {
         let is_lossy = self.is_fair_loss && self.walk_links.is_none();
         let may_duplicate = is_lossy && self.families.contains(&FaultFamily::Losses);
-        let duplicates = may_duplicate && rng.percent(DUPLICATING_PERCENT);
+        let duplicates = may_duplicate && rng.random_ratio(DUPLICATING_PERCENT, 100);
         let walk = RandomWalk {
             seed,
             steps: STEPS_PER_NODE * self.nodes,
@@ -106,20 +101,8 @@ impl Chaos {
             walk: Some(walk),
             links_guarantee: self.walk_links,
             // Protocols filter duplicates only if the network can produce them.
-            duplicate: duplicates.then(|| rng.probability()),
+            duplicate: duplicates.then(|| fault_probability(rng)),
             ..Perturbation::default()
         }
     }
-}
-
-/// Returns the scenario with the steps that its walk takes, or `None` if it has no walk.
-pub(super) fn with_listed_steps(scenario: &Scenario) -> Option<Scenario> {
-    scenario.interleaving.as_ref()?.walk?;
-    let run = record(scenario);
-    let is_listed = |fault: FaultNumber| fault.index() < scenario.faults.len();
-    let steps = written(recorded_steps(run.trace.as_ref()?, u64::MAX, &is_listed), false);
-    let mut listed = scenario.clone();
-    listed.interleaving = Some(Interleaving { steps, ..Interleaving::default() });
-    listed.stop.at = SimDuration::from_nanos(run.metrics.virtual_time_ns.max(1));
-    Some(listed)
 }

@@ -12,11 +12,14 @@ use format::{
 };
 use kernel::id::NodeId;
 use kernel::time::SimDuration;
+use rand::RngExt;
+use rand::seq::IndexedRandom;
+use rand_chacha::ChaCha8Rng;
 use run::{FaultReport, Run};
 
 use super::generate::{crash, isolate, pause, round_duration, up_to};
 use super::perturbation::Perturbation;
-use super::rng::FaultRng;
+use crate::sampling::{fault_probability, one_of};
 
 const MILLISECOND: u64 = 1_000_000;
 /// Maximum number of faults of one family in a short run. A longer run can have one in each
@@ -25,7 +28,7 @@ const SERIES_MAX: u64 = 3;
 const SLOT_MIN: u64 = 2_000 * MILLISECOND;
 
 #[derive(Clone, Debug)]
-pub(super) struct TimedFaults {
+pub(crate) struct TimedFaults {
     /// The period of the first workload entry that has an end, or else the first half of the run,
     /// in nanoseconds.
     window: Range<u64>,
@@ -75,7 +78,7 @@ impl TimedFaults {
     }
 
     /// Generates a series of faults from each of one or two families.
-    pub(super) fn generate(&self, families: &[FaultFamily], rng: &mut FaultRng) -> Perturbation {
+    pub(super) fn generate(&self, families: &[FaultFamily], rng: &mut ChaCha8Rng) -> Perturbation {
         // Most published bugs need a restart or a partition.
         let weighted: Vec<FaultFamily> = families
             .iter()
@@ -87,15 +90,16 @@ impl TimedFaults {
             })
             .collect();
         let mut perturbation = Perturbation::default();
-        for _ in 0..=rng.below(3) / 2 {
-            match weighted.get(rng.index(&weighted)) {
+        for _ in 0..=rng.random_range(0..3) / 2 {
+            match weighted.choose(rng) {
                 None => (),
                 Some(FaultFamily::Delays) => {
-                    perturbation.latency = Some(up_to(round_duration(MILLISECOND << rng.below(8))))
+                    perturbation.latency =
+                        Some(up_to(round_duration(MILLISECOND << rng.random_range(0..8))))
                 }
                 Some(family) => {
-                    let aimed = rng.one_in(2).then(|| self.aimed(*family, rng)).flatten();
-                    if aimed.is_none() || rng.one_in(2) {
+                    let aimed = rng.random_ratio(1, 2).then(|| self.aimed(*family, rng)).flatten();
+                    if aimed.is_none() || rng.random_ratio(1, 2) {
                         perturbation.faults.extend(self.series(*family, rng));
                     }
                     perturbation.faults.extend(aimed);
@@ -106,24 +110,24 @@ impl TimedFaults {
     }
 
     /// Divides the window into slots, and generates one fault in each.
-    fn series(&self, family: FaultFamily, rng: &mut FaultRng) -> Vec<FaultDefinition> {
+    fn series(&self, family: FaultFamily, rng: &mut ChaCha8Rng) -> Vec<FaultDefinition> {
         let count = if family == FaultFamily::Crashes {
             1
         } else {
-            1 + rng.below(SERIES_MAX.max((self.window.end - self.window.start) / SLOT_MIN))
+            rng.random_range(1..=SERIES_MAX.max((self.window.end - self.window.start) / SLOT_MIN))
         };
         let slot = (self.window.end - self.window.start) / count;
         let faults = (0..count).filter_map(|index| {
-            let offset = rng.below(slot * 3 / 4) / MILLISECOND * MILLISECOND;
-            let halvings = rng.below(if family == FaultFamily::Restarts { 7 } else { 2 });
+            let offset = rng.random_range(0..=slot * 3 / 4) / MILLISECOND * MILLISECOND;
+            let halvings = rng.random_range(0..if family == FaultFamily::Restarts { 7 } else { 2 });
             let longest = (slot - offset) >> halvings;
-            let duration = round_duration((longest - rng.below(longest / 2)).max(1));
+            let duration = round_duration(rng.random_range(longest / 2..=longest).max(1));
             let start = self.window.start + index * slot / MILLISECOND * MILLISECOND + offset;
             // The node that last logged a line such as "became leader" is a better target than a
             // random one.
             let roles = Vec::from_iter(self.marks.iter().filter(|it| Some(it.0) != self.sync_mark));
-            let mark = match roles.get(rng.index(&roles)) {
-                Some(role) if rng.one_in(2) => Some(role.0),
+            let mark = match roles.choose(rng) {
+                Some(role) if rng.random_ratio(1, 2) => Some(role.0),
                 _ => None,
             };
             Some(
@@ -135,30 +139,33 @@ impl TimedFaults {
     }
 
     /// Generates a short fault during the startup, or at the node that emits a mark.
-    fn aimed(&self, family: FaultFamily, rng: &mut FaultRng) -> Option<FaultDefinition> {
+    fn aimed(&self, family: FaultFamily, rng: &mut ChaCha8Rng) -> Option<FaultDefinition> {
         if !matches!(family, FaultFamily::Restarts | FaultFamily::Pauses | FaultFamily::Partitions)
         {
             return None;
         }
         let longest = (self.window.end - self.window.start) / 4;
         let duration = round_duration(
-            (longest >> rng.below(if family == FaultFamily::Restarts { 7 } else { 2 })).max(1),
+            (longest >> rng.random_range(0..if family == FaultFamily::Restarts { 7 } else { 2 }))
+                .max(1),
         );
-        let mut mark = self.marks.get(rng.index(&self.marks));
-        if mark.is_some() && rng.one_in(4) {
+        let mut mark = self.marks.choose(rng);
+        if mark.is_some() && rng.random_ratio(1, 4) {
             mark = None;
         }
         let Some(&(name, total)) = mark else {
-            let bound = self.window.start >> rng.below(4);
-            let start = rng.below(bound.max(1)) / MILLISECOND * MILLISECOND;
+            let bound = self.window.start >> rng.random_range(0..4);
+            let start = rng.random_range(0..bound.max(1)) / MILLISECOND * MILLISECOND;
             return Some(
                 self.fault(family, None, duration, rng)?
                     .starting(TriggerSpec::At(SimDuration::from_nanos(start.max(MILLISECOND)))),
             );
         };
         // The first syncs create the files, and are few among all syncs.
-        let bound = if rng.one_in(2) { total } else { total.min(2 << rng.below(6)) };
-        let event = TriggerEvent::Mark { name: name.to_owned(), count: 1 + rng.below(bound) };
+        let bound =
+            if rng.random_ratio(1, 2) { total } else { total.min(2 << rng.random_range(0..6)) };
+        let event =
+            TriggerEvent::Mark { name: name.to_owned(), count: rng.random_range(1..=bound.max(1)) };
         Some(self.fault(family, Some(name), duration, rng)?.starting(TriggerSpec::When(event)))
     }
 
@@ -168,31 +175,31 @@ impl TimedFaults {
         family: FaultFamily,
         mark: Option<&str>,
         duration: SimDuration,
-        rng: &mut FaultRng,
+        rng: &mut ChaCha8Rng,
     ) -> Option<FaultDefinition> {
-        let first = *self.servers.get(rng.index(&self.servers))?;
+        let first = *self.servers.choose(rng)?;
         // The targets are one server, about half of them, or all of them.
-        let share = rng.below(4).saturating_sub(1);
+        let share = *one_of(rng, &[0, 0, 1, 2]);
         let targets: Vec<u32> = self
             .servers
             .iter()
             .copied()
-            .filter(|it| *it == first || rng.below(2) < share)
+            .filter(|it| *it == first || rng.random_ratio(share, 2))
             .collect();
         let node = if targets.len() == 1 { NodeSet::One(first) } else { NodeSet::List(targets) };
         let marked = mark.map(|it| NodeSet::Marked(it.to_owned()));
         let node = marked.clone().unwrap_or(node);
         let one = marked.unwrap_or(NodeSet::One(first));
-        let sign = *rng.choose(&[1, -1]);
-        let other = (first + 1 + rng.node(self.nodes - 1)) % self.nodes;
-        let kind = match (family, rng.below(4)) {
+        let sign = *one_of(rng, &[1, -1]);
+        let other = (first + 1 + rng.random_range(0..(self.nodes - 1).max(1))) % self.nodes;
+        let kind = match (family, rng.random_range(0..4)) {
             (FaultFamily::Crashes, _) => return Some(crash(one)),
             (FaultFamily::Restarts, 0) => FaultKind::Kill { node },
             (FaultFamily::Restarts, _) => crash(node).kind,
             // A client that pauses while it holds a lease or a lock is a classic cause of lost
             // updates.
             (FaultFamily::Pauses, 0 | 1) if mark.is_none() => {
-                pause(NodeSet::One(*self.clients.get(rng.index(&self.clients))?)).kind
+                pause(NodeSet::One(*self.clients.choose(rng)?)).kind
             }
             (FaultFamily::Pauses, _) => pause(node).kind,
             (FaultFamily::Partitions, choice) if choice == 0 || mark.is_some() => isolate(one).kind,
@@ -201,12 +208,12 @@ impl TimedFaults {
             }
             (FaultFamily::Partitions, _) => {
                 let (near, far) = (0..self.nodes)
-                    .partition(|it| *it == first || *it != other && rng.below(2) == 0);
+                    .partition(|it| *it == first || *it != other && rng.random_ratio(1, 2));
                 FaultKind::Partition { groups: vec![NodeSet::List(near), NodeSet::List(far)] }
             }
             (FaultFamily::Losses, _) => FaultKind::Omission {
                 node,
-                send: rng.probability(),
+                send: fault_probability(rng),
                 receive: kernel::random::Probability::NEVER,
             },
             (FaultFamily::Disks, _) => FaultKind::SlowDisk {
@@ -218,7 +225,8 @@ impl TimedFaults {
             }
             (FaultFamily::Clocks, _) => {
                 let by = Offset::from_nanos(
-                    i64::from(sign) * ((100 * MILLISECOND) << rng.below(10)).cast_signed(),
+                    i64::from(sign)
+                        * ((100 * MILLISECOND) << rng.random_range(0..10)).cast_signed(),
                 );
                 return Some(FaultDefinition::new(FaultKind::Step { node: one, by }));
             }

@@ -3,29 +3,36 @@
 
 use format::{BehaviorSpec, FaultDefinition, FaultKind, NodeSet};
 use kernel::id::NodeId;
+use rand::RngExt;
+use rand_chacha::ChaCha8Rng;
 
-use super::chaos::Chaos;
+use super::Chaos;
 use super::perturbation::Perturbation;
-use super::rng::FaultRng;
+use crate::sampling::one_of;
 
 /// The percentage of the runs with Byzantine nodes in which they are twins.
-pub(super) const TWINS_PERCENT: u64 = 50;
+pub(super) const TWINS_PERCENT: u32 = 50;
 /// The percentage of the other runs with several Byzantine nodes in which they collude.
-const COLLUDING_PERCENT: u64 = 60;
+const COLLUDING_PERCENT: u32 = 60;
 /// The percentage of the runs with twins in which each correct node reaches only one copy.
-const SPLIT_PERCENT: u64 = 50;
+const SPLIT_PERCENT: u32 = 50;
 /// The percentage in which the requests to the twins are repeated with other payloads.
-const REPEATING_PERCENT: u64 = 50;
+const REPEATING_PERCENT: u32 = 50;
 
 /// How often an equivocation changes a bit instead of a payload.
-const FLIPPED_BITS_ONE_IN: u64 = 4;
+const FLIPPED_BITS_ONE_IN: u32 = 4;
 
 impl Chaos {
     /// Makes `nodes` Byzantine.
-    pub(super) fn add_byzantine(&self, nodes: &[u32], rng: &mut FaultRng, run: &mut Perturbation) {
-        if rng.percent(TWINS_PERCENT) {
+    pub(super) fn add_byzantine(
+        &self,
+        nodes: &[u32],
+        rng: &mut ChaCha8Rng,
+        run: &mut Perturbation,
+    ) {
+        if rng.random_ratio(TWINS_PERCENT, 100) {
             self.add_twins(nodes, rng, run);
-        } else if rng.percent(COLLUDING_PERCENT)
+        } else if rng.random_ratio(COLLUDING_PERCENT, 100)
             && let Some(collusion) = self.collusion(nodes, rng)
         {
             run.faults.push(collusion);
@@ -37,11 +44,11 @@ impl Chaos {
     }
 
     /// Makes `nodes` twins. All of them split the correct nodes in the same way.
-    pub(super) fn add_twins(&self, nodes: &[u32], rng: &mut FaultRng, run: &mut Perturbation) {
+    pub(super) fn add_twins(&self, nodes: &[u32], rng: &mut ChaCha8Rng, run: &mut Perturbation) {
         let mut sides = [Vec::new(), Vec::new()];
-        if rng.percent(SPLIT_PERCENT) {
+        if rng.random_ratio(SPLIT_PERCENT, 100) {
             for node in (0..self.nodes).filter(|it| !nodes.contains(it)) {
-                sides[usize::from(rng.one_in(2))].push(node);
+                sides[usize::from(rng.random_ratio(1, 2))].push(node);
             }
         }
         let [first, second] = sides.map(|it| (!it.is_empty()).then_some(NodeSet::List(it)));
@@ -49,16 +56,16 @@ impl Chaos {
             let twins = BehaviorSpec::Twins { first: first.clone(), second: second.clone() };
             run.faults.push(byzantine(NodeSet::One(*node), twins));
         }
-        if rng.percent(REPEATING_PERCENT) {
+        if rng.random_ratio(REPEATING_PERCENT, 100) {
             run.repeats_requests_to = nodes.to_vec();
         }
     }
 
     /// Generates the behavior of one Byzantine node.
-    fn random_behavior(&self, rng: &mut FaultRng) -> BehaviorSpec {
-        let other = rng.node(self.nodes);
+    fn random_behavior(&self, rng: &mut ChaCha8Rng) -> BehaviorSpec {
+        let other = rng.random_range(0..self.nodes);
         let kinds = Vec::new();
-        match rng.below(if self.overrides_tolerance { 6 } else { 5 }) {
+        match rng.random_range(0..if self.overrides_tolerance { 6 } else { 5 }) {
             0 => BehaviorSpec::Silent { kinds, to: NodeSet::List(vec![other]) },
             1 => self.equivocation(rng),
             2 => BehaviorSpec::Mutate { kinds },
@@ -69,25 +76,25 @@ impl Chaos {
     }
 
     /// Generates an `Equivocate` behavior, usually with plausible values from the workload.
-    fn equivocation(&self, rng: &mut FaultRng) -> BehaviorSpec {
+    fn equivocation(&self, rng: &mut ChaCha8Rng) -> BehaviorSpec {
         let kinds = Vec::new();
         let mut values = None;
         let mut to = NodeSet::All;
-        if !self.payloads.is_empty() && !rng.one_in(FLIPPED_BITS_ONE_IN) {
+        if !self.payloads.is_empty() && !rng.random_ratio(1, FLIPPED_BITS_ONE_IN) {
             values = Some(self.conflicting_values(rng));
-            if rng.below(2) > 0 {
-                to = NodeSet::One(rng.node(self.nodes));
+            if rng.random_ratio(1, 2) {
+                to = NodeSet::One(rng.random_range(0..self.nodes));
             }
         }
         BehaviorSpec::Equivocate { kinds, values, to }
     }
 
     /// Returns a payload from the workload, and the value that a Byzantine node sends instead.
-    fn conflicting_values(&self, rng: &mut FaultRng) -> [String; 2] {
-        let text = rng.choose(&self.payloads);
+    fn conflicting_values(&self, rng: &mut ChaCha8Rng) -> [String; 2] {
+        let text = one_of(rng, &self.payloads);
         let others = self.payloads.iter().filter(|other| *other != text);
         let others: Vec<&str> = others.map(String::as_str).chain(["a lie"]).collect();
-        [text.as_str(), *rng.choose(&others)].map(str::to_owned)
+        [text.as_str(), *one_of(rng, &others)].map(str::to_owned)
     }
 
     /// Makes all Byzantine nodes collude by sending the same false value to the same half of the
@@ -95,14 +102,14 @@ impl Chaos {
     ///
     /// Together they can complete a quorum that none of them could complete alone. Twins rarely
     /// do, because the copies of different nodes are not paired.
-    fn collusion(&self, faulty_nodes: &[u32], rng: &mut FaultRng) -> Option<FaultDefinition> {
+    fn collusion(&self, faulty_nodes: &[u32], rng: &mut ChaCha8Rng) -> Option<FaultDefinition> {
         let mut deceived: Vec<u32> = (0..self.nodes).collect();
         deceived.retain(|node| !faulty_nodes.contains(node));
         if faulty_nodes.len() < 2 || self.payloads.is_empty() || deceived.is_empty() {
             return None;
         }
         for _ in 0..deceived.len() / 2 {
-            let index = rng.index(&deceived);
+            let index = rng.random_range(0..deceived.len());
             deceived.swap_remove(index);
         }
         let sorted = |mut nodes: Vec<u32>| {

@@ -10,8 +10,8 @@ use kernel::protocol_spec::FaultModel;
 use kernel::time::SimDuration;
 use run::Run;
 
-use super::failure::Failure;
-use super::policy::Policy;
+use crate::failure::Failure;
+use crate::policy::Policy;
 
 /// The conditions that a candidate must meet in addition to reproducing the failure.
 #[derive(Default)]

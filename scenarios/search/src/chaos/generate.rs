@@ -8,114 +8,124 @@ use format::{
 };
 use kernel::id::NodeId;
 use kernel::time::SimDuration;
+use rand::RngExt;
+use rand::seq::IndexedRandom;
+use rand_chacha::ChaCha8Rng;
 
+use super::Chaos;
 use super::byzantine::TWINS_PERCENT;
-use super::chaos::Chaos;
 use super::perturbation::{LinkLatency, Perturbation};
-use super::plan::RUNS_PER_SEARCH_SEED;
-use super::rng::FaultRng;
+use crate::sampling::{Stream, event_count, fault_probability, log_uniform, one_of};
+use crate::seeds::RUNS_PER_SEARCH_SEED;
 
 /// The percentage of the runs that are random walks, if the scenario allows them.
-const WALKS_PERCENT: u64 = 50;
+const WALKS_PERCENT: u32 = 50;
 /// The percentage of the other runs whose workload has another size, if the scenario allows that.
-const RESIZED_PERCENT: u64 = 15;
+const RESIZED_PERCENT: u32 = 15;
 /// The percentage of the walks in which the Byzantine nodes are twins. The others have none.
-const WALKING_TWINS_PERCENT: u64 = 90;
+const WALKING_TWINS_PERCENT: u32 = 90;
 
 /// The percentages of the other runs that have rounds of faults, and a fault storm. The rest have a
 /// few faults. Each kind of run is the fastest for some known bug (`docs/search-results.md`).
-const ROUNDS_PERCENT: u64 = 35;
-const STORMS_PERCENT: u64 = 40;
+const ROUNDS_PERCENT: u32 = 35;
+const STORMS_PERCENT: u32 = 40;
 
 /// The percentage of the rounds and storms that also crash nodes permanently, if crashes are the
 /// only failures of nodes. Neither has any other crashes then.
-const CRASHING_PERCENT: u64 = 60;
+const CRASHING_PERCENT: u32 = 60;
 
 /// The percentage of the timed runs with short faults that also get a long partition.
-const LONG_OUTAGE_PERCENT: u64 = 10;
+const LONG_OUTAGE_PERCENT: u32 = 10;
 
 /// Maximum number of nodes that are assigned a priority.
 const PRIORITIZED_NODES_MAX: u32 = 5;
 
 /// How often a random latency is unrelated to the protocol's timers.
-const FREE_LATENCY_ONE_IN: u64 = 4;
+const FREE_LATENCY_ONE_IN: u32 = 4;
 /// How often crashes form a chain.
-const CRASH_CHAIN_ONE_IN: u64 = 3;
+const CRASH_CHAIN_ONE_IN: u32 = 3;
 /// How often a node of a chain completes one multicast before its crash.
-const CHAIN_GAP_ONE_IN: u64 = 4;
+const CHAIN_GAP_ONE_IN: u32 = 4;
 /// How often loss affects all nodes.
-const GLOBAL_LOSS_ONE_IN: u64 = 3;
+const GLOBAL_LOSS_ONE_IN: u32 = 3;
 /// How often a partition has more than two groups.
-const MANY_GROUPS_ONE_IN: u64 = 4;
+const MANY_GROUPS_ONE_IN: u32 = 4;
 /// How often all copies of a message except one are late.
-const ONE_EARLY_COPY_ONE_IN: u64 = 3;
+const ONE_EARLY_COPY_ONE_IN: u32 = 3;
 /// How often a fault selects a message kind that no profiled run has sent.
-const UNSEEN_KIND_ONE_IN: u64 = 8;
+const UNSEEN_KIND_ONE_IN: u32 = 8;
 /// How often a random time is zero.
-const AT_START_ONE_IN: u64 = 6;
+const AT_START_ONE_IN: u32 = 6;
 
 impl Chaos {
     /// Generates the faults of a run.
-    pub(super) fn generate(&self, run: u64) -> Perturbation {
-        let mut rng = FaultRng::new(run, 2);
+    pub(crate) fn generate(&self, run: u64) -> Perturbation {
+        let rng = &mut Stream::Faults.rng(run);
         if let Some(timed) = &self.timed_faults {
-            return timed.generate(&self.families, &mut rng);
+            return timed.generate(&self.families, rng);
         }
-        let mut kind = FaultRng::new(run, 4);
         // Even a search with one run checks every assertion.
         let may_be_partial = run % RUNS_PER_SEARCH_SEED != 1;
-        if may_be_partial && self.allows_walks && kind.percent(WALKS_PERCENT) {
-            let mut walk = self.generate_walk(run, &mut rng);
-            self.may_add_twins(WALKING_TWINS_PERCENT, &mut rng, &mut walk);
+        if may_be_partial && self.allows_walks && rng.random_ratio(WALKS_PERCENT, 100) {
+            let mut walk = self.generate_walk(run, rng);
+            self.may_add_twins(WALKING_TWINS_PERCENT, rng, &mut walk);
             return walk;
         }
-        let mut perturbation = match self.extended_horizon > self.horizon && rng.one_in(2) {
-            true => self.with_extended_horizon().generate_within_horizon(run, &mut rng),
-            false => self.generate_within_horizon(run, &mut rng),
+        let mut perturbation = match self.extended_horizon > self.horizon && rng.random_ratio(1, 2)
+        {
+            true => self.with_extended_horizon().generate_within_horizon(rng),
+            false => self.generate_within_horizon(rng),
         };
-        if may_be_partial && !self.workload_sizes.is_empty() && kind.percent(RESIZED_PERCENT) {
-            perturbation.workload_size = Some(*kind.choose(&self.workload_sizes));
+        if may_be_partial
+            && !self.workload_sizes.is_empty()
+            && rng.random_ratio(RESIZED_PERCENT, 100)
+        {
+            perturbation.workload_size = Some(*one_of(rng, &self.workload_sizes));
         } else if let Some(longest) = self.longest_outage
             && self.families.contains(&FaultFamily::Partitions)
-            && kind.percent(LONG_OUTAGE_PERCENT)
+            && rng.random_ratio(LONG_OUTAGE_PERCENT, 100)
         {
-            let nanos = kind.log_uniform(self.extended_horizon.as_nanos(), longest.as_nanos());
-            perturbation.faults.push(self.partition(&[], &mut kind).lasting(round_duration(nanos)));
+            let nanos = log_uniform(rng, self.extended_horizon.as_nanos(), longest.as_nanos());
+            perturbation.faults.push(self.partition(&[], rng).lasting(round_duration(nanos)));
         }
         perturbation
     }
 
     /// Adds twins to some of the runs, which must have no faulty node yet.
-    fn may_add_twins(&self, percent: u64, rng: &mut FaultRng, perturbation: &mut Perturbation) {
-        if self.families.contains(&FaultFamily::Byzantine) && rng.percent(percent) {
+    fn may_add_twins(&self, percent: u32, rng: &mut ChaCha8Rng, perturbation: &mut Perturbation) {
+        if self.families.contains(&FaultFamily::Byzantine) && rng.random_ratio(percent, 100) {
             self.add_twins(&self.select_faulty_nodes(rng), rng, perturbation);
         }
     }
 
     /// Adds permanent crashes to some of the runs of a crash-stop protocol.
-    fn may_add_crashes(&self, rng: &mut FaultRng, perturbation: &mut Perturbation) {
+    fn may_add_crashes(&self, rng: &mut ChaCha8Rng, perturbation: &mut Perturbation) {
         use FaultFamily::{Byzantine, Crashes, Restarts};
         let has = |family| self.families.contains(&family);
-        if has(Crashes) && !has(Restarts) && !has(Byzantine) && rng.percent(CRASHING_PERCENT) {
+        if has(Crashes)
+            && !has(Restarts)
+            && !has(Byzantine)
+            && rng.random_ratio(CRASHING_PERCENT, 100)
+        {
             self.generate_family(Crashes, &self.select_faulty_nodes(rng), rng, perturbation);
         }
     }
 
     /// Selects the receivers that get none of a crashed node's undelivered messages: none, all or a
     /// random subset.
-    fn lost_receivers(&self, rng: &mut FaultRng) -> LostReceivers {
-        LostReceivers(match rng.below(3) {
+    fn lost_receivers(&self, rng: &mut ChaCha8Rng) -> LostReceivers {
+        LostReceivers(match rng.random_range(0..3) {
             0 => None,
             1 => Some(NodeSet::All),
             _ => {
-                let nodes: Vec<u32> = (0..self.nodes).filter(|_| rng.one_in(2)).collect();
+                let nodes: Vec<u32> = (0..self.nodes).filter(|_| rng.random_ratio(1, 2)).collect();
                 (!nodes.is_empty()).then_some(NodeSet::List(nodes))
             }
         })
     }
 
-    fn generate_within_horizon(&self, run: u64, rng: &mut FaultRng) -> Perturbation {
-        let choice = rng.below(100);
+    fn generate_within_horizon(&self, rng: &mut ChaCha8Rng) -> Perturbation {
+        let choice = rng.random_range(0..100);
         if choice < ROUNDS_PERCENT
             && let Some(mut perturbation) = self.generate_rounds(rng)
         {
@@ -132,7 +142,7 @@ impl Chaos {
                 self.may_add_crashes(rng, &mut storm);
                 storm
             }
-            None => self.generate_few_faults(run),
+            None => self.generate_few_faults(rng),
         };
         for fault in &mut perturbation.faults {
             if let FaultKind::Crash { loses: loses @ LostReceivers(None), .. } = &mut fault.kind {
@@ -142,28 +152,27 @@ impl Chaos {
         perturbation
     }
 
-    fn generate_few_faults(&self, run: u64) -> Perturbation {
-        let mut rng = FaultRng::new(run, 0);
+    fn generate_few_faults(&self, rng: &mut ChaCha8Rng) -> Perturbation {
         let mut families = self.families.clone();
-        families.retain(|_| rng.one_in(2));
+        families.retain(|_| rng.random_ratio(1, 2));
         if families.is_empty() && !self.families.is_empty() {
-            families.push(*rng.choose(&self.families));
+            families.push(*one_of(rng, &self.families));
         }
         let mut perturbation = Perturbation::default();
-        let faulty_nodes = self.select_faulty_nodes(&mut rng);
+        let faulty_nodes = self.select_faulty_nodes(rng);
         for family in families {
-            self.generate_family(family, &faulty_nodes, &mut rng, &mut perturbation);
+            self.generate_family(family, &faulty_nodes, rng, &mut perturbation);
         }
         perturbation
     }
 
     /// Gives all messages a random latency until the global stabilization time.
-    pub(super) fn delay_all(&self, rng: &mut FaultRng, perturbation: &mut Perturbation) {
-        let max = match self.timers.is_empty() || rng.one_in(FREE_LATENCY_ONE_IN) {
+    pub(super) fn delay_all(&self, rng: &mut ChaCha8Rng, perturbation: &mut Perturbation) {
+        let max = match self.timers.is_empty() || rng.random_ratio(1, FREE_LATENCY_ONE_IN) {
             true => self.random_duration(rng),
             false => {
-                let quarter = rng.choose(&self.timers).as_nanos() / 4;
-                round_duration((quarter * (1 + rng.below(6))).max(1))
+                let quarter = one_of(rng, &self.timers).as_nanos() / 4;
+                round_duration((quarter * rng.random_range(1..=6)).max(1))
             }
         };
         perturbation.latency = Some(up_to(max));
@@ -172,10 +181,10 @@ impl Chaos {
 
     /// Selects the nodes that may be faulty in this run. Together with `already_faulty`, they are
     /// at most `max_faulty`.
-    fn select_faulty_nodes(&self, rng: &mut FaultRng) -> Vec<u32> {
+    fn select_faulty_nodes(&self, rng: &mut ChaCha8Rng) -> Vec<u32> {
         let count = match self.max_faulty {
             0 => 0,
-            max_faulty => 1 + rng.below(max_faulty.into()),
+            max_faulty => rng.random_range(1..=max_faulty),
         };
         let mut all: Vec<u32> =
             (self.faulty_range.0..=self.faulty_range.1.min(self.nodes - 1)).collect();
@@ -184,7 +193,8 @@ impl Chaos {
             if spare == 0 {
                 all.retain(|node| self.already_faulty.contains(node));
             }
-            let node = (!all.is_empty()).then(|| all.swap_remove(rng.index(&all)))?;
+            let node =
+                (!all.is_empty()).then(|| all.swap_remove(rng.random_range(0..all.len())))?;
             spare -= usize::from(!self.already_faulty.contains(&node));
             Some(node)
         });
@@ -195,14 +205,14 @@ impl Chaos {
         &self,
         family: FaultFamily,
         faulty_nodes: &[u32],
-        rng: &mut FaultRng,
+        rng: &mut ChaCha8Rng,
         perturbation: &mut Perturbation,
     ) {
         let faults = &mut perturbation.faults;
-        let count = 1 + rng.below(3);
+        let count = rng.random_range(1..=3);
         match family {
             FaultFamily::Crashes => {
-                let chain = if rng.one_in(CRASH_CHAIN_ONE_IN) {
+                let chain = if rng.random_ratio(1, CRASH_CHAIN_ONE_IN) {
                     self.crash_chain(faulty_nodes, rng)
                 } else {
                     Vec::new()
@@ -221,7 +231,8 @@ impl Chaos {
                     let duration = self.random_duration(rng);
                     let node = self.random_target(&trigger, rng);
                     let may_fail = matches!(&node, NodeSet::One(id) if faulty_nodes.contains(id));
-                    let disk = match self.overrides_tolerance && may_fail && rng.one_in(2) {
+                    let disk = match self.overrides_tolerance && may_fail && rng.random_ratio(1, 2)
+                    {
                         true => DiskAfterCrash::Lost,
                         false => DiskAfterCrash::Durable,
                     };
@@ -247,11 +258,11 @@ impl Chaos {
             FaultFamily::Delays => {
                 // Delay either all messages or only those on a few links, which reorders them
                 // relative to the others.
-                if rng.one_in(2) {
+                if rng.random_ratio(1, 2) {
                     return self.delay_all(rng, perturbation);
                 }
                 let links = (0..count).map(|_| {
-                    let from = rng.node(self.nodes);
+                    let from = rng.random_range(0..self.nodes);
                     let to = NodeSet::One(self.other_node(from, rng));
                     let latency = up_to(self.random_duration(rng));
                     LinkLatency { from, to, latency }
@@ -260,7 +271,10 @@ impl Chaos {
                 perturbation.stabilization = Some((self.horizon, self.latency_bound));
             }
             FaultFamily::TargetedDelays => {
-                if rng.one_in(2) && !perturbation.changes_links() && !self.has_link_overrides {
+                if rng.random_ratio(1, 2)
+                    && !perturbation.changes_links()
+                    && !self.has_link_overrides
+                {
                     perturbation.links = self.random_priorities(rng);
                 }
                 for _ in 0..=count {
@@ -269,13 +283,13 @@ impl Chaos {
             }
             FaultFamily::Losses => {
                 let choice = match self.is_fair_loss {
-                    true => rng.below(3),
+                    true => rng.random_range(0..3),
                     false => 1,
                 };
                 let loses = choice != 0;
                 let duplicates = choice != 1;
                 if duplicates {
-                    perturbation.duplicate = Some(rng.probability());
+                    perturbation.duplicate = Some(fault_probability(rng));
                 }
                 if loses {
                     faults.push(self.loss(faulty_nodes, rng));
@@ -291,15 +305,15 @@ impl Chaos {
     /// within its next multicast, and so on. This is the execution from the lower bound of f + 1
     /// rounds (Lynch 1996, section 6.7). The chain ends early at a node that has no later multicast
     /// in the baseline run.
-    fn crash_chain(&self, nodes: &[u32], rng: &mut FaultRng) -> Vec<FaultDefinition> {
+    fn crash_chain(&self, nodes: &[u32], rng: &mut ChaCha8Rng) -> Vec<FaultDefinition> {
         let mut previous = None;
         let link = |(index, &node): (usize, &u32)| {
             let multicasts = &self.activity.get(&NodeId(node))?.multicasts;
             let later = &multicasts[multicasts.partition_point(|it| Some(it.0) <= previous)..];
             let position = if index == 0 {
-                rng.count(1, later.len() as u64) - 1
+                event_count(rng, 1, later.len() as u64) - 1
             } else {
-                u64::from(rng.one_in(CHAIN_GAP_ONE_IN))
+                u64::from(rng.random_ratio(1, CHAIN_GAP_ONE_IN))
             };
             let &(at, sends) = later.get(usize::try_from(position).ok()?)?;
             previous = Some(at);
@@ -319,25 +333,29 @@ impl Chaos {
 
     /// Generates loss until the horizon, either independent or in bursts. If the user overrode the
     /// fault tolerance, a faulty node may omit messages instead.
-    fn loss(&self, faulty_nodes: &[u32], rng: &mut FaultRng) -> FaultDefinition {
-        let node = if rng.one_in(GLOBAL_LOSS_ONE_IN) {
+    fn loss(&self, faulty_nodes: &[u32], rng: &mut ChaCha8Rng) -> FaultDefinition {
+        let node = if rng.random_ratio(1, GLOBAL_LOSS_ONE_IN) {
             NodeSet::All
         } else {
-            NodeSet::One(rng.node(self.nodes))
+            NodeSet::One(rng.random_range(0..self.nodes))
         };
-        let p = rng.probability();
+        let p = fault_probability(rng);
         let never = Probability::NEVER;
-        let kind = match rng.below(3) {
+        let kind = match rng.random_range(0..3) {
             0 if self.overrides_tolerance && !faulty_nodes.is_empty() => {
-                let (send, receive) = *rng.choose(&[(p, never), (never, p), (p, p)]);
-                FaultKind::Omission { node: NodeSet::One(*rng.choose(faulty_nodes)), send, receive }
+                let (send, receive) = *one_of(rng, &[(p, never), (never, p), (p, p)]);
+                FaultKind::Omission {
+                    node: NodeSet::One(*one_of(rng, faulty_nodes)),
+                    send,
+                    receive,
+                }
             }
             1 if self.is_fair_loss => {
                 FaultKind::Degrade { from: node, to: NodeSet::All, loss: p, delay: None }
             }
             _ => {
-                let down = self.percent_of_horizon(1 + rng.below(5));
-                let up = self.percent_of_horizon(1 + rng.below(10));
+                let down = self.percent_of_horizon(rng.random_range(1..=5));
+                let up = self.percent_of_horizon(rng.random_range(1..=10));
                 let repetition = Repetition {
                     every: down.saturating_add(up),
                     until: Some(self.horizon),
@@ -354,14 +372,17 @@ impl Chaos {
 
     /// Splits at least three nodes into two random groups or, less often, into any number of
     /// groups.
-    pub(super) fn random_groups(&self, rng: &mut FaultRng) -> Vec<NodeSet> {
+    pub(super) fn random_groups(&self, rng: &mut ChaCha8Rng) -> Vec<NodeSet> {
         let mut nodes: Vec<u32> = (0..self.nodes).collect();
-        let count =
-            if rng.one_in(MANY_GROUPS_ONE_IN) { rng.log_uniform(3, self.nodes.into()) } else { 2 };
+        let count = if rng.random_ratio(1, MANY_GROUPS_ONE_IN) {
+            log_uniform(rng, 3, self.nodes.into())
+        } else {
+            2
+        };
         let mut groups: Vec<Vec<u32>> =
-            (0..count).map(|_| vec![nodes.swap_remove(rng.index(&nodes))]).collect();
+            (0..count).map(|_| vec![nodes.swap_remove(rng.random_range(0..nodes.len()))]).collect();
         for node in nodes {
-            let group = rng.index(&groups);
+            let group = rng.random_range(0..groups.len());
             groups[group].push(node);
         }
         groups.iter_mut().for_each(|group| group.sort());
@@ -370,15 +391,15 @@ impl Chaos {
 
     /// Generates a temporary partition. If the user overrode the fault tolerance, a faulty node may
     /// also be isolated permanently.
-    fn partition(&self, faulty_nodes: &[u32], rng: &mut FaultRng) -> FaultDefinition {
-        let node = rng.node(self.nodes);
-        let other = rng.node(self.nodes);
+    fn partition(&self, faulty_nodes: &[u32], rng: &mut ChaCha8Rng) -> FaultDefinition {
+        let node = rng.random_range(0..self.nodes);
+        let other = rng.random_range(0..self.nodes);
         let trigger = self.global_trigger(rng);
         let duration = self.random_duration(rng);
-        if self.overrides_tolerance && !faulty_nodes.is_empty() && rng.one_in(2) {
-            return isolate(NodeSet::One(*rng.choose(faulty_nodes))).starting(trigger);
+        if self.overrides_tolerance && !faulty_nodes.is_empty() && rng.random_ratio(1, 2) {
+            return isolate(NodeSet::One(*one_of(rng, faulty_nodes))).starting(trigger);
         }
-        let fault = match rng.below(3) {
+        let fault = match rng.random_range(0..3) {
             0 if node != other => FaultDefinition::new(FaultKind::OneWay {
                 from: NodeSet::One(node),
                 to: NodeSet::One(other),
@@ -393,18 +414,18 @@ impl Chaos {
     }
 
     /// Generates a skew, a drift or a step of one node's clock.
-    fn clock_fault(&self, rng: &mut FaultRng) -> FaultDefinition {
-        let node = NodeSet::One(rng.node(self.nodes));
+    fn clock_fault(&self, rng: &mut ChaCha8Rng) -> FaultDefinition {
+        let node = NodeSet::One(rng.random_range(0..self.nodes));
         let nanos = i64::try_from(self.random_duration(rng).as_nanos()).unwrap_or(i64::MAX);
-        let sign: i32 = *rng.choose(&[1, -1]);
+        let sign: i32 = *one_of(rng, &[1, -1]);
         let by = Offset::from_nanos(i64::from(sign) * nanos);
-        match rng.below(3) {
+        match rng.random_range(0..3) {
             0 => {
                 let offset = Skew::By(by);
                 FaultDefinition::new(FaultKind::Skew { node, offset })
             }
             1 => {
-                let percent = i32::try_from(1 + rng.below(10)).unwrap_or(1);
+                let percent = rng.random_range(1..=10);
                 let rate = Drift::Ppm(sign * 10_000 * percent);
                 FaultDefinition::new(FaultKind::Drift { node, rate })
             }
@@ -416,21 +437,21 @@ impl Chaos {
     /// Generates a disk fault: temporarily slow disks, or failing writes on a faulty node.
     ///
     /// If the user overrode the fault tolerance, a faulty node may also lose writes in a crash.
-    fn disk_fault(&self, faulty_nodes: &[u32], rng: &mut FaultRng) -> Vec<FaultDefinition> {
-        let choice = rng.below(if self.overrides_tolerance { 5 } else { 3 });
-        let faulty_node = faulty_nodes.get(rng.index(faulty_nodes));
+    fn disk_fault(&self, faulty_nodes: &[u32], rng: &mut ChaCha8Rng) -> Vec<FaultDefinition> {
+        let choice = rng.random_range(0..if self.overrides_tolerance { 5 } else { 3 });
+        let faulty_node = faulty_nodes.choose(rng);
         // A failed write stops the node permanently, so it counts as a crash.
         let may_stop = self.families.contains(&FaultFamily::Crashes);
         match (choice, faulty_node.copied().map(NodeSet::One)) {
             (2, Some(node)) if may_stop => {
-                let p = rng.probability();
+                let p = fault_probability(rng);
                 vec![FaultDefinition::new(FaultKind::FailingDisk { node, p })]
             }
             (3 | 4, Some(node)) => {
                 let restart = crash(node.clone());
                 let kind = match choice {
                     3 => FaultKind::TornWrite { node },
-                    _ => FaultKind::LostWrites { node, writes: 1 + rng.below(3) },
+                    _ => FaultKind::LostWrites { node, writes: rng.random_range(1..=3) },
                 };
                 let trigger = self.node_trigger(rng);
                 let duration = self.random_duration(rng);
@@ -440,7 +461,7 @@ impl Chaos {
             _ => {
                 let node = match choice {
                     0 => NodeSet::All,
-                    _ => NodeSet::One(rng.node(self.nodes)),
+                    _ => NodeSet::One(rng.random_range(0..self.nodes)),
                 };
                 // A slow write that starts just before the fault ends completes afterward, when
                 // liveness deadlines are already running. Limit the latency so that this write does
@@ -458,11 +479,11 @@ impl Chaos {
     /// Messages from a node have a quarter of the latency of messages from the node with the next
     /// lower priority. The messages that `delay_message` delays play the role of the paper's
     /// priority change points.
-    fn random_priorities(&self, rng: &mut FaultRng) -> Vec<LinkLatency> {
+    fn random_priorities(&self, rng: &mut ChaCha8Rng) -> Vec<LinkLatency> {
         let mut nodes: Vec<u32> = (0..self.nodes).collect();
         let mut nanos = self.latency_bound.min(self.percent_of_horizon(10)).as_nanos();
         let links = (0..self.nodes.min(PRIORITIZED_NODES_MAX)).map(|_| {
-            let from = nodes.swap_remove(rng.index(&nodes));
+            let from = nodes.swap_remove(rng.random_range(0..nodes.len()));
             let to = NodeSet::All;
             let latency = Delay::Fixed(round_duration(nanos.max(1)));
             nanos /= 4;
@@ -473,15 +494,15 @@ impl Chaos {
 
     /// Delays one copy of a message, or all copies except one. In the second case, a single node
     /// receives the message before the others.
-    pub(super) fn delay_message(&self, rng: &mut FaultRng, perturbation: &mut Perturbation) {
-        let from = rng.node(self.nodes);
+    pub(super) fn delay_message(&self, rng: &mut ChaCha8Rng, perturbation: &mut Perturbation) {
+        let from = rng.random_range(0..self.nodes);
         let to = self.other_node(from, rng);
         let (kind, _) = self.random_kind(rng).unwrap_or_default();
         // Favor the first messages of a kind, which tend to matter more than later ones.
-        let doublings = rng.below(5);
-        let number = 1 + rng.below(1 << doublings);
+        let doublings = rng.random_range(0..5);
+        let number = rng.random_range(1..=1 << doublings);
         let extra_delay = self.random_duration(rng);
-        let delays_one_copy = self.nodes < 3 || !rng.one_in(ONE_EARLY_COPY_ONE_IN);
+        let delays_one_copy = self.nodes < 3 || !rng.random_ratio(1, ONE_EARLY_COPY_ONE_IN);
         let late = (0..self.nodes)
             .filter(|other| *other != from && (*other == to) == delays_one_copy)
             .map(|to| DelayedMessage {
@@ -494,42 +515,42 @@ impl Chaos {
     /// Generates a trigger: a time, or an action of the target node.
     ///
     /// Most bugs appear when a fault interrupts an operation, often right after a disk write.
-    fn node_trigger(&self, rng: &mut FaultRng) -> TriggerSpec {
-        TriggerSpec::When(match rng.below(7) {
-            0 => TriggerEvent::AfterSends(rng.count(6, self.sends_max)),
+    fn node_trigger(&self, rng: &mut ChaCha8Rng) -> TriggerSpec {
+        TriggerSpec::When(match rng.random_range(0..7) {
+            0 => TriggerEvent::AfterSends(event_count(rng, 6, self.sends_max)),
             1 if self.writes > 0 => {
-                TriggerEvent::AfterWrites(rng.count(8, self.writes / u64::from(self.nodes)))
+                TriggerEvent::AfterWrites(event_count(rng, 8, self.writes / u64::from(self.nodes)))
             }
-            2 => TriggerEvent::AfterEffects(rng.count(20, self.effects_max)),
+            2 => TriggerEvent::AfterEffects(event_count(rng, 20, self.effects_max)),
             _ => return self.global_trigger(rng),
         })
     }
 
     /// Selects a random node other than `node`.
-    fn other_node(&self, node: u32, rng: &mut FaultRng) -> u32 {
-        (node + 1 + rng.node(self.nodes - 1)) % self.nodes
+    fn other_node(&self, node: u32, rng: &mut ChaCha8Rng) -> u32 {
+        (node + 1 + rng.random_range(0..(self.nodes - 1).max(1))) % self.nodes
     }
 
     /// Selects the target of a fault: a random node, or whichever node emits the triggering mark,
     /// such as a new leader.
-    fn random_target(&self, trigger: &TriggerSpec, rng: &mut FaultRng) -> NodeSet {
+    fn random_target(&self, trigger: &TriggerSpec, rng: &mut ChaCha8Rng) -> NodeSet {
         match trigger {
-            TriggerSpec::When(TriggerEvent::Mark { .. }) if rng.one_in(2) => NodeSet::All,
-            _ => NodeSet::One(rng.node(self.nodes)),
+            TriggerSpec::When(TriggerEvent::Mark { .. }) if rng.random_ratio(1, 2) => NodeSet::All,
+            _ => NodeSet::One(rng.random_range(0..self.nodes)),
         }
     }
 
     /// Generates a trigger that is not tied to one node: a time, a received message or a mark.
-    fn global_trigger(&self, rng: &mut FaultRng) -> TriggerSpec {
+    fn global_trigger(&self, rng: &mut ChaCha8Rng) -> TriggerSpec {
         let per_node = |total: u64| total / u64::from(self.nodes);
-        let event = match rng.below(4) {
+        let event = match rng.random_range(0..4) {
             0 | 1 => self.random_kind(rng).map(|(kind, total)| TriggerEvent::AfterRecv {
                 kind: kind.to_owned(),
-                count: rng.count(4, per_node(total)),
+                count: event_count(rng, 4, per_node(total)),
             }),
-            2 => self.marks.get(rng.index(&self.marks)).map(|(name, total)| TriggerEvent::Mark {
+            2 => self.marks.choose(rng).map(|(name, total)| TriggerEvent::Mark {
                 name: (*name).to_owned(),
-                count: rng.count(1, per_node(*total)),
+                count: event_count(rng, 1, per_node(*total)),
             }),
             _ => None,
         };
@@ -538,17 +559,19 @@ impl Chaos {
 
     /// Returns a message kind and its count in a run. A few of the kinds are those that no profiled
     /// run has sent.
-    fn random_kind(&self, rng: &mut FaultRng) -> Option<(&'static str, u64)> {
-        if !self.unseen_kinds.is_empty() && rng.one_in(UNSEEN_KIND_ONE_IN) {
-            return Some((*rng.choose(&self.unseen_kinds), 0));
+    fn random_kind(&self, rng: &mut ChaCha8Rng) -> Option<(&'static str, u64)> {
+        if !self.unseen_kinds.is_empty() && rng.random_ratio(1, UNSEEN_KIND_ONE_IN) {
+            return Some((*one_of(rng, &self.unseen_kinds), 0));
         }
-        self.kinds.get(rng.index(&self.kinds)).copied()
+        self.kinds.choose(rng).copied()
     }
 
     /// Samples a time within the horizon, with a bias toward time zero, when the system is still
     /// starting.
-    fn random_time(&self, rng: &mut FaultRng) -> SimDuration {
-        self.percent_of_horizon(rng.below(90) * u64::from(!rng.one_in(AT_START_ONE_IN)))
+    fn random_time(&self, rng: &mut ChaCha8Rng) -> SimDuration {
+        self.percent_of_horizon(
+            rng.random_range(0..90) * u64::from(!rng.random_ratio(1, AT_START_ONE_IN)),
+        )
     }
 
     /// Samples the duration of a fault.
@@ -556,16 +579,16 @@ impl Chaos {
     /// Half of the samples are close to a timer duration, because most bugs appear when a fault
     /// lasts about as long as a timeout. The others are roughly log-uniform between the message
     /// latency and half the horizon.
-    pub(super) fn random_duration(&self, rng: &mut FaultRng) -> SimDuration {
-        if !self.timers.is_empty() && rng.one_in(2) {
-            let half = rng.choose(&self.timers).as_nanos() / 2;
+    pub(super) fn random_duration(&self, rng: &mut ChaCha8Rng) -> SimDuration {
+        if !self.timers.is_empty() && rng.random_ratio(1, 2) {
+            let half = one_of(rng, &self.timers).as_nanos() / 2;
             let max = self.horizon.as_nanos();
-            return round_duration((half * (1 + rng.below(8))).clamp(1, max));
+            return round_duration((half * rng.random_range(1..=8)).clamp(1, max));
         }
         let max = (self.horizon.as_nanos() / 2).max(1);
         let doublings = (max / self.latency_bound.as_nanos().clamp(1, max)).ilog2();
-        let upper = max >> rng.below(u64::from(doublings) + 1);
-        round_duration((upper / 2 + rng.below(upper / 2 + 1)).max(1))
+        let upper = max >> rng.random_range(0..=doublings);
+        round_duration(rng.random_range(upper / 2..=upper).max(1))
     }
 
     /// Returns a percentage of the horizon, rounded down to two significant digits.
@@ -596,7 +619,7 @@ pub(super) const fn up_to(max: SimDuration) -> Delay {
 }
 
 /// Rounds a duration down to two significant digits.
-pub(super) fn round_duration(nanos: u64) -> SimDuration {
+pub(crate) fn round_duration(nanos: u64) -> SimDuration {
     let digits = nanos.checked_ilog10().unwrap_or(0);
     let unit = 10_u64.pow(digits.saturating_sub(1));
     SimDuration::from_nanos(nanos / unit * unit)

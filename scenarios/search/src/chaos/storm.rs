@@ -3,36 +3,39 @@
 
 use format::FaultFamily::{Partitions, Pauses, Restarts};
 use format::{FaultFamily, NodeSet, TriggerEvent, TriggerSpec};
+use rand::RngExt;
+use rand::seq::IndexedRandom;
+use rand_chacha::ChaCha8Rng;
 use registry::marks;
 
-use super::chaos::Chaos;
+use super::Chaos;
 use super::generate::{crash, isolate, pause};
 use super::perturbation::Perturbation;
-use super::rng::FaultRng;
+use crate::sampling::{fault_probability, one_of};
 
 /// Maximum length of a series that the link's own events trigger. Each lost retransmission doubles
 /// the link's timeout, so a longer series would only find that the backoff can exceed any deadline.
 const LINK_REPETITIONS_MAX: u64 = 4;
 
 /// How often a storm has a second series.
-const TWO_SERIES_ONE_IN: u64 = 4;
+const TWO_SERIES_ONE_IN: u32 = 4;
 /// How often a storm keeps the latencies.
-const NO_DELAYS_ONE_IN: u64 = 8;
+const NO_DELAYS_ONE_IN: u32 = 8;
 /// How often a storm duplicates messages.
-const DUPLICATES_ONE_IN: u64 = 4;
+const DUPLICATES_ONE_IN: u32 = 4;
 /// How often a storm delays one message.
-const LATE_MESSAGE_ONE_IN: u64 = 6;
+const LATE_MESSAGE_ONE_IN: u32 = 6;
 /// How often a series has a fault after every event.
-const EVERY_EVENT_ONE_IN: u64 = 4;
+const EVERY_EVENT_ONE_IN: u32 = 4;
 /// How often the restarts of a series interrupt steps.
-const WITHIN_STEPS_ONE_IN: u64 = 3;
+const WITHIN_STEPS_ONE_IN: u32 = 3;
 
 impl Chaos {
     /// Generates a storm: a fault that fires again after every few events of one kind. Most storms
     /// also raise message latencies to about the length of the protocol's timers.
     ///
     /// Returns `None` if no repeatable fault family is enabled or no event can serve as a trigger.
-    pub(super) fn generate_storm(&self, rng: &mut FaultRng) -> Option<Perturbation> {
+    pub(super) fn generate_storm(&self, rng: &mut ChaCha8Rng) -> Option<Perturbation> {
         let mut faults = vec![Restarts, Pauses, Partitions];
         faults.retain(|family| self.families.contains(family));
         if faults.is_empty() || self.marks.len() + self.kinds.len() == 0 {
@@ -42,19 +45,21 @@ impl Chaos {
         self.add_fault_series(&faults, rng, &mut perturbation);
         // Some bugs need two kinds of fault, such as one node losing state while another misses a
         // message.
-        if rng.one_in(TWO_SERIES_ONE_IN) {
+        if rng.random_ratio(1, TWO_SERIES_ONE_IN) {
             self.add_fault_series(&faults, rng, &mut perturbation);
         }
-        if self.families.contains(&FaultFamily::Delays) && !rng.one_in(NO_DELAYS_ONE_IN) {
+        if self.families.contains(&FaultFamily::Delays) && !rng.random_ratio(1, NO_DELAYS_ONE_IN) {
             self.delay_all(rng, &mut perturbation);
         }
         if self.is_fair_loss
             && self.families.contains(&FaultFamily::Losses)
-            && rng.one_in(DUPLICATES_ONE_IN)
+            && rng.random_ratio(1, DUPLICATES_ONE_IN)
         {
-            perturbation.duplicate = Some(rng.probability());
+            perturbation.duplicate = Some(fault_probability(rng));
         }
-        if self.families.contains(&FaultFamily::TargetedDelays) && rng.one_in(LATE_MESSAGE_ONE_IN) {
+        if self.families.contains(&FaultFamily::TargetedDelays)
+            && rng.random_ratio(1, LATE_MESSAGE_ONE_IN)
+        {
             self.delay_message(rng, &mut perturbation);
         }
         Some(perturbation)
@@ -65,40 +70,41 @@ impl Chaos {
     fn add_fault_series(
         &self,
         faults: &[FaultFamily],
-        rng: &mut FaultRng,
+        rng: &mut ChaCha8Rng,
         perturbation: &mut Perturbation,
     ) {
-        let fault = *rng.choose(faults);
-        let event = rng.below((self.marks.len() + self.kinds.len()) as u64);
-        let event = usize::try_from(event).unwrap_or(0);
-        let first = 1 + rng.below(4);
-        let repetitions = 4 + rng.below(10);
+        let fault = *one_of(rng, faults);
+        let event = rng.random_range(0..self.marks.len() + self.kinds.len());
+        let first = rng.random_range(1..=4);
+        let repetitions = rng.random_range(4..14);
         let is_link_mark = |(mark, _): &(&str, _)| marks::LINKS.iter().any(|it| it.name == *mark);
         let repetitions = match self.marks.get(event).is_some_and(is_link_mark) {
             true => repetitions.min(LINK_REPETITIONS_MAX),
             false => repetitions,
         };
         // Fire after every event, or after every few events.
-        let step = match rng.one_in(EVERY_EVENT_ONE_IN) {
+        let step = match rng.random_ratio(1, EVERY_EVENT_ONE_IN) {
             true => 1,
-            false => 1 + rng.below(6),
+            false => rng.random_range(1..=6),
         };
         // A short crash tests the loss of volatile state. A long one tests the absence of the node.
-        let duration = match fault == Restarts && rng.one_in(2) {
+        let duration = match fault == Restarts && rng.random_ratio(1, 2) {
             true => self.latency_bound,
             false => self.random_duration(rng),
         };
         // Isolate either the node that last emitted a mark, such as the leader, or a random node.
-        let target_mark = match fault == Partitions && rng.one_in(2) {
-            true => self.marks.get(rng.index(&self.marks)),
+        let target_mark = match fault == Partitions && rng.random_ratio(1, 2) {
+            true => self.marks.choose(rng),
             false => None,
         };
         // Only a crash between two effects of one step shows whether they are in the right order.
-        let interrupts_steps = fault == Restarts && rng.one_in(WITHIN_STEPS_ONE_IN);
+        let interrupts_steps = fault == Restarts && rng.random_ratio(1, WITHIN_STEPS_ONE_IN);
         for repetition in 0..repetitions {
             let count = first + repetition * step;
             let trigger = TriggerSpec::When(match self.marks.get(event) {
-                _ if interrupts_steps => TriggerEvent::AfterSends(1 + rng.below(self.sends_max)),
+                _ if interrupts_steps => {
+                    TriggerEvent::AfterSends(rng.random_range(1..=self.sends_max))
+                }
                 Some((mark, _)) => TriggerEvent::Mark { name: (*mark).to_owned(), count },
                 None => TriggerEvent::AfterRecv {
                     kind: self.kinds[event - self.marks.len()].0.to_owned(),
@@ -111,7 +117,7 @@ impl Chaos {
                 (Restarts, _) => crash(NodeSet::All),
                 (Pauses, _) => pause(NodeSet::All),
                 (_, Some((mark, _))) => isolate(NodeSet::Marked((*mark).to_owned())),
-                (_, None) => isolate(NodeSet::One(rng.node(self.nodes))),
+                (_, None) => isolate(NodeSet::One(rng.random_range(0..self.nodes))),
             };
             perturbation.faults.push(fault.starting(trigger).lasting(duration));
         }

@@ -8,11 +8,13 @@ use format::{
     TriggerSpec,
 };
 use kernel::time::SimDuration;
+use rand::RngExt;
+use rand_chacha::ChaCha8Rng;
 
-use super::chaos::Chaos;
+use super::Chaos;
 use super::generate::{crash, isolate, round_duration};
 use super::perturbation::Perturbation;
-use super::rng::FaultRng;
+use crate::sampling::{Stream, log_uniform, one_of};
 
 /// Maximum number of rounds in a run.
 const ROUNDS_MAX: u64 = 32;
@@ -35,7 +37,7 @@ enum Component {
 impl Component {
     /// Returns the share of the runs that enable this component, in quarters. Heavy loss prevents
     /// the progress that most bugs need.
-    fn quarters(self) -> u64 {
+    fn quarters(self) -> u32 {
         match self {
             Component::Cuts => 3,
             Component::LatencyTail
@@ -48,15 +50,15 @@ impl Component {
 }
 
 /// How often all restarts of a run affect the same node.
-const ONE_RESTARTED_NODE_ONE_IN: u64 = 3;
+const ONE_RESTARTED_NODE_ONE_IN: u32 = 3;
 
 impl Chaos {
     /// Generates the rounds of a run. Returns `None` if none of their fault families is enabled.
-    pub(super) fn generate_rounds(&self, rng: &mut FaultRng) -> Option<Perturbation> {
+    pub(super) fn generate_rounds(&self, rng: &mut ChaCha8Rng) -> Option<Perturbation> {
         let all = self.components();
         let mut enabled = Vec::new();
         while enabled.is_empty() && !all.is_empty() {
-            enabled.extend(all.iter().filter(|it| rng.below(4) < it.quarters()));
+            enabled.extend(all.iter().filter(|it| rng.random_ratio(it.quarters(), 4)));
         }
         (!enabled.is_empty()).then(|| self.rounds(&enabled, self.round_length(rng), rng))
     }
@@ -69,7 +71,7 @@ impl Chaos {
         components.retain(|it| {
             *it == Component::Cuts || (*it == Component::Restarts) == number.is_multiple_of(2)
         });
-        longer.rounds(&components, longer.horizon.as_nanos() / 6, &mut FaultRng::new(number, 1))
+        longer.rounds(&components, longer.horizon.as_nanos() / 6, &mut Stream::Profile.rng(number))
     }
 
     fn components(&self) -> Vec<Component> {
@@ -88,23 +90,24 @@ impl Chaos {
     }
 
     /// Samples the mean length of a round, in nanoseconds.
-    fn round_length(&self, rng: &mut FaultRng) -> u64 {
-        if !self.timers.is_empty() && rng.one_in(2) {
-            return rng.choose(&self.timers).as_nanos() / 2 * (1 + rng.below(4));
+    fn round_length(&self, rng: &mut ChaCha8Rng) -> u64 {
+        if !self.timers.is_empty() && rng.random_ratio(1, 2) {
+            return one_of(rng, &self.timers).as_nanos() / 2 * rng.random_range(1..=4);
         }
-        rng.log_uniform(
+        log_uniform(
+            rng,
             self.latency_bound.as_nanos().saturating_mul(4),
             self.horizon.as_nanos() / 4,
         )
     }
 
-    fn rounds(&self, enabled: &[Component], round: u64, rng: &mut FaultRng) -> Perturbation {
+    fn rounds(&self, enabled: &[Component], round: u64, rng: &mut ChaCha8Rng) -> Perturbation {
         let horizon = self.horizon.as_nanos();
         let latency = self.latency_bound.as_nanos();
         let round = round.max(2);
         let mut perturbation = Perturbation::default();
-        let rate = |rng: &mut FaultRng| {
-            Probability::ratio(*rng.choose(&[5, 15, 30, 50]), 100)
+        let rate = |rng: &mut ChaCha8Rng| {
+            Probability::ratio(*one_of(rng, &[5, 15, 30, 50]), 100)
                 .expect("the ratio should be below 1")
         };
         if enabled.contains(&Component::LatencyTail) {
@@ -128,20 +131,23 @@ impl Chaos {
                     .until(self.horizon),
             );
         }
-        let restarts_per_8_rounds = *rng.choose(&[2, 4, 8, 24]);
-        let restarts_within_steps = rng.one_in(2);
+        let restarts_per_8_rounds = *one_of(rng, &[2, 4, 8, 24]);
+        let restarts_within_steps = rng.random_ratio(1, 2);
         // Restarts of a single node leave the others able to make progress.
-        let restarted = rng.one_in(ONE_RESTARTED_NODE_ONE_IN).then(|| rng.node(self.nodes));
+        let restarted =
+            rng.random_ratio(1, ONE_RESTARTED_NODE_ONE_IN).then(|| rng.random_range(0..self.nodes));
 
-        let mut start = rng.below(round + horizon.saturating_sub(round.saturating_mul(ROUNDS_MAX)));
+        let mut start =
+            rng.random_range(0..round + horizon.saturating_sub(round.saturating_mul(ROUNDS_MAX)));
         for _ in 0..ROUNDS_MAX {
-            let length =
-                round_duration((round / 2 + rng.below(round)).min(horizon.saturating_sub(start)));
+            let length = round_duration(
+                (round / 2 + rng.random_range(0..round)).min(horizon.saturating_sub(start)),
+            );
             if length == SimDuration::ZERO {
                 break;
             }
             let at = TriggerSpec::At(SimDuration::from_nanos(start));
-            let victim = rng.node(self.nodes);
+            let victim = rng.random_range(0..self.nodes);
             if enabled.contains(&Component::Cuts) {
                 faults.extend(
                     self.cuts(victim, rng)
@@ -150,34 +156,36 @@ impl Chaos {
                 );
             }
             let restarts = if enabled.contains(&Component::Restarts) {
-                (restarts_per_8_rounds + rng.below(8)) / 8
+                (restarts_per_8_rounds + rng.random_range(0..8)) / 8
             } else {
                 0
             };
             for _ in 0..restarts {
                 let trigger = match restarts_within_steps {
-                    true => {
-                        TriggerSpec::When(TriggerEvent::AfterSends(1 + rng.below(self.sends_max)))
-                    }
-                    false if rng.one_in(2) => at.clone(),
+                    true => TriggerSpec::When(TriggerEvent::AfterSends(
+                        rng.random_range(1..=self.sends_max),
+                    )),
+                    false if rng.random_ratio(1, 2) => at.clone(),
                     false => TriggerSpec::At(
                         SimDuration::from_nanos(start)
-                            .saturating_add(round_duration(rng.below(length.as_nanos()))),
+                            .saturating_add(round_duration(rng.random_range(0..length.as_nanos()))),
                     ),
                 };
                 let downtime =
-                    round_duration(rng.log_uniform(latency / 5, latency.saturating_mul(2)));
+                    round_duration(log_uniform(rng, latency / 5, latency.saturating_mul(2)));
                 faults.push(
-                    crash(NodeSet::One(restarted.unwrap_or_else(|| rng.node(self.nodes))))
-                        .starting(trigger)
-                        .lasting(downtime),
+                    crash(NodeSet::One(
+                        restarted.unwrap_or_else(|| rng.random_range(0..self.nodes)),
+                    ))
+                    .starting(trigger)
+                    .lasting(downtime),
                 );
             }
             // While the victim is isolated, no message reveals or corrects its clock.
-            if enabled.contains(&Component::ClockSteps) && rng.one_in(2) {
-                let size = round_duration(rng.log_uniform(round / 2, horizon)).as_nanos();
+            if enabled.contains(&Component::ClockSteps) && rng.random_ratio(1, 2) {
+                let size = round_duration(log_uniform(rng, round / 2, horizon)).as_nanos();
                 let by = Offset::from_nanos(
-                    i64::try_from(size).unwrap_or(i64::MAX) * rng.choose(&[1, -1]),
+                    i64::try_from(size).unwrap_or(i64::MAX) * one_of(rng, &[1, -1]),
                 );
                 faults.push(
                     FaultDefinition::new(FaultKind::Step { node: NodeSet::One(victim), by })
@@ -191,20 +199,24 @@ impl Chaos {
 
     /// Returns a latency distribution in which most messages are on time, and the others are late
     /// by a log-uniform time.
-    fn latency_tail(&self, rng: &mut FaultRng) -> Delay {
+    fn latency_tail(&self, rng: &mut ChaCha8Rng) -> Delay {
         let latency = self.latency_bound.as_nanos();
-        let late = *rng.choose(&[2, 4, 8, 16]);
-        let longest = rng.log_uniform(latency.saturating_mul(4), self.horizon.as_nanos());
+        let late = *one_of(rng, &[2, 4, 8, 16]);
+        let longest = log_uniform(rng, latency.saturating_mul(4), self.horizon.as_nanos());
         let sample = |index| {
-            if index < late { rng.log_uniform(latency, longest) } else { 1 + rng.below(latency) }
+            if index < late {
+                log_uniform(rng, latency, longest)
+            } else {
+                rng.random_range(1..=latency)
+            }
         };
         Delay::Empirical((0..LATENCY_SAMPLES).map(sample).map(round_duration).collect())
     }
 
     /// Returns the cuts of one round: none, the isolation of the victim, random groups, or random
     /// directed links.
-    fn cuts(&self, victim: u32, rng: &mut FaultRng) -> Vec<FaultDefinition> {
-        match rng.below(4) {
+    fn cuts(&self, victim: u32, rng: &mut ChaCha8Rng) -> Vec<FaultDefinition> {
+        match rng.random_range(0..4) {
             0 => Vec::new(),
             1 if self.nodes > 3 => {
                 vec![FaultDefinition::new(FaultKind::Partition { groups: self.random_groups(rng) })]
@@ -212,8 +224,9 @@ impl Chaos {
             1 | 2 => vec![isolate(NodeSet::One(victim))],
             _ => {
                 let cut = |from| {
-                    let to =
-                        Vec::from_iter((0..self.nodes).filter(|to| *to != from && rng.one_in(2)));
+                    let to = Vec::from_iter(
+                        (0..self.nodes).filter(|to| *to != from && rng.random_ratio(1, 2)),
+                    );
                     (!to.is_empty()).then(|| {
                         FaultDefinition::new(FaultKind::OneWay {
                             from: NodeSet::One(from),

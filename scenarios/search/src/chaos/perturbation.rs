@@ -8,42 +8,42 @@ use format::{
 };
 use kernel::time::SimDuration;
 
-use super::walk::UNLIMITED;
+use crate::steps::UNLIMITED;
 
 /// The changes that one run of a search makes to the base scenario.
 #[derive(Debug, Default)]
-pub(super) struct Perturbation {
+pub(crate) struct Perturbation {
     /// Additional faults.
-    pub(super) faults: Vec<FaultDefinition>,
+    pub(crate) faults: Vec<FaultDefinition>,
     /// The replacement for `network.late`, unless it is empty.
-    pub(super) late: Vec<DelayedMessage>,
+    pub(crate) late: Vec<DelayedMessage>,
     /// The replacement for `network.latency`.
-    pub(super) latency: Option<Delay>,
+    pub(crate) latency: Option<Delay>,
     /// The replacement for `network.duplicate`.
-    pub(super) duplicate: Option<Probability>,
+    pub(crate) duplicate: Option<Probability>,
     /// The replacement for `network.between`, unless it is empty.
-    pub(super) links: Vec<LinkLatency>,
+    pub(crate) links: Vec<LinkLatency>,
     /// The global stabilization time, and the bound on latencies after it.
-    pub(super) stabilization: Option<(SimDuration, SimDuration)>,
+    pub(crate) stabilization: Option<(SimDuration, SimDuration)>,
     /// The walk that replaces the timing of the run.
-    pub(super) walk: Option<RandomWalk>,
+    pub(crate) walk: Option<RandomWalk>,
     /// The guarantee that replaces the link layer.
-    pub(super) links_guarantee: Option<AssumedGuarantee>,
+    pub(crate) links_guarantee: Option<AssumedGuarantee>,
     /// The size of each repeated workload entry.
-    pub(super) workload_size: Option<WorkloadSize>,
+    pub(crate) workload_size: Option<WorkloadSize>,
     /// The nodes that get each of their single requests twice.
-    pub(super) repeats_requests_to: Vec<u32>,
+    pub(crate) repeats_requests_to: Vec<u32>,
 }
 
 /// A change to the number of requests per node of a workload entry. It keeps their rate.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum WorkloadSize {
+pub(crate) enum WorkloadSize {
     AtMost(u64),
     Times(u64),
 }
 
 impl WorkloadSize {
-    pub(super) fn apply(self, count: Option<u64>) -> Option<u64> {
+    pub(crate) fn apply(self, count: Option<u64>) -> Option<u64> {
         match self {
             WorkloadSize::AtMost(limit) => Some(count.unwrap_or(limit).min(limit)),
             WorkloadSize::Times(factor) => count.map(|it| it.saturating_mul(factor)),
@@ -53,21 +53,21 @@ impl WorkloadSize {
 
 /// The latency of the links from one node.
 #[derive(Debug)]
-pub(super) struct LinkLatency {
-    pub(super) from: u32,
-    pub(super) to: NodeSet,
-    pub(super) latency: Delay,
+pub(crate) struct LinkLatency {
+    pub(crate) from: u32,
+    pub(crate) to: NodeSet,
+    pub(crate) latency: Delay,
 }
 
 impl Perturbation {
     /// Returns whether the latency or the duplication of any link changes.
-    pub(super) const fn changes_links(&self) -> bool {
+    pub(crate) const fn changes_links(&self) -> bool {
         self.latency.is_some() || self.duplicate.is_some() || !self.links.is_empty()
     }
 
     /// Returns whether the result is valid for any values, so that the parser need not check it.
     /// Byzantine behaviors count toward a limit, and a larger workload can be too large.
-    pub(super) fn is_always_valid(&self, base: &Scenario) -> bool {
+    pub(crate) fn is_always_valid(&self, base: &Scenario) -> bool {
         let is_byzantine = |kind: &FaultKind| matches!(kind, FaultKind::Byzantine { .. });
         let added = self.faults.iter().filter(|it| is_byzantine(&it.kind)).count();
         let is_first = added == 1 && !base.faults.iter().any(|it| is_byzantine(&it.kind));
@@ -75,7 +75,7 @@ impl Perturbation {
     }
 
     /// Returns whether the run can decide only safety properties.
-    pub(super) const fn checks_only_safety(&self) -> bool {
+    pub(crate) const fn checks_only_safety(&self) -> bool {
         self.walk.is_some() || self.workload_size.is_some()
     }
 
@@ -103,23 +103,22 @@ impl Perturbation {
     }
 
     /// Replaces the faults, network, timing and workload of `scenario` with those of `base` plus
-    /// the changes. The new entries have no text.
-    pub(super) fn apply(self, base: &Scenario, scenario: &mut Scenario) {
+    /// the changes.
+    pub(crate) fn apply(self, base: &Scenario, scenario: &mut Scenario) {
         let span = scenario.spans.protocol.expect("a scenario should have a protocol");
-        scenario.parsed.clone_from(&base.parsed);
-        self.apply_to_workload(base, &mut scenario.workload);
+        self.apply_to_workload(base, &mut scenario.environment.workload);
         scenario.links = self.links_guarantee.map_or(base.links, LinkSpec::Assumed);
-        scenario.interleaving.clone_from(&base.interleaving);
+        scenario.environment.interleaving.clone_from(&base.interleaving);
         if let walk @ Some(_) = self.walk {
-            scenario.interleaving =
+            scenario.environment.interleaving =
                 Some(Interleaving { walk, ends_run: true, ..Interleaving::default() });
-            scenario.stop.at = UNLIMITED;
+            scenario.environment.stop.at = UNLIMITED;
         }
-        scenario.timing = match self.stabilization {
+        scenario.environment.timing = match self.stabilization {
             Some((gst, bound)) => Timing::PartiallySynchronous { gst, bound },
             None => base.timing.clone(),
         };
-        let network = &mut scenario.network;
+        let network = &mut scenario.environment.network;
         network.clone_from(&base.network);
         let changes = ChannelChanges {
             latency: self.latency,
@@ -138,7 +137,6 @@ impl Perturbation {
                     latency: Some(link.latency),
                     ..ChannelChanges::default()
                 },
-                text: String::new(),
                 span,
             });
             network.overrides = links.collect();
@@ -148,11 +146,10 @@ impl Perturbation {
         }
         let first = base.fixed_fault_count();
         let faults = (first..).zip(self.faults);
-        scenario.faults.truncate(first);
-        scenario.faults.extend(faults.map(|(index, definition)| FaultSpec {
+        scenario.environment.faults.truncate(first);
+        scenario.environment.faults.extend(faults.map(|(index, definition)| FaultSpec {
             index,
             definition,
-            text: String::new(),
             span,
         }));
     }

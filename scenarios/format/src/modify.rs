@@ -1,0 +1,178 @@
+//! Derives one scenario from another.
+//!
+//! The result is validated by writing it and reading it again. The rules thus exist only in the
+//! reader, and a scenario that a tool has tested behaves like the file that the tool saves.
+
+use std::slice;
+use std::sync::Arc;
+
+use kernel::id::NodeId;
+use kernel::protocol_spec::Trust;
+use kernel::time::SimDuration;
+
+use crate::environment::Environment;
+use crate::expect::Assertion;
+use crate::read::{Overrides, read, read_generated};
+use crate::scenario::{Scenario, TraceLevel};
+use crate::syntax::diagnostic::{Diagnostic, Severity};
+use crate::syntax::parse_errors::BYTES_MAX;
+use crate::syntax::render::{DiagnosticStyle, render_diagnostic};
+use crate::syntax::source_span::Sources;
+use crate::syntax::variation::FreeSetting;
+use crate::write::Detail;
+
+/// The reason why a modified scenario is invalid.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum InvalidScenario {
+    /// Its file would have this many bytes, which exceeds [`BYTES_MAX`].
+    #[error("the scenario has {0} bytes, but the limit is {BYTES_MAX}")]
+    TooLarge(usize),
+    /// The reader rejects it.
+    #[error("{}", render_errors(sources, diagnostics))]
+    Rejected {
+        /// The texts that the diagnostics refer to.
+        sources: Sources,
+        /// The errors and warnings.
+        diagnostics: Vec<Diagnostic>,
+    },
+}
+
+fn render_errors(sources: &Sources, diagnostics: &[Diagnostic]) -> String {
+    let errors = diagnostics.iter().filter(|it| it.severity == Severity::Error);
+    errors.map(|it| render_diagnostic(sources, it, DiagnosticStyle::Plain)).collect()
+}
+
+impl Scenario {
+    /// Returns this scenario in another environment.
+    ///
+    /// # Errors
+    /// Fails if the result is not a valid scenario.
+    pub fn with(&self, environment: Environment) -> Result<Scenario, InvalidScenario> {
+        self.rebuild(&environment, self.origin.trust, None)
+    }
+
+    /// Returns this scenario after `edit` has changed its environment.
+    ///
+    /// # Errors
+    /// Fails if the result is not a valid scenario.
+    pub fn edited(&self, edit: impl FnOnce(&mut Environment)) -> Result<Scenario, InvalidScenario> {
+        let mut environment = self.environment.clone();
+        edit(&mut environment);
+        self.with(environment)
+    }
+
+    /// Returns this scenario with one of the values that a setting declares in scenario syntax.
+    /// Returns `None` if the protocol rejects the value.
+    pub fn with_setting(&self, setting: &FreeSetting, value: &str) -> Option<Scenario> {
+        self.settings.parent(setting)?;
+        let path = Vec::from_iter(setting.parent_fields().chain([setting.name])).join(".");
+        self.rebuild(&self.environment, self.origin.trust, Some(format!("{path}={value}"))).ok()
+    }
+
+    /// Returns this scenario without its description, its trace level and the conditions of its
+    /// assertions. The parameters are removed too, unless an assertion refers to them.
+    #[must_use]
+    pub fn without_annotations(mut self) -> Scenario {
+        self.description.clear();
+        self.stated_trace = TraceLevel::Messages;
+        self.environment.expect.retain(Assertion::is_enabled);
+        for assertion in &mut self.environment.expect {
+            assertion.condition = None;
+        }
+        let params = std::mem::take(&mut self.params);
+        if self.with(self.environment.clone()).is_err() {
+            self.params = params;
+        }
+        self
+    }
+
+    /// Reads an operation in scenario syntax, such as `Append("x")`. Returns this scenario with
+    /// that request in place of its workload, its faults and its assertions.
+    ///
+    /// # Errors
+    /// Fails if the node or the operation is invalid.
+    pub fn with_only_request(
+        &self,
+        at: SimDuration,
+        node: NodeId,
+        operation: &str,
+    ) -> Result<Scenario, InvalidScenario> {
+        self.with_only("workload", &format!("(at: \"{at}\", node: {}, do: {operation})", node.0))
+    }
+
+    /// Like [`Scenario::with_only_request`], for a fault in scenario syntax.
+    ///
+    /// # Errors
+    /// Fails if the fault is invalid.
+    pub fn with_only_fault(&self, fault: &str) -> Result<Scenario, InvalidScenario> {
+        self.with_only("faults", fault)
+    }
+
+    fn with_only(&self, list: &str, entry: &str) -> Result<Scenario, InvalidScenario> {
+        let empty = Environment {
+            workload: Vec::new(),
+            faults: Vec::new(),
+            interleaving: None,
+            expect: Vec::new(),
+            expect_violation: Vec::new(),
+            ..self.environment.clone()
+        };
+        let mut file = self.write(&empty, Detail::Changed);
+        file.verbatim(list, &format!("[{entry}]"));
+        let origin = &self.origin;
+        let mut sources = origin.sources.clone();
+        let file = sources.add_with_trust(&origin.path, within_limit(file.finish())?, origin.trust);
+        let result = read(&sources, file, &Overrides::default(), slice::from_ref(&origin.protocol));
+        result
+            .scenario
+            .ok_or(InvalidScenario::Rejected { sources, diagnostics: result.diagnostics })
+    }
+
+    /// Reads this scenario with `environment`, and with an `assignment` as in `--set`.
+    pub(crate) fn rebuild(
+        &self,
+        environment: &Environment,
+        trust: Trust,
+        assignment: Option<String>,
+    ) -> Result<Scenario, InvalidScenario> {
+        let text = within_limit(self.write(environment, Detail::Changed).finish())?;
+        let mut sources = self.origin.sources.clone();
+        let file = sources.add_with_trust(&self.origin.path, text, trust);
+        let sets = Vec::from_iter(assignment.map(|it| sources.add("--set", it)));
+        let overrides = Overrides { sets, ..Overrides::default() };
+        let result = read_generated(&sources, file, &overrides, &self.origin.protocol);
+        let mut scenario =
+            result.map_err(|diagnostics| InvalidScenario::Rejected { sources, diagnostics })?;
+        if trust == self.origin.trust {
+            scenario.origin = Arc::clone(&self.origin);
+        }
+        scenario.trace = self.trace;
+        scenario.spans = self.spans;
+        scenario.environment.copy_locations(environment);
+        scenario.inherit_permit(self);
+        Ok(scenario)
+    }
+}
+
+fn within_limit(text: String) -> Result<String, InvalidScenario> {
+    if text.len() > BYTES_MAX { Err(InvalidScenario::TooLarge(text.len())) } else { Ok(text) }
+}
+
+impl Environment {
+    /// Gives each entry the place in which the user stated it, instead of that in the written text.
+    fn copy_locations(&mut self, original: &Environment) {
+        for (copy, original) in self.network.overrides.iter_mut().zip(&original.network.overrides) {
+            copy.span = original.span;
+        }
+        for (copy, original) in self.workload.iter_mut().zip(&original.workload) {
+            copy.span = original.span;
+        }
+        for (copy, original) in self.faults.iter_mut().zip(&original.faults) {
+            copy.span = original.span;
+        }
+        for (copy, original) in self.expect.iter_mut().zip(&original.expect) {
+            copy.span = original.span;
+            copy.origin = original.origin;
+        }
+    }
+}

@@ -1,0 +1,558 @@
+//! Minimizes a failing scenario by removing everything that the failure does not need.
+//!
+//! Random choices are keyed draws, so removing one part of a scenario does not change the choices
+//! for the rest. Most unrelated parts can therefore be removed on the first attempt. The faults
+//! are shrunk first. The run then becomes an interleaving, whose [steps](steps) are
+//! shrunk in turn.
+
+mod constraints;
+mod requests;
+mod reseed;
+mod steps;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
+use std::path::Path;
+
+use engine::sim::StopReason;
+use engine::trace::{Trace, TraceEventKind};
+use format::{
+    Environment, NodeSet, ReductionLimits, Scenario, StopConditions, TraceLevel, TriggerSpec,
+};
+use kernel::canonical::digest;
+use kernel::property::Moment;
+use kernel::time::SimDuration;
+use run::{Run, job_streams, with_sampled_nodes};
+
+use crate::failure::Failure;
+use crate::fault_class::{fails_for_same_reason, remaining_needs};
+use crate::policy::Policy;
+use crate::steps::run_without_explanations;
+use constraints::Constraints;
+
+/// Maximum number of nodes that the shrinker tries to remove.
+const NODES_MAX: usize = 9;
+
+/// A run with at most this many faults and events may be clearest without an interleaving.
+const SMALL_RUN_FAULTS: usize = 2;
+const SMALL_RUN_EVENTS: u64 = 500;
+
+/// A minimized scenario, with statistics about the minimization.
+#[derive(Clone, Debug)]
+pub struct MinimizedScenario {
+    /// The number of runs that the minimization took.
+    pub runs: u64,
+    /// The number of messages received before the violation.
+    pub deliveries: u64,
+    /// Whether no further reduction applies. If false, minimization stopped early, but the scenario
+    /// still reproduces the failure.
+    pub is_minimal: bool,
+    /// The failure that the scenario reproduces. It may need fewer classes of fault than the
+    /// original one.
+    pub failure: Failure,
+    pub(crate) scenario: Box<Scenario>,
+}
+
+impl MinimizedScenario {
+    /// Returns the contents of a scenario file that will be saved next to the original.
+    #[must_use]
+    pub fn text(&self) -> String {
+        self.header() + &self.scenario.text()
+    }
+
+    /// Returns the contents of a scenario file that will be saved in `directory`, which must exist.
+    /// File references are made relative to that directory.
+    #[must_use]
+    pub fn text_in(&self, directory: &Path) -> String {
+        self.header() + &self.scenario.text_in(directory)
+    }
+
+    fn header(&self) -> String {
+        let kind = match self.is_minimal {
+            true => "Minimized scenario",
+            false => "Partially minimized scenario (shrinking stopped early)",
+        };
+        format!("// {kind} that violates: {}\n", self.failure.property)
+    }
+}
+
+/// A callback that is invoked before each run and can stop the work by returning `Break`.
+pub type ProgressCallback<'p> = dyn Fn() -> ControlFlow<()> + Sync + 'p;
+
+/// The limits of a minimization.
+#[derive(Clone, Copy, Debug)]
+pub struct ShrinkOptions<'k> {
+    /// Maximum number of runs. Default: 10,000.
+    pub runs_max: u64,
+    /// Whether to stop after a quarter of the work of a default search, because a test waits.
+    pub is_brief: bool,
+    /// The failures that are already minimized. The minimization stops if its failure turns out to
+    /// be one of them.
+    pub known: &'k [Failure],
+    /// Whether the minimized scenario must not delay messages or timers, because the protocol may
+    /// rely on their timing.
+    pub keeps_timing: bool,
+    /// The time that the protocol needs to decide its assertions. Default: `stop.at`.
+    pub duration: Option<SimDuration>,
+}
+
+impl Default for ShrinkOptions<'_> {
+    fn default() -> Self {
+        ShrinkOptions {
+            runs_max: 10_000,
+            is_brief: false,
+            known: &[],
+            keeps_timing: false,
+            duration: None,
+        }
+    }
+}
+
+/// Minimizes a scenario while preserving `failure`, which can turn out to need fewer classes of
+/// fault.
+///
+/// `progress` is called before each candidate and can stop the minimization.
+#[must_use]
+pub fn shrink(
+    scenario: &Scenario,
+    failure: &Failure,
+    ShrinkOptions { runs_max, is_brief, known, keeps_timing, duration }: ShrinkOptions<'_>,
+    progress: &ProgressCallback<'_>,
+) -> MinimizedScenario {
+    let mut first = run_without_explanations(scenario, false);
+    let extended =
+        if failure.is_late_in(&first) { first.extend_to_failure(scenario) } else { None };
+    if let Some(extended) = &extended {
+        first = run_without_explanations(extended, false);
+    }
+    let scenario = extended.as_ref().unwrap_or(scenario);
+    // A corrected protocol must also get as far as the violation.
+    let duration = extended.as_ref().map(|it| it.stop.at).or(duration);
+    let mut shrinker = Shrinker {
+        failure: failure.clone(),
+        known,
+        tested: BTreeSet::new(),
+        constraints: Constraints::new(scenario, &first, failure),
+        runs: 1,
+        runs_max,
+        work_left: is_brief.then(|| Policy::of(scenario).costs.budget / 4),
+        duration: scenario.stop.at,
+        is_stopped: false,
+        progress,
+    };
+    shrinker.constraints.allows_interleaving &= !keeps_timing || scenario.interleaving.is_some();
+    let mut current = scenario.clone();
+    current.trace = TraceLevel::Off;
+    current.measure.clear();
+    // Limit the number of events, so that a candidate that never settles is rejected quickly.
+    let events = first.continuation.map_or(first.metrics.events, |it| it.events);
+    current.environment.stop.events = (2 * events + 1_000).min(scenario.stop.events);
+    current.environment.stop.keep_running();
+
+    current = shrinker.minimize(current);
+    let is_runaway = first.stop_reason.is_cut_short();
+    current = shrinker.with_full_duration(&current, duration, is_runaway).unwrap_or(current);
+    current = current.without_annotations();
+    show_implicated_settings(&mut current);
+    let mut failure = shrinker.failure.clone();
+    if Policy::of(scenario).uses_only_timed_faults {
+        failure.needs.retain(|class| class.occurs_in(&current));
+    }
+    MinimizedScenario {
+        runs: shrinker.runs,
+        deliveries: shrinker.count_deliveries(&current),
+        is_minimal: !shrinker.should_stop(),
+        failure,
+        scenario: Box::new(current),
+    }
+}
+
+/// Makes the scenario state the protocol settings that the warnings of its run depend on, even if
+/// they have their default values.
+fn show_implicated_settings(scenario: &mut Scenario) {
+    let marks = run_without_explanations(scenario, false).marks;
+    for (mark, setting) in scenario.protocol.entry.info.warning_settings {
+        if marks.contains_key(mark) {
+            scenario.environment.settings.show(setting);
+        }
+    }
+}
+
+struct Shrinker<'s> {
+    failure: Failure,
+    known: &'s [Failure],
+    /// The hash of each tested candidate. Hashes save memory, because scenarios can be large.
+    tested: BTreeSet<u64>,
+    constraints: Constraints,
+    runs: u64,
+    runs_max: u64,
+    /// The estimated cost that further runs may have, if it is limited.
+    work_left: Option<u64>,
+    /// The original `stop.at`.
+    duration: SimDuration,
+    is_stopped: bool,
+    progress: &'s ProgressCallback<'s>,
+}
+
+impl Shrinker<'_> {
+    /// Applies all passes, those that shorten the later runs first.
+    fn minimize(&mut self, mut current: Scenario) -> Scenario {
+        current = self.stop_after_violation(&current).unwrap_or(current);
+        current = self.pin_draws(&current).unwrap_or(current);
+        current = self.pin_fault_targets(&current).unwrap_or(current);
+        self.remove_faults(&mut current);
+        // A program allows only a few hundred runs, so its faults come first.
+        if self.constraints.policy.has_processes {
+            current = self.with_single_fault(&current).unwrap_or(current);
+            current = self.stop_after_violation(&current).unwrap_or(current);
+            self.reduce(&mut current);
+        }
+        current = self.shorten_run(current);
+        // The reduced scenario may fail earlier.
+        current = self.stop_after_violation(&current).unwrap_or(current);
+        // The earlier stop time may have made more parts unnecessary.
+        self.reduce(&mut current);
+        while let Some(smaller) = self.without_redundant_fault(&current) {
+            current = smaller;
+            self.reduce(&mut current);
+        }
+        self.without_seed(&current).unwrap_or(current)
+    }
+
+    /// Converts the run to an interleaving with few steps, unless its faults describe it better.
+    /// Without an interleaving, searches for a failing run with fewer messages.
+    fn shorten_run(&mut self, mut current: Scenario) -> Scenario {
+        let is_small = self.is_small(&current);
+        if is_small {
+            self.reduce(&mut current);
+            current = self.without_seed(&current).unwrap_or(current);
+        }
+        let needs = self.failure.needs.clone();
+        if let Some(listed) = self.as_interleaving(&current) {
+            let is_kept =
+                is_small && needs == self.failure.needs && self.is_plainer(&current, &listed);
+            return if is_kept { current } else { listed };
+        }
+        if !self.constraints.policy.has_processes {
+            current = self.with_assumed_links(&current).unwrap_or(current);
+            while let Some(shorter) = self.with_another_seed(&current) {
+                current = shorter;
+            }
+        }
+        self.reduce(&mut current);
+        current
+    }
+
+    fn is_small(&mut self, scenario: &Scenario) -> bool {
+        let Some(run) = self.run(scenario, false) else { return false };
+        let is_short = run.metrics.events <= SMALL_RUN_EVENTS || self.failure.is_liveness();
+        scenario.interleaving.is_none() && scenario.faults.len() <= SMALL_RUN_FAULTS && is_short
+    }
+
+    /// Returns whether a scenario has at most one fault, and is not longer than its interleaving.
+    fn is_plainer(&mut self, scenario: &Scenario, listed: &Scenario) -> bool {
+        if scenario.faults.len() > 1 {
+            return false;
+        }
+        self.failure.is_liveness()
+            || scenario.seed == 0
+                && self.count_deliveries(scenario) <= self.count_deliveries(listed)
+    }
+
+    /// Removes the faults that the failure does not need: first half of them at a time, then a
+    /// quarter, and so on.
+    fn remove_faults(&mut self, current: &mut Scenario) {
+        let mut size = current.faults.len();
+        while size > 1 {
+            size = size.div_ceil(2);
+            for start in (0..current.faults.len()).step_by(size).rev() {
+                if self.should_stop() {
+                    return;
+                }
+                let removed = start..start + size;
+                let candidate = current.with_edited_faults(|it, _| !removed.contains(&it));
+                if let Some(smaller) = self.test(current, candidate) {
+                    *current = smaller;
+                }
+            }
+        }
+    }
+
+    /// Removes a fault that only makes another one appear necessary. Reductions keep it, because
+    /// they preserve the classes of fault.
+    fn without_redundant_fault(&mut self, current: &Scenario) -> Option<Scenario> {
+        if current.faults.len() < 2 || self.failure.needs.is_empty() {
+            return None;
+        }
+        (0..current.faults.len()).find_map(|removed| {
+            if self.should_stop() {
+                return None;
+            }
+            let candidate = current.with(current.with_edited_faults(|it, _| it != removed)).ok()?;
+            let run = self.run(&candidate, false)?;
+            self.accepts_as_equivalent(&candidate, &run).then_some(candidate)
+        })
+    }
+
+    /// Applies reductions until none of them preserves the failure.
+    fn reduce(&mut self, current: &mut Scenario) {
+        let limits = ReductionLimits {
+            keeps_load: self.failure.is_metric(),
+            keeps_recovery: self.failure.is_liveness(),
+            changes_only_faults: self.constraints.policy.uses_only_timed_faults,
+        };
+        let mut has_changed = true;
+        while has_changed {
+            while let Some(smaller_cluster) = self.with_fewer_nodes(current) {
+                *current = smaller_cluster;
+            }
+            has_changed = false;
+            // Reductions that were rejected before a change are retried in the next pass.
+            let mut index = 0;
+            while let Some(candidate) = current.reduction(index, limits) {
+                if self.should_stop() {
+                    return;
+                }
+                match self.test(current, candidate) {
+                    Some(smaller) => {
+                        *current = smaller;
+                        has_changed = true;
+                    }
+                    None => index += 1,
+                }
+            }
+        }
+    }
+
+    /// Returns the scenario without one or two of its nodes, if the failure persists.
+    fn with_fewer_nodes(&mut self, current: &Scenario) -> Option<Scenario> {
+        // A metric depends on the number of nodes.
+        if self.failure.is_metric() {
+            return None;
+        }
+        // Try only the nodes with the highest IDs. If none of them can be removed, the others
+        // rarely can.
+        let highest = (0..current.nodes).rev().take(NODES_MAX);
+        let smaller = highest.clone().find_map(|it| self.test(current, current.without_node(it)?));
+        // A quorum bug can depend on whether the number of nodes is even.
+        if smaller.is_some() || !(4..=5).contains(&current.nodes) {
+            return smaller;
+        }
+        let mut pairs = highest.flat_map(|first| (0..first).rev().map(move |it| (first, it)));
+        pairs.find_map(|(first, second)| {
+            self.test(current, current.without_node(first)?.without_node(second)?)
+        })
+    }
+
+    /// Returns the number of messages received before the violation.
+    fn count_deliveries(&mut self, scenario: &Scenario) -> u64 {
+        self.runs += u64::from(!self.should_stop());
+        let mut run = run_without_explanations(scenario, false);
+        if let Some(violation) = self.violation_moment(&run) {
+            self.runs += u64::from(!self.should_stop());
+            let mut shortened = scenario.clone();
+            shortened.environment.stop.events = violation.event;
+            run = run_without_explanations(&shortened, false);
+        }
+        run.metrics.counters.received
+    }
+
+    /// Returns whether the run budget is exhausted or the shrinker was stopped.
+    const fn should_stop(&self) -> bool {
+        self.is_stopped || self.runs >= self.runs_max
+    }
+
+    /// Returns the current scenario in the `candidate` environment, if that is valid, has not been
+    /// tested before and reproduces the failure.
+    fn test(&mut self, current: &Scenario, candidate: Environment) -> Option<Scenario> {
+        let scenario = current.with(candidate).ok()?;
+        let is_new = self.tested.insert(digest(&scenario.text()).hash);
+        (is_new && self.reproduces(&scenario)).then_some(scenario)
+    }
+
+    fn reproduces(&mut self, scenario: &Scenario) -> bool {
+        let Some(run) = self.run(scenario, false) else { return false };
+        let is_complete =
+            self.constraints.allows_skipped_steps || run.interleaving.skipped.is_empty();
+        is_complete && self.is_reproduced(scenario, &run)
+    }
+
+    /// Returns whether a run has the failure, and still needs its classes of fault.
+    fn is_reproduced(&self, scenario: &Scenario, run: &Run) -> bool {
+        !self.failure.is_late_in(run)
+            && self.constraints.allow(scenario, run)
+            && fails_for_same_reason(scenario, run, &self.failure)
+    }
+
+    /// Like [`Shrinker::is_reproduced`], for a candidate with the same steps as the current
+    /// scenario. It is the same failure even if it needs fewer classes of fault, because the others
+    /// only affected the timing.
+    fn accepts_as_equivalent(&mut self, scenario: &Scenario, run: &Run) -> bool {
+        let is_accepted = self.failure.occurs_in(run) && self.constraints.allow(scenario, run);
+        if is_accepted {
+            self.failure.needs = remaining_needs(scenario, run, &self.failure);
+            self.is_stopped |= self.known.contains(&self.failure);
+        }
+        is_accepted
+    }
+
+    fn trace(&mut self, scenario: &Scenario) -> Option<Trace> {
+        let mut traced = scenario.clone();
+        traced.trace = TraceLevel::Messages;
+        self.run(&traced, true)?.trace
+    }
+
+    fn run(&mut self, scenario: &Scenario, record: bool) -> Option<Run> {
+        self.is_stopped =
+            self.is_stopped || self.work_left == Some(0) || (self.progress)().is_break();
+        if self.is_stopped {
+            return None;
+        }
+        self.runs += 1;
+        let run = run_without_explanations(scenario, record);
+        let cost =
+            Policy::of(scenario).costs.of_run(scenario, run.metrics.events, SimDuration::ZERO);
+        self.work_left = self.work_left.map(|it| it.saturating_sub(cost));
+        Some(run)
+    }
+
+    /// Returns the moment of the violation or panic, or `None` if no event caused the failure.
+    fn violation_moment(&self, run: &Run) -> Option<Moment> {
+        if let Some(panicked) = &run.panicked {
+            return Some(panicked.at);
+        }
+        let results = run.assertions.iter();
+        let mut matching = results.filter(|result| result.subject == self.failure.property);
+        matching.find_map(|result| result.violating_event())
+    }
+
+    /// Moves the stop time to just after the violation, rounded up to two significant digits.
+    /// Returns `None` if no event caused the failure.
+    fn stop_after_violation(&mut self, current: &Scenario) -> Option<Scenario> {
+        let run = self.run(current, false)?;
+        let nanos = self.violation_moment(&run)?.at.as_nanos() + 1;
+        let unit = 10_u64.pow(nanos.ilog10().saturating_sub(1));
+        let mut candidate = current.environment.clone();
+        candidate.stop.at = SimDuration::from_nanos(nanos.next_multiple_of(unit));
+        self.test(current, candidate)
+    }
+
+    /// Resets the seed to its default, if the failure persists.
+    fn without_seed(&mut self, current: &Scenario) -> Option<Scenario> {
+        current.edited(|it| it.seed = 0).ok().filter(|it| self.reproduces(it))
+    }
+
+    /// Restores the limits of the original scenario. A run that stopped at its violation would
+    /// leave a corrected protocol no time to decide the assertion. A runaway execution keeps its
+    /// event limit, unless its violation ends it.
+    fn with_full_duration(
+        &self,
+        current: &Scenario,
+        duration: Option<SimDuration>,
+        is_runaway: bool,
+    ) -> Option<Scenario> {
+        // A deadline counts from the end of the faults, for which a search extends the run.
+        let duration = duration.filter(|_| !self.failure.is_liveness()).unwrap_or(self.duration);
+        let StopConditions { at: end, when, memory, .. } = current.stop;
+        // The steps of an interleaving can take longer than the original run.
+        let is_late = current.interleaving.is_some() && end.saturating_mul(2) > duration;
+        let is_late = is_late && !self.failure.is_liveness();
+        let at = if is_late { end.saturating_add(duration) } else { duration.max(end) };
+        let default = StopConditions::default_for(current.protocol.nodes);
+        let full =
+            current.edited(|it| it.stop = StopConditions { at, when, memory, ..default }).ok()?;
+        let mut limited = full.clone();
+        if is_runaway {
+            limited.environment.stop.events = current.stop.events;
+        }
+        let run = run_without_explanations(&limited, false);
+        let result = if run.stop_reason == StopReason::Events { limited } else { full };
+        self.failure.occurs_in(&run).then_some(result)
+    }
+
+    /// Makes the draws of each entry independent of the edits that follow. Faults get the nodes and
+    /// times that were sampled, and workload entries that have an earlier twin get the number of
+    /// their stream. Returns `None` if the failure disappears.
+    fn pin_draws(&mut self, current: &Scenario) -> Option<Scenario> {
+        let timed =
+            self.replace_triggers_with_times(current, |it| matches!(it, TriggerSpec::Between(..)));
+        // A fault with several targets samples a time for each, so that it may have to keep its
+        // range.
+        timed.into_iter().chain([current.environment.clone()]).find_map(|mut candidate| {
+            for (position, fault) in candidate.faults.iter_mut().enumerate() {
+                fault.definition.kind = with_sampled_nodes(current, position);
+            }
+            for (entry, stream) in candidate.workload.iter_mut().zip(job_streams(current)) {
+                if let Some(stream) = stream.filter(|it| it.number > 0) {
+                    entry.stream = Some(stream.number);
+                }
+            }
+            self.test(current, candidate)
+        })
+    }
+
+    /// Replaces each trigger that `is_selected` accepts with the time at which its fault first
+    /// fired. Returns `None` if no such fault fired.
+    fn replace_triggers_with_times(
+        &mut self,
+        current: &Scenario,
+        is_selected: fn(&TriggerSpec) -> bool,
+    ) -> Option<Environment> {
+        let trace = self.trace(current)?;
+        let mut changed = false;
+        let timed = current.with_edited_faults(|position, fault| {
+            let fires = |kind| matches!(
+                kind,
+                TraceEventKind::Crash(it) | TraceEventKind::Fault(it) | TraceEventKind::Absent(it)
+                    if it.index() == position
+            );
+            let joins = |kind| matches!(kind, TraceEventKind::Join(it) if it.index() == position);
+            // A `Join` fault first records that the node is absent, so prefer the join event.
+            let first = |is_match: &dyn Fn(TraceEventKind) -> bool| {
+                trace.events.iter().find(|record| is_match(record.kind))
+            };
+            if fault.trigger.as_ref().is_some_and(is_selected)
+                && let Some(record) = first(&joins).or_else(|| first(&fires))
+            {
+                let at = SimDuration::from_nanos(record.at.as_nanos());
+                fault.trigger = Some(TriggerSpec::At(at));
+                changed = true;
+            }
+            true
+        });
+        changed.then_some(timed)
+    }
+
+    /// Replaces `node: All` in each fault with the nodes that the fault affected, so that later
+    /// reductions cannot retarget it.
+    fn pin_fault_targets(&mut self, current: &Scenario) -> Option<Scenario> {
+        let trace = self.trace(current)?;
+        let mut targets: BTreeMap<usize, BTreeSet<u32>> = BTreeMap::new();
+        for record in &trace.events {
+            if let TraceEventKind::Crash(fault) | TraceEventKind::Fault(fault) = record.kind {
+                targets.entry(fault.index()).or_default().insert(record.node.0);
+            }
+        }
+        let mut changed = false;
+        let candidate = current.with_edited_faults(|position, fault| {
+            // A partition affects the links to other nodes, so the trace does not identify its
+            // targets.
+            let is_partition = fault.kind.traits().is_partition;
+            let mut affected = targets.remove(&position);
+            if is_partition {
+                affected = None;
+            }
+            fault.kind.retain_nodes(&mut |_, nodes| {
+                // Only the first node set contains the targets.
+                if let Some(affected) = affected.take()
+                    && *nodes == NodeSet::All
+                {
+                    *nodes = NodeSet::List(affected.into_iter().collect());
+                    changed = true;
+                }
+                true
+            })
+        });
+        changed.then(|| self.test(current, candidate)).flatten()
+    }
+}

@@ -1,0 +1,38 @@
+//! Expands the workload of a run into one job per request, so that requests can be removed
+//! individually.
+
+use engine::trace::{RequestOrigin, Trace, TraceEventKind};
+use format::{Environment, NodeSet, RequestSchedule, Scenario};
+use kernel::summary::MAX_SUMMARY_CHARS;
+use kernel::time::SimDuration;
+
+/// Returns the environment with one workload entry for each request up to the event `until`.
+/// Returns `None` if no entry issued one of the requests.
+pub(super) fn expand_workload(
+    scenario: &Scenario,
+    trace: &Trace,
+    until: u64,
+) -> Option<Environment> {
+    let mut workload = Vec::new();
+    for event in trace.events.iter().take_while(|event| event.id <= until) {
+        let TraceEventKind::Request(text) = event.kind else { continue };
+        let at = SimDuration::from_nanos(event.at.as_nanos());
+        let summary = trace.string(text);
+        let RequestOrigin { job, repetition } = *trace.requests.get(&event.id)?;
+        let mut entry = scenario.workload[job as usize].clone();
+        if scenario.protocol.entry.displays_operations
+            && summary.chars().count() < MAX_SUMMARY_CHARS
+        {
+            let displayed = scenario.with_only_request(at, event.node, summary).ok()?;
+            entry.operation.clone_from(&displayed.workload.first()?.operation);
+            entry.repetition = 0;
+        } else if entry.is_numbered() {
+            entry.repetition += repetition;
+        }
+        entry.schedule = RequestSchedule::Once { at };
+        entry.node = NodeSet::One(event.node.0);
+        entry.stream = None;
+        workload.push(entry);
+    }
+    Some(Environment { workload, ..scenario.environment.clone() })
+}
