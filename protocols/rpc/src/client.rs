@@ -1,4 +1,5 @@
-//! An RPC client, which makes calls, retries them and reports their outcomes.
+//! An RPC client, which makes calls, retries them and reports their outcomes. The timeouts and
+//! retries are in `caller/stack.rs`.
 //!
 //! Source: Birrell and Nelson 1984; Coulouris, Dollimore, Kindberg and Blair, §5.3. The
 //! [policy](super::CallPolicy) module lists further sources. The client provides [`ClientPort`]. It

@@ -4,6 +4,9 @@
 //! acknowledges every copy and delivers only the first. A fair-loss link cannot lose all copies, so
 //! a message between two correct processes is delivered exactly once.
 //!
+//! This is an automatic repeat request (ARQ) protocol. `sender.rs` numbers and retransmits the
+//! messages, and `receive_window.rs` detects duplicates.
+//!
 //! * Sources: Cachin, Guerraoui and Rodrigues, algorithm 2.2; RFC 6298 (retransmission timeout).
 //! * Provides: reliable delivery, no duplication and no creation (PL1 to PL3).
 //! * Cost: 2 messages without loss, and delivery after one message delay.
@@ -63,43 +66,6 @@ impl<M: Payload> Arq<M> {
         self.finish_step(fx);
     }
 
-    /// Handles a message or an ack from the link below.
-    pub(crate) fn on_frame<P: ArqLayer<M>>(
-        &mut self,
-        Arrival { from, msg: frame }: Arrival<Frame<M>>,
-        fx: &mut impl Effects<P>,
-    ) {
-        let own = from == fx.me();
-        match frame {
-            Frame::Loopback(msg) if own => deliver(None, Arrival { from, msg }, fx),
-            Frame::Msg { id, base, msg } if !own => {
-                if self.must_wait(from, id, base, &msg)
-                    && let Some(resequencer) = &mut self.resequencer
-                {
-                    resequencer.hold(from, id, msg);
-                } else {
-                    self.on_message(from, id, base, msg, fx);
-                }
-                self.release_held(from, fx);
-            }
-            Frame::Ack(id) if !own => {
-                if self.messages.on_ack(from, id, &mut self.endpoint, fx).is_some() {
-                    self.messages.fill_window(from, None, &mut self.endpoint, fx);
-                    self.finish_step(fx);
-                }
-            }
-            Frame::Segment { id, msg } if !own => {
-                self.on_segment(from, id, &msg, fx);
-                self.release_held(from, fx);
-            }
-            Frame::SegmentAck { id, is_complete } if !own => {
-                self.on_segment_ack(from, id, is_complete, fx);
-                self.finish_step(fx);
-            }
-            _ => fx.mark(UNEXPECTED_FRAME),
-        }
-    }
-
     /// Delivers a message unless it is a duplicate, and acknowledges it in both cases.
     #[inline]
     fn on_message<P: ArqLayer<M>>(
@@ -138,6 +104,43 @@ impl<M: Payload> Arq<M> {
             let segments = self.large.as_mut().map(|it| it.segments.next_deadline());
             let messages = self.messages.next_deadline();
             self.endpoint.arm_timer_by(now, segments.map_or(messages, |it| it.min(messages)), fx);
+        }
+    }
+
+    /// Handles a message or an ack from the link below.
+    pub(crate) fn on_frame<P: ArqLayer<M>>(
+        &mut self,
+        Arrival { from, msg: frame }: Arrival<Frame<M>>,
+        fx: &mut impl Effects<P>,
+    ) {
+        let own = from == fx.me();
+        match frame {
+            Frame::Loopback(msg) if own => deliver(None, Arrival { from, msg }, fx),
+            Frame::Msg { id, base, msg } if !own => {
+                if self.must_wait(from, id, base, &msg)
+                    && let Some(resequencer) = &mut self.resequencer
+                {
+                    resequencer.hold(from, id, msg);
+                } else {
+                    self.on_message(from, id, base, msg, fx);
+                }
+                self.release_held(from, fx);
+            }
+            Frame::Ack(id) if !own => {
+                if self.messages.on_ack(from, id, &mut self.endpoint, fx).is_some() {
+                    self.messages.fill_window(from, None, &mut self.endpoint, fx);
+                    self.finish_step(fx);
+                }
+            }
+            Frame::Segment { id, msg } if !own => {
+                self.on_segment(from, id, &msg, fx);
+                self.release_held(from, fx);
+            }
+            Frame::SegmentAck { id, is_complete } if !own => {
+                self.on_segment_ack(from, id, is_complete, fx);
+                self.finish_step(fx);
+            }
+            _ => fx.mark(UNEXPECTED_FRAME),
         }
     }
 

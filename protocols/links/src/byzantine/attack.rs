@@ -9,7 +9,8 @@
 //!   authenticated links accept its messages.
 //! * Limitations: the adversary cannot change the protocol's state or indications.
 //!
-//! [`Byzantine`](super::Byzantine) connects an attack to any protocol.
+//! [`Byzantine`](super::Byzantine) connects an attack to any protocol. The engine applies forged
+//! senders and delays.
 
 use alloc::collections::VecDeque;
 use alloc::string::String;
@@ -65,6 +66,7 @@ impl Attack {
                 // Replay once per original send, even if earlier behaviors split it into several
                 // sends.
                 ByzantineBehavior::Replay { kinds } => self.replay(kinds, to, &mut sends, env),
+                // `layer/twins.rs` runs the second copy, and changes no message.
                 ByzantineBehavior::Twins { .. } => false,
                 _ => rewrite(behavior, &mut sends, env),
             };
@@ -77,65 +79,6 @@ impl Attack {
             self.record(honest);
         }
         (marks, sends)
-    }
-
-    /// Records a message that process `me` received from `from`, if it is replayable.
-    pub(super) fn on_arrival(&mut self, from: NodeId, msg: AnyMessage, me: NodeId) {
-        if from != me && self.is_replayable(&msg) {
-            self.record(unicast(me, &msg));
-        }
-    }
-
-    /// Returns whether any of the behaviors replays messages.
-    pub(super) fn has_replay_behavior(&self) -> bool {
-        let replays =
-            |behavior: &ByzantineBehavior| matches!(behavior, ByzantineBehavior::Replay { .. });
-        self.behaviors.iter().any(replays)
-    }
-
-    /// Sends a random earlier message to the receivers in `to`, except this process. Returns
-    /// whether a message was sent.
-    fn replay(
-        &self,
-        kinds: &[String],
-        to: Group,
-        sends: &mut Vec<Transmit<AnyMessage>>,
-        env: &mut Env,
-    ) -> bool {
-        let candidates = || {
-            let receivers = self.history.iter();
-            receivers.filter(|earlier| is_of_kind(&earlier.msg, kinds))
-        };
-        let count =
-            u32::try_from(candidates().count()).expect("the history length should fit in a u32");
-        let Some(to) = without_self(to, env) else {
-            return false;
-        };
-        if count == 0 {
-            return false;
-        }
-        let choice = env.pick_for_adversary("byzantine_replay", count);
-        let Some(earlier) = candidates().nth(choice as usize) else {
-            return false;
-        };
-        let msg = earlier.msg.clone();
-        sends.push(Transmit { to, msg });
-        true
-    }
-
-    /// Returns whether a replay behavior applies to `msg`.
-    fn is_replayable(&self, msg: &AnyMessage) -> bool {
-        self.behaviors.iter().any(|behavior| {
-            matches!(behavior, ByzantineBehavior::Replay { .. })
-                && is_of_kind(msg, behavior.kinds())
-        })
-    }
-
-    fn record(&mut self, transmit: Transmit<AnyMessage>) {
-        if self.history.len() == MAX_REPLAY_HISTORY {
-            self.history.pop_front();
-        }
-        self.history.push_back(transmit);
     }
 }
 
@@ -253,6 +196,67 @@ fn flood(
     };
     sends.extend((0..copies).map(|_| Transmit { to, msg: msg.clone() }));
     true
+}
+
+impl Attack {
+    /// Records a message that process `me` received from `from`, if it is replayable.
+    pub(super) fn on_arrival(&mut self, from: NodeId, msg: AnyMessage, me: NodeId) {
+        if from != me && self.is_replayable(&msg) {
+            self.record(unicast(me, &msg));
+        }
+    }
+
+    /// Returns whether any of the behaviors replays messages.
+    pub(super) fn has_replay_behavior(&self) -> bool {
+        let replays =
+            |behavior: &ByzantineBehavior| matches!(behavior, ByzantineBehavior::Replay { .. });
+        self.behaviors.iter().any(replays)
+    }
+
+    /// Sends a random earlier message to the receivers in `to`, except this process. Returns
+    /// whether a message was sent.
+    fn replay(
+        &self,
+        kinds: &[String],
+        to: Group,
+        sends: &mut Vec<Transmit<AnyMessage>>,
+        env: &mut Env,
+    ) -> bool {
+        let candidates = || {
+            let receivers = self.history.iter();
+            receivers.filter(|earlier| is_of_kind(&earlier.msg, kinds))
+        };
+        let count =
+            u32::try_from(candidates().count()).expect("the history length should fit in a u32");
+        let Some(to) = without_self(to, env) else {
+            return false;
+        };
+        if count == 0 {
+            return false;
+        }
+        let choice = env.pick_for_adversary("byzantine_replay", count);
+        let Some(earlier) = candidates().nth(choice as usize) else {
+            return false;
+        };
+        let msg = earlier.msg.clone();
+        sends.push(Transmit { to, msg });
+        true
+    }
+
+    /// Returns whether a replay behavior applies to `msg`.
+    fn is_replayable(&self, msg: &AnyMessage) -> bool {
+        self.behaviors.iter().any(|behavior| {
+            matches!(behavior, ByzantineBehavior::Replay { .. })
+                && is_of_kind(msg, behavior.kinds())
+        })
+    }
+
+    fn record(&mut self, transmit: Transmit<AnyMessage>) {
+        if self.history.len() == MAX_REPLAY_HISTORY {
+            self.history.pop_front();
+        }
+        self.history.push_back(transmit);
+    }
 }
 
 /// Returns whether a message has one of the `kinds`. An empty list matches every message.

@@ -5,6 +5,10 @@
 //! 3. `propagate` adds the delays, and schedules the arrival and a possible duplicate.
 //!
 //! The random decisions of the network are in `net/fair_loss.rs`.
+//!
+//! A *uniform* network has one stateless model for all channels. Without partitions,
+//! `transmit_uniform` then makes the same decisions in one loop. If the network only delays
+//! messages, the fast paths in `send.rs` bypass this module.
 
 use kernel::id::NodeId;
 use kernel::port::Group;

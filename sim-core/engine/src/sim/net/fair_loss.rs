@@ -11,7 +11,8 @@
 //! * No creation (FLL3): a corrupted copy is dropped, unless the checksum is disabled.
 //!
 //! [`ChannelModel`] has the parameters. `engine/transit.rs` combines these decisions with
-//! partitions and node faults, and records the results.
+//! partitions and node faults, and records the results. It also has a fast path with the same draws,
+//! for networks whose channels are all equal.
 
 use kernel::id::NodeId;
 use kernel::random::{DrawKey, Draws};
@@ -23,7 +24,8 @@ use super::{NetworkState, SECOND_DRAW};
 use crate::trace::FaultNumber;
 
 impl NetworkState {
-    /// Samples whether a copy is lost on some edge of its path. Returns the responsible fault.
+    /// Samples whether a copy is lost on some edge of its path. Returns `None` if it survives, or
+    /// else the number that identifies the `loss` setting in traces.
     #[inline]
     pub(crate) fn sample_loss(
         &mut self,
