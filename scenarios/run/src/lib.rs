@@ -217,7 +217,8 @@ impl RunOptions {
 ///
 /// Each run is identical to a run on a new engine. It has no explanations or fault descriptions.
 pub struct Replications {
-    scenario: Scenario,
+    /// A scenario is large, and this value moves several times per run.
+    scenario: Box<Scenario>,
     variation: Variation,
     executor: Executor,
     checker_activity: Option<Arc<AtomicUsize>>,
@@ -233,6 +234,7 @@ impl Replications {
     /// Creates a runner that evaluates only some assertions.
     pub fn checking(scenario: Scenario, checks: CheckSelection) -> Replications {
         let variation = Variation { checks, ..Variation::default() };
+        let scenario = Box::new(scenario);
         Replications { scenario, variation, executor: Executor::default(), checker_activity: None }
     }
 

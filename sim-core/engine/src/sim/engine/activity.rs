@@ -18,6 +18,7 @@ impl AnyEngine<'_> {
 
     /// Like the opposite of [`AnyEngine::is_inactive`], but ignores the values that a partition or
     /// a faulty disk retains.
+    #[inline]
     fn is_active(&self) -> bool {
         let has_work = self.scheduler.internal_events() > self.timers.tombstones()
             || self.processes.pending_inputs() > 0;

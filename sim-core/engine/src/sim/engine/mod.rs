@@ -209,7 +209,7 @@ impl AnyEngine<'_> {
     }
 
     /// Pops the next event and dispatches it.
-    #[inline]
+    #[inline(always)]
     fn step(&mut self) {
         let Some((at, node, scheduled)) = self.scheduler.pop() else {
             return;
