@@ -20,6 +20,7 @@ mod pictures;
 mod prerequisites;
 #[cfg(unix)]
 mod received;
+mod searches;
 mod servers;
 mod sweep;
 mod sweep_charts;

@@ -2,7 +2,7 @@
 
 use format::Scenario;
 use run::report::{Emphasis, format_divergent_events, nondeterminism_causes};
-use search::{FrontEnd, MinimizedScenario, SearchResult, SearchVerdict};
+use search::{FailedRun, FrontEnd, MinimizedScenario, SearchResult, SearchVerdict};
 use serde::{Deserialize, Serialize};
 
 use super::console::{Console, Style, wrap_words};
@@ -67,10 +67,18 @@ impl FrontEnd for CommandLine<'_> {
     }
 }
 
+/// Returns the lines that announce a failure before it is minimized.
+pub fn format_failed(out: Console, name: &str, run: u64, failed: &FailedRun) -> String {
+    let title = out.style(Style::Bold, name);
+    let message = failed.message().lines().next().unwrap_or_default();
+    let violation = wrap_note(&format!("{}: {message}", failed.failure.property));
+    format!("{title}   run {run} fails\n  {violation}\n")
+}
+
 /// Returns the lines that precede a minimized scenario.
 pub fn format_found(out: Console, name: &str, run: u64, minimized: &MinimizedScenario) -> String {
     let failure = &minimized.failure;
-    let label = if minimized.is_minimal { "minimized" } else { "partly minimized" };
+    let label = if minimized.obstacle.is_none() { "minimized" } else { "partly minimized" };
     let text =
         format!("run {run} violates {}{}, {label}:", failure.property, failure.describe_needs());
     let title = out.style(Style::Bold, name);

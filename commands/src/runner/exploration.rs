@@ -180,7 +180,11 @@ fn format_verdict(out: Console, explored: &ExploredScenario, stop_reason: &str) 
     let inconclusive = |reason: String| ("INCONCLUSIVE", Style::Warning, reason);
     let (label, style, summary) = match (&exploration.end, explored.verdict) {
         (ExplorationEnd::Violated(found), Verdict::Fail | Verdict::Panicked) => {
-            let steps = pluralize(found.steps.len() as u64, "step");
+            let listed = explored.counterexample.as_ref().map_or(0, |it| it.steps());
+            let mut steps = pluralize(found.length as u64, "step");
+            if listed < found.length {
+                steps += &format!(" ({listed} listed)");
+            }
             // The search does not count the final losses of the messages of crashed nodes.
             let ends_with_loss = found
                 .steps

@@ -8,7 +8,10 @@ use std::{fs, io};
 
 use format::{FAILURES_EXTENSION, Scenario, Sources, Trust};
 use run::storage::OutputPath;
-use search::{Failure, MinimizedScenario, SavedFailure, ScenarioLoader, ShrinkOptions, shrink};
+use search::{
+    FailedRun, Failure, KnownFailure, MinimizedScenario, ORIGINAL_EXTENSION, SavedFailure,
+    ScenarioLoader, ShrinkOptions, shrink,
+};
 
 use crate::args::OverrideArgs;
 use crate::error::Error;
@@ -56,21 +59,49 @@ pub fn scenario_dir(file: &str) -> OutputPath {
 }
 
 /// Returns the path for a minimized scenario in `dir`. Adds a number to the name if necessary, so
-/// that a different scenario from an earlier search is not overwritten. `is_same` receives the text
-/// of an existing file.
+/// that a different scenario from an earlier search is not overwritten. `is_same` receives the path
+/// and the text of an existing file.
 pub fn failure_path(
     dir: &OutputPath,
     property: &str,
-    is_same: impl Fn(String) -> bool,
+    is_same: impl Fn(&OutputPath, String) -> bool,
 ) -> OutputPath {
     let words = failure_file_stem(property);
     let names = (1..).map(|number| match number {
         1 => format!("{words}.ron"),
         _ => format!("{words}-{number}.ron"),
     });
-    let is_free =
-        |path: &OutputPath| !path.exists() || fs::read_to_string(path).is_ok_and(&is_same);
+    let is_free = |path: &OutputPath| match path.exists() {
+        true => fs::read_to_string(path).is_ok_and(|text| is_same(path, text)),
+        false => !original_path(path).exists(),
+    };
     names.map(|name| dir.join(name)).find(is_free).unwrap_or_else(|| dir.clone())
+}
+
+fn original_path(minimized: &OutputPath) -> OutputPath {
+    minimized.with_file_name(
+        minimized.with_extension(ORIGINAL_EXTENSION).file_name().unwrap_or_default(),
+    )
+}
+
+/// Writes a minimized scenario and its `original` run. An existing file is never rewritten, because
+/// the user may have added comments.
+pub fn write_failure(path: &OutputPath, minimized: &str, original: Option<&str>) -> io::Result<()> {
+    // The minimized scenario would count as a test if it were alone.
+    if let Some(original) = original
+        && !original_path(path).exists()
+    {
+        original_path(path).write(original)?;
+    }
+    if path.exists() { Ok(()) } else { path.write(minimized) }
+}
+
+/// Saves a run of a search in a new file, and returns its path.
+pub fn save_unshrunk(dir: &OutputPath, run: u64, failed: &FailedRun) -> io::Result<OutputPath> {
+    dir.create_dir()?;
+    let path = failure_path(dir, &format!("run {run}"), |_, _| false);
+    path.write(failed.text_in(dir))?;
+    Ok(path)
 }
 
 /// The directories in which the failures of one scenario are saved.
@@ -102,8 +133,12 @@ impl FailureDirs {
                 Ok(entries) => {
                     let mut paths = Vec::from_iter(entries.filter_map(|it| Some(it.ok()?.path())));
                     paths.retain(|path| path.extension().is_some_and(|it| it == "ron"));
+                    // A minimized scenario with an original only explains the failure.
+                    paths.retain(|path| !path.with_extension(ORIGINAL_EXTENSION).exists());
                     paths.sort();
                     files.extend(paths.into_iter().map(|path| (fs::read_to_string(&path), path)));
+                    // Another shard may just have replaced a run with its minimized scenario.
+                    files.retain(|(text, path)| text.is_ok() || path.symlink_metadata().is_ok());
                 }
                 Err(error) if error.kind() == io::ErrorKind::NotFound => (),
                 Err(error) => files.push((Err(error), dir.to_path_buf())),
@@ -122,6 +157,8 @@ impl FailureDirs {
 /// A minimized scenario that has been written to a file, or should have been.
 struct SavedScenario {
     path: String,
+    /// The lines that name the saved files.
+    footer: String,
     /// The text of the minimized scenario. An existing file may also have comments.
     text: String,
     write_result: io::Result<()>,
@@ -143,22 +180,34 @@ fn save(
     let resolve = |text| received.parse(&location, text).map(|it| it.resolved_text());
     let own = loader.parse(&location, text.clone());
     let resolved = own.as_ref().map(Scenario::resolved_text);
-    let file = failure_path(dir, &minimized.failure.property, |it| {
-        it == text || resolved.is_some() && resolve(it.clone()) == resolved
-    });
-    // An existing file is never rewritten, because the user may have added comments.
-    let (write_result, content, trust) = match fs::read_to_string(&file) {
-        Ok(existing) if existing == text => (Ok(()), existing, loader.trust),
-        Ok(existing) => (Ok(()), existing, Trust::Received),
-        Err(_) => (create_result.and_then(|()| file.write(&text)), text.clone(), loader.trust),
+    let original = minimized.original_text_in(dir);
+    let original = original.as_deref();
+    // An incomplete fix can make an earlier original pass, so that the new one is needed.
+    let has_failing_test = |path: &OutputPath| {
+        let Ok(existing) = fs::read_to_string(original_path(path)) else { return true };
+        let saved = SavedFailure { file: location.clone(), text: Some(existing) };
+        let current = || loader.parse(&location, original.unwrap_or(&text).to_owned());
+        saved.text.as_deref() == original
+            || current()
+                .is_some_and(|it| KnownFailure::replay(loader, &it, &saved).status.is_failure())
     };
+    let file = failure_path(dir, &minimized.failure.property, |path, it| {
+        (it == text || resolved.is_some() && resolve(it) == resolved) && has_failing_test(path)
+    });
+    let write_result = create_result.and_then(|()| write_failure(&file, &text, original));
+    let content = fs::read_to_string(&file).unwrap_or_else(|_| text.clone());
+    let trust = if content == text { loader.trust } else { Trust::Received };
     let path = file.display().to_string();
     let mut sources = loader.sources.clone();
     let mut planned = PlannedRun::from_text(&mut sources, &path, content, trust, loader.registry);
     if let (Some(planned), Some(own)) = (&mut planned, &own) {
         planned.scenario.inherit_permit(own);
     }
-    SavedScenario { path, text, write_result, sources, planned }
+    let mut footer = format!("minimized  {path}\n");
+    if original.is_some() {
+        footer += &format!("test       {}\n", original_path(&file).display());
+    }
+    SavedScenario { path, footer, text, write_result, sources, planned }
 }
 
 /// Saves a minimized scenario, runs it and prints its report. The run becomes `latest`. Also
@@ -170,7 +219,8 @@ pub fn save_and_run(
     minimized: &MinimizedScenario,
     args: &RunnerArgs,
 ) -> Result<(Exit, String), Error> {
-    let SavedScenario { path, text, write_result, sources, planned } = save(loader, dir, minimized);
+    let SavedScenario { path, footer, text, write_result, sources, planned } =
+        save(loader, dir, minimized);
     out.print(format_args!("{text}\n"));
     let mut exit = Exit::Success;
     match planned {
@@ -196,7 +246,7 @@ pub fn save_and_run(
         None => (),
     }
     write_result.map_err(Error::io)?;
-    out.print(format_args!("minimized  {path}\n"));
+    out.print(footer);
     Ok((exit, path))
 }
 
@@ -222,7 +272,7 @@ pub fn describe_minimized(
     let saved = save(loader, dir, minimized);
     describe(&saved.text, &saved.sources, saved.planned);
     saved.write_result.map_err(Error::io)?;
-    *report += &format!("minimized  {}\n", saved.path);
+    *report += &saved.footer;
     Ok(Some(saved.path))
 }
 

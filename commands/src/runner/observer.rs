@@ -5,13 +5,15 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use format::Scenario;
-use search::{Activity, MinimizedScenario, Observer, Progress, SearchPlan, Stop};
+use run::storage::OutputPath;
+use search::{Activity, FailedRun, MinimizedScenario, Observer, Progress, SearchPlan, Stop};
 
 use super::budget::{Budget, shrink_deadline};
+use super::minimize::save_unshrunk;
 use crate::interrupt;
 use crate::output::console::Console;
 use crate::output::progress::Progress as ProgressBar;
-use crate::output::search::wrap_note;
+use crate::output::search::format_failed;
 
 /// A function that shows a minimized failure of a run, and returns the file in which it saved it.
 type OnFound<'f> = dyn Fn(u64, &MinimizedScenario) -> Option<String> + Sync + 'f;
@@ -23,7 +25,19 @@ pub struct SearchObserver<'o> {
     seeds: u64,
     budget: Option<Budget>,
     on_found: Option<&'o OnFound<'o>>,
+    /// The directory for a failed run during its minimization.
+    dir: Option<&'o OutputPath>,
+    /// The file of that run. It remains only if the process is killed, or nothing replaces it.
+    unshrunk: Mutex<Option<OutputPath>>,
     stage: Mutex<Stage>,
+}
+
+impl Drop for SearchObserver<'_> {
+    fn drop(&mut self) {
+        if !std::thread::panicking() {
+            self.remove_unshrunk();
+        }
+    }
 }
 
 #[derive(Default)]
@@ -51,13 +65,33 @@ impl<'o> SearchObserver<'o> {
             seeds: plan.seeds.count(),
             budget,
             on_found: None,
+            dir: None,
+            unshrunk: Mutex::default(),
             stage: Mutex::default(),
         }
     }
 
     /// Sets the receiver of the minimized failures.
-    pub fn on_found(self, on_found: &'o OnFound<'o>) -> Self {
-        SearchObserver { on_found: Some(on_found), ..self }
+    pub fn on_found(mut self, on_found: &'o OnFound<'o>) -> Self {
+        self.on_found = Some(on_found);
+        self
+    }
+
+    /// Prints each new failure immediately, and keeps its run in `dir` until it is minimized.
+    pub fn showing_runs(mut self, dir: &'o OutputPath) -> Self {
+        self.dir = Some(dir);
+        self
+    }
+
+    fn unshrunk(&self) -> MutexGuard<'_, Option<OutputPath>> {
+        self.unshrunk.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn remove_unshrunk(&self) {
+        if let Some(file) = self.unshrunk().take() {
+            // A file that remains is one more valid test.
+            _ = file.remove_file();
+        }
     }
 
     fn stage(&self) -> MutexGuard<'_, Stage> {
@@ -98,12 +132,9 @@ impl Observer for SearchObserver<'_> {
                 *stage = Stage::Searching(self.search_bar(done));
             }
             Progress::Searched(_) | Progress::Shrunk(_) => (),
-            Progress::Shrinking(run, failure) => {
+            Progress::Shrinking(failure) => {
                 *stage = Stage::Idle;
-                let name = &self.scenario.name;
                 let property = &failure.property;
-                let note = format!("{name}: run {run} violates {property}; shrinking it");
-                self.out.note(wrap_note(&note));
                 let mut bar = ProgressBar::unbounded(self.out.is_quiet());
                 bar.set_message(&format!("shrinking {property}"));
                 *stage = Stage::Shrinking(bar, shrink_deadline(self.budget, self.scenario));
@@ -117,6 +148,24 @@ impl Observer for SearchObserver<'_> {
 
     fn found(&self, run: u64, minimized: &MinimizedScenario) -> Option<String> {
         *self.stage() = Stage::Idle;
-        self.on_found?(run, minimized)
+        let file = self.on_found?(run, minimized);
+        match file {
+            Some(_) => self.remove_unshrunk(),
+            None => *self.unshrunk() = None,
+        }
+        file
+    }
+
+    fn failed(&self, run: u64, failed: &FailedRun) {
+        let Some(dir) = self.dir else { return };
+        *self.stage() = Stage::Idle;
+        self.remove_unshrunk();
+        self.out.print(format_failed(self.out, &self.scenario.name, run, failed));
+        // If the directory is not writable, saving the minimized scenario reports that.
+        if let Ok(file) = save_unshrunk(dir, run, failed) {
+            self.out.print(format_args!("  saved while it is shrunk: {}\n", file.display()));
+            *self.unshrunk() = Some(file);
+        }
+        self.out.print("\n");
     }
 }

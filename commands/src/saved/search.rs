@@ -58,8 +58,6 @@ pub struct ScenarioResult {
     pub arguments: SearchArguments,
     /// The line of the assertion for each property, if it is in a file.
     pub locations: BTreeMap<String, Location>,
-    /// Median number of runs until the first failure, with `--searches`.
-    pub median_runs_to_failure: Option<String>,
     /// The suggested command after a search that passed.
     pub next: Option<NextStep>,
     /// The text report.
@@ -137,9 +135,6 @@ impl ScenarioResult {
             run_option: "--run",
             shown_run: None,
         });
-        if let Some(median) = &self.median_runs_to_failure {
-            text += &format!("  runs until the first failure: {median} (median)\n");
-        }
         if let Some(NextStep { command, reason }) = &self.next {
             text += &format!("next   {command}\n");
             text.extend(reason.iter().map(|reason| format!("       {reason}\n")));

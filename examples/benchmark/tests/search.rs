@@ -69,6 +69,17 @@ fn finds_the_published_errors() {
     }
 }
 
+/// The order of its timers depends on their jitter.
+#[test]
+fn epaxos_shrinks_to_few_steps() {
+    for seed in 0..3 {
+        let check = Check::new::<Epaxos>("scenarios/epaxos.ron").seed(seed);
+        let report = check.set("protocol.bug", "OneBallot").assert_fails();
+        let minimized = &report.searches[0].minimized[0];
+        assert!((1..=50).contains(&minimized.steps), "{}", minimized.scenario);
+    }
+}
+
 #[test]
 fn finds_the_missing_round() {
     Check::new::<FloodSet>("scenarios/floodset.ron").seeds(5_000).assert_fails();

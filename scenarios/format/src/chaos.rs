@@ -52,6 +52,8 @@ options! {
     "Disks" => FaultFamily::Disks,
     /// Nodes are Byzantine
     "Byzantine" => FaultFamily::Byzantine,
+    /// The workload has more, fewer or reordered requests
+    "Workloads" => FaultFamily::Workloads,
 }
 
 pub(super) fn chaos(f: &mut Fields<'_>) -> ChaosSettings {

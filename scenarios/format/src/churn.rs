@@ -21,6 +21,8 @@ const SAMPLES: u64 = 4_096;
 
 /// The time for which a run can continue after `stop.at`, unless `stop.at` is longer.
 const CONTINUATION: SimDuration = SimDuration::from_secs(60);
+/// The same for a run with an interleaving, whose deadlines start later and are longer in a search.
+const CONTINUATION_AFTER_STEPS: SimDuration = SimDuration::from_secs(300);
 /// The number of activations that a run with few of them may schedule for its continuation.
 const CONTINUATION_ACTIVATIONS: u64 = 1_000;
 
@@ -44,8 +46,9 @@ impl Scenario {
         let activations = self.faults.iter().map(|it| estimate_activations(it, self));
         let affordable =
             CONTINUATION_ACTIVATIONS.checked_div(activations.fold(0, u64::saturating_add));
-        let wait =
-            affordable.map_or(CONTINUATION, |factor| stop.saturating_mul(factor).min(CONTINUATION));
+        let longest =
+            if self.interleaving.is_some() { CONTINUATION_AFTER_STEPS } else { CONTINUATION };
+        let wait = affordable.map_or(longest, |factor| stop.saturating_mul(factor).min(longest));
         stop.saturating_add(wait.max(stop))
     }
 }

@@ -73,6 +73,13 @@ pub struct FaultDefinition {
 }
 
 impl FaultDefinition {
+    /// Returns whether the fault stays next to an interleaving, whose steps replace the other faults.
+    #[must_use]
+    pub fn has_no_steps(&self) -> bool {
+        let traits = self.kind.traits();
+        traits.has_no_steps || traits.is_partition && self.end == FaultDuration::Forever
+    }
+
     /// Creates a fault that is active for the whole run.
     pub const fn new(kind: FaultKind) -> FaultDefinition {
         FaultDefinition { kind, repetition: None, trigger: None, end: FaultDuration::Forever }

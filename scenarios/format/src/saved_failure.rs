@@ -59,7 +59,7 @@ impl Scenario {
     }
 
     /// Returns the current version of each saved assertion, because a corrected deadline or bound
-    /// is a fix too.
+    /// is a fix too. A deadline never becomes shorter, because the search may have extended it.
     fn assertions_for(&self, current: &Scenario) -> Vec<Assertion> {
         let mut assertions = Vec::new();
         for saved in self.expect.iter().filter(|it| it.is_enabled()) {
@@ -70,7 +70,9 @@ impl Scenario {
                 versions.push(saved);
             }
             for version in versions {
-                assertions.push(Assertion { condition: None, ..version.clone() });
+                let mut version = Assertion { condition: None, ..version.clone() };
+                version.extend_deadline(saved.deadline().unwrap_or_default());
+                assertions.push(version);
             }
         }
         assertions

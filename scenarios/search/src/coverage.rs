@@ -49,15 +49,12 @@ impl Reached {
             }),
             None => report.delays_messages.then_some(FaultFamily::TargetedDelays),
         });
-        let has_other_latencies = network.default_channel.latency
-            != base.network.default_channel.latency
-            || network.overrides.iter().map(|it| &it.changes).ne(base
-                .network
-                .overrides
-                .iter()
-                .map(|it| &it.changes));
+        let has_other_latencies = network.latency != base.network.latency;
         let is_walk = scenario.interleaving.as_ref().is_some_and(|it| it.walk.is_some());
+        let mut entries = scenario.workload.iter().zip(&base.workload);
+        let is_resized = entries.any(|(entry, original)| entry.schedule != original.schedule);
         let others = [
+            (FaultFamily::Workloads, is_resized || is_walk && run.interleaving.omits_requests),
             (FaultFamily::Delays, (has_other_latencies || is_walk) && counters.messages > 0),
             (FaultFamily::Restarts, is_walk && counters.recoveries > 0),
             (FaultFamily::Losses, counters.lost + counters.duplicated > 0),

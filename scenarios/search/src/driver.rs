@@ -7,9 +7,10 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use format::TraceLevel;
 use run::{RunOptions, Verdict, evaluate};
 
+use super::shrink::shrink_run;
 use super::{
-    Failure, FailureGroup, Gap, KnownFailure, KnownStatus, Minimized, MinimizedScenario,
-    ReplayError, SavedFailure, SearchPlan, SearchResult, ShrinkOptions, Trial, shrink,
+    FailedRun, Failure, FailureGroup, Gap, KnownFailure, Minimized, MinimizedScenario, SearchPlan,
+    SearchResult, ShrinkOptions, Trial,
 };
 
 /// Maximum number of distinct failures that are minimized per scenario.
@@ -25,6 +26,10 @@ pub trait Observer: Sync {
 
     /// Receives the progress of the search.
     fn progress(&self, _: Progress<'_>) {}
+
+    /// Receives a run with a new failure before its minimization, which can take minutes, and can
+    /// show that the failure is a known one.
+    fn failed(&self, _run: u64, _: &FailedRun) {}
 
     /// Receives a distinct failure of a run as soon as it is minimized. Returns the file in which
     /// the observer has saved it, if any.
@@ -63,8 +68,8 @@ pub enum Stop {
 pub enum Progress<'p> {
     /// This many seeds have been tried.
     Searched(u64),
-    /// The minimization of a failure of this run starts.
-    Shrinking(u64, &'p Failure),
+    /// The minimization of a failure starts.
+    Shrinking(&'p Failure),
     /// The current minimization has taken this many runs.
     Shrunk(u64),
 }
@@ -129,8 +134,12 @@ impl Driver<'_> {
             {
                 break;
             }
-            let status = self.rerun(saved);
-            self.result.known_failures.push(KnownFailure { file: saved.file.clone(), status });
+            let runs = self.plan.runs();
+            self.result.known_failures.push(KnownFailure::replay(
+                runs.loader,
+                runs.scenario,
+                saved,
+            ));
         }
         self.run_seeds();
         if self.result.report.failed_runs > 0 && !self.plan.fails_fast {
@@ -169,19 +178,6 @@ impl Driver<'_> {
         let group = groups.iter().find(|it| it.failure == Failure::nondeterminism())?;
         let scenario = self.plan.runs().scenario(self.plan.seed_of(group.occurrences.first_run))?;
         Some(run::locate_divergence(&scenario)?.lines)
-    }
-
-    fn rerun(&self, saved: &SavedFailure) -> KnownStatus {
-        let Some(text) = saved.text.clone() else { return KnownStatus::Unreadable };
-        let runs = self.plan.runs();
-        match runs.loader.rerun_saved_failure(runs.scenario, &saved.file, text) {
-            Ok(Verdict::Pass) => KnownStatus::Passes,
-            Ok(Verdict::Inconclusive) => KnownStatus::Inconclusive,
-            Ok(Verdict::Fail | Verdict::Nondeterministic) => KnownStatus::Fails,
-            Ok(Verdict::Panicked) => KnownStatus::Panics,
-            Err(ReplayError::Incompatible) => KnownStatus::Incompatible,
-            Err(ReplayError::Invalid) => KnownStatus::Invalid,
-        }
     }
 
     /// Adds runs until the seeds end, the observer stops them, or the search has its first failure.
@@ -264,7 +260,9 @@ impl Driver<'_> {
                 failure: smallest.failure.clone(),
                 file: self.control.observer.found(*run, smallest),
                 messages: smallest.deliveries,
-                is_minimal: smallest.is_minimal,
+                steps: smallest.steps(),
+                is_minimal: smallest.obstacle.is_none(),
+                original: smallest.original_text(),
                 scenario: smallest.text(),
             });
         }
@@ -288,13 +286,17 @@ impl Driver<'_> {
         let Driver { plan, control, shrunk, .. } = self;
         let runs_max = plan.shrink_runs_max?;
         let runs = plan.runs();
+        let is_first = shrunk.keys().all(|(_, it)| it != failure);
         let minimize = || {
-            let scenario = runs.scenario_to_shrink(plan.seed_of(run), failure)?;
-            control.observer.progress(Progress::Shrinking(run, failure));
+            let failed = runs.failed_run(plan.seed_of(run), failure)?;
+            if is_first {
+                control.observer.failed(run, &failed);
+            }
+            control.observer.progress(Progress::Shrinking(failure));
             let simpler = Vec::from_iter(known.iter().filter(|it| *it != failure).cloned());
             let options = ShrinkOptions { known: &simpler, runs_max, ..runs.shrink_options() };
             let count = AtomicU64::new(0);
-            Some(shrink(&scenario, failure, options, &|| {
+            Some(shrink_run(&failed, options, &|| {
                 control.observer.progress(Progress::Shrunk(count.fetch_add(1, Ordering::Relaxed)));
                 control.poll(Activity::Shrinking)
             }))

@@ -3,6 +3,7 @@
 
 use std::ops::ControlFlow;
 
+use engine::sim::InterleavingStep;
 use engine::sim::{
     Bounds, Counterexample, CounterexampleEnd, Evidence, Exploration, ExplorationEnd,
     ExplorationProgress, ExploreError, FaultDuration, Interleaving, PropertyCoverage, Violated,
@@ -20,7 +21,7 @@ use super::bounds::{Omission, bounds_of_faults, may_corrupt, omitted_faults};
 use super::failure::Failure;
 use super::policy::Policy;
 use super::shrink::MinimizedScenario;
-use super::steps::run_without_explanations;
+use super::steps::{run_without_explanations, with_taken_steps, written};
 
 /// The number of states of the budget that allow one call of a handler in an interpreter.
 const STATES_PER_INTERPRETED_CALL: u64 = 20;
@@ -534,8 +535,35 @@ fn confirm(
     counterexample: &Counterexample,
     violated: Option<&Assertion>,
 ) -> Option<MinimizedScenario> {
+    let mut plain = counterexample.steps.clone();
+    plain.retain(|it| !it.is_plain_loopback());
+    // Most counterexamples need neither their times nor a late loopback.
+    let candidates = [false, true].map(|keeps_times| {
+        [&plain, &counterexample.steps].map(|it| written(it.clone(), keeps_times))
+    });
+    candidates
+        .into_iter()
+        .flatten()
+        .find_map(|it| confirm_steps(scenario, counterexample, it, violated))
+}
+
+/// Returns whether the steps never end, because a node keeps sending messages to itself.
+fn has_endless_step(listed: &Scenario, counterexample: &Counterexample) -> bool {
+    const EVENTS_PER_STEP: u64 = 1_000;
+    let mut limited = listed.clone();
+    let steps = counterexample.steps.len() as u64 + 1;
+    limited.environment.stop.events = counterexample.after + steps * EVENTS_PER_STEP;
+    let run = run_without_explanations(&limited, false);
+    run.interleaving.last_event.is_none() && Failure::from_run(&run).is_empty()
+}
+
+fn confirm_steps(
+    scenario: &Scenario,
+    counterexample: &Counterexample,
+    steps: Vec<InterleavingStep>,
+    violated: Option<&Assertion>,
+) -> Option<MinimizedScenario> {
     let mut listed = scenario.environment.clone();
-    let steps = counterexample.steps.clone();
     listed.interleaving =
         Some(Interleaving { after: counterexample.after, steps, ..Interleaving::default() });
     listed.expect_violation.clear();
@@ -556,13 +584,18 @@ fn confirm(
     }
     listed.stop.at = end;
     let listed = scenario.with(listed).ok()?;
+    if has_endless_step(&listed, counterexample) {
+        return None;
+    }
     let run = run_without_explanations(&listed, false);
     let failure = Failure::from_run(&run).into_iter().next()?;
     (run.panicked.is_none() == violated.is_some()).then(|| MinimizedScenario {
         runs: 1,
         deliveries: run.metrics.counters.received,
-        is_minimal: true,
+        obstacle: None,
+        scenario: Box::new(with_taken_steps(&listed, &failure).unwrap_or(listed)),
         failure,
-        scenario: Box::new(listed),
+        original: None,
+        changes: Vec::new(),
     })
 }

@@ -111,7 +111,7 @@ impl Failure {
         prefixes.zip(&self.needs).map(|(prefix, class)| format!("{prefix} {class}")).collect()
     }
 
-    fn from_result(result: &AssertionResult) -> Failure {
+    pub(super) fn from_result(result: &AssertionResult) -> Failure {
         let violation = result.violation.as_ref();
         let violation = if result.class != AssertionClass::Metric { violation } else { None };
         match violation {

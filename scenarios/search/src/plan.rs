@@ -60,6 +60,10 @@ impl RandomFaults {
         let own = scenario.chaos();
         let max_faulty = self.max_faulty.or(own.and_then(|it| it.max_faulty));
         let (families, is_explicit) = match (&self.families, own) {
+            // The scenario's exclusions are a part of its model, which only a list overrides.
+            (Some(all), Some(own)) if all.len() == FaultFamily::ALL.len() && !own.is_explicit => {
+                (own.families.clone(), false)
+            }
             (Some(families), _) => (families.clone(), families.len() < FaultFamily::ALL.len()),
             (None, Some(own)) => (own.families.clone(), own.is_explicit),
             (None, None)

@@ -1,20 +1,31 @@
 //! The text of a search's result, which every front end shows.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use kernel::summary::pluralize;
-use run::report::{Emphasis, WIDTH, format_note, wrap};
+use run::report::{Emphasis, Level, WIDTH, format_note, wrap};
 
 use super::{
-    DoubtKind, FailureGroup, FaultFamily, InconclusiveReason, KnownStatus, Occurrences,
-    SearchResult, SearchVerdict, Varied,
+    Doubt, DoubtKind, FailureGroup, FaultFamily, InconclusiveReason, KnownStatus, Minimized,
+    ORIGINAL_EXTENSION, Occurrences, SearchResult, SearchVerdict, Varied,
 };
 
 /// Maximum width of the subjects after which the details of all rows are aligned.
 const SUBJECT_WIDTH: usize = 44;
 /// A message kind or a mark is rare if fewer than one in this many runs reach it.
 const RARITY: u64 = 100;
+
+/// The number of lines above which the report of a pass is abridged, so that users read all of it.
+const PASS_LINES_MAX: usize = 13;
+
+#[derive(Clone, Copy, PartialEq)]
+enum Length {
+    Full,
+    /// Each list has one line, and the assertions that only some runs left open share a row.
+    Abridged,
+}
 
 /// The parts of the text that depend on where it is shown.
 pub trait FrontEnd {
@@ -81,8 +92,19 @@ impl SearchResult {
     /// Returns the report: the runs and their coverage, the findings, and the verdict.
     #[must_use]
     pub fn render(&self, front_end: &dyn FrontEnd) -> String {
-        let sections =
-            [self.header(front_end), self.findings(front_end), self.conclusion(front_end)];
+        let full = self.render_with(front_end, Length::Full);
+        if self.verdict() == SearchVerdict::Pass && full.lines().count() > PASS_LINES_MAX {
+            return self.render_with(front_end, Length::Abridged);
+        }
+        full
+    }
+
+    fn render_with(&self, front_end: &dyn FrontEnd, length: Length) -> String {
+        let sections = [
+            self.header(front_end, length),
+            self.rows(front_end, length),
+            self.conclusion(front_end),
+        ];
         Vec::from_iter(sections.into_iter().filter(|it| !it.is_empty())).join("\n")
     }
 
@@ -96,8 +118,7 @@ impl SearchResult {
             count => format!(", {count} inconclusive"),
         };
         let known = self.known_failures.iter();
-        let failing =
-            known.filter(|it| matches!(it.status, KnownStatus::Fails | KnownStatus::Panics));
+        let failing = known.filter(|it| it.status.is_failure());
         match self.verdict() {
             SearchVerdict::Pass => {
                 let unexpected =
@@ -108,9 +129,9 @@ impl SearchResult {
             SearchVerdict::Inconclusive(reason) if report.runs == 0 => reason.to_string(),
             SearchVerdict::Inconclusive(InconclusiveReason::TooManyInconclusive(limit)) => {
                 let count = report.inconclusive_runs;
-                let of = match report.safety_runs {
+                let of = match report.relaxed_runs {
                     0 => String::new(),
-                    _ => format!(" of the {} that check every assertion", report.full_runs()),
+                    _ => format!(" of the {} with the stated deadlines", report.full_runs()),
                 };
                 format!(
                     "no failure in {runs}, but {count} inconclusive, which is more than {limit}%{of}"
@@ -127,10 +148,14 @@ impl SearchResult {
         }
     }
 
-    /// Returns one line for each note, with its level and its number of runs.
+    /// Returns one line for each note, with its level and its number of runs, and one for each
+    /// warning about a saved failure.
     pub fn note_lines(&self) -> impl Iterator<Item = String> {
+        let known = self.known_failures.iter().filter_map(|it| {
+            Some(format!("{}: {} passes now, but {}", Level::Warning, it.file, it.warning()?))
+        });
         let notes = self.report.notes.iter();
-        notes.map(|it| format!("{}: {}", it.level, it.describe(self.report.runs)))
+        notes.map(|it| format!("{}: {}", it.level, it.describe(self.report.runs))).chain(known)
     }
 
     /// Returns the notes as a part of the report.
@@ -141,7 +166,7 @@ impl SearchResult {
         notes.map(|it| format_note(it.level, &it.describe(self.report.runs), &emphasize)).collect()
     }
 
-    fn header(&self, front_end: &dyn FrontEnd) -> String {
+    fn header(&self, front_end: &dyn FrontEnd, length: Length) -> String {
         let report = &self.report;
         let seed = self.seed.map(|seed| format!("seed {seed}   ")).unwrap_or_default();
         let varied = match self.varied {
@@ -157,11 +182,13 @@ impl SearchResult {
         let shows_coverage = report.failed_runs == 0 && report.runs > 0;
         if shows_coverage {
             lines.push(self.fault_shares());
-            if report.safety_runs > 0 {
-                let runs = pluralize(report.safety_runs, "run");
-                lines.push(format!(
-                    "only safety: {runs} (random walks, resized workloads, scaled durations)"
-                ));
+            if report.relaxed_runs > 0 {
+                let runs = pluralize(report.relaxed_runs, "run");
+                let undecided = match report.undecided_relaxed_runs {
+                    0 => String::new(),
+                    count => format!(", {count} undecided"),
+                };
+                lines.push(format!("longer or no deadlines: {runs} (walks, other workloads or durations){undecided}"));
             }
             let unnamed = self.untried_families.iter().filter(|it| !it.was_named);
             lines.push(list("not tried", unnamed.map(|it| it.family.clone()), ", "));
@@ -170,12 +197,15 @@ impl SearchResult {
             lines.push(format!("not tried: {}, because {}", named.family, named.reason));
         }
         if shows_coverage {
-            lines.push(self.reached("rare", |name, runs| {
+            lines.push(self.reached("rare", length, |name, runs| {
                 let is_rare = runs > 0 && runs.saturating_mul(RARITY) < report.runs;
                 is_rare.then(|| format!("{name} ({})", pluralize(runs, "run")))
             }));
-            lines
-                .push(self.reached("never reached", |name, runs| (runs == 0).then(|| name.into())));
+            lines.push(
+                self.reached("never reached", length, |name, runs| {
+                    (runs == 0).then(|| name.into())
+                }),
+            );
             if report.runs > 1 && report.common_fingerprint.is_some() {
                 lines.push("the runs are identical: the seed made no difference".to_owned());
             }
@@ -205,32 +235,49 @@ impl SearchResult {
     }
 
     /// Lists the message kinds and marks that `describe` selects by their numbers of runs.
-    fn reached(&self, label: &str, describe: impl Fn(&str, u64) -> Option<String>) -> String {
-        let group = |(noun, counts): (&str, &BTreeMap<String, u64>)| {
-            let names = counts.iter().filter_map(|(name, runs)| describe(name, *runs));
-            match &Vec::from_iter(names)[..] {
-                [] => None,
-                [name] => Some(format!("{noun} {name}")),
-                names => Some(format!("{noun}s {}", names.join(", "))),
-            }
-        };
+    fn reached(
+        &self,
+        label: &str,
+        length: Length,
+        describe: impl Fn(&str, u64) -> Option<String>,
+    ) -> String {
         let coverage = &self.report.coverage;
-        let groups = [("message", &coverage.message_kinds), ("mark", &coverage.marks)];
-        list(label, groups.into_iter().filter_map(group), "; ")
+        let select = |counts: &BTreeMap<String, u64>| {
+            Vec::from_iter(counts.iter().filter_map(|(name, runs)| describe(name, *runs)))
+        };
+        let mut groups =
+            vec![("message", select(&coverage.message_kinds)), ("mark", select(&coverage.marks))];
+        groups.retain(|(_, names)| !names.is_empty());
+        let named = groups.iter().map(|(noun, names)| match &names[..] {
+            [name] => format!("{noun} {name}"),
+            names => format!("{noun}s {}", names.join(", ")),
+        });
+        let line = list(label, named, "; ");
+        if length == Length::Full || width(&line) + 2 <= WIDTH {
+            return line;
+        }
+        let counts = groups.iter().map(|(noun, names)| pluralize(names.len() as u64, noun));
+        list(label, counts, " and ") + ", which the JSON report lists"
     }
 
     /// Returns the middle of the report: the saved failures, the new failures, and the assertions
     /// that were not decided in every run.
     #[must_use]
     pub fn findings(&self, front_end: &dyn FrontEnd) -> String {
+        self.rows(front_end, Length::Full)
+    }
+
+    fn rows(&self, front_end: &dyn FrontEnd, length: Length) -> String {
         let mut text = String::new();
         for known in &self.known_failures {
             let file = format!("known  {}", known.file);
             text += &columns(&file, width(&file), &known.status.to_string());
+            let emphasize = |emphasis, text: &str| front_end.emphasize(emphasis, text);
+            text.extend(known.warning().map(|it| format_note(Level::Warning, &it, &emphasize)));
         }
         let mut rows = Vec::from_iter(self.failures().iter().map(|it| self.failure(it, front_end)));
         if rows.is_empty() && self.report.runs > 0 {
-            rows.extend(self.doubts(front_end));
+            rows.extend(self.doubts(front_end, length));
         }
         for assertion in &self.unchecked_assertions {
             rows.push(Row::doubt(assertion, "not checked under random faults"));
@@ -274,9 +321,15 @@ impl SearchResult {
             );
             footer += &wrap("    ", &line, "      ");
         }
-        match self.example(group).and_then(|it| it.file.as_ref()) {
-            Some(file) => footer += &format!("    minimized  {file}\n"),
-            None => {
+        match self.example(group) {
+            Some(Minimized { file: Some(file), original, .. }) => {
+                footer += &format!("    minimized  {file}\n");
+                if original.is_some() {
+                    let test = Path::new(file).with_extension(ORIGINAL_EXTENSION);
+                    footer += &format!("    test       {}\n", test.display());
+                }
+            }
+            _ => {
                 let command = front_end.reproduce(group.occurrences.first_run);
                 footer.extend(command.map(|it| format!("    reproduce  {it}\n")));
             }
@@ -289,9 +342,27 @@ impl SearchResult {
         }
     }
 
-    fn doubts(&self, front_end: &dyn FrontEnd) -> Vec<Row> {
+    fn doubts(&self, front_end: &dyn FrontEnd, length: Length) -> Vec<Row> {
         let mut rows = Vec::new();
-        for (doubt, occurrences) in &self.report.doubts {
+        let mut doubts = Vec::from_iter(&self.report.doubts);
+        let is_occasional = |(doubt, occurrences): &(Doubt, Occurrences)| {
+            matches!(doubt.kind, DoubtKind::NotExercised | DoubtKind::Undecided)
+                && occurrences.runs < self.report.full_runs()
+        };
+        let occasional = self.report.doubts.iter().filter(|it| is_occasional(it));
+        let subjects = BTreeSet::from_iter(occasional.clone().map(|(doubt, _)| &doubt.subject));
+        if length == Length::Abridged
+            && subjects.len() > 1
+            && let Some(first) = occasional.map(|(_, it)| it.first_run).min()
+        {
+            let detail = format!(
+                "not exercised or decided in some runs (first: {})",
+                front_end.name_run(first)
+            );
+            rows.push(Row::doubt(&pluralize(subjects.len() as u64, "assertion"), detail));
+            doubts.retain(|it| !is_occasional(it));
+        }
+        for (doubt, occurrences) in doubts {
             let (problem, all) = match doubt.kind {
                 DoubtKind::NotExercised => ("not exercised", "any"),
                 DoubtKind::Undecided => ("not decided", "any"),
@@ -328,7 +399,7 @@ impl SearchResult {
         let reason = wrap(&indent, &self.reason(), &indent);
         let mut text = front_end.emphasize(verdict.emphasis(), label) + &reason[label.len()..];
         if self.known_failures.iter().any(|it| it.status != KnownStatus::Passes) {
-            text += "  note: if a known failure is obsolete, delete its file\n";
+            text += "  note: if a known failure is obsolete, delete its files\n";
         }
         let command = self.inconclusive_run().and_then(|(run, _)| front_end.reproduce(run));
         text.extend(command.map(|it| format!("reproduce  {it}\n")));

@@ -13,13 +13,18 @@ use super::{Coverage, Doubt, DoubtKind, Failure, Goal, Search, Trial};
 /// Number of runs that are shrunk before a failure counts as the same as a known one.
 const MAX_SHRINK_CANDIDATES: usize = 4;
 
+/// The number of runs below which a pass is weak evidence.
+pub(super) const FEW_RUNS: u64 = 50;
+
 /// The aggregated results of the runs of one scenario.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SearchReport {
     /// Number of executed runs.
     pub runs: u64,
-    /// Number of runs that checked only safety, such as random walks.
-    pub safety_runs: u64,
+    /// Number of runs with longer deadlines or none, such as random walks.
+    pub relaxed_runs: u64,
+    /// Number of those runs that ended before an assertion was decided.
+    pub undecided_relaxed_runs: u64,
     /// Number of runs with at least one failure.
     pub failed_runs: u64,
     /// Number of runs that had no failure, but did not decide some assertion.
@@ -101,7 +106,9 @@ impl SearchReport {
     /// Adds the result of a run. The order of the runs does not matter.
     pub fn add(&mut self, run: u64, trial: Trial) {
         self.runs += 1;
-        self.safety_runs += u64::from(trial.checks_only_safety);
+        self.relaxed_runs += u64::from(trial.is_relaxed);
+        let is_undecided = trial.doubts.iter().any(|it| it.kind == DoubtKind::Undecided);
+        self.undecided_relaxed_runs += u64::from(trial.is_relaxed && is_undecided);
         let occurrence = || Occurrences {
             runs: 1,
             first_run: run,
@@ -138,17 +145,18 @@ impl SearchReport {
         }
     }
 
-    /// Returns the number of runs that checked every assertion. Only they can be inconclusive.
+    /// Returns the number of runs that were not relaxed. Only they can be inconclusive.
     #[must_use]
     pub const fn full_runs(&self) -> u64 {
-        self.runs.saturating_sub(self.safety_runs)
+        self.runs.saturating_sub(self.relaxed_runs)
     }
 
-    /// Returns an assertion that less than a tenth of the full runs exercised, if there is one.
+    /// Returns an assertion that only a few full runs exercised, and less than a tenth of them.
     pub(super) fn rarely_exercised(&self) -> Option<&str> {
         let is_rare = |(doubt, it): &&(Doubt, Occurrences)| {
             let exercising = self.full_runs().saturating_sub(it.runs);
             doubt.kind == DoubtKind::NotExercised
+                && exercising < FEW_RUNS
                 && exercising.saturating_mul(10) < self.full_runs()
         };
         self.doubts.iter().find(is_rare).map(|(doubt, _)| doubt.subject.as_str())
@@ -169,7 +177,9 @@ impl SearchReport {
             self.clone_from(other);
         } else if other.runs > 0 {
             self.runs = self.runs.saturating_add(other.runs);
-            self.safety_runs = self.safety_runs.saturating_add(other.safety_runs);
+            self.relaxed_runs = self.relaxed_runs.saturating_add(other.relaxed_runs);
+            self.undecided_relaxed_runs =
+                self.undecided_relaxed_runs.saturating_add(other.undecided_relaxed_runs);
             self.inconclusive_runs = self.inconclusive_runs.saturating_add(other.inconclusive_runs);
             self.unexercised_runs = self.unexercised_runs.saturating_add(other.unexercised_runs);
             self.first_inconclusive = lowest(&self.first_inconclusive, &other.first_inconclusive);

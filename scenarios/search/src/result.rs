@@ -9,7 +9,10 @@ use run::Verdict;
 use serde::{Deserialize, Serialize};
 
 use super::plan::{UntriedFamily, seed_of};
-use super::{Failure, FailureGroup, FailureKind, Goal, SearchPlan, SearchReport};
+use super::report::FEW_RUNS;
+use super::{
+    Failure, FailureGroup, FailureKind, Goal, KnownFailure, KnownStatus, SearchPlan, SearchReport,
+};
 
 /// Everything that a front end shows about the search of one scenario.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,42 +58,6 @@ pub enum Varied {
     FaultsAndSettings,
 }
 
-/// The result of running a minimized scenario that an earlier search saved.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct KnownFailure {
-    /// The path of the scenario.
-    pub file: String,
-    /// The result.
-    pub status: KnownStatus,
-}
-
-/// The status of a [`KnownFailure`].
-#[derive(Clone, Copy, Debug, Display, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum KnownStatus {
-    /// The failure is fixed.
-    #[display("passes now")]
-    Passes,
-    /// An assertion is still violated.
-    #[display("still fails")]
-    Fails,
-    /// The protocol panics.
-    #[display("still fails: the protocol panics")]
-    Panics,
-    /// The run does not decide the assertion.
-    #[display("is inconclusive now: its run does not exercise or decide the assertion")]
-    Inconclusive,
-    /// The file does not fit the current scenario.
-    #[display("cannot be replayed: it does not fit the edited scenario")]
-    Incompatible,
-    /// The file is not a valid scenario.
-    #[display("is no longer valid")]
-    Invalid,
-    /// The file cannot be read.
-    #[display("cannot be read")]
-    Unreadable,
-}
-
 /// A minimized scenario.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Minimized {
@@ -101,10 +68,15 @@ pub struct Minimized {
     pub file: Option<String>,
     /// Number of messages that its run delivers.
     pub messages: u64,
+    /// Number of the steps of its interleaving.
+    pub steps: usize,
     /// Whether shrinking ran to completion.
     pub is_minimal: bool,
     /// The scenario, in RON.
     pub scenario: String,
+    /// The run that failed in RON, if that is the regression test.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub original: Option<String>,
 }
 
 /// The reason why planned runs are missing from a result.
@@ -190,8 +162,8 @@ pub enum InconclusiveReason {
     #[display("no assertion was checked")]
     NoAssertions,
     /// Every run was a random walk, or differed from the scenario in a similar way.
-    #[display("every run could only find safety violations")]
-    OnlySafetyRuns,
+    #[display("no run checked the assertions as they are stated")]
+    OnlyRelaxedRuns,
     /// Every run that checked all assertions was inconclusive.
     #[display("every run was inconclusive")]
     AllInconclusive,
@@ -293,7 +265,7 @@ impl SearchResult {
         } else if !report.has_assertions {
             InconclusiveReason::NoAssertions
         } else if report.full_runs() == 0 {
-            InconclusiveReason::OnlySafetyRuns
+            InconclusiveReason::OnlyRelaxedRuns
         } else if report.inconclusive_runs == report.full_runs() {
             InconclusiveReason::AllInconclusive
         } else if report.inconclusive_runs.saturating_sub(excused_runs).saturating_mul(100)
@@ -348,7 +320,6 @@ impl SearchResult {
     /// Returns whether so few runs were conclusive that a pass is weak evidence.
     #[must_use]
     pub const fn has_few_runs(&self) -> bool {
-        const FEW_RUNS: u64 = 50;
         self.report.full_runs().saturating_sub(self.report.inconclusive_runs) < FEW_RUNS
     }
 }

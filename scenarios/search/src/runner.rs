@@ -9,8 +9,9 @@ use run::{CheckSelection, Replications, Run, RunOptions, property_assertions};
 use serde::{Deserialize, Serialize};
 
 use super::chaos::Chaos;
-use super::chaos::perturbation::Perturbation;
-use super::chaos::walk::is_safety;
+use super::chaos::perturbation::{Perturbation, WorkloadSize};
+use super::chaos::walk::{is_liveness, is_safety};
+use super::failed_run::{DEADLINE_FACTOR, FailedRun, RunChange};
 use super::failure::Failure;
 use super::fault_class::fails_for_same_reason;
 use super::shrink::ShrinkOptions;
@@ -39,6 +40,19 @@ pub(super) enum Checks {
     All,
     /// Only those that hold with any timing and any number of requests.
     Safety,
+    /// Those, and the `eventually` assertions with longer deadlines.
+    Relaxed,
+}
+
+impl Checks {
+    /// Gives the assertions the deadlines of such a run.
+    pub(super) fn adjust_deadlines(self, assertions: &mut [Assertion]) {
+        for assertion in assertions {
+            if let (Checks::Relaxed, Some(deadline)) = (self, assertion.deadline()) {
+                assertion.extend_deadline(deadline.saturating_mul(DEADLINE_FACTOR));
+            }
+        }
+    }
 }
 
 /// An assertion that only one run of a search needs to satisfy.
@@ -80,15 +94,53 @@ impl Search<'_> {
 
     /// Returns whether a run with these checks evaluates an assertion.
     pub(super) fn evaluates(&self, assertion: &Assertion, checks: Checks) -> bool {
-        self.checks(assertion) && (checks == Checks::All || is_safety(self.scenario, assertion))
+        self.checks(assertion)
+            && match checks {
+                Checks::All => true,
+                Checks::Safety => is_safety(self.scenario, assertion),
+                Checks::Relaxed => is_safety(self.scenario, assertion) || is_liveness(assertion),
+            }
     }
 
     /// Returns the random faults of a run, and the assertions that it can decide.
     pub(super) fn generate(&self, seed: u64) -> (Option<Perturbation>, Checks) {
         let Some(chaos) = self.chaos else { return (None, Checks::All) };
         let perturbation = chaos.generate(seed);
-        let is_partial = perturbation.checks_only_safety() || chaos.has_scaled_durations;
-        (Some(perturbation), if is_partial { Checks::Safety } else { Checks::All })
+        let checks = if chaos.has_scaled_durations {
+            Checks::Safety
+        } else if perturbation.is_relaxed() {
+            Checks::Relaxed
+        } else {
+            Checks::All
+        };
+        (Some(perturbation), checks)
+    }
+
+    /// Returns the changes that a run makes to the workload and the deadlines of the scenario.
+    #[must_use]
+    pub fn changes(&self, seed: u64) -> Vec<RunChange> {
+        let combination = self.combination(seed);
+        let (perturbation, checks) = self.with_combination(combination.as_ref()).generate(seed);
+        let Some(Perturbation { walk, workload_size, .. }) = perturbation else {
+            return Vec::new();
+        };
+        let mut changes = Vec::from_iter(workload_size.map(|size| match size {
+            WorkloadSize::AtMost(limit) => RunChange::FewerRequests(limit),
+            WorkloadSize::Times(factor) => RunChange::MoreRequests(factor),
+        }));
+        if let Some(walk) = walk
+            && !self.scenario.workload.is_empty()
+        {
+            changes.push(if walk.keeps_workload {
+                RunChange::UntimedRequests
+            } else {
+                RunChange::ReorderedRequests
+            });
+        }
+        if checks == Checks::Relaxed && self.scenario.expect.iter().any(is_liveness) {
+            changes.push(RunChange::LongerDeadlines);
+        }
+        changes
     }
 
     /// Returns the assertions that need to be satisfied in only one run of the search: `sometimes`
@@ -140,6 +192,10 @@ impl Search<'_> {
             return Some(scenario);
         };
         chaos.apply(perturbation, search.scenario, &mut scenario);
+        if checks != Checks::All {
+            scenario.environment.expect.retain(|it| search.evaluates(it, checks));
+            checks.adjust_deadlines(&mut scenario.environment.expect);
+        }
         if let Some(listed) = with_listed_steps(&scenario) {
             scenario = listed;
         } else if scenario.fault_assumptions().recovery_mark.is_some()
@@ -153,9 +209,6 @@ impl Search<'_> {
         if let LinkSpec::Assumed(guarantee) = scenario.links {
             environment.assume_links(guarantee);
         }
-        if checks == Checks::Safety {
-            environment.expect.retain(|it| is_safety(&scenario, it));
-        }
         let mut result = scenario.with(environment).ok()?;
         // The event limit of a search is not an explicit `stop.events`. However, an assertion that
         // the search skips must not end the run.
@@ -166,10 +219,9 @@ impl Search<'_> {
         Some(result)
     }
 
-    /// Returns the scenario of a failed run, with only those sampled settings that the failure
-    /// needs.
+    /// Repeats a failed run, with only those sampled settings that the failure needs.
     #[must_use]
-    pub fn scenario_to_shrink(&self, seed: u64, failure: &Failure) -> Option<Scenario> {
+    pub fn failed_run(&self, seed: u64, failure: &Failure) -> Option<FailedRun> {
         let still_fails = |scenario: &Scenario| {
             fails_for_same_reason(scenario, &run_without_explanations(scenario, false), failure)
         };
@@ -183,7 +235,8 @@ impl Search<'_> {
                 failed.environment.stop.events = run.metrics.events;
             }
         }
-        Some(settings::reset_unneeded(self.scenario, failed, still_fails))
+        let failed = settings::reset_unneeded(self.scenario, failed, still_fails);
+        Some(FailedRun::new(failed, failure, self.changes(seed)))
     }
 
     /// Returns the options for shrinking a failure of this search. The shrinker must not delay what
@@ -203,6 +256,12 @@ impl Search<'_> {
         let keeps_timing = !may_delay_messages || !may_delay_timers;
         ShrinkOptions {
             keeps_timing,
+            keeps_workload: self.chaos.is_some_and(|it| {
+                !it.settings.is_explicit && !it.settings.families.contains(&FaultFamily::Workloads)
+            }),
+            allows_any_timing: self.chaos.is_some_and(|it| {
+                it.allows_walks && it.settings.families.contains(&FaultFamily::Workloads)
+            }),
             duration: Some(self.scenario.stop.at),
             ..ShrinkOptions::default()
         }
@@ -260,7 +319,8 @@ impl Search<'_> {
     ) -> Option<Replications> {
         let reused = previous.and_then(|it| it.with_seed(seed));
         let checked = || self.scenario.expect.iter().filter(|it| self.evaluates(it, checks));
-        let new = |scenario| {
+        let new = |mut scenario: Scenario| {
+            checks.adjust_deadlines(&mut scenario.environment.expect);
             Replications::checking(
                 scenario,
                 CheckSelection::only(checked().map(|it| it.kind.subject())),

@@ -52,15 +52,6 @@ impl SearchSeeds {
         self.ranges.iter().map(|it| *it.end()).max().unwrap_or_default()
     }
 
-    /// Returns as many seeds as these have, which follow the highest one. Returns `None` if too few
-    /// are left.
-    #[must_use]
-    pub fn following(&self) -> Option<SearchSeeds> {
-        let count = SearchSeeds { shard: Shard::default(), ..self.clone() }.count();
-        let last = self.highest().checked_add(count)?;
-        Some(SearchSeeds { shard: self.shard, ..SearchSeeds::unsharded(self.highest() + 1, last) })
-    }
-
     /// Returns the seed at a zero-based position within this shard, which must be below
     /// [`SearchSeeds::count`].
     pub(super) fn seed(&self, position: u64) -> u64 {
@@ -135,7 +126,6 @@ mod tests {
         }
         let all: SearchSeeds = format!("0..={}", u64::MAX).parse().unwrap();
         assert_eq!(all.count(), u64::MAX);
-        assert_eq!(all.following(), None);
     }
 
     #[test]

@@ -7,7 +7,7 @@ use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
 use super::chaos::generate::round_duration;
-use super::chaos::walk::has_safety_runs;
+use super::chaos::walk::{has_relaxed_runs, is_safety};
 use super::sampling::{Stream, one_of};
 
 /// Maximum number of operations that are added to a workload.
@@ -29,7 +29,9 @@ fn eligible_settings(scenario: &Scenario) -> impl Iterator<Item = &FreeSetting> 
     let settings = scenario.free_settings.iter();
     settings.filter(|setting| match &setting.variation {
         Some(variation) => allows_variation(scenario, variation),
-        None => has_safety_runs(scenario),
+        None => {
+            has_relaxed_runs(scenario) && scenario.expect.iter().any(|it| is_safety(scenario, it))
+        }
     })
 }
 

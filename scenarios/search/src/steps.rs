@@ -3,11 +3,10 @@
 use engine::sim::{Interleaving, InterleavingStep, recorded_steps};
 use engine::trace::FaultNumber;
 use format::Scenario;
-use kernel::time::SimDuration;
+use kernel::time::{SimDuration, SimTime};
 use run::{Run, RunOptions, evaluate};
 
-/// The stop time of a run that ends with its last step.
-pub(super) const UNLIMITED: SimDuration = SimDuration::from_secs(1_000_000_000);
+use crate::failure::Failure;
 
 /// Runs a scenario without explaining its violations.
 pub(super) fn run_without_explanations(scenario: &Scenario, record: bool) -> Run {
@@ -37,9 +36,34 @@ pub(super) fn with_listed_steps(scenario: &Scenario) -> Option<Scenario> {
     scenario.interleaving.as_ref()?.walk?;
     let run = record(scenario);
     let is_listed = |fault: FaultNumber| fault.index() < scenario.faults.len();
-    let steps = written(recorded_steps(run.trace.as_ref()?, u64::MAX, &is_listed), false);
+    let last = run.interleaving.last_event.unwrap_or(u64::MAX);
+    let steps = written(recorded_steps(run.trace.as_ref()?, last, &is_listed), false);
     let mut listed = scenario.clone();
     listed.environment.interleaving = Some(Interleaving { steps, ..Interleaving::default() });
-    listed.environment.stop.at = SimDuration::from_nanos(run.metrics.virtual_time_ns.max(1));
+    if let Some(end) = run.interleaving.continued_at {
+        listed.environment.stop.at = end.after(scenario.stop.at).since(SimTime::ZERO);
+    } else {
+        listed.environment.stop.at = SimDuration::from_nanos(run.metrics.virtual_time_ns.max(1));
+        listed.environment.expect.retain(|it| it.deadline().is_none());
+    }
     Some(listed)
+}
+
+/// Returns the scenario with exactly the steps that its run takes, or `None` if it already has them
+/// or would lose `failure`.
+pub(super) fn with_taken_steps(scenario: &Scenario, failure: &Failure) -> Option<Scenario> {
+    let mut interleaving = scenario.interleaving.clone()?;
+    let outcome = run_without_explanations(scenario, false).interleaving;
+    if outcome.changed.is_empty() && outcome.skipped.is_empty() {
+        return None;
+    }
+    for (position, text) in outcome.changed {
+        interleaving.steps[position].text = text;
+        interleaving.steps[position].digest = None;
+    }
+    for position in outcome.skipped.into_iter().rev() {
+        interleaving.steps.remove(position);
+    }
+    let taken = scenario.edited(|it| it.interleaving = Some(interleaving)).ok()?;
+    failure.occurs_in(&run_without_explanations(&taken, false)).then_some(taken)
 }

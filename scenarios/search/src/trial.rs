@@ -27,8 +27,8 @@ pub struct Trial {
     pub events: u64,
     /// The virtual time at the end.
     pub duration: SimDuration,
-    /// Whether the run checked only safety. Such a run can fail, but it is never inconclusive.
-    pub checks_only_safety: bool,
+    /// Whether the run had longer deadlines or none. It can fail, but is never inconclusive.
+    pub is_relaxed: bool,
     /// The failures of the run.
     pub failures: Vec<Failure>,
     /// The number of events up to the first violation, or the total number of events if no event
@@ -108,7 +108,7 @@ impl Trial {
             events: run.metrics.events,
             is_cut_short: run.stop_reason.is_cut_short(),
             duration: SimDuration::from_nanos(run.metrics.virtual_time_ns),
-            checks_only_safety: checks == Checks::Safety,
+            is_relaxed: checks != Checks::All,
             failures: Failure::from_results(run, results.iter().copied()),
             events_to_failure: violations.map(|it| it.event).min().unwrap_or(run.metrics.events),
             reached_goals: goals.map(|it| it.text.clone()).collect(),
@@ -127,7 +127,7 @@ impl Trial {
             });
         }
         trial.add_doubts(scenario, run, &results, options.strict);
-        if trial.checks_only_safety && !trial.has_hosting_error {
+        if trial.is_relaxed && !trial.has_hosting_error {
             trial.inconclusive = None;
         }
         if !trial.failures.is_empty() && scenario.protocol.nodes.is_reproducible() {

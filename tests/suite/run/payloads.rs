@@ -86,9 +86,10 @@ fn only_requested_equal_payloads_let_a_duplicate_hide_a_loss() {
         let run = run_unexplained(&scenario);
         let mut sources = format::Sources::new();
         sources.add("test.ron", text);
+        let notes = run::report::RunReport::new(&sources, &scenario, &run).notes;
         assert_eq!(
-            (run.verdict, run::report::RunReport::new(&sources, &scenario, &run).notes.is_empty()),
-            (verdict, numbered)
+            (run.verdict, notes.contains(&run::report::Note::EqualPayloads)),
+            (verdict, !numbered)
         );
     }
 }

@@ -1,6 +1,6 @@
 //! Analyses use the types and contents of values, and never their display text.
 
-use engine::trace::TraceEventKind;
+use engine::trace::{TraceEventKind, ValueInfo};
 use kernel::prelude::*;
 use run::testing::parse;
 use run::{RunOptions, run};
@@ -23,7 +23,10 @@ fn retransmissions_have_the_payload_of_the_original() {
         TraceEventKind::Send { to: NodeId(1), text, .. } => Some(trace.value(text)),
         _ => None,
     });
-    let sent: Vec<_> = sent.collect();
+    let sent = Vec::from_iter(sent.filter_map(|value| match value {
+        ValueInfo::Message { payload, .. } => Some(payload),
+        _ => None,
+    }));
     assert!(sent.len() > 2 && sent[0] != sent[1]);
     assert!(sent.iter().all(|it| sent[..2].contains(it)));
 }

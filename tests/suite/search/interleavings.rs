@@ -1,7 +1,5 @@
 //! The rules of interleavings, random walks, twins and budgets, on generated runs.
 
-use std::ops::ControlFlow;
-
 use builtin::builtin_registry;
 use engine::sim::{Interleaving, InterleavingStep, StepAction, recorded_steps};
 use engine::trace::TraceEventKind;
@@ -13,7 +11,7 @@ use rand_chacha::ChaCha8Rng;
 use run::report::{Level, Note, RunReport};
 use run::testing::parse;
 use run::{Run, RunOptions, Verdict, evaluate};
-use search::{Chaos, RandomFaults, Search, SearchPlan, SearchSeeds, search};
+use search::{Chaos, RandomFaults, Search, SearchPlan, search};
 
 use crate::search::scenario_loader;
 
@@ -62,10 +60,8 @@ fn behavior(run: &Run) -> Vec<(NodeId, &str)> {
 in_both_tiers!(the_recorded_steps_of_a_run_repeat_it, 10, 1_000);
 
 fn the_recorded_steps_of_a_run_repeat_it(cases: u64) {
-    for (seed, system) in (0..cases).zip([0, 2, 3].into_iter().cycle()) {
+    for (seed, system) in (0..cases).zip(SYSTEMS.into_iter().cycle()) {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
-        // A link's timeouts depend on its jitter, of which a step keeps only the minimum.
-        let system = SYSTEMS[system];
         let loss = if system.contains("Assumed") { "" } else { "loss: 0.2, duplicate: 0.2," };
         let faults = format!(
             r#"Crash(node: 0, when: AfterSends({}), for: "{}ms", loses: 1),
@@ -95,38 +91,6 @@ fn the_recorded_steps_of_a_run_repeat_it(cases: u64) {
         });
         let repeated = record(&listed);
         assert_eq!(behavior(&repeated), behavior(&original), "{fields}, faults: [{faults}]");
-    }
-}
-
-in_both_tiers!(a_walk_is_the_run_of_its_listed_steps, 16, 2_000);
-
-fn a_walk_is_the_run_of_its_listed_steps(runs: u64) {
-    let sources = Sources::new();
-    for system in SYSTEMS {
-        let base = scenario(&format!(r#"{system}, stop: (at: "1s")"#));
-        let chaos = Chaos::for_families(&base, &FaultFamily::ALL.map(|it| it.1), None);
-        let loader = scenario_loader(&sources, builtin_registry().entries());
-        let search = Search { loader, scenario: &base, chaos: Some(&chaos) };
-        let mut walks = 0;
-        let proceed = || ControlFlow::Continue(());
-        search.run(&SearchSeeds::unsharded(1, runs), 1, &proceed, &mut |trial| {
-            let listed = search.scenario(trial.seed).expect("the run should be valid");
-            assert_eq!(trial.failures, [], "{}", listed.resolved_text());
-            if listed.interleaving.is_some() {
-                walks += 1;
-                let run = record(&listed);
-                assert!(trial.checks_only_safety && trial.inconclusive.is_none());
-                assert_eq!(run.interleaving.skipped, [0; 0], "{}", listed.resolved_text());
-                assert_eq!(
-                    run.metrics.virtual_time_ns,
-                    trial.duration.as_nanos(),
-                    "{}",
-                    listed.resolved_text()
-                );
-            }
-            proceed()
-        });
-        assert!(walks > runs / 8, "{walks} walks of {system}");
     }
 }
 

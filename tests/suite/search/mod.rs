@@ -334,7 +334,10 @@ fn partially_shrunk_failure_still_fails() {
     };
     let shrunk = shrink(&original, failure, ShrinkOptions::default(), &progress);
     // The run of the original scenario cannot be skipped.
-    assert!(!shrunk.is_minimal && shrunk.runs == 1 + 5, "{shrunk:?}");
+    assert!(
+        shrunk.obstacle == Some(search::ShrinkObstacle::Stopped) && shrunk.runs == 1 + 5,
+        "{shrunk:?}"
+    );
     let rerun = run(&scenario(&shrunk.text()), RunOptions::default());
     assert!(failure.occurs_in(&rerun), "{}", shrunk.text());
 }

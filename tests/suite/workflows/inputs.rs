@@ -74,6 +74,8 @@ pub struct Input {
     /// The protocol. For a Python class, it is the built-in one with the same algorithm.
     pub entry: &'static RegistryEntry,
     pub edits: Vec<Edit>,
+    /// The option that plants a bug. Without it, the protocol is correct.
+    pub bug: Option<String>,
     text: String,
     python: Option<String>,
 }
@@ -87,6 +89,11 @@ impl Input {
             project.write("node.py", code);
         }
         project
+    }
+
+    /// Returns the parsed scenario, unless its protocol is a Python class.
+    pub fn scenario(&self) -> Option<Scenario> {
+        self.python.is_none().then(|| parse(builtin_registry(), &self.text))
     }
 
     /// Returns whether the user chooses the number of nodes, which a service graph implies.
@@ -254,20 +261,15 @@ fn generate(tier: Tier) -> Vec<Input> {
 
 fn templates(tier: Tier) -> Vec<Input> {
     let entries = builtin_registry().entries();
-    let eager = entries.iter().find(|it| it.info.name == "EagerMulticast");
     let readme = Input {
         origin: "the README's example",
-        entry: eager.expect("the protocol should exist"),
-        edits: Vec::new(),
         text: include_str!("../../../examples/hello.ron").replace("BestEffort", "Eager"),
-        python: None,
+        ..template("EagerMulticast")
     };
     let count = if tier == Tier::Regular { SAMPLED_PROTOCOLS } else { entries.len() };
     let mut templates = Vec::new();
     for entry in entries.sample(&mut ChaCha8Rng::seed_from_u64(0), count) {
-        let origin = entry.info.name;
-        let text = create(&["new", "scenario", FILE, "--protocol", origin]).read(FILE);
-        templates.push(Input { origin, entry, text, ..readme.clone() });
+        templates.push(template(entry.info.name));
     }
     #[cfg(unix)]
     if super::prerequisites::has_python() {
@@ -281,6 +283,80 @@ fn templates(tier: Tier) -> Vec<Input> {
     }
     templates.push(readme);
     templates
+}
+
+fn template(origin: &'static str) -> Input {
+    let entry = builtin_registry().entries().iter().find(|it| it.info.name == origin);
+    Input {
+        origin,
+        entry: entry.expect("the protocol should exist"),
+        edits: Vec::new(),
+        bug: None,
+        text: create(&["new", "scenario", FILE, "--protocol", origin]).read(FILE),
+        python: None,
+    }
+}
+
+/// Returns the templates with a second sender, once for each bug that a scenario can select.
+pub fn planted_bugs(tier: Tier) -> Vec<Input> {
+    let mut inputs = Vec::new();
+    for entry in builtin_registry().entries() {
+        let name = entry.info.name;
+        if tier == Tier::Regular && !["Crdt", "Maekawa"].contains(&name) {
+            continue;
+        }
+        let fields = format::describe(std::slice::from_ref(entry));
+        let path = format!("{name}.bug");
+        let Some(field) = fields.iter().find(|it| it.path.ends_with(&path)) else { continue };
+        let template = template(name);
+        let rng = &mut ChaCha8Rng::seed_from_u64(0);
+        let input = template.edited(Edit::SecondSender, rng).unwrap_or(template);
+        for bug in &field.options {
+            inputs.push(Input { bug: Some(format!("--set=protocol.bug={bug}")), ..input.clone() });
+        }
+    }
+    inputs
+}
+
+/// Returns failure detectors on random networks, whose bug is a timeout within the latencies.
+pub fn short_timeouts(count: usize) -> Vec<Input> {
+    let rng = &mut ChaCha8Rng::seed_from_u64(0);
+    let detectors = [("HeartbeatDetector", "timeout"), ("PerfectDetector", "every")];
+    let input = |(name, setting)| {
+        let nodes = rng.random_range(2..5);
+        let min = rng.random_range(1..30);
+        let jitter = rng.random_range(20..60);
+        let (fixed, short, enough) = match setting {
+            "timeout" => ("every: 100ms,", 100 + jitter / 2, 101 + min + jitter),
+            _ => ("", 2 * min + jitter, 2 * (min + jitter) + 1),
+        };
+        let text = format!(
+            r#"(name: "mine", nodes: {nodes}, protocol: {name}({fixed} {setting}: {enough}ms),
+            network: (latency: Uniform(min: {min}ms, max: {}ms)),
+            expect: ["always strong_accuracy"], stop: (at: 2s, when: Never))"#,
+            min + jitter
+        );
+        Input { text, bug: Some(format!("--set=protocol.{setting}={short}ms")), ..template(name) }
+    };
+    detectors.into_iter().cycle().take(count).map(input).collect()
+}
+
+/// Returns a Python protocol with each of its bugs.
+#[cfg(unix)]
+pub fn python_mutants() -> Vec<Input> {
+    let correct = Input {
+        origin: "the Python mutant",
+        text: r#"(name: "mine", nodes: 3, protocol: Python(node: "node.py"), fault_model: CrashStop(faulty: 0),
+            workload: [(every: 10ms, count: 2, node: All, do: Multicast("m"))],
+            expect: ["always fifo_order", "always no_duplication", "eventually validity within 5s"])"#
+            .to_owned(),
+        python: Some(include_str!("mutants.py").to_owned()),
+        ..template("FifoMulticast")
+    };
+    let bugs = ["releases_one", "skips_gap", "keeps_delivered", "drops_early"];
+    Vec::from(
+        bugs.map(|it| Input { bug: Some(format!("--set=protocol.{it}=true")), ..correct.clone() }),
+    )
 }
 
 fn create(command: &[&str]) -> Project {

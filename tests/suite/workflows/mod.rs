@@ -14,6 +14,8 @@ mod points_are_runs;
 #[expect(dead_code, reason = "these tests need only Python")]
 mod prerequisites;
 mod project;
+mod runs_replay;
+mod saved_failures_are_tests;
 
 use std::ops::ControlFlow;
 
@@ -31,7 +33,13 @@ enum Outcome {
 
 /// Checks a law on the inputs of a tier. A failure prints its file and its commands.
 fn check_law(tier: Tier, law: impl Fn(&Input, &mut Project) -> Result<Outcome, String> + Sync) {
-    let inputs = tier.inputs();
+    check_inputs(tier.inputs(), law);
+}
+
+fn check_inputs(
+    inputs: &[Input],
+    law: impl Fn(&Input, &mut Project) -> Result<Outcome, String> + Sync,
+) {
     let check = |index: u64| {
         let input = &inputs[usize::try_from(index).expect("the index should be small")];
         let mut project = input.project();

@@ -37,16 +37,12 @@ pub struct CheckArgs {
     /// Stop each search at the first failure
     #[arg(long = "fail-fast")]
     pub first: bool,
-    /// Repeat the search with N sets of seeds, and report the median number of runs to the first
-    /// failure. Requires `--fail-fast`.
-    #[arg(long, value_name = "N", requires = "first", value_parser = parse_positive)]
-    pub searches: Option<usize>,
     /// Repeat only the Nth run of the search, check every assertion, and print the full report
     #[arg(long = "run", value_name = "N", value_parser = parse_integer::<u64>, conflicts_with_all = ["seeds", "long", "first", "shard", "junit"])]
     pub only: Option<u64>,
-    /// Inject random faults within the protocol's fault model. Overrides `Chaos(..)` in the
-    /// scenario. [possible values: all, crashes, restarts, partitions, pauses, delays,
-    /// targeted-delays, losses, clocks, disks, byzantine]
+    /// Inject random faults within the protocol's fault model. A list of families overrides
+    /// `Chaos(except: ..)` in the scenario. [possible values: all, crashes, restarts, partitions,
+    /// pauses, delays, targeted-delays, losses, clocks, disks, byzantine, workloads]
     #[arg(long, value_name = "FAMILIES", num_args = 0..=1, default_missing_value = "all", value_parser = parse_fault_families)]
     pub chaos: Option<FaultFamilies>,
     /// Exceed the protocol's fault model: make up to N nodes Byzantine or omit messages, wipe their

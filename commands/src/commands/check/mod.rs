@@ -3,7 +3,6 @@
 mod args;
 mod next_step;
 mod profiler;
-mod runs_to_failure;
 mod shard;
 mod shrink;
 mod table;
@@ -36,7 +35,6 @@ use crate::runner::{RunnerArgs, run_all};
 use crate::saved::search::{SCHEMA, ScenarioResult, SearchResults};
 use crate::{files, interrupt};
 use profiler::Profiler;
-use runs_to_failure::median_runs_to_failure;
 use shard::{save_shard, search_id};
 use table::format_summary_table;
 
@@ -171,6 +169,9 @@ impl ScenarioCheck<'_> {
     fn show_run(&self, out: Console, number: u64) -> Result<Exit, Error> {
         let plan = self.plan()?;
         let (sources, mut planned) = PlannedRun::from_search(&plan, number)?;
+        for change in plan.runs().changes(plan.seed_of(number)) {
+            out.print(format_args!("{}\n", wrap_note(&format!("note: {change}"))));
+        }
         planned.reproduce_command =
             Some(self.arguments.check(plan.seed, &["--run", &number.to_string()]));
         let args = RunnerArgs {
@@ -226,7 +227,12 @@ impl ScenarioCheck<'_> {
         let mut profiler = Profiler::default();
         result.search = profiler.observe(|profile| {
             plan.options.profile = Some(profile);
-            search(&plan, &SearchObserver::new(out, &plan, budget).on_found(&on_found))
+            search(
+                &plan,
+                &SearchObserver::new(out, &plan, budget)
+                    .on_found(&on_found)
+                    .showing_runs(&dirs.output),
+            )
         });
         let exits = exits.into_inner().unwrap_or_else(PoisonError::into_inner);
         result.error_exit = exits.into_iter().fold(Exit::Success, Exit::worst);
@@ -242,14 +248,6 @@ impl ScenarioCheck<'_> {
         }
         if result.search.verdict() == SearchVerdict::Pass {
             result.next = Some(self.next_step(&plan, &result.search));
-        }
-        if let Some(searches) = self.args.searches {
-            let seeds = match self.args.long {
-                Some(_) => plan.runs().default_seeds(),
-                None => plan.seeds.clone(),
-            };
-            result.median_runs_to_failure =
-                Some(median_runs_to_failure(out, &mut plan, seeds, &result.search, searches));
         }
         out.print(result.render(out));
         out.print(format_nondeterminism(&result.search, scenario));

@@ -10,11 +10,7 @@ pub(super) fn format_summary_table(summaries: &[ScenarioResult]) -> String {
     let mut table = Table::new();
     table.load_style(presets::NOTHING);
     table.set_content_arrangement(ContentArrangement::Disabled);
-    let has_median = summaries.iter().any(|summary| summary.median_runs_to_failure.is_some());
     let mut header = vec!["scenario", "runs", "fail", "first", "messages", "violates"];
-    if has_median {
-        header.insert(4, "median");
-    }
     let has_notes = summaries.iter().any(|summary| !summary.search.report.notes.is_empty());
     if has_notes {
         header.splice(3..3, ["warnings", "notes"]);
@@ -35,9 +31,6 @@ pub(super) fn format_summary_table(summaries: &[ScenarioResult]) -> String {
             messages.map_or("-".to_owned(), |messages: u64| messages.to_string()),
             property.unwrap_or_default(),
         ];
-        if has_median {
-            row.insert(4, summary.median_runs_to_failure.clone().unwrap_or_default());
-        }
         if has_notes {
             let count = |level| report.notes.iter().filter(|it| it.level == level).count();
             row.splice(3..3, [Level::Warning, Level::Note].map(|it| count(it).to_string()));

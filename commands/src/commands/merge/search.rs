@@ -13,7 +13,7 @@ use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
 use crate::output::search::wrap_note;
-use crate::runner::minimize::{failure_path, failures_dir};
+use crate::runner::minimize::{failure_path, failures_dir, write_failure};
 use crate::saved::search::{SCHEMA, ScenarioResult, SearchResults};
 
 /// Maximum number of missing shards that a message lists.
@@ -148,7 +148,6 @@ fn merge_scenario(parts: &[&ScenarioResult], gap: Option<Gap>) -> ScenarioResult
         merged.next = merged.next.or(part.next.clone());
     }
     merged.search.gap = gap;
-    merged.median_runs_to_failure = None;
     merged
 }
 
@@ -159,10 +158,11 @@ fn save_failures(dir: &OutputPath, result: &mut SearchResult) -> Result<(), Erro
     result.minimized =
         result.failures().iter().filter_map(|it| result.example(it)).cloned().collect();
     for minimized in &mut result.minimized {
-        let path = failure_path(&dir, &minimized.failure.property, |it| {
+        let original = minimized.original.as_deref();
+        let path = failure_path(&dir, &minimized.failure.property, |_, it| {
             it.lines().eq(minimized.scenario.lines())
         });
-        path.write(&minimized.scenario).map_err(Error::io)?;
+        write_failure(&path, &minimized.scenario, original).map_err(Error::io)?;
         minimized.file = Some(path.display().to_string());
     }
     Ok(())

@@ -68,6 +68,29 @@ impl Assertion {
     pub fn is_enabled(&self) -> bool {
         self.condition.as_ref().is_none_or(|(_, holds)| *holds)
     }
+
+    /// Returns the deadline of an `eventually` assertion.
+    #[must_use]
+    pub const fn deadline(&self) -> Option<SimDuration> {
+        match self.kind {
+            AssertionKind::Eventually { within, .. } => Some(within),
+            _ => None,
+        }
+    }
+
+    /// Raises the deadline of an `eventually` assertion to at least `deadline`.
+    pub fn extend_deadline(&mut self, deadline: SimDuration) {
+        if let AssertionKind::Eventually { property, within } = &mut self.kind
+            && *within < deadline
+        {
+            *within = deadline;
+            let claim = format!("eventually {property} within {deadline}");
+            self.text = match self.text.split_once(':') {
+                Some((scope, _)) => format!("{scope}: {claim}"),
+                None => claim,
+            };
+        }
+    }
 }
 
 /// The kind of an assertion, with its operands.

@@ -116,7 +116,7 @@ fn continue_run(
     if outcome.stop_reason.is_cut_short() || !is_open(outcome, tables) {
         return false;
     }
-    let after_stop = SimTime::ZERO.after(scenario.stop.at).after(SimDuration::from_nanos(1));
+    let after_stop = engine.stop_time().after(SimDuration::from_nanos(1));
     engine.start_window(after_stop);
     engine.continue_after_stop(
         outcome.events.saturating_mul(EVENTS_FACTOR).max(EVENTS_MIN).min(scenario.stop.events),

@@ -30,6 +30,7 @@ fn collect(scenario: &Scenario, run: &Run) -> Vec<Note> {
     notes.extend(extended_deadlines(scenario, run));
     notes.extend(omitted_operations(scenario, run));
     notes.extend(skipped_steps(scenario, run));
+    notes.extend(changed_steps(run));
     notes.extend(held_message(scenario, run));
     notes.extend(late_timer(scenario, run));
     let counters = &run.metrics.counters;
@@ -199,6 +200,12 @@ fn skipped_steps(scenario: &Scenario, run: &Run) -> Option<Note> {
     })
 }
 
+fn changed_steps(run: &Run) -> Option<Note> {
+    let changed = &run.interleaving.changed;
+    let (position, text) = changed.first()?;
+    Some(Note::ChangedSteps { changed: changed.len(), number: position + 1, text: text.clone() })
+}
+
 /// Names the message that an interleaving held longest, if the network is never that slow.
 fn held_message(scenario: &Scenario, run: &Run) -> Option<Note> {
     let HeldMessage { from, to, kind, duration } = run.interleaving.longest_hold?;
@@ -215,16 +222,18 @@ fn held_message(scenario: &Scenario, run: &Run) -> Option<Note> {
 
 /// Names the node whose timer an interleaving delayed longest.
 fn late_timer(scenario: &Scenario, run: &Run) -> Option<Note> {
-    let LateTimer { node, duration } = run.interleaving.latest_timer?;
-    (duration >= NOTABLE_LATENESS).then(|| Note::LateTimer {
+    let LateTimer { node, timeout, duration } = run.interleaving.latest_timer?;
+    let is_relevant =
+        scenario.timing_assumption().is_some() || duration.saturating_mul(2) >= timeout;
+    (duration > USUAL_LATENESS && is_relevant).then(|| Note::LateTimer {
         node: node_name(scenario, node),
         duration_ns: duration.as_nanos(),
         excluded: exclusion_of_delays(scenario),
     })
 }
 
-/// The clocks advance by one nanosecond per step, so a shorter delay of a timer means nothing.
-const NOTABLE_LATENESS: SimDuration = SimDuration::from_millis(1);
+/// Even the next step delays a timer by this much.
+const USUAL_LATENESS: SimDuration = SimDuration::from_millis(1);
 
 fn node_name(scenario: &Scenario, node: NodeId) -> String {
     scenario.names.name_of(node.0).unwrap_or_else(|| node.to_string())

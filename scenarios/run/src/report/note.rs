@@ -57,6 +57,11 @@ pub enum Note {
          listed run; the first is step {number}, `{first}`"
     )]
     SkippedSteps { skipped: usize, steps: usize, number: usize, first: String },
+    #[display(
+        "{} of `interleaving` had no exact match; step {number} took `{text}` instead",
+        pluralize(*changed as u64, "step")
+    )]
+    ChangedSteps { changed: usize, number: usize, text: String },
     /// `excluded` is the reason why the protocol's model has no such delays, if it has none.
     #[display(
         "`interleaving` holds {message} for {}, although the latency is at most {}{}",
@@ -208,6 +213,7 @@ impl Note {
             | Note::ExtendedDeadline { .. }
             | Note::OmittedOperations { .. }
             | Note::NoChannel { is_asserted: true, .. }
+            | Note::ChangedSteps { .. }
             | Note::HeldMessage { excluded: None, .. }
             | Note::LateTimer { excluded: None, .. }
             | Note::Fragmented { .. }
@@ -240,6 +246,7 @@ impl Note {
                 | Note::ExtendedDeadline { .. }
                 | Note::OmittedOperations { .. }
                 | Note::SkippedSteps { .. }
+                | Note::ChangedSteps { .. }
                 | Note::HeldMessage { .. }
                 | Note::LateTimer { .. }
                 | Note::Fragmented { .. }
@@ -289,6 +296,7 @@ impl Note {
                 format!("`{metric}` omits failed or unfinished operations")
             }
             Note::SkippedSteps { .. } => "steps of `interleaving` could not be taken".into(),
+            Note::ChangedSteps { .. } => "steps of `interleaving` had no exact match".into(),
             Note::HeldMessage { .. } => "`interleaving` holds a message beyond its latency".into(),
             Note::LateTimer { .. } => "`interleaving` delays a timer".into(),
             Note::NoChannel { .. } => "messages to non-neighbors could not be sent".into(),

@@ -305,7 +305,7 @@ impl<'a> Builder<'a, '_> {
         let original = original.map(|it| self.steps.messages[it].step);
         let own = original.filter(|it| self.steps.all[*it].node == event.node);
         step.cause = original.or(sender);
-        step.is_background = step.receipts.is_empty() || own.is_some();
+        step.is_background = step.receipts.is_empty();
         let is_next = |own: &usize| {
             self.latest.get(&event.node) == Some(own) && self.steps.all[*own].at == event.at
         };
@@ -443,7 +443,7 @@ impl<'a> Builder<'a, '_> {
         } else {
             let trace = self.steps.trace;
             let (kind, hash) = match trace.value(text) {
-                ValueInfo::Message { kind, payload } => (kind, payload),
+                ValueInfo::Message { kind, payload, .. } => (kind, payload),
                 _ => (trace.message_kind(text), 0),
             };
             let index = self.new_message(step, to, trace.string(text), kind, hash);

@@ -14,10 +14,8 @@ use crate::sampling::one_of;
 pub(super) const TWINS_PERCENT: u32 = 50;
 /// The percentage of the other runs with several Byzantine nodes in which they collude.
 const COLLUDING_PERCENT: u32 = 60;
-/// The percentage of the runs with twins in which each correct node reaches only one copy.
+/// The percentage of the timed runs with twins in which each correct node reaches only one copy.
 const SPLIT_PERCENT: u32 = 50;
-/// The percentage in which the requests to the twins are repeated with other payloads.
-const REPEATING_PERCENT: u32 = 50;
 
 /// How often an equivocation changes a bit instead of a payload.
 const FLIPPED_BITS_ONE_IN: u32 = 4;
@@ -46,7 +44,8 @@ impl Chaos {
     /// Makes `nodes` twins. All of them split the correct nodes in the same way.
     pub(super) fn add_twins(&self, nodes: &[u32], rng: &mut ChaCha8Rng, run: &mut Perturbation) {
         let mut sides = [Vec::new(), Vec::new()];
-        if rng.random_ratio(SPLIT_PERCENT, 100) {
+        // A walk selects the receivers of each message instead.
+        if run.walk.is_none() && rng.random_ratio(SPLIT_PERCENT, 100) {
             for node in (0..self.nodes).filter(|it| !nodes.contains(it)) {
                 sides[usize::from(rng.random_ratio(1, 2))].push(node);
             }
@@ -56,9 +55,7 @@ impl Chaos {
             let twins = BehaviorSpec::Twins { first: first.clone(), second: second.clone() };
             run.faults.push(byzantine(NodeSet::One(*node), twins));
         }
-        if rng.random_ratio(REPEATING_PERCENT, 100) {
-            run.repeats_requests_to = nodes.to_vec();
-        }
+        run.repeats_requests_to = nodes.to_vec();
     }
 
     /// Generates the behavior of one Byzantine node.

@@ -14,7 +14,7 @@ use rand_chacha::ChaCha8Rng;
 
 use super::Chaos;
 use super::byzantine::TWINS_PERCENT;
-use super::perturbation::{LinkLatency, Perturbation};
+use super::perturbation::Perturbation;
 use crate::sampling::{Stream, event_count, fault_probability, log_uniform, one_of};
 use crate::seeds::RUNS_PER_SEARCH_SEED;
 
@@ -26,7 +26,7 @@ const RESIZED_PERCENT: u32 = 15;
 const WALKING_TWINS_PERCENT: u32 = 90;
 
 /// The percentages of the other runs that have rounds of faults, and a fault storm. The rest have a
-/// few faults. Each kind of run is the fastest for some known bug (`docs/search-results.md`).
+/// few faults, including the kinds that the others lack (`docs/search-results.md`).
 const ROUNDS_PERCENT: u32 = 35;
 const STORMS_PERCENT: u32 = 40;
 
@@ -36,9 +36,6 @@ const CRASHING_PERCENT: u32 = 60;
 
 /// The percentage of the timed runs with short faults that also get a long partition.
 const LONG_OUTAGE_PERCENT: u32 = 10;
-
-/// Maximum number of nodes that are assigned a priority.
-const PRIORITIZED_NODES_MAX: u32 = 5;
 
 /// How often a random latency is unrelated to the protocol's timers.
 const FREE_LATENCY_ONE_IN: u32 = 4;
@@ -64,9 +61,9 @@ impl Chaos {
         if let Some(timed) = &self.timed_faults {
             return timed.generate(&self.families, rng);
         }
-        // Even a search with one run checks every assertion.
-        let may_be_partial = run % RUNS_PER_SEARCH_SEED != 1;
-        if may_be_partial && self.allows_walks && rng.random_ratio(WALKS_PERCENT, 100) {
+        // Even a search with one run checks every assertion as it is stated.
+        let may_be_relaxed = run % RUNS_PER_SEARCH_SEED != 1;
+        if may_be_relaxed && self.allows_walks && rng.random_ratio(WALKS_PERCENT, 100) {
             let mut walk = self.generate_walk(run, rng);
             self.may_add_twins(WALKING_TWINS_PERCENT, rng, &mut walk);
             return walk;
@@ -76,7 +73,7 @@ impl Chaos {
             true => self.with_extended_horizon().generate_within_horizon(rng),
             false => self.generate_within_horizon(rng),
         };
-        if may_be_partial
+        if may_be_relaxed
             && !self.workload_sizes.is_empty()
             && rng.random_ratio(RESIZED_PERCENT, 100)
         {
@@ -153,10 +150,12 @@ impl Chaos {
     }
 
     fn generate_few_faults(&self, rng: &mut ChaCha8Rng) -> Perturbation {
-        let mut families = self.families.clone();
+        let mut all = self.families.clone();
+        all.retain(|it| *it != FaultFamily::Workloads);
+        let mut families = all.clone();
         families.retain(|_| rng.random_ratio(1, 2));
-        if families.is_empty() && !self.families.is_empty() {
-            families.push(*one_of(rng, &self.families));
+        if families.is_empty() {
+            families.extend(all.choose(rng));
         }
         let mut perturbation = Perturbation::default();
         let faulty_nodes = self.select_faulty_nodes(rng);
@@ -255,49 +254,18 @@ impl Chaos {
                     faults.push(pause(node).starting(trigger).lasting(duration));
                 }
             }
-            FaultFamily::Delays => {
-                // Delay either all messages or only those on a few links, which reorders them
-                // relative to the others.
-                if rng.random_ratio(1, 2) {
-                    return self.delay_all(rng, perturbation);
-                }
-                let links = (0..count).map(|_| {
-                    let from = rng.random_range(0..self.nodes);
-                    let to = NodeSet::One(self.other_node(from, rng));
-                    let latency = up_to(self.random_duration(rng));
-                    LinkLatency { from, to, latency }
-                });
-                perturbation.links = links.collect();
-                perturbation.stabilization = Some((self.horizon, self.latency_bound));
-            }
+            FaultFamily::Delays => self.delay_all(rng, perturbation),
             FaultFamily::TargetedDelays => {
-                if rng.random_ratio(1, 2)
-                    && !perturbation.changes_links()
-                    && !self.has_link_overrides
-                {
-                    perturbation.links = self.random_priorities(rng);
-                }
                 for _ in 0..=count {
                     self.delay_message(rng, perturbation);
                 }
             }
-            FaultFamily::Losses => {
-                let choice = match self.is_fair_loss {
-                    true => rng.random_range(0..3),
-                    false => 1,
-                };
-                let loses = choice != 0;
-                let duplicates = choice != 1;
-                if duplicates {
-                    perturbation.duplicate = Some(fault_probability(rng));
-                }
-                if loses {
-                    faults.push(self.loss(faulty_nodes, rng));
-                }
-            }
+            FaultFamily::Losses => faults.push(self.loss(faulty_nodes, rng)),
             FaultFamily::Clocks => faults.extend((0..count).map(|_| self.clock_fault(rng))),
             FaultFamily::Disks => faults.extend(self.disk_fault(faulty_nodes, rng)),
             FaultFamily::Byzantine => self.add_byzantine(faulty_nodes, rng, perturbation),
+            // Any kind of run can have another workload.
+            FaultFamily::Workloads => (),
         }
     }
 
@@ -331,43 +299,31 @@ impl Chaos {
         nodes.iter().enumerate().map_while(link).collect()
     }
 
-    /// Generates loss until the horizon, either independent or in bursts. If the user overrode the
-    /// fault tolerance, a faulty node may omit messages instead.
+    /// Generates bursts of loss until the horizon. If the user overrode the fault tolerance, a faulty
+    /// node may omit messages instead.
     fn loss(&self, faulty_nodes: &[u32], rng: &mut ChaCha8Rng) -> FaultDefinition {
+        let start = TriggerSpec::At(SimDuration::ZERO);
+        if self.overrides_tolerance && !faulty_nodes.is_empty() && rng.random_ratio(1, 2) {
+            let p = fault_probability(rng);
+            let never = Probability::NEVER;
+            let (send, receive) = *one_of(rng, &[(p, never), (never, p), (p, p)]);
+            let node = NodeSet::One(*one_of(rng, faulty_nodes));
+            let omission = FaultDefinition::new(FaultKind::Omission { node, send, receive });
+            return omission.starting(start).until(self.horizon);
+        }
         let node = if rng.random_ratio(1, GLOBAL_LOSS_ONE_IN) {
             NodeSet::All
         } else {
             NodeSet::One(rng.random_range(0..self.nodes))
         };
-        let p = fault_probability(rng);
-        let never = Probability::NEVER;
-        let kind = match rng.random_range(0..3) {
-            0 if self.overrides_tolerance && !faulty_nodes.is_empty() => {
-                let (send, receive) = *one_of(rng, &[(p, never), (never, p), (p, p)]);
-                FaultKind::Omission {
-                    node: NodeSet::One(*one_of(rng, faulty_nodes)),
-                    send,
-                    receive,
-                }
-            }
-            1 if self.is_fair_loss => {
-                FaultKind::Degrade { from: node, to: NodeSet::All, loss: p, delay: None }
-            }
-            _ => {
-                let down = self.percent_of_horizon(rng.random_range(1..=5));
-                let up = self.percent_of_horizon(rng.random_range(1..=10));
-                let repetition = Repetition {
-                    every: down.saturating_add(up),
-                    until: Some(self.horizon),
-                    count: None,
-                };
-                return FaultDefinition {
-                    repetition: Some(repetition),
-                    ..isolate(node).starting(TriggerSpec::At(SimDuration::ZERO)).lasting(down)
-                };
-            }
-        };
-        FaultDefinition::new(kind).starting(TriggerSpec::At(SimDuration::ZERO)).until(self.horizon)
+        let down = self.percent_of_horizon(rng.random_range(1..=5));
+        let up = self.percent_of_horizon(rng.random_range(1..=10));
+        let repetition =
+            Repetition { every: down.saturating_add(up), until: Some(self.horizon), count: None };
+        FaultDefinition {
+            repetition: Some(repetition),
+            ..isolate(node).starting(start).lasting(down)
+        }
     }
 
     /// Splits at least three nodes into two random groups or, less often, into any number of
@@ -413,25 +369,17 @@ impl Chaos {
         fault.starting(trigger).lasting(duration)
     }
 
-    /// Generates a skew, a drift or a step of one node's clock.
+    /// Generates a skew or a drift of one node's clock.
     fn clock_fault(&self, rng: &mut ChaCha8Rng) -> FaultDefinition {
         let node = NodeSet::One(rng.random_range(0..self.nodes));
-        let nanos = i64::try_from(self.random_duration(rng).as_nanos()).unwrap_or(i64::MAX);
         let sign: i32 = *one_of(rng, &[1, -1]);
-        let by = Offset::from_nanos(i64::from(sign) * nanos);
-        match rng.random_range(0..3) {
-            0 => {
-                let offset = Skew::By(by);
-                FaultDefinition::new(FaultKind::Skew { node, offset })
-            }
-            1 => {
-                let percent = rng.random_range(1..=10);
-                let rate = Drift::Ppm(sign * 10_000 * percent);
-                FaultDefinition::new(FaultKind::Drift { node, rate })
-            }
-            _ => FaultDefinition::new(FaultKind::Step { node, by })
-                .starting(TriggerSpec::At(self.random_time(rng))),
-        }
+        FaultDefinition::new(if rng.random_ratio(1, 2) {
+            let nanos = i64::try_from(self.random_duration(rng).as_nanos()).unwrap_or(i64::MAX);
+            FaultKind::Skew { node, offset: Skew::By(Offset::from_nanos(i64::from(sign) * nanos)) }
+        } else {
+            let percent = rng.random_range(1..=10);
+            FaultKind::Drift { node, rate: Drift::Ppm(sign * 10_000 * percent) }
+        })
     }
 
     /// Generates a disk fault: temporarily slow disks, or failing writes on a faulty node.
@@ -471,25 +419,6 @@ impl Chaos {
                 vec![fault.until(self.horizon)]
             }
         }
-    }
-
-    /// Assigns random priorities to nodes, as in probabilistic concurrency testing (Burckhardt et
-    /// al. 2010).
-    ///
-    /// Messages from a node have a quarter of the latency of messages from the node with the next
-    /// lower priority. The messages that `delay_message` delays play the role of the paper's
-    /// priority change points.
-    fn random_priorities(&self, rng: &mut ChaCha8Rng) -> Vec<LinkLatency> {
-        let mut nodes: Vec<u32> = (0..self.nodes).collect();
-        let mut nanos = self.latency_bound.min(self.percent_of_horizon(10)).as_nanos();
-        let links = (0..self.nodes.min(PRIORITIZED_NODES_MAX)).map(|_| {
-            let from = nodes.swap_remove(rng.random_range(0..nodes.len()));
-            let to = NodeSet::All;
-            let latency = Delay::Fixed(round_duration(nanos.max(1)));
-            nanos /= 4;
-            LinkLatency { from, to, latency }
-        });
-        links.collect()
     }
 
     /// Delays one copy of a message, or all copies except one. In the second case, a single node

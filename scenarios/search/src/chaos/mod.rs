@@ -14,7 +14,8 @@ use std::sync::Arc;
 
 use engine::sim::FaultDuration;
 use format::{
-    AssertionKind, AssumedGuarantee, ChaosSettings, FaultFamily, LinkSpec, Scenario, TriggerSpec,
+    Assertion, AssertionKind, AssumedGuarantee, ChaosSettings, FaultFamily, LinkSpec, Scenario,
+    TriggerSpec,
 };
 use kernel::id::NodeId;
 use kernel::protocol_spec::{FaultModel, FaultTolerance};
@@ -82,8 +83,6 @@ pub struct Chaos {
     event_limit: u64,
     /// The upper bound on message latency after the global stabilization time.
     pub(super) latency_bound: SimDuration,
-    /// Whether the scenario sets `network.between`.
-    pub(super) has_link_overrides: bool,
     /// The largest number of writes in any profiled run.
     pub(super) writes: u64,
     /// Whether the network may lose and duplicate messages. This is false for assumed links.
@@ -182,6 +181,14 @@ impl Chaos {
                 Some("the scenario has only one node")
             }
 
+            FaultFamily::Workloads if scenario.workload.is_empty() => {
+                Some("the scenario has no workload")
+            }
+            FaultFamily::Workloads
+                if workload_sizes(scenario).is_empty() && !allows_walks(scenario, families) =>
+            {
+                Some("this search can neither resize the workload nor take random walks")
+            }
             _ if overrides_tolerance => None,
             _ if !settings.is_explicit
                 && scenario.fault_assumptions().exclusion_reason(family).is_some() =>
@@ -264,10 +271,10 @@ impl Chaos {
             has_scaled_durations: false,
             allows_walks: allows_walks(scenario, &enabled),
             walk_links: walk_links(scenario, &enabled),
-            workload_sizes: if settings.is_explicit {
-                Vec::new()
-            } else {
+            workload_sizes: if enabled.contains(&FaultFamily::Workloads) {
                 workload_sizes(scenario)
+            } else {
+                Vec::new()
             },
             families: enabled,
             skipped_families,
@@ -287,7 +294,6 @@ impl Chaos {
             event_limit: (baseline.metrics.events.saturating_mul(30) + 10_000)
                 .min(scenario.stop.events),
             latency_bound: max_latency.clamp(SimDuration::from_micros(1), horizon),
-            has_link_overrides: !scenario.network.overrides.is_empty(),
             writes: 0,
             sends_max: profile.nodes.values().map(|it| it.sends).fold(1, u64::max),
             effects_max: profile.nodes.values().map(|it| it.effects).max().unwrap_or_default(),
@@ -462,10 +468,7 @@ impl Chaos {
 /// to expire.
 fn recovery_time(scenario: &Scenario) -> SimDuration {
     let enabled = scenario.expect.iter().filter(|it| it.is_enabled());
-    let deadlines = enabled.filter_map(|assertion| match assertion.kind {
-        AssertionKind::Eventually { within, .. } => Some(within),
-        _ => None,
-    });
+    let deadlines = enabled.filter_map(Assertion::deadline);
     deadlines.fold(scenario.stop.at, SimDuration::max)
 }
 

@@ -2,13 +2,10 @@
 
 use engine::sim::{Interleaving, RandomWalk};
 use format::{
-    AssumedGuarantee, ChannelChanges, ChannelOverride, Delay, DelayedMessage, FaultDefinition,
-    FaultKind, FaultSpec, LinkSpec, NodeSet, Probability, RequestSchedule, Scenario, Timing,
-    WorkloadEntry,
+    AssumedGuarantee, ChannelChanges, Delay, DelayedMessage, FaultDefinition, FaultKind, FaultSpec,
+    LinkSpec, NodeSet, Probability, RequestSchedule, Scenario, Timing, WorkloadEntry,
 };
 use kernel::time::SimDuration;
-
-use crate::steps::UNLIMITED;
 
 /// The changes that one run of a search makes to the base scenario.
 #[derive(Debug, Default)]
@@ -21,8 +18,6 @@ pub(crate) struct Perturbation {
     pub(crate) latency: Option<Delay>,
     /// The replacement for `network.duplicate`.
     pub(crate) duplicate: Option<Probability>,
-    /// The replacement for `network.between`, unless it is empty.
-    pub(crate) links: Vec<LinkLatency>,
     /// The global stabilization time, and the bound on latencies after it.
     pub(crate) stabilization: Option<(SimDuration, SimDuration)>,
     /// The walk that replaces the timing of the run.
@@ -31,7 +26,7 @@ pub(crate) struct Perturbation {
     pub(crate) links_guarantee: Option<AssumedGuarantee>,
     /// The size of each repeated workload entry.
     pub(crate) workload_size: Option<WorkloadSize>,
-    /// The nodes that get each of their single requests twice.
+    /// The nodes that get each of their single requests again, with another payload.
     pub(crate) repeats_requests_to: Vec<u32>,
 }
 
@@ -51,20 +46,7 @@ impl WorkloadSize {
     }
 }
 
-/// The latency of the links from one node.
-#[derive(Debug)]
-pub(crate) struct LinkLatency {
-    pub(crate) from: u32,
-    pub(crate) to: NodeSet,
-    pub(crate) latency: Delay,
-}
-
 impl Perturbation {
-    /// Returns whether the latency or the duplication of any link changes.
-    pub(crate) const fn changes_links(&self) -> bool {
-        self.latency.is_some() || self.duplicate.is_some() || !self.links.is_empty()
-    }
-
     /// Returns whether the result is valid for any values, so that the parser need not check it.
     /// Byzantine behaviors count toward a limit, and a larger workload can be too large.
     pub(crate) fn is_always_valid(&self, base: &Scenario) -> bool {
@@ -74,8 +56,8 @@ impl Perturbation {
         (added == 0 || is_first) && !matches!(self.workload_size, Some(WorkloadSize::Times(_)))
     }
 
-    /// Returns whether the run can decide only safety properties.
-    pub(crate) const fn checks_only_safety(&self) -> bool {
+    /// Returns whether the run needs longer deadlines than the scenario has.
+    pub(crate) const fn is_relaxed(&self) -> bool {
         self.walk.is_some() || self.workload_size.is_some()
     }
 
@@ -96,8 +78,11 @@ impl Perturbation {
                 matches!(entry.schedule, RequestSchedule::Once { .. })
                     && ranges.iter().any(|(first, last)| (*first..=*last).contains(&node))
             };
-            let copy =
-                |entry: &WorkloadEntry| WorkloadEntry { node: NodeSet::One(node), ..entry.clone() };
+            let copy = |entry: &WorkloadEntry| WorkloadEntry {
+                node: NodeSet::One(node),
+                repetition: entry.repetition + 1,
+                ..entry.clone()
+            };
             workload.extend(base.workload.iter().filter(is_single).map(copy));
         }
     }
@@ -110,9 +95,10 @@ impl Perturbation {
         scenario.links = self.links_guarantee.map_or(base.links, LinkSpec::Assumed);
         scenario.environment.interleaving.clone_from(&base.interleaving);
         if let walk @ Some(_) = self.walk {
+            let ends_run = !base.expect.iter().any(|it| it.is_enabled() && it.deadline().is_some());
             scenario.environment.interleaving =
-                Some(Interleaving { walk, ends_run: true, ..Interleaving::default() });
-            scenario.environment.stop.at = UNLIMITED;
+                Some(Interleaving { walk, ends_run, ..Interleaving::default() });
+            scenario.environment.stop.at = base.stop.at;
         }
         scenario.environment.timing = match self.stabilization {
             Some((gst, bound)) => Timing::PartiallySynchronous { gst, bound },
@@ -126,23 +112,11 @@ impl Perturbation {
             ..ChannelChanges::default()
         };
         network.default_channel = changes.apply_to(&network.default_channel);
-        if !self.links.is_empty() {
-            let links = self.links.into_iter().enumerate();
-            let links = links.map(|(index, link)| ChannelOverride {
-                index,
-                from: NodeSet::One(link.from),
-                to: link.to,
-                is_bidirectional: false,
-                changes: ChannelChanges {
-                    latency: Some(link.latency),
-                    ..ChannelChanges::default()
-                },
-                span,
-            });
-            network.overrides = links.collect();
-        }
         if !self.late.is_empty() {
             network.delayed_messages = self.late;
+        }
+        if let Some(guarantee) = self.links_guarantee {
+            scenario.environment.assume_links(guarantee);
         }
         let first = base.fixed_fault_count();
         let faults = (first..).zip(self.faults);

@@ -230,7 +230,13 @@ impl TimedFaults {
                 );
                 return Some(FaultDefinition::new(FaultKind::Step { node: one, by }));
             }
-            (FaultFamily::Delays | FaultFamily::TargetedDelays | FaultFamily::Byzantine, _) => {
+            (
+                FaultFamily::Delays
+                | FaultFamily::TargetedDelays
+                | FaultFamily::Byzantine
+                | FaultFamily::Workloads,
+                _,
+            ) => {
                 return None;
             }
         };

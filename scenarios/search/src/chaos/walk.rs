@@ -1,9 +1,10 @@
-//! The runs that check only safety: random walks, and runs with a workload of another size.
+//! Random walks, and runs with a workload of another size.
 //!
-//! A walk is unfair to the end, and a deadline is meant for the scenario's own workload, so neither
-//! can decide a liveness property.
+//! A deadline is meant for the scenario's own timing and workload, so these runs are *relaxed*:
+//! their deadlines are longer, they skip timed safety properties, and they are never inconclusive.
 
 use engine::sim::RandomWalk;
+use format::FaultDuration;
 use format::{
     Assertion, AssertionKind, AssumedGuarantee, FaultFamily, FaultKind, RequestSchedule, Scenario,
 };
@@ -36,12 +37,17 @@ pub(crate) fn is_safety(scenario: &Scenario, assertion: &Assertion) -> bool {
         && !entry.property(property).is_some_and(|it| it.is_timed)
 }
 
-/// Returns whether a search of the scenario can use runs that check only safety.
-pub(crate) fn has_safety_runs(scenario: &Scenario) -> bool {
+/// Returns whether an assertion is enabled and has a deadline.
+pub(crate) fn is_liveness(assertion: &Assertion) -> bool {
+    assertion.is_enabled() && assertion.deadline().is_some()
+}
+
+/// Returns whether a search of the scenario can have relaxed runs.
+pub(crate) fn has_relaxed_runs(scenario: &Scenario) -> bool {
     !Policy::of(scenario).has_processes
         && scenario.expect_violation.is_empty()
         && scenario.interleaving.is_none()
-        && scenario.expect.iter().any(|it| is_safety(scenario, it))
+        && scenario.expect.iter().any(|it| is_safety(scenario, it) || is_liveness(it))
 }
 
 /// Returns whether a walk stays within the protocol's model and the selected fault families.
@@ -50,8 +56,9 @@ pub(crate) fn allows_walks(scenario: &Scenario, families: &[FaultFamily]) -> boo
     let has_schedule = scenario.faults.iter().any(|fault| {
         !matches!(fault.kind, FaultKind::Chaos { .. } | FaultKind::Byzantine { .. })
             || fault.trigger.is_some()
+            || fault.end != FaultDuration::Forever
     });
-    has_safety_runs(scenario)
+    has_relaxed_runs(scenario)
         && !has_schedule
         && scenario.nodes <= RandomWalk::NODES_MAX
         && scenario.timing_assumption().is_none()
@@ -79,7 +86,7 @@ pub(crate) fn workload_sizes(scenario: &Scenario) -> Vec<WorkloadSize> {
             RequestSchedule::Once { .. } => false,
         })
     };
-    match has_safety_runs(scenario) {
+    match has_relaxed_runs(scenario) {
         true => SIZES.into_iter().filter(changes).collect(),
         false => Vec::new(),
     }
@@ -96,6 +103,7 @@ impl Chaos {
             restarts: self.families.contains(&FaultFamily::Restarts),
             duplicates,
             drops_stale_messages: self.walk_links.is_some(),
+            keeps_workload: !self.families.contains(&FaultFamily::Workloads),
         };
         Perturbation {
             walk: Some(walk),

@@ -21,6 +21,8 @@ pub(super) struct Constraints {
     pub(super) allows_interleaving: bool,
     /// Whether the original run skipped steps of its interleaving.
     pub(super) allows_skipped_steps: bool,
+    /// Minimum number of requests.
+    pub(super) requests_min: u64,
     pub(super) policy: Policy,
     /// Whether the original run exceeded the protocol's fault tolerance.
     allows_too_many_faulty: bool,
@@ -66,6 +68,7 @@ impl Constraints {
         Constraints {
             allows_interleaving: !relies_on_timing || scenario.interleaving.is_some(),
             allows_skipped_steps: !run.interleaving.skipped.is_empty(),
+            requests_min: 0,
             policy: Policy::of(scenario),
             allows_too_many_faulty: run.too_many_faulty.is_some(),
             nodes_per_faulty: Some(match scenario.fault_model() {
@@ -92,6 +95,7 @@ impl Constraints {
         (self.allows_too_many_faulty || run.too_many_faulty.is_none())
             && self.nodes_per_faulty * run.faulty_nodes.len() < candidate.nodes as usize
             && (!self.requires_fault_free_run || is_fault_free(run))
+            && run.metrics.counters.requests >= self.requests_min
             && !run.marks.keys().any(is_new_warning)
             && self.stall.as_ref().is_none_or(|stall| stall.is_reproduced(candidate, run))
     }

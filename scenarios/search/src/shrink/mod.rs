@@ -14,7 +14,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::path::Path;
 
-use engine::sim::StopReason;
+use derive_more::Display;
+use engine::sim::{StepAction, StopReason};
 use engine::trace::{Trace, TraceEventKind};
 use format::{
     Environment, NodeSet, ReductionLimits, Scenario, StopConditions, TraceLevel, TriggerSpec,
@@ -24,11 +25,15 @@ use kernel::property::Moment;
 use kernel::time::SimDuration;
 use run::{Run, job_streams, with_sampled_nodes};
 
-use crate::failure::Failure;
+use crate::chaos::walk::is_safety;
+use crate::failed_run::{FailedRun, ORIGINAL, RunChange, header, operations};
+use crate::failure::{Failure, FailureKind};
 use crate::fault_class::{fails_for_same_reason, remaining_needs};
 use crate::policy::Policy;
-use crate::steps::run_without_explanations;
+use crate::steps::{run_without_explanations, with_taken_steps};
 use constraints::Constraints;
+
+pub use steps::as_interleavings;
 
 /// Maximum number of nodes that the shrinker tries to remove.
 const NODES_MAX: usize = 9;
@@ -44,13 +49,26 @@ pub struct MinimizedScenario {
     pub runs: u64,
     /// The number of messages received before the violation.
     pub deliveries: u64,
-    /// Whether no further reduction applies. If false, minimization stopped early, but the scenario
-    /// still reproduces the failure.
-    pub is_minimal: bool,
+    /// The reason why the minimization gave up, if it did. The scenario still has the failure.
+    pub obstacle: Option<ShrinkObstacle>,
     /// The failure that the scenario reproduces. It may need fewer classes of fault than the
     /// original one.
     pub failure: Failure,
     pub(crate) scenario: Box<Scenario>,
+    /// The run that failed, if that is the regression test.
+    pub(crate) original: Option<Box<Scenario>>,
+    pub(crate) changes: Vec<RunChange>,
+}
+
+/// The reason why a scenario is only partially minimized.
+#[derive(Clone, Copy, Debug, Display, PartialEq, Eq)]
+pub enum ShrinkObstacle {
+    /// The budget was used up, or the user interrupted the work.
+    #[display("shrinking stopped early")]
+    Stopped,
+    /// The run is too long for an interleaving, or does not fail as one.
+    #[display("its steps could not be shrunk")]
+    NoSteps,
 }
 
 impl MinimizedScenario {
@@ -67,12 +85,32 @@ impl MinimizedScenario {
         self.header() + &self.scenario.text_in(directory)
     }
 
+    /// Like [`MinimizedScenario::text`], for the run that failed. Returns `None` if the minimized
+    /// scenario is itself the regression test.
+    #[must_use]
+    pub fn original_text(&self) -> Option<String> {
+        Some(header(ORIGINAL, &self.failure, &self.changes) + &self.original.as_ref()?.text())
+    }
+
+    /// Like [`MinimizedScenario::original_text`], for a file in `directory`.
+    #[must_use]
+    pub fn original_text_in(&self, directory: &Path) -> Option<String> {
+        let text = self.original.as_ref()?.text_in(directory);
+        Some(header(ORIGINAL, &self.failure, &self.changes) + &text)
+    }
+
+    /// Returns the number of listed steps.
+    #[must_use]
+    pub fn steps(&self) -> usize {
+        self.scenario.interleaving.as_ref().map_or(0, |it| it.steps.len())
+    }
+
     fn header(&self) -> String {
-        let kind = match self.is_minimal {
-            true => "Minimized scenario",
-            false => "Partially minimized scenario (shrinking stopped early)",
+        let title = match self.obstacle {
+            None => "Minimized scenario".to_owned(),
+            Some(obstacle) => format!("Partially minimized scenario ({obstacle})"),
         };
-        format!("// {kind} that violates: {}\n", self.failure.property)
+        header(&title, &self.failure, &self.changes)
     }
 }
 
@@ -92,6 +130,10 @@ pub struct ShrinkOptions<'k> {
     /// Whether the minimized scenario must not delay messages or timers, because the protocol may
     /// rely on their timing.
     pub keeps_timing: bool,
+    /// Whether the requests before the violation stay, because the protocol may depend on them.
+    pub keeps_workload: bool,
+    /// Whether the search itself delays messages, timers and requests without a bound.
+    pub allows_any_timing: bool,
     /// The time that the protocol needs to decide its assertions. Default: `stop.at`.
     pub duration: Option<SimDuration>,
 }
@@ -103,6 +145,8 @@ impl Default for ShrinkOptions<'_> {
             is_brief: false,
             known: &[],
             keeps_timing: false,
+            keeps_workload: false,
+            allows_any_timing: false,
             duration: None,
         }
     }
@@ -116,31 +160,47 @@ impl Default for ShrinkOptions<'_> {
 pub fn shrink(
     scenario: &Scenario,
     failure: &Failure,
-    ShrinkOptions { runs_max, is_brief, known, keeps_timing, duration }: ShrinkOptions<'_>,
+    options: ShrinkOptions<'_>,
     progress: &ProgressCallback<'_>,
 ) -> MinimizedScenario {
-    let mut first = run_without_explanations(scenario, false);
-    let extended =
-        if failure.is_late_in(&first) { first.extend_to_failure(scenario) } else { None };
-    if let Some(extended) = &extended {
-        first = run_without_explanations(extended, false);
-    }
-    let scenario = extended.as_ref().unwrap_or(scenario);
+    shrink_run(&FailedRun::new(scenario.clone(), failure, Vec::new()), options, progress)
+}
+
+/// Like [`shrink`], for a run of a search.
+pub(crate) fn shrink_run(
+    failed: &FailedRun,
+    options: ShrinkOptions<'_>,
+    progress: &ProgressCallback<'_>,
+) -> MinimizedScenario {
+    let FailedRun { scenario, failure, run: first, .. } = failed;
+    let ShrinkOptions { runs_max, is_brief, known, keeps_timing, .. } = options;
     // A corrected protocol must also get as far as the violation.
-    let duration = extended.as_ref().map(|it| it.stop.at).or(duration);
+    let duration = if failed.is_extended { Some(scenario.stop.at) } else { options.duration };
+    let original = failed.regression_test();
+    // Shrinking removes the user's assumptions about timing, without which even a corrected protocol
+    // can fail.
+    let is_untimed = matches!(failure.kind, FailureKind::Panic(_))
+        || original.expect.iter().all(|it| is_safety(&original, it));
+    let may_be_test = options.allows_any_timing && is_untimed;
     let mut shrinker = Shrinker {
+        may_be_test,
         failure: failure.clone(),
         known,
         tested: BTreeSet::new(),
-        constraints: Constraints::new(scenario, &first, failure),
+        constraints: Constraints::new(scenario, first, failure),
         runs: 1,
         runs_max,
         work_left: is_brief.then(|| Policy::of(scenario).costs.budget / 4),
         duration: scenario.stop.at,
         is_stopped: false,
+        lacks_steps: false,
         progress,
     };
     shrinker.constraints.allows_interleaving &= !keeps_timing || scenario.interleaving.is_some();
+    if options.keeps_workload {
+        shrinker.constraints.requests_min =
+            shrinker.run_to_violation(scenario).metrics.counters.requests;
+    }
     let mut current = scenario.clone();
     current.trace = TraceLevel::Off;
     current.measure.clear();
@@ -152,16 +212,32 @@ pub fn shrink(
     current = shrinker.minimize(current);
     let is_runaway = first.stop_reason.is_cut_short();
     current = shrinker.with_full_duration(&current, duration, is_runaway).unwrap_or(current);
+    // The steps that a walk has added to `stop.at` are mostly gone.
+    if let (Some(duration), Some(_)) = (duration, &current.interleaving)
+        && failure.is_liveness()
+    {
+        let shorter = current.edited(|it| it.stop.at = duration).ok();
+        current = shorter.filter(|it| shrinker.reproduces(it)).unwrap_or(current);
+    }
+    current = with_taken_steps(&current, failure).unwrap_or(current);
     current = current.without_annotations();
     show_implicated_settings(&mut current);
     let mut failure = shrinker.failure.clone();
     if Policy::of(scenario).uses_only_timed_faults {
         failure.needs.retain(|class| class.occurs_in(&current));
     }
+    // One operation can be a precondition of another.
+    let is_test = may_be_test && operations(&current) == operations(&original)
+        || original.text() == current.text();
     MinimizedScenario {
+        original: (!is_test).then(|| Box::new(failed.without_unfired_faults())),
+        changes: failed.changes.clone(),
         runs: shrinker.runs,
         deliveries: shrinker.count_deliveries(&current),
-        is_minimal: !shrinker.should_stop(),
+        obstacle: match shrinker.should_stop() {
+            true => Some(ShrinkObstacle::Stopped),
+            false => shrinker.lacks_steps.then_some(ShrinkObstacle::NoSteps),
+        },
         failure,
         scenario: Box::new(current),
     }
@@ -191,6 +267,10 @@ struct Shrinker<'s> {
     /// The original `stop.at`.
     duration: SimDuration,
     is_stopped: bool,
+    /// Whether the result can be the regression test.
+    may_be_test: bool,
+    /// Whether the conversion to an interleaving has failed, although it was needed.
+    lacks_steps: bool,
     progress: &'s ProgressCallback<'s>,
 }
 
@@ -233,6 +313,7 @@ impl Shrinker<'_> {
                 is_small && needs == self.failure.needs && self.is_plainer(&current, &listed);
             return if is_kept { current } else { listed };
         }
+        self.lacks_steps &= !is_small;
         if !self.constraints.policy.has_processes {
             current = self.with_assumed_links(&current).unwrap_or(current);
             while let Some(shorter) = self.with_another_seed(&current) {
@@ -251,7 +332,10 @@ impl Shrinker<'_> {
 
     /// Returns whether a scenario has at most one fault, and is not longer than its interleaving.
     fn is_plainer(&mut self, scenario: &Scenario, listed: &Scenario) -> bool {
-        if scenario.faults.len() > 1 {
+        // Only listed steps still reach the bug after a harmless change of a timeout.
+        let mut steps = listed.interleaving.iter().flat_map(|it| &it.steps);
+        let needs_steps = self.may_be_test && steps.any(|it| it.action == StepAction::Fire);
+        if scenario.faults.len() > 1 || needs_steps {
             return false;
         }
         self.failure.is_liveness()
@@ -346,6 +430,10 @@ impl Shrinker<'_> {
 
     /// Returns the number of messages received before the violation.
     fn count_deliveries(&mut self, scenario: &Scenario) -> u64 {
+        self.run_to_violation(scenario).metrics.counters.received
+    }
+
+    fn run_to_violation(&mut self, scenario: &Scenario) -> Run {
         self.runs += u64::from(!self.should_stop());
         let mut run = run_without_explanations(scenario, false);
         if let Some(violation) = self.violation_moment(&run) {
@@ -354,7 +442,7 @@ impl Shrinker<'_> {
             shortened.environment.stop.events = violation.event;
             run = run_without_explanations(&shortened, false);
         }
-        run.metrics.counters.received
+        run
     }
 
     /// Returns whether the run budget is exhausted or the shrinker was stopped.

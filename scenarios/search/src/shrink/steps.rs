@@ -9,15 +9,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use engine::sim::{Interleaving, InterleavingStep, StepAction, StepOrigin, recorded_steps};
 use engine::trace::{Trace, TraceEventKind};
-use format::{FaultDuration, NodeSet, Scenario, steps_without_node};
-use kernel::env::LinkEvent;
+use format::{NodeSet, Scenario, steps_without_node};
+use kernel::env::{ChoiceValue, LinkEvent};
 use kernel::time::{SimDuration, SimTime};
 use run::Run;
 
 use super::requests::expand_workload;
 use super::{NODES_MAX, Shrinker};
-use crate::steps::{UNLIMITED, record, run_without_explanations, written};
+use crate::steps::{record, run_without_explanations, written};
 
+/// The stop time of a run that ends with its last step.
+const UNLIMITED: SimDuration = SimDuration::from_secs(1_000_000_000);
 /// Maximum number of steps of a run that is converted.
 const STEPS_MAX: usize = 20_000;
 /// Maximum number of steps for which pairs of them are removed.
@@ -60,7 +62,9 @@ fn permanent_crashes(steps: &[InterleavingStep]) -> usize {
 fn size(scenario: &Scenario, steps: &[InterleavingStep]) -> impl Ord + use<> {
     let count = |has: fn(&InterleavingStep) -> bool| steps.iter().filter(|it| has(it)).count();
     let crashes = count(InterleavingStep::crashes);
-    let options = count(|it| it.crash_after.is_some()) + count(|it| !it.choices.is_empty());
+    let options = count(|it| it.crash_after.is_some())
+        + count(|it| !it.choices.is_empty())
+        + count(|it| it.choices.iter().any(|it| it.is_exact()));
     let has_links = !scenario.links.is_assumed();
     (
         scenario.nodes,
@@ -70,6 +74,27 @@ fn size(scenario: &Scenario, steps: &[InterleavingStep]) -> impl Ord + use<> {
         options,
         scenario.workload.len(),
     )
+}
+
+/// Returns the scenarios whose steps repeat the `trace` of `original` up to the event `until`. The
+/// first has one workload entry per request, which can change the payloads. The second keeps the
+/// workload, whose closed loops can number their requests differently.
+pub fn as_interleavings(
+    original: &Scenario,
+    trace: &Trace,
+    until: u64,
+) -> impl Iterator<Item = Scenario> {
+    let stays = |position: usize| original.faults.get(position).is_some_and(|it| it.has_no_steps());
+    let steps = recorded_steps(trace, until, &|it| stays(it.index()));
+    let expanded = expand_workload(original, trace, until);
+    expanded.into_iter().chain([original.environment.clone()]).filter_map(move |environment| {
+        let mut environment = environment.with_edited_faults(|position, _| stays(position));
+        environment.interleaving = None;
+        let mut scenario = original.with(environment).ok()?;
+        scenario.environment.interleaving =
+            Some(Interleaving { steps: steps.clone(), ..Interleaving::default() });
+        Some(scenario)
+    })
 }
 
 impl Shrinker<'_> {
@@ -88,9 +113,13 @@ impl Shrinker<'_> {
             let is_too_long = policy.limits_steps && listed.steps.len() > LIMITED_STEPS_MAX;
             (!is_too_long).then(|| self.write(listed))?
         });
-        if listed.is_none() {
-            self.failure.needs = needs;
+        match listed {
+            Some(_) => self.constraints.allows_skipped_steps = false,
+            None => self.failure.needs = needs,
         }
+        // An interleaving has other deadlines, so it cannot show that an obligation is merely late.
+        let is_expected = policy.limits_steps || self.failure.is_liveness();
+        self.lacks_steps = listed.is_none() && (!is_expected || current.interleaving.is_some());
         listed
     }
 
@@ -101,23 +130,12 @@ impl Shrinker<'_> {
         original.environment.stop.at = original.stop.at.max(self.duration);
         let run = record(&original);
         let until = self.last_relevant_event(&run)?;
-        let trace = run.trace?;
-        let stays = |position: usize| {
-            original.faults.get(position).is_some_and(|fault| {
-                let traits = fault.kind.traits();
-                traits.has_no_steps || traits.is_partition && fault.end == FaultDuration::Forever
-            })
-        };
-        let steps = recorded_steps(&trace, until, &|it| stays(it.index()));
         let is_program = self.constraints.policy.has_processes;
-        if steps.len() > if is_program { LIMITED_STEPS_MAX } else { STEPS_MAX } {
-            return None;
-        }
-        let expanded = expand_workload(&original, &trace, until);
-        expanded.iter().chain([&original.environment]).find_map(|environment| {
-            let mut candidate = environment.with_edited_faults(|position, _| stays(position));
-            candidate.interleaving = None;
-            self.replay(original.with(candidate).ok()?, steps.clone(), Test::Equivalent)
+        let steps_max = if is_program { LIMITED_STEPS_MAX } else { STEPS_MAX };
+        as_interleavings(&original, run.trace.as_ref()?, until).find_map(|mut scenario| {
+            let interleaving =
+                scenario.environment.interleaving.take_if(|it| it.steps.len() <= steps_max)?;
+            self.replay(scenario, interleaving.steps, Test::Equivalent)
         })
     }
 
@@ -218,6 +236,10 @@ impl Shrinker<'_> {
             self.assume_links(listed);
             self.try_edit(listed, Test::SameNeeds, |all| {
                 all.iter_mut().for_each(|it| it.at = None)
+            });
+            self.try_edit(listed, Test::SameNeeds, |all| all.retain(|it| !it.is_plain_loopback()));
+            self.try_edit(listed, Test::SameNeeds, |all| {
+                all.iter_mut().for_each(|it| replace_exact_choices(it, 0))
             });
             // Each of these also runs if an earlier one has succeeded.
             let has_changed = self.remove_faulty_steps(listed)
@@ -365,6 +387,14 @@ impl Shrinker<'_> {
             has_changed |= self.try_edit(listed, Test::SameNeeds, |steps| {
                 steps.get_mut(position).into_iter().for_each(|it| it.choices.clear());
             });
+            for option in [0, 1] {
+                has_changed |= self.try_edit(listed, Test::SameNeeds, |steps| {
+                    steps
+                        .get_mut(position)
+                        .into_iter()
+                        .for_each(|it| replace_exact_choices(it, option));
+                });
+            }
             has_changed |= self.try_edit(listed, Test::SameNeeds, |steps| {
                 if let Some(step) = steps.get_mut(position).filter(|it| it.crash_after.is_some()) {
                     step.crash_after = None;
@@ -414,6 +444,13 @@ impl Shrinker<'_> {
             let is_exact = run.interleaving.skipped.is_empty() && self.failure.occurs_in(&run);
             is_exact.then_some(parsed)
         })
+    }
+}
+
+/// Replaces each exact jitter or duration with its minimum (option 0) or its maximum (option 1).
+fn replace_exact_choices(step: &mut InterleavingStep, option: u32) {
+    for choice in step.choices.iter_mut().filter(|it| it.is_exact()) {
+        *choice = ChoiceValue::Option(option);
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 
+use kernel::canonical::Digest;
 use kernel::canonical::digest;
 use kernel::wire;
 use serde::Serialize;
@@ -65,13 +66,20 @@ pub trait ErasedValue: Display {
     fn size(&self) -> usize;
 
     /// Returns the kind of a message. See [`Digest::kind`](kernel::canonical::Digest::kind).
-    fn kind(&self) -> &'static str;
+    fn kind(&self) -> &'static str {
+        self.digest().kind
+    }
 
     /// Returns the kind of a message's outermost frame.
     fn frame_kind(&self) -> &'static str;
 
     /// Returns the hash of the value. See [`digest`].
-    fn hash(&self) -> u64;
+    fn hash(&self) -> u64 {
+        self.digest().hash
+    }
+
+    /// Returns the hash together with the kind.
+    fn digest(&self) -> Digest;
 
     /// Encodes the value into a new vector.
     fn encode(&self) -> Vec<u8> {
@@ -90,15 +98,11 @@ impl<T: Display + Serialize> ErasedValue for T {
         wire::size(self)
     }
 
-    fn kind(&self) -> &'static str {
-        digest(self).kind
-    }
-
     fn frame_kind(&self) -> &'static str {
         kernel::canonical::frame_kind(self)
     }
 
-    fn hash(&self) -> u64 {
-        digest(self).hash
+    fn digest(&self) -> Digest {
+        digest(self)
     }
 }

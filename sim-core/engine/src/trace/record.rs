@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use kernel::env::ChoiceValue;
 use kernel::env::LinkEvent;
 use kernel::id::NodeId;
 use kernel::summary::summary;
@@ -340,7 +341,7 @@ pub struct Trace {
     /// [`Env::choice_log`](kernel::env::Env::choice_log). Trailing zeros are omitted. Only a typed
     /// recording has them.
     #[serde(skip)]
-    pub choices: BTreeMap<(u64, NodeId), Vec<u32>>,
+    pub choices: BTreeMap<(u64, NodeId), Vec<ChoiceValue>>,
     /// The inputs of the steps whose last write had not completed when their node crashed. Only a
     /// typed recording has them.
     #[serde(skip)]
@@ -401,6 +402,8 @@ pub enum ValueInfo {
         kind: &'static str,
         /// The hash of its contents, without the headers of the links.
         payload: u64,
+        /// The hash with those headers, some of which the summary omits.
+        frame: u64,
     },
     /// A timer that is a tick.
     Tick,

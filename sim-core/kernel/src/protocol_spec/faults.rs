@@ -162,11 +162,14 @@ pub enum FaultFamily {
     /// Some processes are Byzantine. Applies only if links are authenticated and the protocol
     /// tolerates Byzantine faults.
     Byzantine,
+    /// The workload has more or fewer requests, or has them in another order. A protocol that makes
+    /// progress only after a particular request must exclude this.
+    Workloads,
 }
 
 impl FaultFamily {
     /// All families, with their command-line names.
-    pub const ALL: [(&'static str, FaultFamily); 10] = [
+    pub const ALL: [(&'static str, FaultFamily); 11] = [
         ("crashes", FaultFamily::Crashes),
         ("restarts", FaultFamily::Restarts),
         ("partitions", FaultFamily::Partitions),
@@ -177,6 +180,7 @@ impl FaultFamily {
         ("clocks", FaultFamily::Clocks),
         ("disks", FaultFamily::Disks),
         ("byzantine", FaultFamily::Byzantine),
+        ("workloads", FaultFamily::Workloads),
     ];
 
     /// Returns the family's command-line name.

@@ -92,8 +92,7 @@ impl Sides {
 
     /// Returns the only copy that gets a message from another process, or `None` for both.
     fn receiver(&self, from: NodeId, env: &mut Env) -> Option<Twin> {
-        let random = || Twin::BOTH.get(env.pick_for_adversary("twin", 3) as usize).copied();
-        self.of(from).or_else(random)
+        self.of(from).or_else(|| env.pick_twin())
     }
 
     /// Returns the destinations of a send by one copy. Only the first one uses the link to reach

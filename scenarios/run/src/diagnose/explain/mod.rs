@@ -30,6 +30,7 @@ use crate::execute::cluster::RecordingOptions;
 use crate::execute::{Extent, FaultSelection, Probes, RECORDED_FULL_MAX, RECORDED_MAX, Variation};
 use crate::explanation::{Excerpt, Explanation, ExplanationNote, LogLine, Row, RowKind, millis};
 use crate::judge::{AssertionResult, Run, RunDivergence, Verdict};
+use crate::plan::interleaving_fault_number;
 use crate::policy::Policy;
 use crate::steps::Steps;
 use rows::Describer;
@@ -291,6 +292,16 @@ impl Explainer<'_> {
                 "the run starts".to_owned()
             }
             _ if deadline.calm_since <= wait.start.at => "the wait starts".to_owned(),
+            Some(Delayer::Fault(number))
+                if Some(FaultNumber(number)) == interleaving_fault_number(self.scenario) =>
+            {
+                match self.run.interleaving.continued_at {
+                    Some(end) if end < deadline.calm_since => {
+                        format!("the grace period for backoff ends at {at}")
+                    }
+                    _ => format!("the last listed step at {at}"),
+                }
+            }
             Some(Delayer::Fault(number))
                 if has_outlasting_delay(trace, FaultNumber(number), deadline) =>
             {

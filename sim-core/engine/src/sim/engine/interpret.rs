@@ -69,17 +69,10 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Sets up the environment and calls the handler, which buffers its effects. Clocks without
-    /// faults read `now`.
+    /// Sets up the environment and calls the handler, which buffers its effects.
     #[inline(always)]
-    pub(super) fn call_handler(
-        &mut self,
-        node: NodeId,
-        input: ErasedEvent,
-        cause: EventCause,
-        now: SimTime,
-    ) {
-        self.step.set_node_and_clock(node, now);
+    pub(super) fn call_handler(&mut self, node: NodeId, input: ErasedEvent, cause: EventCause) {
+        self.step.set_node_and_clock(node, self.scheduler.now());
         if self.net.has_rates() {
             self.step.expose_uplink(&self.net, node, self.scheduler.now());
         }
@@ -108,7 +101,7 @@ impl AnyEngine<'_> {
     /// Calls the handler and executes its effects in order.
     #[inline]
     fn interpret(&mut self, node: NodeId, input: ErasedEvent, cause: EventCause) {
-        self.call_handler(node, input, cause, self.scheduler.now());
+        self.call_handler(node, input, cause);
         // Fast path: most handlers have no effects or send a single message.
         match self.step.effects[..] {
             [] => return,

@@ -104,12 +104,18 @@ impl AnyEngine<'_> {
     /// [`Limits::horizon`](crate::sim::Limits) and the event `max_events`. The checkers observe
     /// every event, but open no new obligation. [`AnyEngine::run_until`] advances the run.
     pub fn continue_after_stop(&mut self, max_events: u64) {
-        self.cluster.stop_opening(SimTime::ZERO.after(self.limits.max_time));
+        self.cluster.stop_opening(self.stop_time());
         self.limits.max_time = self.limits.max_time.max(self.limits.horizon);
         self.limits.max_events = max_events;
         self.limits.stop_when_quiescent = true;
         self.faults.extend_to(self.limits.max_time);
         self.run_state = RunState::Running;
+    }
+
+    /// Returns the time at which the run stops. A random walk postpones it.
+    #[must_use]
+    pub fn stop_time(&self) -> SimTime {
+        SimTime::ZERO.after(self.limits.max_time)
     }
 
     /// Returns the reason why the run or its continuation has stopped, until the outcome is taken.
@@ -208,7 +214,11 @@ impl AnyEngine<'_> {
                 self.start_interleaving();
             }
         }
-        self.run_state = match self.event_loop(breakpoint) {
+        let mut stop = self.event_loop(breakpoint);
+        if stop.is_some() && self.continue_after_walk() {
+            stop = self.event_loop(breakpoint);
+        }
+        self.run_state = match stop {
             Some((stop_reason, idle_since)) => RunState::Stopped(stop_reason, idle_since),
             None => RunState::Running,
         };

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::mem::discriminant;
 
+use kernel::env::ChoiceValue;
 use kernel::id::NodeId;
-use kernel::time::SimDuration;
+use kernel::time::{SimDuration, SimTime};
 
 use super::local::{Input, Locals, Status};
 use super::transitions::System;
@@ -31,7 +32,9 @@ pub(super) fn counterexample(
 ) -> Result<Counterexample, Abort> {
     let mut steps = Vec::new();
     let mut transitions = Vec::new();
-    let mut end = start.at;
+    let mut clock = start.at;
+    let mut intervals = 0;
+    let mut postponed = 0;
     let cluster = &system.locals.engine.cluster;
     // The duration of each armed timer, by node and encoding.
     let mut durations = BTreeMap::new();
@@ -58,7 +61,8 @@ pub(super) fn counterexample(
             Input::Boot => (StepAction::Boot, None),
             Input::Request(group) => (StepAction::Request, locals.next_request(local, group)),
             Input::Timer(timer) => {
-                end = end.after(durations.remove(&timer_key(timer)).unwrap_or(SimDuration::ZERO));
+                clock =
+                    clock.after(durations.remove(&timer_key(timer)).unwrap_or(SimDuration::ZERO));
                 (StepAction::Fire, Some(timer))
             }
             Input::Loopback => (StepAction::Deliver(node), Some(local.loopback[0])),
@@ -71,6 +75,12 @@ pub(super) fn counterexample(
         if let Some(value) = value {
             (step.text, step.digest) = describe(locals, value);
         }
+        if action != StepAction::Boot {
+            intervals += u64::from(!step.is_loopback());
+            // Each step takes a nanosecond, so that a counterexample cannot rely on stopped clocks.
+            let at = clock.after(SimDuration::from_nanos(intervals));
+            step.at = locals.mode.has_clock.then_some(at.since(SimTime::ZERO));
+        }
         if let (Input::Deliver(id), None) = (transition.input, transition.removed) {
             let (action, _) = message(id, StepAction::Duplicate);
             steps.push(InterleavingStep { action, ..step.clone() });
@@ -78,14 +88,24 @@ pub(super) fn counterexample(
         let witness = &locals.witnesses[transition.outcome as usize];
         durations
             .extend(witness.armed.iter().map(|(timer, duration)| (timer_key(*timer), *duration)));
-        step.choices = witness.choices.clone();
+        step.choices = witness.choices.iter().copied().map(ChoiceValue::Option).collect();
         step.crash_after = witness.crash_after;
+        let lost = local.loopback.get(usize::from(step.is_loopback())).copied();
+        let lost = if step.crashes() { lost } else { None };
         if step != InterleavingStep::new(StepAction::Boot, node) {
             steps.push(step);
         }
+        postponed += usize::from(lost.is_some());
+        steps.extend(lost.map(|it| postponed_loopback(locals, node, it)));
         let mut next = Vec::new();
         system.write_successor(state, &transition, &mut next);
         words = next;
+    }
+    for local in system.state(&words).locals {
+        let local = &system.locals.states[*local as usize];
+        let oldest = local.loopback.first();
+        postponed += usize::from(oldest.is_some());
+        steps.extend(oldest.map(|it| postponed_loopback(&system.locals, local.node, *it)));
     }
     // The messages of crashed nodes could still meet an obligation.
     if path.ending != CounterexampleEnd::Violation {
@@ -101,14 +121,21 @@ pub(super) fn counterexample(
             steps.push(step);
         }
     }
-    let timed_steps = steps.iter().filter(|step| step.action != StepAction::Boot);
+    let timed_steps = steps.iter().filter(|it| it.action != StepAction::Boot && !it.is_loopback());
     Ok(Counterexample {
         violated: path.violated,
         after: start.event,
-        end: end.after(STEP_INTERVAL.saturating_mul(timed_steps.count() as u64)),
+        end: clock.after(STEP_INTERVAL.saturating_mul(timed_steps.count() as u64)),
+        length: steps.len() - postponed,
         steps,
         ending: path.ending,
     })
+}
+
+/// Returns the step that keeps a node's message to itself from arriving earlier.
+fn postponed_loopback(locals: &Locals<'_, '_>, node: NodeId, value: u32) -> InterleavingStep {
+    let (text, digest) = describe(locals, value);
+    InterleavingStep { text, digest, ..InterleavingStep::new(StepAction::Deliver(node), node) }
 }
 
 /// Returns the text of a value, and its digest if another value of the same kind has the same text.

@@ -4,6 +4,7 @@ use std::hash::{BuildHasher, Hasher};
 use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
+use kernel::env::ChoiceValue;
 use kernel::env::{ChoicePoint, ChoiceSource, ReadCounts};
 use kernel::id::NodeId;
 use kernel::protocol_spec::HostingError;
@@ -158,7 +159,7 @@ impl LocalEffect {
 /// The interned values and local states of a search.
 pub(super) struct Locals<'e, 's> {
     pub(super) engine: &'e mut AnyEngine<'s>,
-    mode: Mode,
+    pub(super) mode: Mode,
     may_crash: bool,
     /// The kind and encoding of each protocol-specific value, and the slot that holds it.
     encodings: Interner<(std::mem::Discriminant<ValueRef>, Vec<u8>)>,
@@ -481,7 +482,8 @@ impl<'e, 's> Locals<'e, 's> {
         };
         let context = &mut engine.step;
         context.set_node_and_clock(node, clock);
-        context.env.choices = ChoiceSource::enumerated(choices);
+        let choices = choices.iter().copied().map(ChoiceValue::Option);
+        context.env.choices = ChoiceSource::enumerated(choices.collect());
         context.env.reads = ReadCounts::default();
         // The node's state is loaded again before its next use, so a panic cannot expose a broken
         // state.

@@ -135,9 +135,11 @@ pub struct Counterexample {
     /// The event after which the steps start. See
     /// [`Interleaving::after`](super::Interleaving::after).
     pub after: u64,
-    /// The steps.
+    /// The steps, with all loopbacks. They have times if the nodes read their clocks.
     pub steps: Vec<InterleavingStep>,
-    /// The virtual time of the last step when the engine follows the steps.
+    /// The number of steps, without those that only postpone a loopback.
+    pub length: usize,
+    /// The virtual time of the last step when the engine follows the steps without their times.
     pub end: SimTime,
     /// The state of the system after the last step.
     pub ending: CounterexampleEnd,

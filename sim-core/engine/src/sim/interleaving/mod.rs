@@ -6,21 +6,24 @@ mod record;
 mod step;
 
 use kernel::id::NodeId;
-use kernel::time::SimDuration;
+use kernel::time::{SimDuration, SimTime};
 
 use crate::trace::FaultNumber;
 pub use record::recorded_steps;
 pub use step::{InterleavingStep, StepAction, StepOrigin};
 pub(super) use step::{short_digest, step_text};
 
-/// The virtual time between two steps without a time. The clocks of the nodes do not count it.
+/// The virtual time between two steps without a time.
 pub(super) const STEP_INTERVAL: SimDuration = SimDuration::from_millis(1);
 
 /// A sequence of steps that determines a part of a run.
 ///
 /// The network delivers only the messages that the steps select, and only the selected timers fire.
+/// A *loopback*, which is a node's message to itself, takes no time. It arrives immediately, unless
+/// the node's next listed loopback selects it.
+///
 /// A step that is impossible in the current state is skipped. After the last step, the remaining
-/// messages and timers proceed as usual, and the remaining requests are discarded.
+/// messages and timers proceed as usual, oldest first, and the remaining requests are discarded.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Interleaving {
     /// The event after which the interleaving starts, which ends all faults. If it is 0, the
@@ -28,7 +31,7 @@ pub struct Interleaving {
     pub after: u64,
     /// The steps, in order.
     pub steps: Vec<InterleavingStep>,
-    /// The random steps that follow `steps`, if any.
+    /// The random steps that follow `steps`, if any. The run's time limits count from their end.
     pub walk: Option<RandomWalk>,
     /// Whether the run ends with the last step.
     pub ends_run: bool,
@@ -57,9 +60,11 @@ pub struct RandomWalk {
     pub restarts: bool,
     /// Whether messages can be duplicated.
     pub duplicates: bool,
-    /// Whether a message is lost once its receiver has a message from a later incarnation of its
-    /// sender, as on a simulated reliable link.
+    /// Whether no message arrives after one from a later incarnation of its sender, as on a
+    /// simulated reliable link. A crash then loses the messages that the walk has withheld.
     pub drops_stale_messages: bool,
+    /// Whether the requests keep their order, and the run continues only if all were issued.
+    pub keeps_workload: bool,
 }
 
 impl RandomWalk {
@@ -72,7 +77,13 @@ impl RandomWalk {
 pub struct InterleavingOutcome {
     /// The positions of the steps that were impossible.
     pub skipped: Vec<usize>,
-    /// The message that waited longest for its step, by the clocks of the nodes.
+    /// The positions of the steps that selected a value with another text, each with that text.
+    pub changed: Vec<(usize, String)>,
+    /// Whether some requests of the workload were not issued.
+    pub omits_requests: bool,
+    /// The time from which the run continued after its last step, if it did.
+    pub continued_at: Option<SimTime>,
+    /// The message that waited longest for its step.
     pub longest_hold: Option<HeldMessage>,
     /// The timer that was overdue longest.
     pub latest_timer: Option<LateTimer>,
@@ -98,6 +109,8 @@ pub struct HeldMessage {
 pub struct LateTimer {
     /// The node that has set the timer.
     pub node: NodeId,
+    /// The duration for which the timer was set.
+    pub timeout: SimDuration,
     /// The time from its expiry until it fired, or until the last step.
     pub duration: SimDuration,
 }

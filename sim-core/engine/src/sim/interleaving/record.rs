@@ -1,9 +1,10 @@
 //! Converts the trace of any run to the steps that repeat it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use kernel::id::NodeId;
-use kernel::time::SimTime;
+use kernel::summary::first_word;
+use kernel::time::{SimDuration, SimTime};
 
 use super::step::{InterleavingStep, StepAction, StepOrigin, short_digest};
 use crate::trace::{
@@ -11,7 +12,7 @@ use crate::trace::{
 };
 
 /// Returns the steps of a run up to the event `until`, with their times and origins. They end with
-/// the later restarts of the nodes that are down by then.
+/// the later restarts of the nodes that are down by then. Immediate loopbacks have no steps.
 ///
 /// `trace` must be typed, and have all details. `stays` selects the faults that keep their place in
 /// the scenario, so that their crashes and restarts get no steps.
@@ -28,22 +29,75 @@ pub fn recorded_steps(
         latest: BTreeMap::new(),
         crashes: BTreeMap::new(),
         down: BTreeSet::new(),
+        loopbacks: BTreeMap::new(),
     };
     for ((_, node), choices) in trace.choices.range(..(1, NodeId(0))) {
         let boot = InterleavingStep::new(StepAction::Boot, *node);
         recording.steps.push(InterleavingStep { choices: choices.clone(), ..boot });
     }
-    for event in &trace.events {
+    let (included, later) =
+        trace.events.split_at(trace.events.partition_point(|it| it.id <= until));
+    for event in included {
         match event.kind {
-            Kind::Crash(fault) | Kind::Recover(fault) if stays(fault) => (),
-            _ if event.id <= until => recording.add(event),
-            Kind::Recover(_) if recording.down.contains(&event.node) => recording.add(event),
-            _ => (),
+            Kind::Crash(fault) if stays(fault) => recording.postpone_loopbacks(event.node, event),
+            Kind::Recover(fault) if stays(fault) => (),
+            _ => recording.add(event),
+        }
+    }
+    while let Some((node, last)) = recording.loopbacks.keys().next().zip(included.last()) {
+        recording.postpone_loopbacks(*node, last);
+    }
+    for event in later {
+        let is_restart = matches!(event.kind, Kind::Recover(fault) if !stays(fault));
+        if is_restart && recording.down.contains(&event.node) {
+            recording.add(event);
         }
     }
     // The drops that a crash causes were recorded when the messages would have arrived.
     recording.steps.sort_by_key(|it| it.origin.map(|it| it.event));
-    recording.steps
+    without_immediate_loopbacks(recording.steps)
+}
+
+/// Removes the loopbacks that arrive at the same point without a step.
+fn without_immediate_loopbacks(steps: Vec<InterleavingStep>) -> Vec<InterleavingStep> {
+    let is_initial = |step: &&InterleavingStep| {
+        step.action == StepAction::Boot || step.is_loopback() && step.at == Some(SimDuration::ZERO)
+    };
+    let initial_steps = steps.iter().take_while(is_initial).count();
+    let mut is_omitted = vec![false; steps.len()];
+    // A loopback would wait for the node's next listed one if that has the same kind.
+    let mut next_kinds = BTreeMap::new();
+    for (position, step) in steps.iter().enumerate().rev().filter(|(_, it)| it.is_loopback()) {
+        let kind = first_word(&step.text);
+        let is_immediate = position < initial_steps
+            || steps[..position].last().is_some_and(|it| is_followed_immediately(it, step));
+        if is_immediate && step.is_plain_loopback() && next_kinds.get(&step.node) != Some(&kind) {
+            is_omitted[position] = true;
+        } else {
+            next_kinds.insert(step.node, kind);
+        }
+    }
+    // The effects of an omitted step belong to the listed step before it.
+    let mut listed: Vec<InterleavingStep> = Vec::new();
+    let mut new_parents = BTreeMap::new();
+    for (mut step, is_omitted) in steps.into_iter().zip(is_omitted) {
+        if let Some(origin) = &mut step.origin {
+            if is_omitted {
+                let previous = listed.last().and_then(|it| it.origin);
+                new_parents.insert(origin.event, previous.map_or(0, |it| it.event));
+                continue;
+            }
+            origin.parent = new_parents.get(&origin.parent).copied().unwrap_or(origin.parent);
+        }
+        listed.push(step);
+    }
+    listed
+}
+
+/// Returns whether `loopback` could not have arrived before `step`, and arrives at the same time.
+fn is_followed_immediately(step: &InterleavingStep, loopback: &InterleavingStep) -> bool {
+    let is_sender = step.origin.map(|it| it.event) == loopback.origin.map(|it| it.parent);
+    step.node == loopback.node && step.at == loopback.at && (is_sender || step.is_loopback())
 }
 
 /// Returns the texts that different messages have in common.
@@ -63,6 +117,8 @@ struct Recording<'t> {
     /// The latest crash of each node.
     crashes: BTreeMap<NodeId, &'t TraceEvent>,
     down: BTreeSet<NodeId>,
+    /// The sends of each node's loopbacks that have not arrived, oldest first.
+    loopbacks: BTreeMap<NodeId, VecDeque<&'t TraceEvent>>,
 }
 
 #[derive(Clone, Copy)]
@@ -81,6 +137,9 @@ impl<'t> Recording<'t> {
             Kind::Request(text) => self.add_input(event, StepAction::Request, Some(text)),
             Kind::Timer(text) => self.add_input(event, StepAction::Fire, Some(text)),
             Kind::Recv { from, text, .. } => {
+                if from == node {
+                    self.loopbacks.entry(node).or_default().pop_front();
+                }
                 self.add_input(event, StepAction::Deliver(from), Some(text))
             }
             Kind::Recover(_) => {
@@ -94,7 +153,9 @@ impl<'t> Recording<'t> {
             Kind::Drop { peer, text, reason, .. } if peer != node => {
                 self.add_drop(event, peer, text, reason)
             }
-            Kind::Send { to, .. } if to == node => (),
+            Kind::Send { to, .. } if to == node => {
+                self.loopbacks.entry(node).or_default().push_back(event)
+            }
             Kind::Send { .. } | Kind::Persist(_) | Kind::Deliver(_) => {
                 let handler = self.latest.get_mut(&node).filter(|it| it.input == event.cause);
                 handler.into_iter().for_each(|it| it.effects += 1);
@@ -119,15 +180,34 @@ impl<'t> Recording<'t> {
             Some(it) if self.trace.incomplete_writes.contains(&it.input) => {
                 self.steps[it.step].crash_after = Some(it.effects.saturating_sub(1));
             }
-            Some(it) if event.cause >= it.input && self.is_simultaneous(it.step, event) => {
+            Some(it) if self.interrupts(event, it) => {
                 self.steps[it.step].crash_after = Some(it.effects);
             }
             _ => self.push(event, StepAction::Crash, event.node, None),
         }
+        self.postpone_loopbacks(event.node, event);
     }
 
-    fn is_simultaneous(&self, step: usize, event: &TraceEvent) -> bool {
-        self.steps[step].at == Some(event.at.since(SimTime::ZERO))
+    /// Lists the oldest undelivered loopback of a node after `event`, so that none arrives earlier.
+    fn postpone_loopbacks(&mut self, node: NodeId, event: &TraceEvent) {
+        let oldest = self.loopbacks.remove(&node).and_then(|mut it| it.pop_front());
+        if let Some(&TraceEvent { id, kind: Kind::Send { text, .. }, .. }) = oldest {
+            let arrival = TraceEvent { cause: id, ..*event };
+            self.push(&arrival, StepAction::Deliver(node), node, Some(text));
+        }
+    }
+
+    /// Returns whether a crash occurs within a handler, which a slow disk can prolong.
+    fn interrupts(&self, crash: &TraceEvent, handler: Handler) -> bool {
+        let is_simultaneous = self.steps[handler.step].at == Some(crash.at.since(SimTime::ZERO));
+        let is_own = crash.cause == handler.input || self.cause_of(crash.cause) == handler.input;
+        is_own || is_simultaneous && crash.cause >= handler.input
+    }
+
+    /// Returns the cause of an event, or 0 if it has none.
+    fn cause_of(&self, event: u64) -> u64 {
+        let events = &self.trace.events;
+        events.binary_search_by_key(&event, |it| it.id).map_or(0, |it| events[it].cause)
     }
 
     fn add_drop(&mut self, event: &TraceEvent, peer: NodeId, text: StringId, reason: DropReason) {
@@ -160,15 +240,14 @@ impl<'t> Recording<'t> {
         let value = text.map_or(ValueInfo::Unknown, |it| trace.value(it));
         let text = text.map_or("", |it| trace.string(it));
         let (kind, digest) = match value {
-            ValueInfo::Message { kind, payload } => {
-                (kind, self.ambiguous.contains(text).then(|| short_digest(payload)))
+            ValueInfo::Message { kind, frame, .. } => {
+                (kind, self.ambiguous.contains(text).then(|| short_digest(frame)))
             }
             ValueInfo::Other(kind) => (kind, None),
             ValueInfo::Tick | ValueInfo::MetricSample | ValueInfo::Unknown => ("", None),
         };
         // The cause is the effect that sent the message or set the timer.
-        let effect = trace.events.binary_search_by_key(&event.cause, |it| it.id);
-        let parent = effect.map_or(0, |it| trace.events[it].cause);
+        let parent = self.cause_of(event.cause);
         self.steps.push(InterleavingStep {
             at: Some(event.at.since(SimTime::ZERO)),
             text: text.to_owned(),

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
+use kernel::env::ChoiceValue;
 use kernel::id::NodeId;
 use kernel::summary::{MAX_EXPLAINED_CHARS, summarize_into};
 use kernel::time::SimDuration;
@@ -41,7 +42,7 @@ pub enum StepAction {
 /// for text in [
 ///     "crash 2",
 ///     "fire 0: election",
-///     "fire 0 at 150ms: election",
+///     "fire 0 at 150ms choose =37,1.5ms: election",
 ///     "deliver 0->1 choose 1,0 crash-after 2 #0badcafe: Vote{term: 2}",
 /// ] {
 ///     assert_eq!(
@@ -60,14 +61,13 @@ pub struct InterleavingStep {
     /// The earliest time of the step. It is needed only if the nodes' clocks matter.
     pub at: Option<SimDuration>,
     /// The text of the request, timer or message, as in a typed trace. The step applies to the
-    /// oldest one with this text, or else with this first word.
+    /// oldest one with this text, or else to the most similar one of the same kind.
     pub text: String,
-    /// The low bits of the digest of the value, or of a message without the headers of its link. It
-    /// is needed only if different values have the same text.
+    /// The low bits of the digest of the value. It is needed only if different values have the same
+    /// text.
     pub digest: Option<u32>,
-    /// The results of the handler's random choices. See
-    /// [`ChoiceSource::Enumerated`](kernel::env::ChoiceSource).
-    pub choices: Vec<u32>,
+    /// The results of the handler's random choices. An exact jitter is written as `=37`.
+    pub choices: Vec<ChoiceValue>,
     /// If set, the node crashes after this many messages to other nodes, disk writes and
     /// indications of the handler.
     pub crash_after: Option<u32>,
@@ -120,6 +120,19 @@ impl InterleavingStep {
         self.crash_after.is_some() || matches!(self.action, StepAction::Crash)
     }
 
+    /// Returns whether the step delivers a node's message to itself.
+    #[must_use]
+    pub fn is_loopback(&self) -> bool {
+        self.action == StepAction::Deliver(self.node)
+    }
+
+    /// Returns whether the step is a loopback without options. If it is not listed, the message
+    /// arrives immediately.
+    #[must_use]
+    pub fn is_plain_loopback(&self) -> bool {
+        self.is_loopback() && self.choices.is_empty() && self.crash_after.is_none()
+    }
+
     /// Returns the sender, if the step applies to a message.
     #[must_use]
     pub const fn sender(&self) -> Option<NodeId> {
@@ -152,7 +165,12 @@ impl fmt::Display for InterleavingStep {
             write!(f, " at {at}")?;
         }
         for (index, choice) in self.choices.iter().enumerate() {
-            write!(f, "{}{choice}", if index == 0 { " choose " } else { "," })?;
+            f.write_str(if index == 0 { " choose " } else { "," })?;
+            match choice {
+                ChoiceValue::Option(index) => write!(f, "{index}")?,
+                ChoiceValue::Jitter(value) => write!(f, "={value}")?,
+                ChoiceValue::Duration(duration) => write!(f, "{duration}")?,
+            }
         }
         if let Some(effects) = self.crash_after {
             write!(f, " crash-after {effects}")?;
@@ -202,7 +220,7 @@ impl FromStr for InterleavingStep {
                 }
                 "choose" if runs_handler => {
                     let values = words.next().ok_or(())?.split(',');
-                    step.choices = values.map(number).collect::<Result<_, ()>>()?;
+                    step.choices = values.map(parse_choice).collect::<Option<_>>().ok_or(())?;
                 }
                 "crash-after" if runs_handler => {
                     step.crash_after = Some(number(words.next().ok_or(())?)?)
@@ -215,6 +233,14 @@ impl FromStr for InterleavingStep {
         }
         Ok(step)
     }
+}
+
+fn parse_choice(text: &str) -> Option<ChoiceValue> {
+    if let Some(jitter) = text.strip_prefix('=') {
+        return jitter.parse().ok().map(ChoiceValue::Jitter);
+    }
+    let option = text.parse().ok().map(ChoiceValue::Option);
+    option.or_else(|| text.parse().ok().map(ChoiceValue::Duration))
 }
 
 /// Returns the text by which a step names a value.

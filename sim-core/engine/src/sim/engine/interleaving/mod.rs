@@ -7,11 +7,13 @@
 mod pending;
 mod walk;
 
+use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use kernel::env::ChoiceSource;
 use kernel::id::NodeId;
 use kernel::property::CrashKind;
+use kernel::summary::first_word;
 use kernel::time::{SimDuration, SimTime};
 
 use super::AnyEngine;
@@ -19,7 +21,7 @@ use crate::sim::cluster::{ErasedEffect, ErasedEvent, Transmission};
 use crate::sim::ids::{EventCause, node_id};
 use crate::sim::interleaving::{
     HeldMessage, Interleaving, InterleavingOutcome, InterleavingStep, LateTimer, STEP_INTERVAL,
-    StepAction,
+    StepAction, step_text,
 };
 use crate::sim::schedule::ScheduledEvent;
 use crate::trace::{EventId, FaultNumber};
@@ -27,11 +29,24 @@ use pending::Pending;
 pub(crate) use pending::{MAX_REQUESTS, PendingEvent, PendingKind};
 use walk::Walker;
 
+/// The steps can inflate a timeout, so deadlines start only after this multiple of the longest new
+/// timeout that is armed at the last step. It is a heuristic, which suffices for PBFT.
+const RECOVERY_TIMEOUTS: u64 = 4;
+
+/// The time limit during a random walk.
+const WALK_DURATION_MAX: SimDuration = SimDuration::from_secs(1_000_000_000);
+
 /// The progress of an interleaving.
 pub(super) struct InterleavingState {
     interleaving: Rc<Interleaving>,
     has_started: bool,
-    has_read_clock: bool,
+    /// The node and the position of each listed loopback.
+    loopbacks: BTreeSet<(NodeId, usize)>,
+    /// The durations of the timers that were armed when the first one fired. No backoff has inflated
+    /// them.
+    initial_timeouts: Option<BTreeSet<SimDuration>>,
+    /// The time limit of the run, which a walk suspends.
+    max_time: SimDuration,
     next_step: usize,
     booted_nodes: usize,
     pending: Pending,
@@ -56,7 +71,7 @@ struct Choice {
 
 impl Choice {
     fn unlisted(action: StepAction, node: NodeId, index: Option<usize>) -> Choice {
-        let choices = ChoiceSource::enumerated(&[]);
+        let choices = ChoiceSource::enumerated(Vec::new());
         Choice {
             action,
             node,
@@ -70,7 +85,7 @@ impl Choice {
 
     fn listed(step: &InterleavingStep, index: Option<usize>) -> Choice {
         Choice {
-            choices: ChoiceSource::enumerated(&step.choices),
+            choices: ChoiceSource::enumerated(step.choices.clone()),
             crash_after: step.crash_after,
             is_listed: true,
             is_timed: step.at.is_some(),
@@ -81,11 +96,14 @@ impl Choice {
 
 impl InterleavingState {
     pub(super) fn new(interleaving: Interleaving) -> Box<InterleavingState> {
+        let loopbacks = interleaving.steps.iter().enumerate().filter(|(_, it)| it.is_loopback());
         Box::new(InterleavingState {
+            loopbacks: loopbacks.map(|(position, it)| (it.node, position)).collect(),
             walker: interleaving.walk.map(Walker::new),
             interleaving: Rc::new(interleaving),
             has_started: false,
-            has_read_clock: false,
+            initial_timeouts: None,
+            max_time: SimDuration::ZERO,
             next_step: 0,
             booted_nodes: 0,
             pending: Pending::default(),
@@ -105,26 +123,26 @@ impl InterleavingState {
         if restarts || self.walker.is_some() { CrashKind::Temporary } else { CrashKind::Permanent }
     }
 
-    /// Returns the time that passes before a step, and the clocks' reading at that step.
-    ///
-    /// Without a time, the clocks advance by the duration of each timer that fires, and by one
-    /// nanosecond per step. The explorer omits that nanosecond, so a counterexample that needs
-    /// stopped clocks is not confirmed.
-    fn timing(&self, choice: &Choice) -> (SimDuration, SimTime) {
-        let clock = self.pending.clock;
+    /// Returns the time from `now` until a step. Without a stated time, a timer waits for its whole
+    /// duration, as in an exploration.
+    fn wait(&self, choice: &Choice, now: SimTime) -> SimDuration {
         let event = choice.index.map(|it| &self.pending.events[it]);
-        if choice.is_timed {
-            let wait = event.map_or(SimDuration::ZERO, |it| it.remaining(clock));
-            return (wait, clock.after(wait));
+        if choice.is_timed || choice.action == StepAction::Deliver(choice.node) {
+            return event.map_or(SimDuration::ZERO, |it| it.remaining(now));
         }
-        let wait = event.map_or(SimDuration::ZERO, PendingEvent::duration);
-        (wait.saturating_add(STEP_INTERVAL), clock.after(wait).after(SimDuration::from_nanos(1)))
+        event.map_or(SimDuration::ZERO, PendingEvent::duration).saturating_add(STEP_INTERVAL)
+    }
+
+    /// Returns the next listed loopback of `node`.
+    fn next_loopback(&self, node: NodeId) -> Option<&InterleavingStep> {
+        let (_, position) =
+            self.loopbacks.range((node, self.next_step)..(node, usize::MAX)).next()?;
+        Some(&self.interleaving.steps[*position])
     }
 }
 
 /// The inputs of the handler that the current step runs.
 pub(super) struct StepInputs {
-    clock: SimTime,
     choices: ChoiceSource,
     crash_after: Option<u32>,
     crash_kind: CrashKind,
@@ -141,7 +159,7 @@ impl AnyEngine<'_> {
     /// Returns the facts about the interleaving so far.
     pub(super) fn interleaving_outcome(&mut self) -> InterleavingOutcome {
         if let Some(state) = self.interleaving.take() {
-            self.measure_holds(&state.pending.events, state.pending.clock);
+            self.measure_holds(&state.pending.events);
             self.interleaving = Some(state);
         }
         self.interleaving_outcome.clone()
@@ -153,8 +171,11 @@ impl AnyEngine<'_> {
             return;
         };
         state.has_started = true;
-        state.pending.clock = self.scheduler.now();
-        state.pending.requests_left = state.walker.as_ref().map_or(MAX_REQUESTS, Walker::requests);
+        state.pending.requests_left = MAX_REQUESTS.max(state.interleaving.steps.len());
+        if let Some(walker) = &state.walker {
+            state.pending.requests_left = walker.requests();
+            state.max_time = std::mem::replace(&mut self.limits.max_time, WALK_DURATION_MAX);
+        }
         self.event_log.count_fault(state.interleaving.fault, self.position());
         if state.interleaving.after > 0 {
             state.booted_nodes = self.processes.len();
@@ -183,7 +204,6 @@ impl AnyEngine<'_> {
         {
             // The fault may have made the next step impossible.
             state.due = None;
-            state.pending.clock = self.scheduler.now();
             self.hold_queued_events(&mut state.pending, true);
             self.queue_next_step(state);
         }
@@ -199,18 +219,22 @@ impl AnyEngine<'_> {
             if self.boot_before(&mut state, step) {
                 continue;
             }
-            if let Some(at) = step.and_then(|it| it.at).map(|it| SimTime::ZERO.after(it)) {
-                if at > now {
-                    break at;
-                }
-                state.pending.clock = state.pending.clock.max(at);
+            if step.is_none() {
+                state.due = self.choose_random(&mut state);
             }
-            state.due = match step {
-                Some(step) => self.choose_listed(&state, step),
-                None => self.choose_random(&mut state),
-            };
+            if state.due.is_none() {
+                state.due = self.choose_loopback(&state);
+            }
+            if let (None, Some(step)) = (&state.due, step) {
+                match step.at.map(|it| SimTime::ZERO.after(it)) {
+                    Some(at) if at > now => break at,
+                    _ => state.due = self.choose_listed(&state, step),
+                }
+            }
             match (&state.due, step) {
-                (Some(choice), _) => break now.after(state.timing(choice).0),
+                (Some(choice), _) => break now.after(state.wait(choice, now)),
+                // The crash has lost the message, as the step would.
+                (None, Some(step)) if step.is_loopback() && !self.processes.is_up(step.node) => (),
                 (None, Some(_)) => self.interleaving_outcome.skipped.push(state.next_step),
                 (None, None) => return self.end_interleaving(state),
             }
@@ -249,6 +273,17 @@ impl AnyEngine<'_> {
         false
     }
 
+    /// Returns the delivery of the oldest loopback that waits for no listed step.
+    fn choose_loopback(&self, state: &InterleavingState) -> Option<Choice> {
+        let pending = &state.pending;
+        let index = pending.loopbacks().find(|index| {
+            let listed = state.next_loopback(pending.events[*index].node);
+            listed.is_none_or(|it| self.find_pending(pending, it).is_none())
+        })?;
+        let node = pending.events[index].node;
+        Some(Choice::unlisted(StepAction::Deliver(node), node, Some(index)))
+    }
+
     /// Returns the next step that follows the list, or `None` if `step` is impossible.
     fn choose_listed(&self, state: &InterleavingState, step: &InterleavingStep) -> Option<Choice> {
         let node = step.node;
@@ -257,18 +292,8 @@ impl AnyEngine<'_> {
             StepAction::Boot => false,
             StepAction::Crash => self.processes.is_up(node),
             StepAction::Restart => !self.processes.is_up(node),
-            action => {
-                // A shrinker must not make a node's message to itself later than it was.
-                let is_input = !step.is_fault() || step.crash_after.is_some();
-                if step.origin.is_some()
-                    && is_input
-                    && action != StepAction::Deliver(node)
-                    && let Some(index) = state.pending.first_loopback(Some(node))
-                {
-                    let loopback = Choice::unlisted(StepAction::Deliver(node), node, Some(index));
-                    return Some(Choice { is_timed: step.at.is_some(), ..loopback });
-                }
-                let index = self.find_pending(&state.pending, step, state.has_read_clock)?;
+            _ => {
+                let index = self.find_pending(&state.pending, step)?;
                 return Some(Choice::listed(step, Some(index)));
             }
         };
@@ -282,7 +307,6 @@ impl AnyEngine<'_> {
             return;
         };
         if let Some(choice) = state.due.take() {
-            state.pending.clock = state.timing(&choice).1;
             self.execute_step(&mut state, choice);
         }
         self.queue_next_step(state);
@@ -291,18 +315,28 @@ impl AnyEngine<'_> {
     fn execute_step(&mut self, state: &mut InterleavingState, choice: Choice) {
         let Choice { action, node, index, choices, crash_after, is_listed, .. } = choice;
         if is_listed {
-            let origin = state.interleaving.steps[state.next_step].origin;
-            state.pending.parent = origin.map_or(0, |it| it.event);
+            let step = &state.interleaving.steps[state.next_step];
+            state.pending.parent = step.origin.map_or(0, |it| it.event);
+            if let Some(index) = index
+                && step.origin.is_none()
+            {
+                let text = step_text(self.cluster.value(state.pending.events[index].value));
+                if step.text != text && step.text != first_word(&text) {
+                    self.interleaving_outcome.changed.push((state.next_step, text));
+                }
+            }
             state.next_step += 1;
         }
         let fault = state.interleaving.fault;
-        let clock = state.pending.clock;
         let crash_kind = match crash_after.is_some() || action == StepAction::Crash {
             true => state.crash_kind(node),
             false => CrashKind::Permanent,
         };
-        self.step_inputs = Some(StepInputs { clock, choices, crash_after, crash_kind, fault });
+        self.step_inputs = Some(StepInputs { choices, crash_after, crash_kind, fault });
         let events = &mut state.pending.events;
+        if action == StepAction::Fire && state.initial_timeouts.is_none() {
+            state.initial_timeouts = Some(events.iter().map(PendingEvent::duration).collect());
+        }
         let selected = index.map(|index| match action {
             StepAction::Duplicate(_) => {
                 events.insert(index, events[index]);
@@ -311,7 +345,7 @@ impl AnyEngine<'_> {
             _ => events.remove(index),
         });
         if let StepAction::Deliver(_) | StepAction::Fire = action {
-            self.measure_holds(selected.as_slice(), clock);
+            self.measure_holds(selected.as_slice());
         }
         match (action, selected.map(|it| it.kind)) {
             (StepAction::Boot, _) => self.boot(node, EventCause::NONE),
@@ -333,12 +367,12 @@ impl AnyEngine<'_> {
             (_, None) => unreachable!("an impossible step should have been skipped"),
         }
         self.step_inputs = None;
-        state.has_read_clock |= self.step.env.reads.wall + self.step.env.reads.monotonic > 0;
         self.hold_queued_events(&mut state.pending, true);
     }
 
-    /// Updates the longest delays with the messages and timers that are still pending at `now`.
-    fn measure_holds(&mut self, events: &[PendingEvent], now: SimTime) {
+    /// Updates the longest delays with the messages and timers that are still pending.
+    fn measure_holds(&mut self, events: &[PendingEvent]) {
+        let now = self.scheduler.now();
         let outcome = &mut self.interleaving_outcome;
         for event in events {
             let node = event.node;
@@ -350,10 +384,10 @@ impl AnyEngine<'_> {
                     let kind = self.cluster.value(event.value).kind();
                     outcome.longest_hold = Some(HeldMessage { from, to: node, kind, duration });
                 }
-                PendingKind::Timer { .. }
+                PendingKind::Timer { duration: timeout, .. }
                     if outcome.latest_timer.is_none_or(|it| it.duration < duration) =>
                 {
-                    outcome.latest_timer = Some(LateTimer { node, duration });
+                    outcome.latest_timer = Some(LateTimer { node, timeout, duration });
                 }
                 _ => (),
             }
@@ -366,15 +400,26 @@ impl AnyEngine<'_> {
         let Some(inputs) = &mut self.step_inputs else {
             return;
         };
-        let clock = inputs.clock;
         let fault = inputs.fault;
         let crash_kind = inputs.crash_kind;
         let mut remaining = inputs.crash_after.map_or(u64::MAX, u64::from);
         let crashes = inputs.crash_after.is_some();
-        let choices = std::mem::replace(&mut inputs.choices, ChoiceSource::enumerated(&[]));
+        let choices = std::mem::replace(&mut inputs.choices, ChoiceSource::enumerated(Vec::new()));
         let keyed = std::mem::replace(&mut self.step.env.choices, choices);
-        self.call_handler(node, input, cause, clock);
+        self.call_handler(node, input, cause);
         self.step.env.choices = keyed;
+        if crashes {
+            // A larger number must not let the node set its last timers or marks, which a recording
+            // of this step would omit.
+            let counted = self.step.effects.iter().map(|effect| match effect {
+                ErasedEffect::Send(it) => {
+                    it.to.receivers(node, &self.step.env.overlay).remote_count()
+                }
+                ErasedEffect::Persist { .. } | ErasedEffect::Indicate { .. } => 1,
+                _ => 0,
+            });
+            remaining = remaining.min(counted.sum());
+        }
         let mut effects = std::mem::take(&mut self.step.effects).into_iter();
         while remaining > 0
             && self.processes.is_up(node)
@@ -421,26 +466,60 @@ impl AnyEngine<'_> {
         receivers.remote_count()
     }
 
-    /// Returns the pending messages and timers to the queue, unless the run ends.
     fn end_interleaving(&mut self, mut state: Box<InterleavingState>) {
-        state.pending.events.append(&mut state.pending.withheld);
+        state.pending.release_withheld();
         self.interleaving_outcome.last_event = Some(self.event_log.last_event_number());
-        if state.interleaving.ends_run {
+        self.interleaving_outcome.omits_requests = state.pending.has_requests();
+        if state.interleaving.ends_run || state.walker.is_some() {
             // The event loop stops if the queue is empty during an interleaving.
             self.scheduler.clear();
             self.interleaving = Some(state);
-            return;
+        } else {
+            self.release_pending(&state);
         }
-        let Pending { events, clock, .. } = &state.pending;
-        self.measure_holds(events, *clock);
-        let is_timed = state.interleaving.steps.last().is_some_and(|it| it.at.is_some());
-        let next = self.scheduler.now().after(STEP_INTERVAL);
+    }
+
+    /// Continues a run whose walk has ended, with time limits that count from now. Returns whether
+    /// the run continues.
+    pub(super) fn continue_after_walk(&mut self) -> bool {
+        let InterleavingOutcome { last_event, omits_requests, .. } = self.interleaving_outcome;
+        let state = self.interleaving.take_if(|state| {
+            let needs_requests = state.interleaving.walk.is_some_and(|it| it.keeps_workload);
+            let ends_run = state.interleaving.ends_run || needs_requests && omits_requests;
+            last_event.is_some() && !ends_run
+        });
+        let Some(state) = state else { return false };
+        let elapsed = self.scheduler.now().since(SimTime::ZERO);
+        self.limits.max_time = state.max_time.saturating_add(elapsed);
+        self.limits.horizon = self.limits.horizon.saturating_add(elapsed);
+        self.release_pending(&state);
+        true
+    }
+
+    /// Returns the pending messages and timers to the queue, and discards the requests.
+    fn release_pending(&mut self, state: &InterleavingState) {
+        let events = &state.pending.events;
+        let now = self.scheduler.now();
+        self.interleaving_outcome.continued_at = Some(now);
+        self.measure_holds(events);
+        let is_timed = state.interleaving.steps.iter().any(|it| it.at.is_some());
+        let next = now.after(STEP_INTERVAL);
+        let is_new =
+            |it: &SimDuration| state.initial_timeouts.as_ref().is_some_and(|all| !all.contains(it));
+        let longest =
+            events.iter().map(PendingEvent::duration).filter(is_new).max().unwrap_or_default();
+        let recovered = now.after(longest.saturating_mul(RECOVERY_TIMEOUTS));
+        self.suspend_deadlines(
+            self.event_log.last_event(),
+            recovered,
+            Some(state.interleaving.fault),
+        );
         for event in events {
             let node = event.node;
             match event.kind {
                 PendingKind::Message { copy, .. } => self.scheduler.push(next, node, copy),
                 PendingKind::Timer { slot, duration } => {
-                    let wait = if is_timed { event.remaining(*clock) } else { duration };
+                    let wait = if is_timed { event.remaining(now) } else { duration };
                     self.scheduler.push(next.after(wait), node, ScheduledEvent::Timer(slot));
                 }
                 PendingKind::Request { .. } => self.cluster.free(event.value),

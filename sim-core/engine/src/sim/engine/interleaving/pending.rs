@@ -1,7 +1,5 @@
 //! The messages, timers and requests that wait for a step, and the way in which a step finds one.
 
-use std::cmp::Reverse;
-
 use kernel::id::NodeId;
 use kernel::summary::first_word;
 use kernel::time::{SimDuration, SimTime};
@@ -12,7 +10,7 @@ use crate::sim::ids::{JobIndex, RequestSlot, TimerSlot};
 use crate::sim::interleaving::{InterleavingStep, StepAction, short_digest, step_text};
 use crate::sim::schedule::ScheduledEvent;
 use crate::sim::value::ValueRef;
-use crate::trace::{RequestOrigin, ValueInfo};
+use crate::trace::RequestOrigin;
 
 /// Maximum number of requests that an interleaving can select from.
 pub(crate) const MAX_REQUESTS: usize = 1_000;
@@ -22,10 +20,12 @@ pub(crate) const MAX_REQUESTS: usize = 1_000;
 pub(super) struct Pending {
     /// The events, oldest first.
     pub(super) events: Vec<PendingEvent>,
-    /// The messages that a random walk has decided never to deliver.
+    /// The messages and requests that a random walk has set aside.
     pub(super) withheld: Vec<PendingEvent>,
-    /// The reading of all nodes' clocks.
-    pub(super) clock: SimTime,
+    /// The number of events that have been added.
+    added: u64,
+    /// Whether the workload has more requests than were added.
+    is_workload_truncated: bool,
     /// The [`StepOrigin::event`](crate::sim::StepOrigin::event) of the latest step.
     pub(super) parent: u64,
     /// The number of further requests that the workload may add.
@@ -38,7 +38,9 @@ pub(crate) struct PendingEvent {
     pub(crate) node: NodeId,
     pub(crate) value: ValueRef,
     pub(crate) kind: PendingKind,
-    /// The reading of the clocks when the event was created.
+    /// The position among all events that were added.
+    pub(super) sequence: u64,
+    /// The time at which the event was created.
     pub(super) since: SimTime,
     /// The step that created the event. See [`Pending::parent`].
     parent: u64,
@@ -60,6 +62,8 @@ pub(super) struct Weight {
     /// The bit of the sender if the event must wait for that sender's earlier events, or else 0.
     /// The receiver's own bit stands for the workload.
     pub(super) queue: u32,
+    /// The hash of the event's value.
+    pub(super) hash: u64,
 }
 
 impl PendingEvent {
@@ -69,6 +73,18 @@ impl PendingEvent {
             PendingKind::Timer { duration, .. } => duration,
             PendingKind::Message { .. } | PendingKind::Request { .. } => SimDuration::ZERO,
         }
+    }
+
+    /// Returns the sender, if the event is a message.
+    pub(super) const fn sender(&self) -> Option<NodeId> {
+        match self.kind {
+            PendingKind::Message { from, .. } => Some(from),
+            PendingKind::Timer { .. } | PendingKind::Request { .. } => None,
+        }
+    }
+
+    pub(super) const fn is_request(&self) -> bool {
+        matches!(self.kind, PendingKind::Request { .. })
     }
 
     /// Returns the time from `now` until the event is due.
@@ -94,14 +110,25 @@ impl PendingEvent {
 }
 
 impl Pending {
-    /// Returns the oldest message that `node`, or else any node, has sent to itself.
-    pub(super) fn first_loopback(&self, node: Option<NodeId>) -> Option<usize> {
+    /// Returns the indices of the messages that nodes have sent to themselves, oldest first.
+    pub(super) fn loopbacks(&self) -> impl Iterator<Item = usize> {
         // A random walk delivers such a message before it weighs any event.
-        (self.weighed()..self.events.len()).find(|index| {
-            let event = &self.events[*index];
-            matches!(event.kind, PendingKind::Message { from, .. } if from == event.node)
-                && node.is_none_or(|it| it == event.node)
-        })
+        let unweighed = self.weighed()..self.events.len();
+        unweighed.filter(|it| self.events[*it].sender() == Some(self.events[*it].node))
+    }
+
+    /// Returns the withheld events to the places that they have in a replay of the steps.
+    pub(super) fn release_withheld(&mut self) {
+        if !self.withheld.is_empty() {
+            self.events.append(&mut self.withheld);
+            self.events.sort_by_key(|it| it.sequence);
+        }
+    }
+
+    /// Returns whether the workload has requests that no step has issued.
+    pub(super) fn has_requests(&self) -> bool {
+        let mut events = self.events.iter().chain(&self.withheld);
+        self.is_workload_truncated || events.any(PendingEvent::is_request)
     }
 
     /// Returns the number of events that have a weight. They are the oldest ones.
@@ -116,8 +143,7 @@ impl AnyEngine<'_> {
         self.faults.end_all();
         self.net.clear_futility();
         self.flush_network();
-        let clock = self.scheduler.now();
-        let mut pending = Pending { clock, requests_left: MAX_REQUESTS, ..Pending::default() };
+        let mut pending = Pending { requests_left: MAX_REQUESTS, ..Pending::default() };
         self.hold_queued_events(&mut pending, false);
         pending.events
     }
@@ -130,6 +156,7 @@ impl AnyEngine<'_> {
         while self.scheduler.next_at().is_some()
             && let Some((at, node, event)) = self.scheduler.pop()
         {
+            let mut is_withheld = false;
             let (value, kind) = match event {
                 ScheduledEvent::Message(_) | ScheduledEvent::Unicast(_) => {
                     let (from, value) = self.net.message(event);
@@ -143,14 +170,33 @@ impl AnyEngine<'_> {
                     pending.requests_left -= 1;
                     self.create_pending_request(node, job, at)
                 }
+                // The other clients of the job must continue as they would in a replay.
+                ScheduledEvent::Job(job) if self.closed_loops.issued_to(node, job).is_some() => {
+                    is_withheld = true;
+                    self.create_pending_request(node, job, at)
+                }
+                ScheduledEvent::Job(_) => {
+                    pending.is_workload_truncated = true;
+                    continue;
+                }
                 ScheduledEvent::FaultStart(_) | ScheduledEvent::FaultEnd(_) if keeps_faults => {
                     phases.push((at, node, event));
                     continue;
                 }
                 _ => continue,
             };
-            let Pending { clock: since, parent, .. } = *pending;
-            pending.events.push(PendingEvent { node, value, kind, since, parent, weight: None });
+            let Pending { added: sequence, parent, .. } = *pending;
+            pending.added += 1;
+            let list = if is_withheld { &mut pending.withheld } else { &mut pending.events };
+            list.push(PendingEvent {
+                node,
+                value,
+                kind,
+                sequence,
+                since: now,
+                parent,
+                weight: None,
+            });
         }
         // Popping has moved the time of the queue forward.
         self.scheduler.clear();
@@ -215,15 +261,9 @@ impl AnyEngine<'_> {
     /// Returns the index of the pending event that a step selects. Any result gives a legal
     /// execution.
     ///
-    /// A value can contain a clock reading that differs from the explorer's. Once a node has read
-    /// its clock, a step without an exact match therefore selects the most similar value of its
-    /// kind. A single word selects the oldest value that starts with it.
-    pub(super) fn find_pending(
-        &self,
-        pending: &Pending,
-        step: &InterleavingStep,
-        has_read_clock: bool,
-    ) -> Option<usize> {
+    /// An edit of the protocol or another clock reading can change a value, so a step without an
+    /// exact match selects the most similar one.
+    pub(super) fn find_pending(&self, pending: &Pending, step: &InterleavingStep) -> Option<usize> {
         let is_lossless = self.net.is_lossless();
         let count = match step.action {
             StepAction::Deliver(from) if self.net.is_ordered(from, step.node) => 1,
@@ -241,13 +281,13 @@ impl AnyEngine<'_> {
         let candidates = fitting.filter(is_next).take(count);
         let value = |index: usize| self.cluster.value(events[index].value);
         let is_exact = |index: &usize| {
-            step.digest.is_none_or(|it| has_digest(&self.cluster, events[*index].value, it))
+            step.digest.is_none_or(|it| short_digest(value(*index).hash()) == it)
                 && step_text(value(*index)) == step.text
         };
-        if step.action == StepAction::Request {
-            return candidates.clone().find(is_exact);
-        }
         if let Some(origin) = step.origin {
+            if step.action == StepAction::Request {
+                return candidates.clone().find(is_exact);
+            }
             let of_kind = |index: &usize| value(*index).kind() == origin.kind;
             let children = candidates.clone().filter(|it| events[*it].parent == origin.parent);
             let child = children.filter(of_kind).min_by_key(|it| !is_exact(it));
@@ -259,33 +299,42 @@ impl AnyEngine<'_> {
             };
         }
         let exact = candidates.clone().find(is_exact);
-        let is_one_word = first_word(&step.text) == step.text;
-        if exact.is_some() || !(has_read_clock || is_one_word) {
-            return exact;
-        }
-        most_similar(&self.cluster, events, candidates, step)
+        exact.or_else(|| most_similar(&self.cluster, events, candidates, step))
     }
 }
 
-fn has_digest(cluster: &dyn Cluster, value: ValueRef, digest: u32) -> bool {
-    short_digest(cluster.value(value).hash()) == digest
-        || matches!(
-            cluster.describe(value),
-            ValueInfo::Message { payload, .. } if short_digest(payload) == digest
-        )
-}
-
-/// Returns the candidate whose text has the longest common prefix with that of the step, if
-/// that includes the first word.
+/// Returns the oldest candidate of the step's kind whose fields differ least from those of the step.
+/// A step that states only the kind selects the oldest candidate.
 fn most_similar(
     cluster: &dyn Cluster,
     events: &[PendingEvent],
     candidates: impl Iterator<Item = usize>,
     step: &InterleavingStep,
 ) -> Option<usize> {
+    let kind = first_word(&step.text);
     let texts = candidates.map(|it| (it, step_text(cluster.value(events[it].value))));
-    let similar = texts.filter(|(_, text)| first_word(text) == first_word(&step.text));
-    let common_prefix =
-        |text: &str| text.chars().zip(step.text.chars()).take_while(|(a, b)| a == b).count();
-    similar.min_by_key(|(_, text)| Reverse(common_prefix(text))).map(|(index, _)| index)
+    let mut of_kind = texts.filter(|(_, text)| first_word(text) == kind);
+    let nearest = if kind == step.text {
+        of_kind.next()
+    } else {
+        of_kind.min_by_key(|(_, text)| distance(text, &step.text))
+    };
+    nearest.map(|(index, _)| index)
+}
+
+/// Counts the named fields of `listed` that `text` lacks, the words that it lacks, and the words
+/// that it has in another place. The last two still compare unnamed or renamed fields.
+fn distance(text: &str, listed: &str) -> [usize; 3] {
+    let [fields, listed_fields] = [text, listed].map(|text| {
+        let items = text.split([',', '(', ')', '{', '}']).map(str::trim);
+        Vec::from_iter(items.filter(|it| it.contains([':', '='])))
+    });
+    let [words, listed_words] = [text, listed].map(|text| {
+        Vec::from_iter(text.split(|it: char| !it.is_alphanumeric()).filter(|it| !it.is_empty()))
+    });
+    [
+        listed_fields.iter().filter(|it| !fields.contains(it)).count(),
+        listed_words.iter().filter(|it| !words.contains(it)).count(),
+        words.iter().zip(&listed_words).filter(|(word, listed)| word != listed).count(),
+    ]
 }

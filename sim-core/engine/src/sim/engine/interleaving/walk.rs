@@ -4,7 +4,7 @@
 //! al. 2012), each walk therefore draws its own biases: the share of each message kind that is
 //! held, and the weights of each timer kind, of requests and of restarts.
 
-use kernel::canonical::digest;
+use kernel::canonical::{Digest, digest};
 use kernel::env::ChoiceSource;
 use kernel::id::NodeId;
 use kernel::random::{DrawKey, Draws, Purpose};
@@ -24,8 +24,8 @@ const ON_TIME: u32 = 10_000;
 const TIMER_WEIGHTS: [u32; 5] = [3_000, 1_000, 1_000, 300, 100];
 /// The candidates for the weight of a request.
 const REQUEST_WEIGHTS: [u32; 4] = [10_000, 3_000, 1_000, 300];
-/// The candidates for the weight of a held message. Half of the held messages have no weight, and
-/// never arrive.
+/// The candidates for the weight of a held message. Half of the held messages are withheld
+/// instead, until the walk is stuck or ends.
 const HELD_WEIGHTS: [u32; 4] = [1_000, 300, 100, 30];
 /// The candidates for the percentage of the messages of one kind that are held.
 const HELD_PERCENTS: [u32; 7] = [0, 0, 10, 30, 30, 60, 90];
@@ -48,7 +48,14 @@ const DUPLICATE_PERCENTS: [u32; 2] = [3, 20];
 const INTERRUPTING_PERCENT: u32 = 25;
 const INTERRUPTED_EFFECTS: [u32; 4] = [0, 1, 2, 3];
 /// The candidates for the number of requests.
-const REQUESTS: [usize; 4] = [4, 8, 16, 64];
+const REQUESTS: [usize; 4] = [4, 8, 16, REQUESTS_MAX];
+const REQUESTS_MAX: usize = 64;
+/// The candidates for the percentage of the outputs after which all messages in flight are withheld,
+/// so that the other nodes do not learn of a decision.
+const HIDDEN_OUTPUT_PERCENTS: [u32; 3] = [0, 30, 100];
+/// The candidates for the percentage of the messages that surely reach both twins. A twin that
+/// misses many messages collects no quorum, and thus never votes against the other.
+const BOTH_TWINS_PERCENTS: [u32; 4] = [100, 100, 70, 0];
 
 /// The candidates for the divisor of the maximum number of steps. Some bugs need the initial state,
 /// and others a long history.
@@ -108,6 +115,11 @@ pub(super) struct Walker {
     holds_per_channel: bool,
     restart_frequency: Restarts,
     duplicate_percent: u32,
+    hidden_output_percent: u32,
+    both_twins_percent: u32,
+    keeps_workload: bool,
+    /// The number of outputs before the latest step.
+    outputs: u64,
     /// The cumulative weights of the pending events.
     sums: Vec<u64>,
     /// The node that took the latest step.
@@ -133,7 +145,7 @@ impl Walker {
             handlers: 0,
             held_weight: stream.choose(&HELD_WEIGHTS),
             request_weight: stream.choose(&REQUEST_WEIGHTS),
-            requests: stream.choose(&REQUESTS),
+            requests: if walk.keeps_workload { REQUESTS_MAX } else { stream.choose(&REQUESTS) },
             holds_per_channel: stream.percent(PER_CHANNEL_PERCENT),
             restart_frequency: if walk.restarts {
                 stream.choose(&RESTARTS)
@@ -142,6 +154,10 @@ impl Walker {
             },
             sums: Vec::new(),
             duplicate_percent: if walk.duplicates { stream.choose(&DUPLICATE_PERCENTS) } else { 0 },
+            hidden_output_percent: stream.choose(&HIDDEN_OUTPUT_PERCENTS),
+            both_twins_percent: stream.choose(&BOTH_TWINS_PERCENTS),
+            keeps_workload: walk.keeps_workload,
+            outputs: 0,
             latest: NodeId(0),
             down: None,
             restarts: walk.drops_stale_messages.then(Default::default),
@@ -158,7 +174,8 @@ impl Walker {
     /// Returns the random choices of the next handler.
     pub(super) fn choices(&mut self) -> ChoiceSource {
         self.handlers += 1;
-        ChoiceSource::random_options(self.key.at(HANDLER_DRAWS, self.handlers))
+        let reaches_both_twins = self.stream.percent(self.both_twins_percent);
+        ChoiceSource::random_options(self.key.at(HANDLER_DRAWS, self.handlers), reaches_both_twins)
     }
 
     /// Returns a crash of one of `nodes`, which the next step restarts.
@@ -175,6 +192,7 @@ impl Walker {
     fn add_weights(&mut self, events: &[PendingEvent]) -> u64 {
         let mut busy_queues = [0_u32; RandomWalk::NODES_MAX as usize];
         let mut shortest_timers = [SimDuration::MAX; RandomWalk::NODES_MAX as usize];
+        let mut has_request = false;
         let mut total = 0;
         self.sums.clear();
         self.sums.extend(events.iter().map(|event| {
@@ -184,6 +202,12 @@ impl Walker {
                     return total;
                 }
                 *shortest = duration;
+            }
+            if self.keeps_workload
+                && event.is_request()
+                && std::mem::replace(&mut has_request, true)
+            {
+                return total;
             }
             let busy = &mut busy_queues[event.node.index()];
             if let Some(weight) = event.weight.filter(|it| it.queue & *busy == 0) {
@@ -217,7 +241,7 @@ impl Walker {
     /// recovering.
     fn choose_weighted(
         &mut self,
-        events: &mut [PendingEvent],
+        pending: &mut Pending,
         nodes: usize,
         is_recovering: bool,
     ) -> Option<Choice> {
@@ -226,17 +250,20 @@ impl Walker {
             // A node is most likely to forget something just after its step.
             return Some(self.crash(nodes));
         }
-        let total = self.add_weights(events);
+        let mut total = self.add_weights(&pending.events);
+        if total == 0 {
+            self.release_one(pending)?;
+            total = self.add_weights(&pending.events);
+        }
         let restart_weight = if is_recovering { 0 } else { self.restart_frequency.weight.into() };
-        let point = (total > 0).then(|| self.stream.below(total + restart_weight))?;
+        let point = self.stream.below(total + restart_weight);
         if point >= total {
             return Some(self.crash(nodes));
         }
         let index = self.sums.partition_point(|sum| *sum <= point);
-        let mut choice = selecting(events, index);
-        if let (Some(restarts), StepAction::Deliver(from)) = (&self.restarts, choice.action) {
-            drop_stale_messages(events, index, restarts[from.index()]);
-        }
+        let index = self.first_stale(&pending.events, index).unwrap_or(index);
+        let index = oldest_equal(pending, index);
+        let mut choice = selecting(&pending.events, index);
         if restarts {
             choice.crash_after = Some(self.stream.choose(&INTERRUPTED_EFFECTS));
             self.down = Some(choice.node);
@@ -248,7 +275,62 @@ impl Walker {
         Some(choice)
     }
 
-    /// Draws the weights of the events that have none, and sets aside those that never happen.
+    /// Makes a withheld message deliverable. Returns `None` if there is none.
+    fn release_one(&mut self, pending: &mut Pending) -> Option<()> {
+        let withheld = &pending.withheld;
+        let messages = Vec::from_iter((0..withheld.len()).filter(|it| !withheld[*it].is_request()));
+        let index = match messages.is_empty() {
+            // A message on a FIFO channel stays in its place, to block the later ones.
+            true => pending.events.iter().position(|it| it.sender().is_some())?,
+            false => restore(pending, self.stream.choose(&messages)),
+        };
+        pending.events[index].weight.as_mut()?.value = ON_TIME;
+        Some(())
+    }
+
+    /// May withhold all messages in flight, if the number of `outputs` has grown.
+    fn hide_output(&mut self, pending: &mut Pending, outputs: u64) {
+        let is_new = std::mem::replace(&mut self.outputs, outputs) < outputs;
+        if is_new && self.stream.percent(self.hidden_output_percent) {
+            let can_wait = |event: &mut PendingEvent| {
+                let is_unordered = event.weight.is_some_and(|it| it.queue == 0);
+                event.sender().is_some() && is_unordered && !self.is_stale(event)
+            };
+            pending.withheld.extend(pending.events.extract_if(.., can_wait));
+        }
+    }
+
+    /// Returns whether a message is from an earlier incarnation, and must not be overtaken.
+    fn is_stale(&self, event: &PendingEvent) -> bool {
+        let restart = self.restarts.as_ref().zip(event.sender()).map(|(all, it)| all[it.index()]);
+        restart.is_some_and(|it| it > SimTime::ZERO && event.since <= it)
+    }
+
+    /// Returns the oldest message on the channel of `events[index]`, if that message is stale.
+    fn first_stale(&self, events: &[PendingEvent], index: usize) -> Option<usize> {
+        self.restarts.as_ref()?;
+        let oldest = events.iter().position(|it| has_same_channel(it, &events[index]))?;
+        self.is_stale(&events[oldest]).then_some(oldest)
+    }
+
+    /// Returns the next step while `node` is down: the loss of a withheld message, or the restart.
+    fn recover(&mut self, node: NodeId, pending: &mut Pending, now: SimTime) -> Choice {
+        if let Some(restarts) = &mut self.restarts {
+            restarts[node.index()] = now;
+            if let Some(lost) = pending.withheld.iter().position(|it| it.sender() == Some(node)) {
+                let index = restore(pending, lost);
+                let index = oldest_equal(pending, index);
+                return Choice {
+                    action: StepAction::Drop(node),
+                    ..selecting(&pending.events, index)
+                };
+            }
+        }
+        self.down = None;
+        Choice::unlisted(StepAction::Restart, node, None)
+    }
+
+    /// Draws the weights of the events that have none, and withholds some messages.
     fn weigh_new_events(
         &mut self,
         pending: &mut Pending,
@@ -257,7 +339,8 @@ impl Walker {
     ) {
         let mut index = pending.weighed();
         while let Some(event) = pending.events.get_mut(index) {
-            let value = self.weigh(event, cluster.value(event.value).kind());
+            let Digest { kind, hash, .. } = cluster.value(event.value).digest();
+            let value = self.weigh(event, kind);
             let queue = match event.kind {
                 PendingKind::Message { from, .. } if net.is_ordered(from, event.node) => {
                     1 << from.0
@@ -265,10 +348,10 @@ impl Walker {
                 PendingKind::Request { .. } => 1 << event.node.0,
                 PendingKind::Message { .. } | PendingKind::Timer { .. } => 0,
             };
+            event.weight = Some(Weight { value, queue, hash });
             if value == 0 && queue == 0 {
                 pending.withheld.push(pending.events.remove(index));
             } else {
-                event.weight = Some(Weight { value, queue });
                 index += 1;
             }
         }
@@ -279,21 +362,20 @@ impl AnyEngine<'_> {
     /// Returns the next step of the walk, or `None` at its end.
     pub(super) fn choose_random(&self, state: &mut InterleavingState) -> Option<Choice> {
         let walker = state.walker.as_mut()?;
-        let mut choice = if let Some(node) = walker.down.take() {
-            if let Some(restarts) = &mut walker.restarts {
-                restarts[node.index()] = state.pending.clock;
-            }
-            Choice::unlisted(StepAction::Restart, node, None)
-        } else {
+        let pending = &mut state.pending;
+        if walker.down.is_none() {
             walker.steps_left = walker.steps_left.checked_sub(1)?;
-            match state.pending.first_loopback(None) {
-                Some(index) => selecting(&state.pending.events, index),
-                None => {
-                    walker.weigh_new_events(&mut state.pending, &self.cluster, &self.net);
-                    let is_recovering = self.faults.outages().iter().any(|it| it.end.is_none());
-                    let events = &mut state.pending.events;
-                    walker.choose_weighted(events, self.processes.len(), is_recovering)?
-                }
+        }
+        let loopback = pending.loopbacks().next();
+        let mut choice = if let Some(index) = loopback {
+            selecting(&pending.events, index)
+        } else {
+            walker.weigh_new_events(pending, &self.cluster, &self.net);
+            walker.hide_output(pending, self.event_log.counters().indications);
+            let is_recovering = self.faults.outages().iter().any(|it| it.end.is_none());
+            match walker.down {
+                Some(node) => walker.recover(node, pending, self.scheduler.now()),
+                None => walker.choose_weighted(pending, self.processes.len(), is_recovering)?,
             }
         };
         choice.choices = walker.choices();
@@ -302,18 +384,36 @@ impl AnyEngine<'_> {
     }
 }
 
-/// Withholds the messages that the channel of `events[delivered]` carried before a restart of its
-/// sender, if that message is later.
-fn drop_stale_messages(events: &mut [PendingEvent], delivered: usize, restart: SimTime) {
-    let newer = events[delivered];
-    let sender = |event: &PendingEvent| match event.kind {
-        PendingKind::Message { from, .. } => Some(from),
-        PendingKind::Timer { .. } | PendingKind::Request { .. } => None,
-    };
-    for event in events.iter_mut().take_while(|it| it.since <= restart && restart < newer.since) {
-        if event.node == newer.node && sender(event) == sender(&newer) {
-            event.weight.iter_mut().for_each(|it| it.value = 0);
+fn has_same_channel(first: &PendingEvent, second: &PendingEvent) -> bool {
+    first.node == second.node && first.sender().is_some() && first.sender() == second.sender()
+}
+
+/// Moves `pending.withheld[withheld]` back to its place among the events, and returns that place.
+fn restore(pending: &mut Pending, withheld: usize) -> usize {
+    let event = pending.withheld.swap_remove(withheld);
+    let index = pending.events.partition_point(|it| it.sequence < event.sequence);
+    pending.events.insert(index, event);
+    index
+}
+
+/// Returns the oldest message that equals `pending.events[index]`, because a listed step would
+/// select that one. The two messages exchange their weights.
+fn oldest_equal(pending: &mut Pending, index: usize) -> usize {
+    let selected = pending.events[index];
+    let hash = |event: &PendingEvent| event.weight.map(|it| it.hash);
+    let is_equal =
+        |it: &PendingEvent| hash(it) == hash(&selected) && has_same_channel(it, &selected);
+    let Some(oldest) = pending.events[..=index].iter().position(is_equal) else { return index };
+    pending.events[index].weight =
+        std::mem::replace(&mut pending.events[oldest].weight, selected.weight);
+    let withheld = pending.withheld.iter().enumerate().filter(|(_, it)| is_equal(it));
+    match withheld.min_by_key(|(_, it)| it.sequence) {
+        Some((older, event)) if event.sequence < pending.events[oldest].sequence => {
+            pending.withheld[older].weight = selected.weight;
+            pending.withheld.push(pending.events.remove(oldest));
+            restore(pending, older)
         }
+        _ => oldest,
     }
 }
 

@@ -1,0 +1,203 @@
+//! Replays the failures that earlier searches saved.
+
+use std::path::Path;
+
+use derive_more::Display;
+use format::{Assertion, AssertionClass, RequestSchedule, Scenario, Trust};
+use run::{AssertionResult, AssertionStatus, Run, Verdict};
+use serde::{Deserialize, Serialize};
+
+use crate::chaos::perturbation::WorkloadSize;
+use crate::chaos::walk::workload_sizes;
+use crate::runner::Checks;
+use crate::steps::run_without_explanations;
+use crate::trial::is_goal;
+use crate::{SavedFailure, ScenarioLoader};
+
+/// The result of running a scenario that an earlier search saved.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct KnownFailure {
+    /// The path of the scenario.
+    pub file: String,
+    /// The result.
+    pub status: KnownStatus,
+    /// The reason why a pass may not show that the bug is fixed, if there is one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deviation: Option<Deviation>,
+}
+
+/// The status of a [`KnownFailure`].
+#[derive(Clone, Copy, Debug, Display, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum KnownStatus {
+    /// No assertion is violated.
+    #[display("passes now")]
+    Passes,
+    /// An assertion is still violated.
+    #[display("still fails")]
+    Fails,
+    /// The protocol panics.
+    #[display("still fails: the protocol panics")]
+    Panics,
+    /// The run does not decide the assertion.
+    #[display("is inconclusive now: its run does not decide the assertion")]
+    Inconclusive,
+    /// The file does not fit the current scenario.
+    #[display("cannot be replayed: it does not fit the edited scenario")]
+    Incompatible,
+    /// The file is not a valid scenario.
+    #[display("is no longer valid; run it to see why")]
+    Invalid,
+    /// The file cannot be read.
+    #[display("cannot be read")]
+    Unreadable,
+}
+
+impl KnownStatus {
+    /// Returns whether the failure remains.
+    #[must_use]
+    pub const fn is_failure(self) -> bool {
+        matches!(self, KnownStatus::Fails | KnownStatus::Panics)
+    }
+}
+
+/// A way in which the replay of a saved failure differs from the run that failed.
+#[derive(Clone, Copy, Debug, Display, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Deviation {
+    /// Some steps were impossible.
+    #[display("{count} of its {steps} steps could not be taken")]
+    SkippedSteps {
+        /// The number of such steps.
+        count: usize,
+        /// The number of all steps.
+        steps: usize,
+    },
+    /// Some steps selected a similar message, timer or request.
+    #[display("{count} of its {steps} steps had no exact match")]
+    ChangedSteps {
+        /// The number of such steps.
+        count: usize,
+        /// The number of all steps.
+        steps: usize,
+    },
+    /// The run contains nothing that the assertion checks.
+    #[display("its run does not exercise the assertion")]
+    NotExercised,
+    /// A fault had no effect, for example because its trigger never occurred.
+    #[display("a fault no longer fires")]
+    NeverFired,
+}
+
+impl KnownFailure {
+    /// Runs the faults and the workload of a saved failure against the `current` scenario, which may
+    /// contain a fix.
+    #[must_use]
+    pub fn replay(
+        loader: ScenarioLoader<'_>,
+        current: &Scenario,
+        saved: &SavedFailure,
+    ) -> KnownFailure {
+        let file = saved.file.clone();
+        let mut scenario = match load(loader, current, saved) {
+            Ok(scenario) => scenario,
+            Err(status) => return KnownFailure { file, status, deviation: None },
+        };
+        let mut run = run_without_explanations(&scenario, false);
+        // An edit can move the violation past the end of the saved run.
+        let may_fail_later = status(&run) == KnownStatus::Passes
+            && scenario.stop.at < current.stop.at
+            && scenario.expect.iter().all(|it| it.kind.class() == AssertionClass::Always);
+        if run.verdict == Verdict::Inconclusive || may_fail_later {
+            let deadline = scenario.expect.iter().filter_map(Assertion::deadline).max();
+            let extension = current.stop.at.saturating_add(deadline.unwrap_or_default());
+            scenario.environment.stop.at = scenario.stop.at.saturating_add(extension);
+            run = run_without_explanations(&scenario, false);
+        }
+        let status = status(&run);
+        let deviation =
+            if status == KnownStatus::Passes { deviation(&scenario, &run) } else { None };
+        KnownFailure { file, status, deviation }
+    }
+
+    /// Returns the warning about a pass that may not show that the bug is fixed.
+    #[must_use]
+    pub fn warning(&self) -> Option<String> {
+        self.deviation.map(|it| format!("{it}, so it may no longer test the bug"))
+    }
+}
+
+/// Combines a saved failure with the `current` scenario. The file may come from someone else, so it
+/// never supplies the protocol.
+fn load(
+    loader: ScenarioLoader<'_>,
+    current: &Scenario,
+    saved: &SavedFailure,
+) -> Result<Scenario, KnownStatus> {
+    let path = &saved.file;
+    let text = saved.text.as_ref().ok_or(KnownStatus::Unreadable)?;
+    let received = ScenarioLoader { trust: Trust::Received, ..loader };
+    // A received file cannot load other code than the current scenario has loaded, and its
+    // protocol is replaced anyway.
+    let with_current_protocol = || {
+        current.protocol.hosting.program.as_ref()?;
+        received.parse(path, current.replace_protocol_in(text, Path::new(path).parent()?)?)
+    };
+    let parsed = received.parse(path, text.clone()).or_else(with_current_protocol);
+    let parsed = parsed.ok_or(KnownStatus::Invalid)?;
+    let mut current = current.clone();
+    if is_relaxed(&parsed, &current) {
+        Checks::Relaxed.adjust_deadlines(&mut current.environment.expect);
+    }
+    parsed.applied_to(&current).ok_or(KnownStatus::Incompatible)
+}
+
+/// Returns whether a search of `current` would give the `saved` run longer deadlines.
+fn is_relaxed(saved: &Scenario, current: &Scenario) -> bool {
+    let counts = |scenario: &Scenario| {
+        Vec::from_iter(scenario.workload.iter().filter_map(|it| match it.schedule {
+            RequestSchedule::Repeated { count, .. } => Some(count),
+            RequestSchedule::Once { .. } => None,
+        }))
+    };
+    let is_resized =
+        |size: WorkloadSize| counts(current).into_iter().map(|it| size.apply(it)).eq(counts(saved));
+    saved.interleaving.is_some() && current.interleaving.is_none()
+        || workload_sizes(current).into_iter().any(is_resized)
+}
+
+/// Returns the results of a run, without its `sometimes` goals and expected violations.
+fn results(run: &Run) -> impl Iterator<Item = &AssertionResult> {
+    run.assertions.iter().filter(|it| !is_goal(it))
+}
+
+/// A fix can prevent the events that the assertion checks, so a pass needs no exercise.
+fn status(run: &Run) -> KnownStatus {
+    let is_pending = |it: &AssertionResult| it.status == AssertionStatus::Pending;
+    if run.verdict == Verdict::Panicked {
+        KnownStatus::Panics
+    } else if results(run).any(AssertionResult::is_violation) {
+        KnownStatus::Fails
+    } else if run.verdict != Verdict::Pass
+        && (run.panicked.is_some()
+            || run.stop_reason.is_cut_short()
+            || results(run).any(is_pending))
+    {
+        KnownStatus::Inconclusive
+    } else {
+        KnownStatus::Passes
+    }
+}
+
+fn deviation(scenario: &Scenario, run: &Run) -> Option<Deviation> {
+    let steps = scenario.interleaving.as_ref().map_or(0, |it| it.steps.len());
+    if let count @ 1.. = run.interleaving.skipped.len() {
+        Some(Deviation::SkippedSteps { count, steps })
+    } else if let count @ 1.. = run.interleaving.changed.len() {
+        Some(Deviation::ChangedSteps { count, steps })
+    } else if results(run).any(|it| it.status != AssertionStatus::Held) {
+        Some(Deviation::NotExercised)
+    } else {
+        run.faults.iter().any(|it| it.is_vacuous()).then_some(Deviation::NeverFired)
+    }
+}

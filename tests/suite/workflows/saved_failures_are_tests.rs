@@ -1,0 +1,106 @@
+//! Law 6: a saved failure is a regression test. It fails with the bug, and passes with the fix.
+//! After an edit of a message's fields or name, it never passes silently.
+//!
+//! A bug that the search does not find with the template's workload is exempt.
+
+use serde_json::Value;
+
+use super::inputs::{Input, planted_bugs, short_timeouts};
+use super::project::{FILE, Project};
+use super::{Outcome, Tier, check_inputs};
+
+/// Searches with the bug of an input, and replays the saved failures with and without it.
+fn finds_and_fixes(
+    input: &Input,
+    project: &mut Project,
+    options: &[&str],
+) -> Result<Outcome, String> {
+    let bug = input.bug.as_deref().expect("the input should have a bug");
+    let search = project.json(&[&["check", FILE, "--fail-fast", bug], options].concat());
+    // Some bugs are invalid without another setting.
+    if !search.is_ok_and(|it| it["scenarios"][0]["failures"][0].is_object()) {
+        return Ok(Outcome::Exempt);
+    }
+    expect(project, &[bug], "fail with the bug", has_failed)?;
+    expect(project, &[], "pass with the fix", |it| it["status"] == "passes")?;
+    Ok(Outcome::Held)
+}
+
+fn has_failed(known: &Value) -> bool {
+    known["status"] == "fails" || known["status"] == "panics"
+}
+
+/// Replays the saved failures, each of which must meet a condition.
+fn expect(
+    project: &mut Project,
+    options: &[&str],
+    claim: &str,
+    holds: fn(&Value) -> bool,
+) -> Result<(), String> {
+    // New failures must not join the saved ones.
+    let output = tempfile::TempDir::new().expect("the directory should be created");
+    let output = format!("--output={}", output.path().display());
+    let document = project.json(&[&["check", FILE, "--seeds=1", &output], options].concat())?;
+    match document["scenarios"][0]["known_failures"].as_array() {
+        Some(known) if !known.is_empty() && known.iter().all(holds) => Ok(()),
+        known => Err(format!("the saved failures should {claim}: {known:?}")),
+    }
+}
+
+fn holds_for_planted_bugs(tier: Tier) {
+    let inputs = planted_bugs(tier);
+    assert!(!inputs.is_empty());
+    let seeds = if tier == Tier::Regular { "--seeds=100" } else { "--seeds=2000" };
+    check_inputs(&inputs, |input, project| finds_and_fixes(input, project, &["--chaos", seeds]));
+}
+
+in_both_tiers!(holds_for_planted_bugs, super::Tier::Regular, super::Tier::Slow);
+
+fn holds_for_short_timeouts(count: usize) {
+    check_inputs(&short_timeouts(count), |input, project| {
+        finds_and_fixes(input, project, &["--seeds=20"])
+    });
+}
+
+in_both_tiers!(holds_for_short_timeouts, 2, 40);
+
+#[cfg(unix)]
+fn holds_for_edited_messages(seeds: u64) {
+    /// Replacements in the code that add, rename and reorder fields.
+    const FIELD_EDITS: [&[(&str, &str)]; 3] = [
+        &[
+            ("\"data\", ", "\"data\", epoch=1, "),
+            ("sender, number, body", "sender, epoch, number, body"),
+        ],
+        &[("number", "position")],
+        &[("number=self.sent, body=payload", "body=payload, number=self.sent")],
+    ];
+    if !super::prerequisites::has_python() {
+        return;
+    }
+    for seed in 0..seeds {
+        check_inputs(&super::inputs::python_mutants(), |input, project| {
+            let options = ["--chaos", &format!("--seed={seed}")];
+            if let Outcome::Exempt = finds_and_fixes(input, project, &options)? {
+                return Err("the default search should find the bug".to_owned());
+            }
+            let bug = Vec::from_iter(input.bug.as_deref());
+            let code = project.read("node.py");
+            for edit in FIELD_EDITS {
+                let edited =
+                    edit.iter().fold(code.clone(), |code, (old, new)| code.replace(old, new));
+                project.write("node.py", &edited);
+                expect(project, &bug, "survive an edit of the fields", |it| {
+                    it["status"] == "fails"
+                })?;
+            }
+            project.write("node.py", &code.replace("data", "update"));
+            let is_noticed = |it: &Value| it["status"] != "passes" || !it["deviation"].is_null();
+            expect(project, &bug, "not pass silently", is_noticed)?;
+            Ok(Outcome::Held)
+        });
+    }
+}
+
+#[cfg(unix)]
+in_both_tiers!(holds_for_edited_messages, 1, 5);
