@@ -11,6 +11,11 @@ use kernel::time::{LocalTime, SimDuration};
 /// retransmissions span at least half of it.
 const BURST_DIVISOR: u64 = 3;
 
+/// On a slow path, the acks are as far apart as the retransmissions. A gap of this many timeouts,
+/// and of at least `PAUSE_MIN`, is another pause.
+const PAUSE_TIMEOUTS: u64 = 4;
+const PAUSE_MIN: SimDuration = SimDuration::from_secs(1);
+
 /// A period without acks that was longer than the timeout, and has just ended.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Silence {
@@ -25,5 +30,12 @@ impl Silence {
     pub(super) fn new(length: SimDuration, ended_at: LocalTime) -> Silence {
         let burst = SimDuration::from_nanos(length.as_nanos() / BURST_DIVISOR);
         Silence { ended_at, burst_end: ended_at.after(burst), deferred_sample: None }
+    }
+
+    /// Returns the deferred sample if the first ack after the burst, at `now`, shows a slow path.
+    pub(super) fn confirmed_sample(&self, now: LocalTime, rto: SimDuration) -> Option<SimDuration> {
+        let is_pause =
+            now.since(self.burst_end) > rto.saturating_mul(PAUSE_TIMEOUTS).max(PAUSE_MIN);
+        if is_pause { None } else { self.deferred_sample }
     }
 }
