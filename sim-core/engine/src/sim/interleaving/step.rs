@@ -42,7 +42,7 @@ pub enum StepAction {
 /// for text in [
 ///     "crash 2",
 ///     "fire 0: election",
-///     "fire 0 at 150ms choose =37,1.5ms: election",
+///     "fire 0 at 150ms choose =37,1500us: election",
 ///     "deliver 0->1 choose 1,0 crash-after 2 #0badcafe: Vote{term: 2}",
 /// ] {
 ///     assert_eq!(
