@@ -23,6 +23,7 @@ jobs:
         include:
           - { name: Slow tests, script: slow }
           - { name: Published results at full scale, script: release published }
+          - { name: Nodes that stay up, script: release endurance }
           - { name: Third-party crates, script: release examples }
           - { name: Fingerprints on aarch64, script: aarch64 }
           - { name: Playground, script: release playground }

@@ -85,6 +85,7 @@ pub mod property {
 
 /// Additional types for the settings of a protocol, and for their validation.
 pub mod settings {
+    pub use format::{InvalidScenario, parse_settings as parse};
     pub use kernel::protocol_spec::Shorthand;
     pub use kernel::random::{Delay, Sampler};
     pub use kernel::settings::{Named, SettingError, SpannedText};
@@ -96,6 +97,42 @@ pub mod adapter {
         Async, AsyncContext, AsyncProtocol, Context, Elapsed, File, Hosted, Indication, JoinHandle,
         Log, Packet, Request, StateMachine, Storage, host, select,
     };
+}
+
+/// Runs a protocol over real UDP sockets inside your program, without a scenario.
+///
+/// This program hosts one node of a chat, with the built-in reliable multicast and its defaults:
+///
+/// ```no_run
+/// use std::path::Path;
+///
+/// use stormglass::links::{ReliableLink, RetransmissionConfig};
+/// use stormglass::multicast::{EagerMulticastSettings, Multicast};
+/// use stormglass::prelude::*;
+/// use stormglass::udp::{Peers, host};
+///
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// let peers = Peers::read(Path::new("peers.ron"))?;
+/// let settings: EagerMulticastSettings = stormglass::settings::parse(3, "")?;
+/// let mut node = host(NodeId(0), &peers, move |context| {
+///     settings.layers(context.me).over(ReliableLink::new(RetransmissionConfig::default()))
+/// })?;
+/// node.request(&Multicast(Text::from("hello")))?;
+/// for delivery in node.indications() {
+///     println!("{delivery}");
+/// }
+/// # Ok(())
+/// # }
+/// ```
+pub mod udp {
+    pub use udp::host::{
+        Host, HostError, NodeContext, NodeHandle, RequestSender, StoppedNode, host,
+    };
+    pub use udp::keys::{KeyError, PublicKey, SecretKey};
+    pub use udp::peers::{Peer, Peers, PeersError};
+    pub use udp::recording::{ReplayDivergence, ReplayResult};
+    pub use udp::stats::LoopStats;
+    pub use udp::store::OpenMode;
 }
 
 /// Seeded entropy and virtual clocks for third-party code.

@@ -331,11 +331,11 @@ pub fn plan_node(
     received: Trust,
     file: &Path,
     override_args: &OverrideArgs,
-) -> Result<PlannedRun, Error> {
+) -> Result<(Sources, PlannedRun), Error> {
     let files = files::find_scenario_files(registry, received, None, &[file.to_owned()])?;
-    let (_, planned) = plan_runs(out, registry, &files, override_args)?;
+    let (sources, planned) = plan_runs(out, registry, &files, override_args)?;
     match <[PlannedRun; 1]>::try_from(planned) {
-        Ok([planned]) => Ok(planned),
+        Ok([planned]) => Ok((sources, planned)),
         Err(_) => Err(Error::usage("a node runs one scenario or one variant")),
     }
 }

@@ -94,7 +94,7 @@ fn real_time_outputs_do_not_depend_on_the_event_loop() {
     let scenario = parse::<Interposed>(FIELDS).unwrap();
     let outputs = |hash_sets_per_iteration: usize| {
         let instance = InstanceConfig::all_nodes(2, 7);
-        let mut engine = real_time_engine(&scenario, instance, None);
+        let mut engine = real_time_engine(&scenario, instance, 0);
         engine.start(&[0, 1].map(|id| BootState::initial(NodeId(id)))).unwrap();
         for millis in 0..35 {
             (0..hash_sets_per_iteration).for_each(|_| drop(HashSet::from([0])));

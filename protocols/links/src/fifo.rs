@@ -29,6 +29,7 @@ use core::marker::PhantomData;
 use kernel::canonical::nominal_size;
 use kernel::env::Adversary;
 use kernel::prelude::*;
+use kernel::protocol::SendQueues;
 use macros::payload;
 
 use super::arq::{MESSAGE_BYTES_MAX, TOO_LARGE};
@@ -135,7 +136,7 @@ const OTHER_STREAM: &str = "fifo_other_stream";
 const BEYOND_WINDOW: &str = "fifo_above_window";
 /// Mark: a message was dropped because the queue for a receiver with an unknown incarnation is
 /// full.
-const SEND_QUEUE_FULL: &str = "fifo_buffer_full";
+pub(super) const SEND_QUEUE_FULL: &str = "fifo_buffer_full";
 /// Mark: a message arrived out of order and was buffered.
 const BUFFERED: &str = "fifo_held";
 
@@ -168,7 +169,7 @@ impl<M: Payload, Q: AtLeast<Reliable>> Protocol for FifoLink<M, Q> {
         match event {
             Event::Boot(boot) => {
                 self.incarnation = boot.incarnation;
-                if boot.is_recovery() {
+                if boot.incarnation > 0 {
                     fx.send(Group::Others, FifoFrame::Restarted(boot.incarnation));
                 }
             }
@@ -190,6 +191,11 @@ impl<M: Payload, Q: AtLeast<Reliable>> Protocol for FifoLink<M, Q> {
             },
             Event::Timer(never) => match never {},
         }
+    }
+
+    fn send_queues(&self) -> SendQueues {
+        let queues = self.outgoing.values().map(|it| SendQueues::one(it.queued.len(), self.window));
+        queues.fold(SendQueues::default(), SendQueues::and)
     }
 }
 

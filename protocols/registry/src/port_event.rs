@@ -25,6 +25,10 @@ pub struct Indication {
     pub kind: &'static str,
     /// The contents, in serde's JSON representation. It is `null` if there are none.
     pub value: serde_json::Value,
+    /// The contents as an `outputs` assertion sees them. Unlike `value`, they are plain JSON for a
+    /// Python protocol.
+    #[serde(skip)]
+    pub fields: serde_json::Value,
     /// The text in traces.
     pub text: String,
 }
@@ -42,7 +46,13 @@ impl PortEvent {
             correlation: P::CORRELATE.map_or(Some(Correlation::Unsupported), |it| it(observation)),
             indication: match observation {
                 Observation::Indicated(_, it) => {
-                    Some(Indication::new(digest(it).kind, Value::new(it), it.to_string()))
+                    let kind = digest(it).kind;
+                    Some(Indication {
+                        kind,
+                        value: contents(kind, Value::new(it)),
+                        fields: contents(kind, Value::new(&P::output_fields(it))),
+                        text: it.to_string(),
+                    })
                 }
                 _ => None,
             },
@@ -50,15 +60,13 @@ impl PortEvent {
     }
 }
 
-impl Indication {
-    /// Removes the variants that route `value` or state its kind.
-    fn new(kind: &'static str, value: Value, text: String) -> Indication {
-        let contents = match value.without_routing() {
-            Value::Record(Record { variant, contents, .. }) if variant == Some(kind) => {
-                contents.map_or(Value::None, |it| *it)
-            }
-            value => value,
-        };
-        Indication { kind, value: contents.to_json(), text }
-    }
+/// Removes the variants that route `value` or state its kind.
+fn contents(kind: &'static str, value: Value) -> serde_json::Value {
+    let contents = match value.without_routing() {
+        Value::Record(Record { variant, contents, .. }) if variant == Some(kind) => {
+            contents.map_or(Value::None, |it| *it)
+        }
+        value => value,
+    };
+    contents.to_json()
 }

@@ -19,4 +19,6 @@ pub struct FieldSpans {
     pub late: Option<SourceSpan>,
     /// The location of `interleaving`.
     pub interleaving: Option<SourceSpan>,
+    /// The location of `stop.at`.
+    pub stop_at: Option<SourceSpan>,
 }

@@ -41,6 +41,7 @@ pub mod overlay;
 mod parse;
 mod partitions;
 mod permit;
+mod protocol_settings;
 mod read;
 mod reduce;
 mod regions;
@@ -104,6 +105,7 @@ pub use network::{
     Routing, Timing,
 };
 pub use nodes::{NODES_MAX, NodeSet};
+pub use protocol_settings::parse_settings;
 pub(crate) use read::file_value;
 pub use read::{Overrides, ReadResult, Variant, describe, includes_point, read, validate};
 pub use reduce::ReductionLimits;

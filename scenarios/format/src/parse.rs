@@ -136,7 +136,11 @@ pub(super) fn parse_scenario(
     let stop_span = f.span_of("stop");
     let doc = "Stop conditions. The run ends as soon as one is met.";
     let node_kind = protocol.as_ref().map_or(NodeKind::Native, |it| it.nodes);
-    let stop = f.field("stop", structure(|f| parse_stop_conditions(f, node_kind)), doc);
+    let conditions = structure(|f| {
+        spans.stop_at = f.span_if_present("at");
+        parse_stop_conditions(f, node_kind)
+    });
+    let stop = f.field("stop", conditions, doc);
     let traces = TRACE_LEVELS.choice().or(TraceLevel::Messages);
     let trace = f.field("trace", traces, "Level of detail of the trace");
     let sweep = parse_sweep(f, vocabulary.as_ref());

@@ -27,7 +27,6 @@ pub mod snapshot;
 mod steps;
 pub mod storage;
 pub mod testing;
-mod uncertainty;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
@@ -45,7 +44,7 @@ use policy::Policy;
 pub use diagnose::Trials;
 pub use diagnose::most_varied_field;
 pub use diagnose::{diagnose, locate_divergence};
-pub use distributed::{DistributedRun, PartRun};
+pub use distributed::{DistributedRun, Merger, PartId, RealFault};
 pub use excerpt::excerpt;
 pub use execute::cluster::keys_from_seed;
 pub use execute::cluster::may_duplicate;
@@ -55,7 +54,7 @@ pub use execute::{
 };
 pub use execute::{
     FaultClass, Interruption, ProtocolPanic, TimeSeries, is_simulating, real_time_engine,
-    record_panic_location,
+    real_time_trace_limit, record_panic_location, unchecked_engine,
 };
 pub use jepsen::{jepsen_history, record_history};
 pub use judge::{
@@ -133,7 +132,7 @@ pub fn evaluate_into(scenario: &Scenario, options: RunOptions, sink: &mut dyn Tr
     run
 }
 
-/// Evaluates the outcome of a real-time run and explains violations from its full trace.
+/// Evaluates the outcome of a real-time run. [`explain_real_run`] explains its violations.
 ///
 /// `steps` is the number of communication steps. It must come from a simulation, because it is
 /// defined on a network where all messages have the same latency.
@@ -147,9 +146,46 @@ pub fn evaluate_outcome(
     let execution = Execution::real_time(scenario, outcome, panicked, steps);
     let mut run = judge(scenario, execution);
     describe_faults(scenario, &mut run.faults);
-    diagnose::explain(scenario, &mut run, false);
-    run.trace.iter_mut().for_each(Trace::truncate_summaries);
     run
+}
+
+/// Explains the panic or the first violation of a real-time run. If its trace is too short for
+/// that, `replay` must return a trace with the given number of events, or `None` if it cannot.
+pub fn explain_real_run(
+    scenario: &Scenario,
+    run: &mut Run,
+    replay: impl FnOnce(usize) -> Option<Trace>,
+) {
+    let is_truncated = run.trace.as_ref().is_some_and(|it| it.unrecorded_events > 0);
+    let violations = run.assertions.iter().filter(|it| it.is_violation());
+    let moments = violations.map(|it| {
+        let of_violation = it.violation.as_ref().map(|it| it.since);
+        it.detected_at.or(of_violation).or(it.slowest.or(it.peak).map(|(_, end)| end))
+    });
+    let failures = moments.flatten().chain(run.panicked.as_ref().map(|it| it.at));
+    let first_failure = failures.map(|it| usize::try_from(it.event).unwrap_or(usize::MAX)).min();
+    if let Some(event) = first_failure.filter(|it| is_truncated && *it < RECORDED_FULL_MAX) {
+        // The later events show the fates of the messages.
+        let limit = (2 * event + RECORDED_MAX).min(RECORDED_FULL_MAX);
+        run.trace = replay(limit).or(run.trace.take());
+    }
+    diagnose::explain(scenario, run, false);
+    run.trace.iter_mut().for_each(Trace::truncate_summaries);
+}
+
+/// Returns the encoded request of a scenario from [`Scenario::with_only_request`].
+///
+/// # Errors
+/// Fails with the reason if the text was more than one operation, or if the node takes no requests.
+pub fn encode_only_request(scenario: &Scenario) -> Result<Vec<u8>, &'static str> {
+    let jobs = Vec::from_iter(plan::scheduled_jobs(scenario));
+    match &jobs[..] {
+        [only] if only.job.nodes.is_empty() => {
+            Err("this node accepts no requests; choose a client")
+        }
+        [only] if only.job.repeat.is_none() => Ok(scenario.protocol.spec.encode_request(only)),
+        _ => Err("expected a single operation"),
+    }
 }
 
 impl RunOptions {

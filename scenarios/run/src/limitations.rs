@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use engine::sim::{Fault, FaultEffect, Trigger};
 use engine::trace::FaultNumber;
+use format::Scenario;
 use format::overlay::TopologySpec;
-use format::{AssertionKind, Scenario};
 use kernel::id::NodeId;
 use kernel::time::SimTime;
 
@@ -34,18 +34,6 @@ pub fn real_time_limitations(scenario: &Scenario, separate_processes: bool) -> V
     }
     if !separate_processes {
         return messages;
-    }
-    let invariants = scenario.protocol.entry.invariants.clone();
-    for assertion in &scenario.expect {
-        if let AssertionKind::Always { property } = &assertion.kind
-            && invariants.contains(&property.as_str())
-        {
-            let text = &assertion.text;
-            messages.push(format!(
-                "`{text}`: invariants over the states of all nodes cannot be checked across \
-                 processes"
-            ));
-        }
     }
     let shares_queues = scenario.topology == TopologySpec::Bus || scenario.has_detours();
     if shares_queues && scenario.network.limits_channels() {

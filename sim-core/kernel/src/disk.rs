@@ -108,14 +108,21 @@ impl<U: Disk, L: Disk> Disk for DiskPair<U, L> {
 pub struct Boot<D> {
     /// The contents of stable storage. The first incarnation gets the default value.
     pub disk: D,
-    /// The number of times that this node has started before. It is 0 on the first boot.
+    /// A number that is higher after each restart. It is 0 on the first boot, except for a
+    /// [volatile](FIRST_VOLATILE_INCARNATION) node.
     pub incarnation: u32,
 }
+
+/// The lowest incarnation number of a real node that has no stable storage.
+///
+/// Such a node cannot know whether it has run before. Each of its boots counts as a first start, but
+/// gets a new number, so that its peers do not take its messages for duplicates.
+pub const FIRST_VOLATILE_INCARNATION: u32 = 1 << 31;
 
 impl<D> Boot<D> {
     /// Returns whether this boot is a restart rather than the node's first start.
     #[must_use]
     pub const fn is_recovery(&self) -> bool {
-        self.incarnation > 0
+        self.incarnation > 0 && self.incarnation < FIRST_VOLATILE_INCARNATION
     }
 }

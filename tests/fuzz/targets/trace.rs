@@ -57,7 +57,9 @@ fn read_trace(bytes: &[u8]) -> Option<LoadedTrace> {
 fn read_recording(bytes: &[u8]) {
     let path = env::temp_dir().join(format!("stormglass-fuzz-{}.recording", process::id()));
     fs::write(&path, bytes).expect("the temporary directory is writable");
-    let _ = udp::recording::read(&path);
+    if let Ok((_, entries)) = udp::recording::RecordingReader::open(&path) {
+        entries.map_while(Result::ok).for_each(drop);
+    }
     let _ = fs::remove_file(&path);
 }
 

@@ -8,10 +8,10 @@ use run::testing::runs;
 
 #[path = "../../tour/acked.rs"]
 mod acked;
+#[path = "../../../cli/examples/embed.rs"]
+mod embed;
 #[path = "../../tour/failover.rs"]
 mod failover;
-#[path = "../../../udp/runtime/examples/hello.rs"]
-mod hello;
 #[path = "../../tour/tickets.rs"]
 mod tickets;
 
@@ -82,7 +82,7 @@ fn layering_tutorial_quotes_its_template() {
 /// The hosted protocol example works as documented.
 #[test]
 fn custom_protocol_can_be_hosted() {
-    hello::main().expect("the two hosted nodes should exchange a message");
+    embed::main().expect("the two hosted nodes should exchange a message");
 }
 
 /// The hosting example matches the code in the guide.
@@ -92,7 +92,7 @@ fn guide_matches_hosting_example() {
     let read =
         |file: &str| fs::read_to_string(root.join(file)).expect("the file should be readable");
     let page = read("docs/udp.md");
-    let example = read("udp/runtime/examples/hello.rs");
+    let example = read("cli/examples/embed.rs");
     let strip_indentation =
         |text: &str| -> String { text.lines().map(|line| line.trim().to_owned() + "\n").collect() };
     let page = page.replace("\r\n", "\n");
@@ -104,6 +104,34 @@ fn guide_matches_hosting_example() {
         .expect("the guide should have a hosting example");
     assert!(
         strip_indentation(&example).contains(&strip_indentation(excerpt)),
-        "docs/udp.md does not match udp/runtime/examples/hello.rs"
+        "docs/udp.md does not match cli/examples/embed.rs"
     );
+}
+
+/// Raft runs on fair-loss links, so its layers are a whole node.
+#[test]
+fn a_built_in_protocol_is_embedded_with_the_defaults_of_a_scenario() {
+    use stormglass::consensus::raft::RaftSettings;
+    use stormglass::consensus::replicated_log::LogRequest;
+    use stormglass::prelude::*;
+    use stormglass::udp::{Peer, Peers, host};
+
+    for arguments in ["", "pre_vote: false, heartbeat_every: 20ms"] {
+        let text = format!(r#"Scenario(name: "raft", nodes: 3, protocol: Raft({arguments}))"#);
+        let scenario = run::testing::parse(stormglass::builtin_registry(), &text);
+        let settings: RaftSettings = stormglass::settings::parse(3, arguments).unwrap();
+        assert_eq!(
+            format!("{:?}", Some(settings)),
+            format!("{:?}", scenario.protocol.settings::<RaftSettings>())
+        );
+    }
+    let error = stormglass::settings::parse::<RaftSettings>(3, "prevote: false").unwrap_err();
+    assert!(error.to_string().contains("pre_vote"), "{error}");
+
+    let address = std::net::UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let peers = Peers::new("raft", None, &[Peer { id: NodeId(0), address, key: None }]).unwrap();
+    let settings: RaftSettings = stormglass::settings::parse(1, "").unwrap();
+    let mut node = host(NodeId(0), &peers, move |it| settings.layers(it.me)).unwrap();
+    node.request(&LogRequest::Append(Text::from("x"))).unwrap();
+    assert!(node.indications().any(|it| it.to_string().contains(r#""x""#)));
 }

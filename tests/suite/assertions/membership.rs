@@ -195,7 +195,7 @@ fn churn_continues_in_later_incarnation() {
         injected_faults: [0].map(FaultNumber).into(),
         ..InstanceConfig::all_nodes(3, 1)
     };
-    let mut engine = run::real_time_engine(&scenario, part, None);
+    let mut engine = run::unchecked_engine(&scenario, part);
     let second = BootState { incarnation: 1, ..BootState::initial(node) };
     engine.start(&[second]).expect("the second incarnation should start");
     while let Some(next) = engine.next_at().filter(|next| *next <= at(2_500)) {

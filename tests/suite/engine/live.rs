@@ -5,76 +5,100 @@ use std::collections::BTreeSet;
 use engine::sim::{AnyEngine, BootState, InstanceConfig, Output, SimOutcome, StopReason};
 use format::Scenario;
 use kernel::id::NodeId;
-use kernel::time::SimTime;
-use run::{AssertionStatus, PartRun, Run, SharedHistory, evaluate_outcome, real_time_limitations};
+use kernel::time::{SimDuration, SimTime};
+use run::{AssertionStatus, Merger, PartId, Run, evaluate_outcome, real_time_limitations};
 
 use crate::golden::library_runs;
+
+/// The engine instances of a run.
+enum Instances<'a> {
+    Whole(Box<AnyEngine<'static>>),
+    Split(Box<Merger<'a>>, Vec<PartId>),
+}
+
+impl Instances<'_> {
+    fn step<T>(&mut self, index: usize, call: impl FnOnce(&mut AnyEngine<'static>) -> T) -> T {
+        match self {
+            Instances::Whole(engine) => call(engine),
+            Instances::Split(merger, parts) => merger.step(parts[index], call),
+        }
+    }
+}
 
 /// Runs one engine instance per entry of `parts` in lockstep, and routes messages between the
 /// instances. Returns the combined outcome.
 pub(crate) fn run_parts(scenario: &Scenario, parts: Vec<InstanceConfig>) -> SimOutcome {
-    let node_sets: Vec<BTreeSet<NodeId>> =
-        parts.iter().map(|part| part.local_nodes.clone()).collect();
-    let histories: Vec<SharedHistory> = parts.iter().map(|_| SharedHistory::default()).collect();
-    let create_engine = |(part, history): (InstanceConfig, &SharedHistory)| {
-        run::real_time_engine(scenario, part, Some(SharedHistory::clone(history)))
+    let trace_limit = run::real_time_trace_limit(scenario);
+    let mut instances = if let [only] = &parts[..] {
+        Instances::Whole(run::real_time_engine(scenario, only.clone(), trace_limit))
+    } else {
+        let mut merger = Box::new(Merger::new(scenario, trace_limit));
+        let ids = parts.iter().map(|it| merger.add_part(it.clone(), SimDuration::ZERO)).collect();
+        Instances::Split(merger, ids)
     };
-    let mut parts: Vec<Box<AnyEngine<'static>>> =
-        parts.into_iter().zip(&histories).map(create_engine).collect();
-    for (part, local_nodes) in parts.iter_mut().zip(&node_sets) {
-        let boot_states: Vec<BootState> =
-            local_nodes.iter().map(|node| BootState::initial(*node)).collect();
-        part.start(&boot_states).expect("the first incarnation should start");
+    let all = || 0..parts.len();
+    for (index, part) in parts.iter().enumerate() {
+        let boot_states = Vec::from_iter(part.local_nodes.iter().copied().map(BootState::initial));
+        instances
+            .step(index, |it| it.start(&boot_states))
+            .expect("the first incarnation should start");
     }
-    let (end, stop_when_quiescent) = parts[0].limits();
+    let (end, stop_when_quiescent) = instances.step(0, |it| it.limits());
     let mut now = SimTime::ZERO;
+    let mut stop_reason = None;
     let stop_reason = loop {
-        let outputs: Vec<Output> =
-            parts.iter_mut().flat_map(|part| std::mem::take(part.outputs())).collect();
+        let release = |engine: &mut AnyEngine<'static>| {
+            let outputs = std::mem::take(engine.outputs());
+            engine.release(
+                now,
+                outputs.iter().filter(|it| matches!(it, Output::Indicated(..))).count(),
+            );
+            outputs
+        };
+        let outputs = Vec::from_iter(all().flat_map(|index| instances.step(index, release)));
+        if let Some(stop_reason) = stop_reason {
+            break stop_reason;
+        }
         for output in outputs {
-            if let Output::Sent(packet) = output {
-                let local_nodes =
-                    node_sets.iter().position(|local_nodes| local_nodes.contains(&packet.to));
-                if let Some(local_nodes) = local_nodes {
-                    parts[local_nodes]
-                        .receive(now, &packet)
-                        .expect("the engine should accept the packet");
+            if let Output::Sent(packet) = output
+                && let Some(index) = parts.iter().position(|it| it.local_nodes.contains(&packet.to))
+            {
+                instances
+                    .step(index, |it| it.receive(now, &packet))
+                    .expect("the engine should accept the packet");
+            }
+        }
+        for (owner, part) in parts.iter().enumerate() {
+            for &node in &part.local_nodes {
+                if instances.step(owner, |it| it.is_unreachable(node)) {
+                    all().for_each(|index| instances.step(index, |it| it.declare_gone(node)));
                 }
             }
         }
-        for (owner, nodes) in node_sets.iter().enumerate() {
-            for node in nodes {
-                if parts[owner].is_unreachable(*node) {
-                    parts.iter_mut().for_each(|part| part.declare_gone(*node));
-                }
-            }
-        }
-        if stop_when_quiescent && parts.iter().all(|part| part.is_quiescent()) {
+        if stop_when_quiescent && all().all(|index| instances.step(index, |it| it.is_quiescent())) {
             break StopReason::Quiescent;
         }
-        let next = parts.iter_mut().filter_map(|part| part.next_at()).min();
+        let next = all().filter_map(|index| instances.step(index, AnyEngine::next_at)).min();
         now = next.unwrap_or(end).min(end).max(now);
-        let stop_reasons: Vec<StopReason> =
-            parts.iter_mut().filter_map(|part| part.advance(now)).collect();
-        if let Some(stop_reason) = stop_reasons.first() {
-            break *stop_reason;
-        }
+        let stop_reasons =
+            Vec::from_iter(all().map(|index| instances.step(index, |it| it.advance(now))));
+        // An instance can interrupt its last batch to release its indications.
+        stop_reason = stop_reasons
+            .iter()
+            .flatten()
+            .copied()
+            .find(|it| it.is_cut_short() || !stop_reasons.contains(&None));
     };
     let idle_since = (stop_reason == StopReason::Quiescent).then_some(now);
-    if let [engine] = &mut parts[..] {
-        return engine.end(stop_reason, idle_since);
+    match instances {
+        Instances::Whole(mut engine) => engine.end(stop_reason, idle_since),
+        Instances::Split(mut merger, ids) => {
+            ids.into_iter()
+                .for_each(|id| merger.end_part(id, |it| it.end(stop_reason, idle_since)));
+            merger.finish(stop_reason, idle_since).outcome(scenario)
+        }
     }
-    let parts = parts.iter_mut().zip(histories).map(|(part, observed)| PartRun {
-        outcome: part.end(stop_reason, idle_since),
-        observations: observed.take(),
-    });
-    let parts = parts.collect();
-    run::DistributedRun { parts, stop_reason, idle_since }.merge(scenario)
 }
-
-/// The suffix of the message from `real_time_limitations` for an invariant that cannot be checked
-/// across OS processes.
-const UNOBSERVABLE_INVARIANT: &str = "cannot be checked across processes";
 
 /// Repeats each run of at most `max_events` events in real-time mode, with the engine instances
 /// that `parts` returns. Returns the differences from the simulation.
@@ -90,11 +114,8 @@ fn differences(
         let scenario = &tested.scenario;
         let simulated = &tested.run;
         let limitations = real_time_limitations(scenario, is_split);
-        let invariants = scenario.protocol.entry.invariants.clone();
-        // Ignore limitations that concern real links or state invariants.
-        let is_irrelevant = |limitations: &String| {
-            limitations.starts_with("links") || limitations.ends_with(UNOBSERVABLE_INVARIANT)
-        };
+        // Ignore limitations that concern real links.
+        let is_irrelevant = |limitation: &String| limitation.starts_with("links");
         // Skip scenarios whose result depends on the order of simultaneous arrivals from several
         // nodes.
         let has_split_ties =
@@ -120,10 +141,8 @@ fn differences(
             real_counters.to_crashed = 0;
             simulated_counters.to_crashed = 0;
         }
-        let is_observable = |subject: &String| !is_split || !invariants.contains(&subject.as_str());
         // Real time has no windows for a metric that the nodes report periodically.
-        let is_observable =
-            |subject: &String| is_observable(subject) && !subject.starts_with("utilization");
+        let is_observable = |subject: &String| !subject.starts_with("utilization");
         let statuses = |run: &Run| -> Vec<AssertionStatus> {
             let observed =
                 run.assertions.iter().filter(|assertion| is_observable(&assertion.subject));

@@ -16,6 +16,7 @@ mod prerequisites;
 mod project;
 mod runs_replay;
 mod saved_failures_are_tests;
+mod udp_agrees;
 
 use std::ops::ControlFlow;
 
@@ -40,6 +41,14 @@ fn check_inputs(
     inputs: &[Input],
     law: impl Fn(&Input, &mut Project) -> Result<Outcome, String> + Sync,
 ) {
+    check_concurrently(inputs, std::thread::available_parallelism().map_or(1, usize::from), law);
+}
+
+fn check_concurrently(
+    inputs: &[Input],
+    jobs: usize,
+    law: impl Fn(&Input, &mut Project) -> Result<Outcome, String> + Sync,
+) {
     let check = |index: u64| {
         let input = &inputs[usize::try_from(index).expect("the index should be small")];
         let mut project = input.project();
@@ -55,7 +64,6 @@ fn check_inputs(
         }
         ControlFlow::Continue(())
     };
-    let jobs = std::thread::available_parallelism().map_or(1, usize::from);
     run_in_order(inputs.len() as u64, jobs, || check, collect);
     assert!(
         failures.is_empty(),

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use engine::sim::{InstanceConfig, SimOutcome};
 use engine::trace::{FaultNumber, MODEL_VERSION};
-use format::{FaultKind, Scenario, TriggerSpec};
+use format::{FaultKind, Scenario, Sources, TriggerSpec};
 use kernel::id::NodeId;
 use kernel::property::Moment;
 use kernel::time::SimTime;
@@ -16,16 +16,20 @@ use udp::clock_sync::Alignment;
 use udp::event_loop::{BoundSockets, Listener, LoopError, LoopOutcome, TransportConfig};
 use udp::host::first_event_number;
 use udp::keys::StaticKeys;
-use udp::recording::{Header, RecordingWriter, finish};
-use udp::store::{Identity, OpenMode, Store};
+use udp::recording::{Header, Mode, RecordingWriter, finish};
+use udp::store::{Identity, OpenMode, RunRecord, Store};
 use udp::wire::WireLimits;
+
+use crate::recordings::{RecordingFile, build_engine};
 
 /// The configuration of the nodes that run in this process, including their file locations.
 pub struct Deployment<'a> {
     /// The scenario to run.
     pub scenario: &'a Scenario,
-    /// Path of the scenario file.
-    pub file: &'a str,
+    /// The file that states it.
+    pub file: ScenarioFile<'a>,
+    /// The way in which this process was started.
+    pub mode: Mode,
     /// The nodes that run in this process.
     pub local_nodes: BTreeSet<NodeId>,
     /// The node that determines the range of event and message numbers for this process.
@@ -48,6 +52,32 @@ pub struct Deployment<'a> {
     pub name: String,
     /// Whether to skip the scenario's network model.
     pub own_network: bool,
+}
+
+/// The user's scenario file.
+#[derive(Clone, Copy)]
+pub struct ScenarioFile<'a> {
+    /// Its path.
+    pub path: &'a str,
+    /// The texts from which the scenario was read.
+    pub sources: &'a Sources,
+}
+
+/// The run in which a node took part before it restarted.
+pub struct PreviousRun {
+    /// The facts in the node's database.
+    pub record: RunRecord,
+    /// The path of its latest recording in the output directory, if it has one.
+    recording: Option<PathBuf>,
+}
+
+impl PreviousRun {
+    /// Returns the latest time at which the node is known to have been running.
+    #[must_use]
+    pub fn last_seen_at(&self) -> SimTime {
+        let recording = self.recording.clone().and_then(|path| RecordingFile::read(path).ok());
+        recording.map_or(SimTime::ZERO, |it| it.last_seen_at())
+    }
 }
 
 /// The start conditions of a deployment.
@@ -105,6 +135,8 @@ pub struct DeploymentOutcome {
     pub outcome: SimOutcome,
     /// The protocol's panic, if any.
     pub panicked: Option<ProtocolPanic>,
+    /// Path of the recording.
+    pub recording: PathBuf,
 }
 
 impl Deployment<'_> {
@@ -116,7 +148,7 @@ impl Deployment<'_> {
     pub fn run(
         self,
         listener: &mut dyn Listener,
-        begin: impl FnOnce(&mut BoundSockets) -> Result<StartConditions, LoopError>,
+        begin: impl FnOnce(&mut BoundSockets, Option<PreviousRun>) -> Result<StartConditions, LoopError>,
     ) -> Result<DeploymentOutcome, LoopError> {
         let nodes: Vec<NodeId> = self.local_nodes.iter().copied().collect();
         let identity = Identity {
@@ -135,8 +167,17 @@ impl Deployment<'_> {
             limits: WireLimits::DEFAULT,
         })?;
         let mut store = Store::open(&self.state_path, &identity, &nodes, self.open_mode)?;
+        let path = |number: u32| self.directory.join(format!("{}-{number}.recording", self.name));
+        // Use the first unused number, so that the recordings of earlier incarnations are kept.
+        let number = match self.open_mode {
+            OpenMode::Fresh => 0,
+            _ => (0..u32::MAX).find(|number| !path(*number).exists()).unwrap_or(u32::MAX),
+        };
+        let record = store.run()?;
+        let previous =
+            record.map(|record| PreviousRun { record, recording: number.checked_sub(1).map(path) });
         let StartConditions { clock, alignment, start_time, fired_faults, lost_disk } =
-            begin(&mut bound)?;
+            begin(&mut bound, previous)?;
         if let Some(node) = lost_disk {
             store.erase(node)?;
         }
@@ -154,23 +195,28 @@ impl Deployment<'_> {
             model_version: MODEL_VERSION,
             scenario: self.scenario.resolved_text(),
             // The path is absolute, because the recording may be replayed from another directory.
-            file: std::path::absolute(self.file)?.display().to_string(),
-            instance: instance.clone(),
+            file: std::path::absolute(self.file.path)?.display().to_string(),
+            lines: self.scenario.cited_spans().map(|span| self.file.sources.line(span)).collect(),
+            mode: self.mode,
+            predecessor: record.map(|it| it.number_offset),
+            instance,
             keys: Vec::new(),
             alignment,
         };
-        let path = |number: u32| self.directory.join(format!("{}-{number}.recording", self.name));
-        // Use the first unused number, so that the recordings of earlier incarnations are kept.
-        let free_number = (0..u32::MAX).find(|number| incarnation == 0 || !path(*number).exists());
-        let recording = RecordingWriter::create(&path(free_number.unwrap_or(u32::MAX)), header)?;
-        let mut engine = run::real_time_engine(self.scenario, instance, None);
+        let number_offset = header.instance.number_offset;
+        let mut engine =
+            build_engine(self.scenario, &header, run::real_time_trace_limit(self.scenario));
+        let recording = RecordingWriter::create(&path(number), header)?;
+        let clock = clock.unwrap_or_else(|| Clock::start().with_current_time(start_time));
+        if self.mode == Mode::Standalone {
+            let alignment = alignment.unwrap_or(Alignment::MANUAL);
+            store.save_run(&RunRecord { epoch: clock.epoch(), alignment, number_offset })?;
+        }
         let event_loop = bound
-            .into_event_loop(
-                engine.as_mut(),
-                clock.unwrap_or_else(|| Clock::start().with_current_time(start_time)),
-            )
+            .into_event_loop(engine.as_mut(), clock)
             .with_store(store)
-            .with_recording(recording);
+            .with_recording(recording)
+            .reporting_stalls();
         let loop_outcome = event_loop.run(&boot_states, listener)?;
         let outcome =
             finish(engine.as_mut(), (loop_outcome.stop_reason, loop_outcome.quiescent_since));
@@ -178,6 +224,6 @@ impl Deployment<'_> {
             let at = Moment { at: outcome.end_time, event: outcome.events.saturating_sub(1) };
             ProtocolPanic::from_payload(cause.as_ref(), at)
         });
-        Ok(DeploymentOutcome { loop_outcome, outcome, panicked })
+        Ok(DeploymentOutcome { loop_outcome, outcome, panicked, recording: path(number) })
     }
 }

@@ -1,22 +1,18 @@
-//! Loads the recordings of a real run and replays them in the simulator.
+//! Finds the recordings of a real run, and summarizes each of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use engine::sim::{Output, StopReason};
+use engine::sim::{AnyEngine, Output, Stall, StopReason};
 use engine::trace::MODEL_VERSION;
 use format::{Overrides, Scenario, Sources, Trust, read};
 use kernel::id::NodeId;
-use kernel::property::{CrashKind, Moment};
-use kernel::protocol_spec::FaultModel;
-use kernel::time::SimTime;
+use kernel::time::{SimDuration, SimTime};
 use registry::Registry;
 use run::storage::run_directory;
-use run::{DistributedRun, EncodedObservation, PartRun, RecordedObservation, SharedHistory};
-use udp::recording::{self, Entry, ParsedRecording, ReplayResult};
-
-use crate::timeline::end_of;
+use udp::recording::{self, Entry, Header, Mode, RecordingReader, ReplayResult};
+use udp::stats::LoopStats;
 
 /// File extension of recordings.
 const EXTENSION: &str = "recording";
@@ -70,18 +66,130 @@ pub fn read_recordings(path: &Path) -> io::Result<(Vec<RecordingFile>, Vec<Strin
     Ok((recordings, notes))
 }
 
-/// A parsed recording and its path.
+/// A recording, of which only a summary is in memory.
 pub struct RecordingFile {
     /// Path of the file.
     pub path: PathBuf,
-    /// The parsed contents.
-    pub contents: ParsedRecording,
+    /// The description of the run.
+    pub header: Header,
+    /// Whether the last entry is incomplete because the process was killed.
+    pub is_truncated: bool,
+    pub(crate) summary: Summary,
+}
+
+/// The longest time between two entries of an idle event loop, which records its counters every second.
+const IDLE_SILENCE_MAX: SimDuration = SimDuration::from_millis(1_200);
+
+/// The stop reason of a run and the time at which it became idle, if it did.
+pub(crate) type RecordedEnd = (StopReason, Option<SimTime>);
+
+/// The facts about a process that need no replay.
+#[derive(Default)]
+pub(crate) struct Summary {
+    /// Whether its nodes booted. A process can be killed before that.
+    pub(crate) has_booted: bool,
+    /// Whether its nodes had run before.
+    pub(crate) is_restart: bool,
+    /// The time at which its nodes booted.
+    pub(crate) booted_at: SimTime,
+    /// The time of its last event.
+    last_event_at: SimTime,
+    /// The latest time at which its event loop was running.
+    pub(crate) last_seen_at: SimTime,
+    /// The latest time at which it existed, even if a handler was stuck.
+    heartbeat: SimTime,
+    /// The time at which it was asked to stop.
+    pub(crate) interrupted_at: Option<SimTime>,
+    /// The way in which it ended, unless it was killed.
+    pub(crate) end: Option<RecordedEnd>,
+    /// The highest number of a message that it sent.
+    pub(crate) last_message: u64,
+    pub(crate) stalls: Vec<Stall>,
+    /// The losses of its host, each up to some time. The times ascend.
+    pub(crate) host_losses: Vec<HostLosses>,
+    /// Its latest counters.
+    pub(crate) stats: LoopStats,
+}
+
+/// The counters of a process that explain lost messages.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct HostLosses {
+    pub(crate) at: SimTime,
+    pub(crate) refused_sends: u64,
+    pub(crate) dropped_arrivals: u64,
+    pub(crate) repeated_initiations: u64,
+}
+
+impl Summary {
+    fn add(&mut self, entry: Entry) {
+        let at = entry.time().unwrap_or(SimTime::ZERO);
+        self.last_seen_at = self.last_seen_at.max(at);
+        match entry {
+            Entry::Started(states) => {
+                self.has_booted = true;
+                self.is_restart = states.iter().any(|it| it.is_recovery());
+                self.booted_at = self.last_seen_at;
+            }
+            Entry::Advanced(_) | Entry::Received(..) | Entry::Requested(..) => {
+                self.last_event_at = self.last_event_at.max(at);
+            }
+            Entry::Outputs(_, outputs) => {
+                for output in outputs {
+                    if let Output::Sent(packet) = output {
+                        self.last_message = self.last_message.max(packet.number);
+                    }
+                }
+            }
+            Entry::Stalled(stall) => {
+                self.last_seen_at = self.last_seen_at.max(stall.until);
+                self.stalls.push(stall);
+            }
+            Entry::Counted(_, stats) => {
+                self.host_losses.push(HostLosses {
+                    at,
+                    refused_sends: stats.refused_sends(),
+                    dropped_arrivals: stats.dropped_arrivals(),
+                    repeated_initiations: stats.encryption.repeated_initiations,
+                });
+                self.stats = *stats;
+            }
+            Entry::Interrupted(_) => self.interrupted_at = Some(at),
+            Entry::Ended(reason, idle_since) => {
+                self.end = Some((reason, idle_since));
+                // A process that ends idle skips ahead to the time limit.
+                self.last_seen_at = self.host_losses.last().map_or(self.last_seen_at, |it| it.at);
+            }
+            Entry::Header(_) | Entry::WorkloadStopped => (),
+        }
+    }
+
+    /// Returns the time of the last activity.
+    pub(crate) fn last_activity(&self) -> SimTime {
+        match self.end {
+            Some((_, idle_since)) => idle_since.unwrap_or(self.last_event_at),
+            None => self.exited_at(),
+        }
+    }
+
+    /// Returns the time until which it may have read its socket.
+    pub(crate) fn listened_until(&self) -> SimTime {
+        let is_stuck = self.exited_at().since(self.last_seen_at) > IDLE_SILENCE_MAX;
+        if is_stuck { self.last_seen_at } else { self.exited_at() }
+    }
+
+    /// Returns the time at which it ended or was killed.
+    pub(crate) fn exited_at(&self) -> SimTime {
+        match self.end {
+            Some(_) => self.last_seen_at,
+            None => self.last_seen_at.max(self.heartbeat),
+        }
+    }
 }
 
 impl RecordingFile {
-    fn read(path: PathBuf) -> io::Result<RecordingFile> {
-        let contents = recording::read(&path)?;
-        let version = contents.header.model_version;
+    pub(crate) fn read(path: PathBuf) -> io::Result<RecordingFile> {
+        let (header, mut entries) = RecordingReader::open(&path)?;
+        let version = header.model_version;
         if version != MODEL_VERSION {
             let text = format!(
                 "{}: recorded by another version of Stormglass (model version {version}; this is \
@@ -90,10 +198,20 @@ impl RecordingFile {
             );
             return Err(io::Error::new(io::ErrorKind::InvalidData, text));
         }
-        Ok(RecordingFile { path, contents })
+        let start_time = header.instance.start_time;
+        let mut summary = Summary {
+            booted_at: start_time,
+            last_seen_at: start_time,
+            heartbeat: entries.heartbeat(),
+            ..Summary::default()
+        };
+        for entry in &mut entries {
+            summary.add(entry?);
+        }
+        Ok(RecordingFile { path, header, is_truncated: entries.is_truncated(), summary })
     }
 
-    /// Parses the recorded scenario.
+    /// Parses the recorded scenario. `sources` then has the lines of the user's file.
     ///
     /// # Errors
     /// Fails if `registry` does not contain the scenario's protocol.
@@ -103,7 +221,7 @@ impl RecordingFile {
         registry: &Registry,
         trust: Trust,
     ) -> io::Result<Scenario> {
-        let header = &self.contents.header;
+        let header = &self.header;
         // A recording from a bundle is untrusted, so the scenario's data files are looked up in the
         // bundle, not at the recorded path.
         let is_bundled = self.path.with_file_name(run::storage::bundle::MANIFEST_FILE).exists();
@@ -112,7 +230,7 @@ impl RecordingFile {
         let source =
             sources.add_with_trust(scenario_path.display().to_string(), &header.scenario, trust);
         let read_result = read(sources, source, &Overrides::default(), registry.entries());
-        read_result.scenario.ok_or_else(|| {
+        let scenario = read_result.scenario.ok_or_else(|| {
             let problem = match read_result.unloaded_files.is_empty() {
                 true => {
                     "cannot load the recorded scenario (was it recorded by a different program?)"
@@ -124,111 +242,79 @@ impl RecordingFile {
             };
             let text = format!("{}: {problem}", self.path.display());
             io::Error::new(io::ErrorKind::InvalidData, text)
-        })
+        })?;
+        let lines = scenario.cited_spans().zip(&header.lines);
+        sources.set_original_lines(source, lines.filter_map(|(span, line)| Some((span, (*line)?))));
+        Ok(scenario)
     }
 
-    /// Replays the recording against the same protocol. If `history` is given, the observations for
-    /// the checkers are collected in it.
-    pub fn replay(&self, scenario: &Scenario, history: Option<SharedHistory>) -> ReplayResult {
-        let instance = self.contents.header.instance.clone();
-        let mut engine = run::real_time_engine(scenario, instance, history);
-        recording::replay(&self.contents, engine.as_mut())
+    /// Replays the recording against the same protocol. If it is that of a whole cluster, the outcome
+    /// has the verdicts and a trace of at most `trace_limit` events.
+    ///
+    /// # Errors
+    /// Fails if the file can no longer be read.
+    pub fn replay(&self, scenario: &Scenario, trace_limit: usize) -> io::Result<ReplayResult> {
+        let mut engine = build_engine(scenario, &self.header, trace_limit);
+        recording::replay(self.entries()?, engine.as_mut())
     }
 
-    /// Returns a sentence for each restart, crash and interruption of the process.
+    /// Returns the latest time at which the process was running.
     #[must_use]
-    pub fn lifecycle(&self, scenario: &Scenario) -> Vec<String> {
-        let instance = &self.contents.header.instance;
-        let entries = &self.contents.entries;
-        let nodes: Vec<String> = instance.local_nodes.iter().map(NodeId::to_string).collect();
-        let nodes = nodes.join(", ");
-        let time = |at: SimTime| at.since(SimTime::ZERO).rounded();
-        let mut events = Vec::new();
-        for entry in entries {
-            match entry {
-                Entry::Started(states) if states.iter().any(|it| it.incarnation > 0) => {
-                    let model = match scenario.fault_model() {
-                        FaultModel::CrashRecovery => "",
-                        _ => "; a restart is outside the protocol's fault model",
-                    };
-                    let at = time(instance.start_time);
-                    events.push(format!(
-                        "{nodes} restarted at {at}, and skipped the requests that were due while \
-                         it was down{model}"
-                    ));
-                }
-                Entry::Interrupted(at) => {
-                    events.push(format!("{nodes} was stopped at {}", time(*at)))
-                }
-                _ => (),
-            }
-        }
-        if self.end().is_none() {
-            let at = time(end_of(&self.contents).max(instance.start_time));
-            events.push(format!("{nodes} crashed or was killed after its last event at {at}"));
-        }
-        events
+    pub fn last_seen_at(&self) -> SimTime {
+        self.summary.exited_at()
     }
 
-    /// Returns the recorded end of the run, if any.
-    fn end(&self) -> Option<RecordedEnd> {
-        match self.contents.entries.last() {
-            Some(Entry::Ended(stop_reason, idle_since)) => Some((*stop_reason, *idle_since)),
-            _ => None,
-        }
+    pub(crate) fn entries(&self) -> io::Result<RecordingReader> {
+        RecordingReader::open(&self.path).map(|(_, entries)| entries)
     }
 
-    /// Returns the number of recorded indications.
-    fn indication_count(&self) -> usize {
-        let outputs = self.contents.entries.iter().map(|entry| match entry {
-            Entry::Outputs(outputs) => outputs.as_slice(),
-            _ => &[],
-        });
-        let indications =
-            outputs.flatten().filter(|output| matches!(output, Output::Indicated(..)));
-        indications.count()
-    }
-
-    /// Returns the nodes that are recorded as crashed and not restarted.
-    fn crashed_nodes(&self) -> BTreeSet<NodeId> {
-        let mut down = BTreeSet::new();
-        for entry in &self.contents.entries {
-            let Entry::Outputs(outputs) = entry else {
-                continue;
-            };
-            for output in outputs {
-                match output {
-                    Output::Crashed(node, _) => down.insert(*node),
-                    Output::Restarted(node, _) => down.remove(node),
-                    _ => false,
-                };
-            }
-        }
-        down
+    /// Returns the node of a process that has only one.
+    pub(crate) fn node(&self) -> NodeId {
+        self.header.instance.local_nodes.first().copied().unwrap_or(NodeId(0))
     }
 }
 
-/// The stop reason of a run and the time at which it became idle, if it did.
-type RecordedEnd = (StopReason, Option<SimTime>);
+/// Builds the engine of the process that `header` describes.
+pub(crate) fn build_engine(
+    scenario: &Scenario,
+    header: &Header,
+    trace_limit: usize,
+) -> Box<AnyEngine<'static>> {
+    let instance = header.instance.clone();
+    match header.mode {
+        Mode::WholeCluster => run::real_time_engine(scenario, instance, trace_limit),
+        mode => run::unchecked_engine(&with_limits_of(mode, scenario), instance),
+    }
+}
+
+/// Returns the scenario with the limits that apply in a mode. A node that runs on its own must stay
+/// up, so only a stated event limit applies to it.
+pub(crate) fn with_limits_of(mode: Mode, scenario: &Scenario) -> Scenario {
+    let mut scenario = scenario.clone();
+    let stop = &mut scenario.environment.stop;
+    if mode == Mode::Standalone && stop.events_after_violation.is_some() {
+        stop.events = u64::MAX;
+    }
+    scenario
+}
 
 /// Returns an error message unless the recordings form exactly one complete run.
 #[must_use]
 pub fn consistency_error(scenario: &Scenario, recordings: &[RecordingFile]) -> Option<String> {
-    let mut runs = recordings
-        .iter()
-        .filter_map(|it| Some((it.contents.header.alignment?.run, it.path.display())));
+    let mut runs =
+        recordings.iter().filter_map(|it| Some((it.header.alignment?.run, it.path.display())));
     if let Some((run, path)) = runs.next()
         && let Some((_, other)) = runs.find(|(other, _)| *other != run)
     {
         return Some(format!(
-            "{path} and {other} belong to different runs; instead of the directory, pass the \
-             recordings of one run"
+            "{path} and {other} belong to different runs, each of which began with `--fresh`; give \
+             each run its own directory"
         ));
     }
     let mut incarnations: BTreeMap<(&BTreeSet<NodeId>, u64), &Path> = BTreeMap::new();
     let mut missing: BTreeSet<NodeId> = (0..scenario.nodes).map(NodeId).collect();
     for recording in recordings {
-        let instance = &recording.contents.header.instance;
+        let instance = &recording.header.instance;
         if let Some(node) = instance.local_nodes.iter().find(|node| node.0 >= scenario.nodes) {
             return Some(format!("{}: the scenario has no {node}", recording.path.display()));
         }
@@ -244,6 +330,17 @@ pub fn consistency_error(scenario: &Scenario, recordings: &[RecordingFile]) -> O
         }
         missing.retain(|node| !instance.local_nodes.contains(node));
     }
+    for recording in recordings {
+        let nodes = &recording.header.instance.local_nodes;
+        let predecessor = recording.header.predecessor;
+        if predecessor.is_some_and(|offset| !incarnations.contains_key(&(nodes, offset))) {
+            return Some(format!(
+                "{} continues an earlier recording of {}, which is missing: checking a run requires the recordings of all its processes",
+                recording.path.display(),
+                recording.node()
+            ));
+        }
+    }
     let first = missing.first()?;
     Some(format!(
         "the recording of {first} is missing ({} of {} nodes have none): checking a run requires \
@@ -251,86 +348,4 @@ pub fn consistency_error(scenario: &Scenario, recordings: &[RecordingFile]) -> O
         missing.len(),
         scenario.nodes
     ))
-}
-
-/// Replays all recordings of a run.
-///
-/// # Errors
-/// Returns the first divergence, with the path of its recording.
-pub fn replay_recordings(
-    scenario: &Scenario,
-    recordings: &[RecordingFile],
-) -> Result<DistributedRun, String> {
-    let mut parts = Vec::new();
-    // If a process was restarted, its last incarnation determines how it ended.
-    let mut ends: BTreeMap<&BTreeSet<NodeId>, (SimTime, Option<RecordedEnd>)> = BTreeMap::new();
-    for recording in recordings {
-        let history = SharedHistory::default();
-        let replayed = recording.replay(scenario, Some(history.clone()));
-        if let Some(divergence) = replayed.divergence {
-            return Err(format!("{}: {divergence}", recording.path.display()));
-        }
-        let mut observations = history.take();
-        let instance = &recording.contents.header.instance;
-        if recording.end().is_none() {
-            // The process may have been killed during its last loop iteration. Drop the indications
-            // that the replay produced but the original process never recorded.
-            truncate_unrecorded(&mut observations, recording.indication_count());
-            // The process was killed, by an injected fault or externally, so all of its nodes
-            // crashed.
-            let moment = Moment {
-                at: replayed.outcome.end_time,
-                event: instance.number_offset + replayed.outcome.events,
-            };
-            let known = recording.crashed_nodes();
-            let crashed = instance.local_nodes.iter().filter(|node| !known.contains(node));
-            observations.extend(crashed.map(|node| RecordedObservation {
-                moment,
-                observation: EncodedObservation::Crashed(*node, CrashKind::Permanent),
-            }));
-        }
-        let end = ends.entry(&instance.local_nodes).or_insert((instance.start_time, None));
-        if end.0 <= instance.start_time {
-            *end = (instance.start_time, recording.end());
-        }
-        parts.push(PartRun { outcome: replayed.outcome, observations });
-    }
-    let ends: Vec<Option<RecordedEnd>> = ends.into_values().map(|(_, end)| end).collect();
-    let (stop_reason, idle_since) = combine_ends(&ends);
-    Ok(DistributedRun { parts, stop_reason, idle_since })
-}
-
-/// Truncates the observations at the first indication that was not recorded.
-fn truncate_unrecorded(observations: &mut Vec<RecordedObservation>, indications: usize) {
-    let mut indicated = observations.iter().enumerate().filter(|(_, observations)| {
-        matches!(observations.observation, EncodedObservation::Indicated(..))
-    });
-    if let Some((first, _)) = indicated.nth(indications) {
-        observations.truncate(first);
-    }
-}
-
-/// Combines the stop reasons and idle times of all processes into those of the whole run. Ignores
-/// processes that stayed down.
-fn combine_ends(ends: &[Option<RecordedEnd>]) -> RecordedEnd {
-    let known: Vec<RecordedEnd> = ends.iter().flatten().copied().collect();
-    let has_reason =
-        |reason: StopReason| known.iter().any(|(stop_reason, _)| *stop_reason == reason);
-    for worst in
-        [StopReason::Panicked, StopReason::Memory, StopReason::Events, StopReason::Violation]
-    {
-        if has_reason(worst) {
-            return (worst, None);
-        }
-    }
-    let idle_since = known.iter().map(|(_, idle_since)| *idle_since).collect::<Option<Vec<_>>>();
-    let idle_since = idle_since.and_then(|idle_since| idle_since.into_iter().max());
-    let stop_reason = if !known.is_empty()
-        && known.iter().all(|(stop_reason, _)| *stop_reason == StopReason::Quiescent)
-    {
-        StopReason::Quiescent
-    } else {
-        StopReason::Time
-    };
-    (stop_reason, idle_since)
 }

@@ -4,19 +4,20 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
-use engine::sim::SimOutcome;
 use format::Scenario;
 use format::overlay::TopologySpec;
 use kernel::id::NodeId;
 use kernel::time::SimDuration;
-use run::ProtocolPanic;
+use run::Run;
 use run::storage::OutputPath;
 use udp::event_loop::LoopError;
 use udp::keys::StaticKeys;
-use udp::stats::LoopStats;
+use udp::recording::Mode;
 use udp::store::OpenMode;
 
-use crate::deployment::{Deployment, StartConditions};
+use crate::check::{CheckedRun, check_whole_cluster};
+use crate::deployment::{Deployment, DeploymentOutcome, ScenarioFile, StartConditions};
+use crate::recordings::RecordingFile;
 use crate::supervisor::{StopFlag, Supervisor};
 
 /// The configuration of a run over real sockets, with all nodes in this process or [one process per
@@ -24,8 +25,8 @@ use crate::supervisor::{StopFlag, Supervisor};
 pub struct RealRun<'a> {
     /// The scenario to run.
     pub scenario: &'a Scenario,
-    /// Path of the scenario file.
-    pub file: &'a str,
+    /// The file that states it.
+    pub file: ScenarioFile<'a>,
     /// The run directory, which holds recordings, databases and metrics.
     pub directory: &'a Path,
     /// The address on which each node listens; see [`bind_addresses`].
@@ -40,16 +41,6 @@ pub struct RealRun<'a> {
     pub stop: &'a StopFlag,
 }
 
-/// The result of a real run, ready to be checked against the scenario's assertions.
-pub struct RealOutcome {
-    /// The outcome, in the same form as for a simulation.
-    pub outcome: SimOutcome,
-    /// The protocol's panic, if any.
-    pub panicked: Option<ProtocolPanic>,
-    /// Socket counters of each process that ran to completion.
-    pub counts: Vec<LoopStats>,
-}
-
 impl RealRun<'_> {
     /// Generates keys for this run if its links are encrypted. The keys are never stored, because a
     /// replay does not need them.
@@ -58,14 +49,16 @@ impl RealRun<'_> {
         self.scenario.links.is_encrypted().then(generate).transpose()
     }
 
-    /// Runs all nodes in one event loop.
+    /// Runs all nodes in one event loop, and checks the assertions. `simulated` is the simulation of
+    /// the scenario.
     ///
     /// # Errors
     /// Fails on a socket, database or recording error.
-    pub fn in_one_process(&self) -> Result<RealOutcome, LoopError> {
+    pub fn in_one_process(&self, simulated: Run) -> Result<CheckedRun, LoopError> {
         let deployment = Deployment {
             scenario: self.scenario,
             file: self.file,
+            mode: Mode::WholeCluster,
             local_nodes: (0..self.scenario.nodes).map(NodeId).collect(),
             first_node: NodeId(0),
             cluster: format!("{} {}", self.scenario.name, udp::entropy()?),
@@ -79,13 +72,11 @@ impl RealRun<'_> {
             own_network: self.own_network,
         };
         let mut supervisor = Supervisor::new(&deployment, self.stop, self.drain)?;
-        let outcome = deployment.run(&mut supervisor, |_| Ok(StartConditions::first_start()))?;
+        let DeploymentOutcome { outcome, panicked, recording, .. } =
+            deployment.run(&mut supervisor, |_, _| Ok(StartConditions::first_start()))?;
         supervisor.finish()?;
-        Ok(RealOutcome {
-            outcome: outcome.outcome,
-            panicked: outcome.panicked,
-            counts: vec![outcome.loop_outcome.stats],
-        })
+        let recording = RecordingFile::read(recording)?;
+        Ok(check_whole_cluster(self.scenario, &recording, outcome, panicked, simulated))
     }
 }
 

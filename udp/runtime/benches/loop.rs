@@ -31,7 +31,7 @@ use kernel::wire;
 use macros::payload;
 use udp::clock::Clock;
 use udp::event_loop::{BoundSockets, Listener, LoopCommand, LoopStatus, TransportConfig};
-use udp::recording::{Header, RecordingWriter};
+use udp::recording::{Header, Mode, RecordingWriter};
 use udp::sockets::Sockets;
 use udp::wire::WireLimits;
 
@@ -165,12 +165,12 @@ impl Listener for BenchListener {
         }
     }
 
-    fn requests(&mut self) -> Vec<(NodeId, Vec<u8>)> {
-        if std::mem::take(&mut self.starts_exchange) {
-            vec![(PING, wire::encode(&Start))]
-        } else {
-            Vec::new()
-        }
+    fn has_requests(&self) -> bool {
+        self.starts_exchange
+    }
+
+    fn next_request(&mut self) -> Option<(NodeId, Vec<u8>)> {
+        std::mem::take(&mut self.starts_exchange).then(|| (PING, wire::encode(&Start)))
     }
 }
 
@@ -201,6 +201,9 @@ fn run_event_loop(
             model_version: MODEL_VERSION,
             scenario: String::new(),
             file: String::new(),
+            lines: Vec::new(),
+            mode: Mode::WholeCluster,
+            predecessor: None,
             instance: InstanceConfig::all_nodes(2, 1),
             keys: Vec::new(),
             alignment: None,

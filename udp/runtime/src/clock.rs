@@ -3,7 +3,9 @@
 
 use std::sync::LazyLock;
 use std::time::{Duration, Instant, UNIX_EPOCH};
+use std::{io, thread};
 
+use kernel::disk::FIRST_VOLATILE_INCARNATION;
 use kernel::time::SimTime;
 
 /// A monotonic clock that measures nanoseconds since the start of a run. Processes on one host that
@@ -26,6 +28,11 @@ impl Clock {
     #[must_use]
     pub fn from_epoch(epoch: i64) -> Clock {
         Clock { epoch: epoch.saturating_sub(unix_offset()) }
+    }
+
+    /// Returns time zero on the [monotonic clock](monotonic_time).
+    pub(crate) const fn monotonic_epoch(self) -> i64 {
+        self.epoch
     }
 
     /// Returns the clock whose time zero is at `epoch` on the [monotonic clock](monotonic_time).
@@ -102,14 +109,36 @@ fn unix_offset() -> i64 {
     (0..8).map(sample).min().map_or(0, |(_, offset)| offset)
 }
 
+/// The period after which the wall clock yields a new incarnation number.
+const INCARNATION_PERIOD: Duration = Duration::from_millis(250);
+
 /// Returns the lowest incarnation number that a node may use if it starts now. The number is the
 /// wall-clock time in quarter seconds since the start of 2026. A node therefore gets a new number
 /// even if it lost its storage, provided that its previous incarnation started more than a quarter
-/// second ago. Returns 0 before 2026 and after 2059.
+/// second ago. Returns 0 before 2026 and after 2042.
 pub(crate) fn min_incarnation() -> u32 {
-    const START_OF_2026: i64 = 1_767_225_600;
-    let quarters = unix_time() / 250_000_000 - START_OF_2026 * 4;
-    u32::try_from(quarters).unwrap_or(0)
+    const START_OF_2026: Duration = Duration::from_secs(1_767_225_600);
+    let elapsed = UNIX_EPOCH.elapsed().unwrap_or_default().saturating_sub(START_OF_2026);
+    let periods = u32::try_from(elapsed.as_nanos() / INCARNATION_PERIOD.as_nanos());
+    periods.ok().filter(|it| *it < FIRST_VOLATILE_INCARNATION - 1).unwrap_or(0)
+}
+
+/// Returns a new incarnation number for a node without stable storage. Waits for up to a quarter
+/// second, until the wall clock can no longer yield that number.
+///
+/// # Errors
+/// Fails if the wall clock is outside the range of [`min_incarnation`].
+pub(crate) fn volatile_incarnation() -> io::Result<u32> {
+    let number = min_incarnation();
+    if number == 0 {
+        return Err(io::Error::other(
+            "a node without a state file needs a wall clock between 2026 and 2042; set the clock, or use `Host::state`",
+        ));
+    }
+    while min_incarnation() == number {
+        thread::park_timeout(INCARNATION_PERIOD / 25);
+    }
+    Ok(FIRST_VOLATILE_INCARNATION + number)
 }
 
 #[cfg(test)]

@@ -8,6 +8,9 @@
 //! clock at some point during the round trip, so the error is half the round-trip time plus the
 //! responder's own error (Cristian, *Probabilistic clock synchronization*, 1989). Wall clocks play
 //! no part.
+//!
+//! A node that has been in a run never starts another one. If no peer responds, its caller supplies
+//! the time.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -47,7 +50,7 @@ pub struct Alignment {
 
 impl Alignment {
     /// The alignment that a node reports if its time was set by hand.
-    const MANUAL: Alignment = Alignment { run: 0, error: SimDuration::ZERO };
+    pub const MANUAL: Alignment = Alignment { run: 0, error: SimDuration::ZERO };
 
     /// Returns whether the time originates from a node whose time was set by hand. The error is
     /// then relative to that node only.
@@ -55,6 +58,13 @@ impl Alignment {
     pub const fn is_manual(self) -> bool {
         self.run == Alignment::MANUAL.run
     }
+}
+
+/// Returns the clock of a run that will have lasted `elapsed` once a node has prepared its files.
+#[must_use]
+pub fn manual_clock(elapsed: SimDuration) -> Clock {
+    let epoch = (monotonic_time() + SETUP_TIME).saturating_sub_unsigned(elapsed.as_nanos());
+    Clock::from_monotonic_epoch(epoch)
 }
 
 /// The peers that a starting node is waiting for.
@@ -86,7 +96,7 @@ pub(crate) struct Probe {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 enum ProbeKind {
     Request {
-        knows_time: bool,
+        is_in_run: bool,
     },
     /// `time` is in nanoseconds, and is negative before time zero.
     Response {
@@ -122,9 +132,11 @@ pub(crate) struct ClockSync {
     nonce: u64,
     /// The best estimate of time zero.
     estimate: Option<(i64, Alignment)>,
+    /// Whether the node has been in a run before.
+    pub(crate) is_rejoining: bool,
     /// The time at which the estimate becomes final.
     final_at: i64,
-    /// The time of the last probe from each peer that does not know the time.
+    /// The time of the last probe from each peer that waits for a new run.
     waiting: BTreeMap<NodeId, i64>,
     next_probe_at: i64,
     outbound: Vec<Probe>,
@@ -142,6 +154,7 @@ impl ClockSync {
             unauthenticated: BTreeSet::new(),
             nonce,
             estimate: None,
+            is_rejoining: false,
             final_at: i64::MAX,
             waiting: BTreeMap::new(),
             next_probe_at: i64::MIN,
@@ -154,7 +167,7 @@ impl ClockSync {
     pub(crate) fn poll(&mut self) -> Option<(Clock, Alignment)> {
         let now = (self.read_clock)();
         self.waiting.retain(|_, seen_at| now - *seen_at < PEER_TIMEOUT);
-        if self.me == NodeId(0) && self.estimate.is_none() && self.missing_peers().all.is_empty() {
+        if self.me == NodeId(0) && !self.is_in_run() && self.missing_peers().all.is_empty() {
             let alignment = Alignment { run: self.nonce, error: SimDuration::ZERO };
             self.adopt(now + LEAD_TIME, alignment, now);
         }
@@ -165,13 +178,14 @@ impl ClockSync {
         }
         if now >= self.next_probe_at {
             self.next_probe_at = now + PROBE_INTERVAL_MS * MILLISECOND;
+            let is_in_run = self.is_in_run();
             self.outbound.extend(self.peers.iter().map(|to| Probe {
                 from: self.me,
                 to: *to,
                 scenario: self.scenario,
                 nonce: self.nonce,
                 requested_at: now,
-                kind: ProbeKind::Request { knows_time: self.estimate.is_some() },
+                kind: ProbeKind::Request { is_in_run },
             }));
         }
         None
@@ -188,13 +202,19 @@ impl ClockSync {
         }
     }
 
-    /// Assumes that the run will have lasted `elapsed` once this node has prepared its files.
-    pub(crate) fn assume(&mut self, elapsed: SimDuration) -> Clock {
-        let now = (self.read_clock)();
-        let epoch = (now + SETUP_TIME).saturating_sub_unsigned(elapsed.as_nanos());
-        self.estimate = Some((epoch, Alignment::MANUAL));
-        self.final_at = now;
-        Clock::from_monotonic_epoch(epoch)
+    /// Returns whether a peer has responded with the time of the run.
+    pub(crate) const fn has_estimate(&self) -> bool {
+        self.estimate.is_some()
+    }
+
+    const fn is_in_run(&self) -> bool {
+        self.is_rejoining || self.has_estimate()
+    }
+
+    /// Takes `clock` as the time of the run.
+    pub(crate) fn assume(&mut self, clock: Clock, alignment: Alignment) {
+        self.estimate = Some((clock.monotonic_epoch(), alignment));
+        self.final_at = (self.read_clock)();
     }
 
     pub(crate) fn receive(&mut self, probe: Probe) {
@@ -216,7 +236,7 @@ impl ClockSync {
                 ..probe
             }),
             _ if is_mismatched => (),
-            (ProbeKind::Request { knows_time: false }, None) => {
+            (ProbeKind::Request { is_in_run: false }, None) => {
                 self.waiting.insert(probe.from, now);
             }
             (ProbeKind::Response { time, alignment }, best)

@@ -19,13 +19,16 @@
 //! # }
 //! ```
 //!
-//! See `examples/hello.rs` for a complete program. The node uses the simulator's engine, without
+//! The example `embed` of the `stormglass` crate is a complete program.
+//! The node uses the simulator's engine, without
 //! simulated network behavior or fault injection.
 //!
 //! All queues are bounded:
 //!
-//! * Up to [`REQUESTS_MAX`] requests are queued for the loop. Beyond that, [`NodeHandle::request`]
-//!   blocks.
+//! * Up to [`REQUESTS_MAX`] requests are queued for the loop, which takes none while a link's
+//!   backlog is half full. Beyond that, [`NodeHandle::request`] blocks.
+//! * If the protocol's own messages overflow a link, the node stops with
+//!   [`HostError::MessageRejected`].
 //! * Up to [`Host::indications_max`] indications are queued for the application. On overflow, the
 //!   node stops with [`HostError::IndicationQueueFull`], because protocols tolerate crashes but not
 //!   silently lost deliveries.
@@ -43,6 +46,7 @@ mod tests;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use engine::sim::{BootState, InstanceConfig, Sim};
 use engine::trace::MODEL_VERSION;
@@ -51,11 +55,12 @@ use kernel::protocol::Node;
 use kernel::time::{SimDuration, SimTime};
 use links::Keyring;
 
+use crate::clock::volatile_incarnation;
 use crate::event_loop::{BoundSockets, TransportConfig};
 use crate::keys::{SecretKey, StaticKeys};
 use crate::peers::Peers;
-use crate::recording::{self, Header, RecordingWriter, ReplayResult};
-use crate::store::{Identity, OpenMode, Store, StoreError};
+use crate::recording::{self, Header, Mode, RecordingReader, RecordingWriter, ReplayResult};
+use crate::store::{Identity, OpenMode, Store};
 use crate::wire::WireLimits;
 use runner::{NodeRunner, setup};
 
@@ -66,6 +71,8 @@ pub use handle::{NodeHandle, RequestSender, StoppedNode};
 
 /// Capacity of the request queue.
 pub const REQUESTS_MAX: usize = 1_024;
+/// Time after which a blocked request fails.
+pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// Default capacity of the indication queue.
 pub const INDICATIONS_MAX: usize = 65_536;
 /// Memory limit for in-flight messages and pending timers, in bytes.
@@ -156,9 +163,10 @@ impl<'a> Host<'a> {
         self
     }
 
-    /// Persists the node's incarnation number and disk writes in the file at `path`. A node without
-    /// a state file must not restart, because its peers would mistake it for the previous
-    /// incarnation and drop its messages as duplicates.
+    /// Persists the node's incarnation number and disk writes in the file at `path`.
+    ///
+    /// Without a state file, each start is a first start with an empty disk. The node takes a new
+    /// incarnation number from the wall clock, which delays the start by up to 250 ms.
     #[must_use]
     pub fn state(mut self, path: impl Into<PathBuf>, mode: OpenMode) -> Self {
         self.state = Some((path.into(), mode));
@@ -245,14 +253,14 @@ impl<'a> Host<'a> {
         program: impl Fn(&NodeContext) -> P + 'static,
     ) -> Result<ReplayResult, HostError> {
         let context = self.node_context()?;
-        let recorded = recording::read(path)?;
-        let instance = recorded.header.instance.clone();
+        let (header, entries) = RecordingReader::open(path)?;
+        let instance = header.instance.clone();
         let expected = self.header(context.nodes, instance.clone());
-        if recorded.header != expected || instance.local_nodes != BTreeSet::from([self.me]) {
+        if header != expected || instance.local_nodes != BTreeSet::from([self.me]) {
             return Err(HostError::RecordingMismatch(path.to_owned()));
         }
         let mut engine = Sim::real_time(setup(context.nodes), instance, move |_| program(&context));
-        Ok(recording::replay(&recorded, &mut engine))
+        Ok(recording::replay(entries, &mut engine)?)
     }
 
     fn node_context(&self) -> Result<NodeContext, HostError> {
@@ -288,9 +296,10 @@ impl<'a> Host<'a> {
 
     /// Opens the node's stable storage, if it has any, and persists its next incarnation number.
     /// Returns the store and the boot state.
-    fn next_incarnation(&self, program: &str) -> Result<(Option<Store>, BootState), StoreError> {
+    fn next_incarnation(&self, program: &str) -> Result<(Option<Store>, BootState), HostError> {
         let Some((path, mode)) = &self.state else {
-            return Ok((None, BootState::initial(self.me)));
+            let incarnation = volatile_incarnation()?;
+            return Ok((None, BootState { incarnation, ..BootState::initial(self.me) }));
         };
         let identity = Identity {
             cluster: self.peers.cluster().to_owned(),
@@ -308,6 +317,9 @@ impl<'a> Host<'a> {
             model_version: MODEL_VERSION,
             scenario: format!("hosted, {nodes} processes"),
             file: String::new(),
+            lines: Vec::new(),
+            mode: Mode::Standalone,
+            predecessor: None,
             instance,
             keys: key.into_iter().collect(),
             alignment: None,

@@ -12,6 +12,10 @@ use crate::{sockets, wire};
 pub struct LoopStats {
     /// Socket counters.
     pub sockets: sockets::SocketStats,
+    /// Datagrams sent before the nodes booted, mostly to look for peers that may not exist yet.
+    pub sent_before_start: u64,
+    /// Datagrams received before the nodes booted.
+    pub received_before_start: u64,
     /// Encryption counters. All are zero unless datagrams are encrypted.
     pub encryption: EncryptionStats,
     /// Counters for accepted and rejected datagrams and their contents.
@@ -22,12 +26,10 @@ pub struct LoopStats {
     pub messages: MessageStats,
     /// Datagrams that the kernel dropped because a receive buffer was full.
     pub kernel_drops: u64,
+    /// Whether the platform counts those datagrams.
+    pub counts_kernel_drops: bool,
     /// Current memory usage of partially reassembled messages, in bytes.
     pub reassembly_bytes: u64,
-    /// Number of times that the loop was suspended or starved of CPU for more than a second.
-    pub pauses: u64,
-    /// Duration of the longest pause, in nanoseconds.
-    pub longest_pause_ns: u64,
     /// Number of event loop iterations.
     pub iterations: u64,
 }
@@ -90,6 +92,28 @@ impl MessageStats {
 }
 
 impl LoopStats {
+    /// Returns the number of outbound datagrams and messages that this host refused to send.
+    #[must_use]
+    pub const fn refused_sends(&self) -> u64 {
+        let messages = &self.messages;
+        self.sockets.send_losses.total()
+            + messages.queue_full
+            + messages.too_large
+            + messages.no_address
+    }
+
+    /// Returns the number of inbound datagrams and messages of its peers that this host dropped.
+    #[must_use]
+    pub const fn dropped_arrivals(&self) -> u64 {
+        let messages = &self.messages;
+        self.kernel_drops
+            + self.sockets.receive_errors
+            + self.encryption.unknown_session
+            + messages.inbox_full
+            + messages.malformed
+            + messages.delay_too_long
+    }
+
     /// Returns the first accounting invariant that these counters violate, if any. Every inbound
     /// datagram and message must have exactly one outcome.
     #[must_use]

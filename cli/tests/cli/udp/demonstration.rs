@@ -1,6 +1,7 @@
 //! Runs the guide's UDP examples exactly as written.
 
 use std::fs;
+use std::io::Write;
 use std::net::UdpSocket;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
@@ -59,9 +60,15 @@ fn mask_numbers(expected_output: &str) -> Vec<String> {
         }
         line.split_whitespace().map(mask_word).collect::<Vec<_>>().join(" ")
     };
-    // A warning reports that the host stalled the run.
-    let lines = expected_output.trim_end().lines();
-    lines.filter(|it| !it.starts_with("warning: ")).map(line).collect()
+    // A busy host adds notes and warnings, whose further lines are indented deeply.
+    let mut is_in_note = false;
+    let lines = expected_output.trim_end().lines().filter(|line| {
+        is_in_note = line.starts_with("  note: ")
+            || line.starts_with("  warning: ")
+            || is_in_note && line.starts_with("    ");
+        !is_in_note
+    });
+    lines.map(line).collect()
 }
 
 /// The output of `udp run` matches the guide except for the numbers, and the run replays.
@@ -96,15 +103,16 @@ fn demo_commands() -> Vec<String> {
 }
 
 /// Replaces the ports that `udp keygen` wrote to a peers file with free ports.
-fn assign_free_ports(peers: &Path) {
+fn assign_free_ports(peers: &Path, nodes: u16) {
     let mut list = fs::read_to_string(peers).expect("keygen should have written the peer list");
-    let sockets: Vec<UdpSocket> = (0..2)
+    let sockets: Vec<UdpSocket> = (0..nodes)
         .map(|_| UdpSocket::bind("127.0.0.1:0").expect("a free port should be available"))
         .collect();
-    for (default_address, socket) in ["127.0.0.1:41000", "127.0.0.1:41001"].iter().zip(&sockets) {
+    for (port, socket) in (41_000..).zip(&sockets) {
+        let default_address = format!("127.0.0.1:{port}");
         let free_address = socket.local_addr().expect("the socket should be bound").to_string();
-        assert!(list.contains(default_address), "{list}");
-        list = list.replace(default_address, &free_address);
+        assert!(list.contains(&default_address), "{list}");
+        list = list.replace(&default_address, &free_address);
     }
     fs::write(peers, list).expect("writing the file should succeed");
 }
@@ -136,12 +144,12 @@ fn two_terminal_demo_passes() {
     let directory = library_workspace();
     let path = directory.path();
     assert!(run_line(path, keygen).status.success());
-    assign_free_ports(&path.join("keys/peers.ron"));
+    assign_free_ports(&path.join("keys/peers.ron"), 2);
     let spawn = |line: &str| -> Child {
         let mut command = parse_command(path, line);
         // A busy host may exceed the scenario's deadline and time limit.
         command.args(["--set", UNTIMED, "--set", r#"stop.at="1h""#]);
-        command.stdout(Stdio::piped()).stderr(Stdio::piped());
+        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         command.spawn().expect("the command should start")
     };
     let node_0 = spawn(first);
@@ -164,6 +172,42 @@ fn two_terminal_demo_passes() {
     let replayed = run_line(path, replay);
     let printed = to_text(&replayed.stdout);
     assert_eq!(replayed.status.code(), Some(0), "{printed}");
+}
+
+/// Runs the tutorial's chat, and types its operation in the first terminal.
+#[test]
+fn three_terminal_chat_passes() {
+    let page = fs::read_to_string(repository_root().join("docs/tutorial-udp.md"));
+    let page = page.expect("the tutorial should be readable").replace("\r\n", "\n");
+    let (_, section) = page.split_once("## A chat").expect("the tutorial should have a chat");
+    let blocks = section.split("```").skip(1).step_by(2);
+    let blocks = Vec::from_iter(blocks.filter_map(|it| Some(it.split_once('\n')?.1)));
+    let [scenario, keygen, nodes, operation, delivery, collect] = blocks[..] else {
+        panic!("the chat should have six blocks: {blocks:?}");
+    };
+    let directory = temp_dir();
+    let path = directory.path();
+    // A busy host may exceed the deadline.
+    fs::write(path.join("chat.ron"), scenario.replace("within 2s", "within 1h"))
+        .expect("writing the file should succeed");
+    assert!(run_line(path, keygen).status.success());
+    assign_free_ports(&path.join("keys/peers.ron"), 3);
+    let mut nodes = Vec::from_iter(nodes.lines().map(|line| {
+        let mut command = parse_command(path, line);
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        command.spawn().expect("the command should start")
+    }));
+    let terminal = nodes[0].stdin.as_mut().expect("stdin should be piped");
+    terminal.write_all(operation.as_bytes()).expect("the node should read its input");
+    let has_delivered =
+        |id| read_counter(&path.join(format!("runs/node/n{id}.metrics.jsonl")), "indications") == 1;
+    wait_until(COMMAND_TIMEOUT, || (0..3).all(has_delivered));
+    nodes.iter().for_each(interrupt);
+    let outputs =
+        nodes.into_iter().map(|it| it.wait_with_output().expect("waiting should succeed"));
+    let outputs = Vec::from_iter(outputs);
+    assert_eq!(mask_numbers(&to_text(&outputs[1].stdout)), mask_numbers(delivery));
+    assert_success(&mut parse_command(path, collect));
 }
 
 /// A key file that other users can read is rejected, and the error explains the fix.

@@ -9,10 +9,12 @@ use engine::sim::Output;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use rustix::process::Signal;
-use udp::recording::{Entry, ParsedRecording, read};
+use udp::recording::Entry;
 
 use super::cluster::{Cluster, terminate};
-use super::workspace::{COMMAND_TIMEOUT, RunningCommand, pause, wait_until};
+use super::workspace::{
+    COMMAND_TIMEOUT, Recording, RunningCommand, pause, read_recording, wait_until,
+};
 
 /// The node that is killed.
 const VICTIM: u32 = 2;
@@ -39,11 +41,11 @@ const SCENARIO: &str = r#"Scenario(
 fn has_recovered(cluster: &Cluster, node: u32, before: Option<u32>) -> bool {
     let last = cluster.incarnations(node).pop();
     last.is_some_and(|(incarnation, path)| {
-        let shows_recovery = |recording: ParsedRecording| {
+        let shows_recovery = |recording: Recording| {
             let mut entries = recording.entries.iter();
             entries.any(|entry| matches!(entry, Entry::Received(..)))
         };
-        Some(incarnation) > before && read(&path).is_ok_and(shows_recovery)
+        Some(incarnation) > before && read_recording(&path).is_ok_and(shows_recovery)
     })
 }
 
@@ -77,10 +79,9 @@ pub(crate) fn kill_repeatedly(
         let has_restarted = wait_until(COMMAND_TIMEOUT, || {
             has_recovered(cluster, node, before) || victim.has_exited()
         });
-        assert!(
-            has_restarted && !victim.has_exited(),
-            "the node did not recover after {kill} kills"
-        );
+        if !has_restarted || victim.has_exited() {
+            panic!("the node did not recover after {kill} kills: {:?}", victim.kill_and_wait());
+        }
     }
     if kills % 5 == 4 {
         *victim = cluster.start(node, false);
@@ -94,10 +95,10 @@ struct IncarnationOutputs {
     writes: Vec<Vec<u8>>,
 }
 
-fn collect_outputs(recording: &ParsedRecording) -> IncarnationOutputs {
+fn collect_outputs(recording: &Recording) -> IncarnationOutputs {
     let mut collected = IncarnationOutputs::default();
     for entry in &recording.entries {
-        let Entry::Outputs(outputs) = entry else {
+        let Entry::Outputs(_, outputs) = entry else {
             continue;
         };
         for output in outputs {
@@ -118,7 +119,7 @@ fn check_incarnations(incarnations: &[(u32, PathBuf)]) {
     let mut delivered: BTreeSet<Vec<u8>> = BTreeSet::new();
     let mut last = None;
     for (incarnation, path) in incarnations {
-        let Ok(recording) = read(path) else { continue };
+        let Ok(recording) = read_recording(path) else { continue };
         let boot_state = recording.entries.iter().find_map(|entry| match entry {
             Entry::Started(incarnations) => incarnations.first(),
             _ => None,
@@ -164,7 +165,7 @@ fn assert_survives_kills(kills: u32) {
     kill_repeatedly(&cluster, VICTIM, kills, &mut victim);
     assert!(wait_until(COMMAND_TIMEOUT, || {
         let (_, path) = cluster.incarnations(VICTIM).pop().expect("the node ran");
-        read(&path).is_ok_and(|it| collect_outputs(&it).indications.len() > 21)
+        read_recording(&path).is_ok_and(|it| collect_outputs(&it).indications.len() > 21)
     }));
     // Stop the senders first so that all of their messages can arrive.
     senders.into_iter().chain([victim]).for_each(terminate);

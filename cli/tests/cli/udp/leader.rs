@@ -6,10 +6,10 @@ use engine::sim::Output;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use rustix::process::Signal;
-use udp::recording::{Entry, read};
+use udp::recording::Entry;
 
 use super::cluster::{Cluster, terminate};
-use super::workspace::{COMMAND_TIMEOUT, RunningCommand, pause, wait_until};
+use super::workspace::{COMMAND_TIMEOUT, RunningCommand, pause, read_recording, wait_until};
 
 const SERVERS: u32 = 3;
 const CLIENTS: u32 = 2;
@@ -40,7 +40,7 @@ const SCENARIO: &str = r#"Scenario(
 /// indications.
 fn indication_counts(cluster: &Cluster) -> [usize; SERVERS as usize] {
     let count_in_entry = |entry: &Entry| match entry {
-        Entry::Outputs(outputs) => {
+        Entry::Outputs(_, outputs) => {
             let is_indication = |output: &&Output| matches!(output, Output::Indicated(..));
             outputs.iter().filter(is_indication).count()
         }
@@ -50,7 +50,7 @@ fn indication_counts(cluster: &Cluster) -> [usize; SERVERS as usize] {
         let last = cluster
             .incarnations(u32::try_from(server).expect("the value should fit in the target type"))
             .pop();
-        let recording = last.and_then(|(_, path)| read(&path).ok());
+        let recording = last.and_then(|(_, path)| read_recording(&path).ok());
         recording.map_or(0, |recording| recording.entries.iter().map(count_in_entry).sum())
     })
 }

@@ -7,6 +7,7 @@ mod encryption;
 mod library;
 mod metrics;
 mod pause;
+mod real_time;
 mod replay;
 mod restart;
 mod state;
@@ -22,8 +23,12 @@ mod cluster;
 #[cfg(unix)]
 mod demonstration;
 #[cfg(unix)]
+mod input;
+#[cfg(unix)]
 mod kill;
 #[cfg(unix)]
 mod leader;
+#[cfg(unix)]
+mod real_faults;
 #[cfg(unix)]
 mod shutdown;

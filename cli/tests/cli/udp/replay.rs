@@ -5,10 +5,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use engine::sim::Output;
-use udp::recording::{Entry, ParsedRecording, RecordingWriter, read};
+use udp::recording::{Entry, RecordingWriter};
 
 use super::library::UntimedScenario;
-use super::workspace::{CommandOutput, TestWorkspace, parallel_map};
+use super::workspace::{CommandOutput, Recording, TestWorkspace, parallel_map, read_recording};
 
 /// Library scenarios with extra arguments that cover all fault kinds, with all nodes in one
 /// process.
@@ -96,7 +96,7 @@ fn record_run() -> (TestWorkspace, PathBuf) {
 }
 
 /// Rewrites a recording with valid lengths and checksums.
-fn rewrite_recording(path: &Path, recorded: &ParsedRecording) {
+fn rewrite_recording(path: &Path, recorded: &Recording) {
     fs::remove_file(path).expect("the recording should be removable");
     let mut recording = RecordingWriter::create(path, recorded.header.clone())
         .expect("the recording should be creatable");
@@ -109,12 +109,12 @@ fn rewrite_recording(path: &Path, recorded: &ParsedRecording) {
 /// Finds the `n`th output that `select` accepts, counting from 0. Returns its position among all
 /// outputs, counting from 1, and the value from `select`.
 fn nth_output<'a, T>(
-    recorded: &'a mut ParsedRecording,
+    recorded: &'a mut Recording,
     n: usize,
     select: impl Fn(&'a mut Output) -> Option<T>,
 ) -> (usize, T) {
     let outputs = recorded.entries.iter_mut().filter_map(|entry| match entry {
-        Entry::Outputs(outputs) => Some(outputs),
+        Entry::Outputs(_, outputs) => Some(outputs),
         _ => None,
     });
     let numbered = (1..).zip(outputs.flatten());
@@ -128,7 +128,7 @@ fn nth_output<'a, T>(
 #[test]
 fn changed_output_byte_is_detected() {
     let (workspace, path) = record_run();
-    let mut recording = read(&path).expect("the recording should be readable");
+    let mut recording = read_recording(&path).expect("the recording should be readable");
     let (offset, byte) = nth_output(&mut recording, 7, |output| match output {
         Output::Sent(packet) => packet.body.last_mut(),
         _ => None,
@@ -148,9 +148,9 @@ fn changed_output_byte_is_detected() {
 #[test]
 fn missing_output_is_detected() {
     let (workspace, path) = record_run();
-    let mut recording = read(&path).expect("the recording should be readable");
+    let mut recording = read_recording(&path).expect("the recording should be readable");
     let last = recording.entries.iter_mut().rev().find_map(|entry| match entry {
-        Entry::Outputs(outputs) => outputs.pop(),
+        Entry::Outputs(_, outputs) => outputs.pop(),
         _ => None,
     });
     assert!(last.is_some(), "the recording should contain an output");
@@ -164,7 +164,7 @@ fn missing_output_is_detected() {
 #[test]
 fn impossible_input_is_detected() {
     let (workspace, path) = record_run();
-    let mut recording = read(&path).expect("the recording should be readable");
+    let mut recording = read_recording(&path).expect("the recording should be readable");
     let packet = recording.entries.iter_mut().find_map(|entry| match entry {
         Entry::Received(_, packet) => Some(packet),
         _ => None,
@@ -264,9 +264,9 @@ fn unrecorded_outputs_of_killed_process_are_not_observed() {
     assert_eq!(run.code, Some(0), "{run:?}");
     assert_eq!(deliveries(&workspace), "3 deliveries");
     let path = workspace.path("runs/telling/udp-1/n2-0.recording");
-    let mut recording = read(&path).expect("the recording should be readable");
+    let mut recording = read_recording(&path).expect("the recording should be readable");
     let is_cut_point = |entry: &Entry| match entry {
-        Entry::Outputs(outputs) => {
+        Entry::Outputs(_, outputs) => {
             outputs.iter().any(|output| matches!(output, Output::Indicated(..)))
         }
         _ => false,

@@ -42,7 +42,10 @@ impl Node {
 
     /// Runs node 0, unless the arguments select another node.
     fn run(&self, extra_args: &[&str]) -> CommandOutput {
-        let mut arguments = vec!["udp", "node", "-o", "out", "--start-time", "0s"];
+        let mut arguments = vec!["udp", "node", "-o", "out"];
+        if extra_args.contains(&"--fresh") || extra_args.contains(&"--state-lost") {
+            arguments.extend(["--start-time", "0s"]);
+        }
         for (flag, value) in [("--peers", "peers.ron"), ("--id", "0"), ("--state", "state.redb")] {
             if !extra_args.contains(&flag) {
                 arguments.extend([flag, value]);

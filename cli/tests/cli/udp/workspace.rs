@@ -1,8 +1,10 @@
 //! Test helpers: a temporary directory per run, and commands with timeouts.
 
 use std::fs;
-use std::io::Read;
-use std::path::PathBuf;
+#[cfg(unix)]
+use std::io::Write;
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -13,6 +15,7 @@ use std::time::{Duration, Instant};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
+use udp::recording::{Entry, Header, RecordingReader};
 
 use crate::common::{add_library, stormglass, temp_dir, to_text};
 
@@ -69,7 +72,7 @@ impl TestWorkspace {
             command.env("STORMGLASS_PORTABLE", "1");
         }
 
-        command.stdout(Stdio::piped()).stderr(Stdio::piped());
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.spawn().expect("the command should start");
         let out = read_in_background(child.stdout.take().expect("stdout should be piped"));
         let err = read_in_background(child.stderr.take().expect("stderr should be piped"));
@@ -114,12 +117,20 @@ impl RunningCommand {
         let _ = kill_process(Pid::from_raw(id).expect("the process ID should be nonzero"), signal);
     }
 
+    /// Writes to the command's standard input.
+    #[cfg(unix)]
+    pub fn type_in(&mut self, text: &[u8]) {
+        let input = self.child.stdin.as_mut().expect("stdin should be open");
+        input.write_all(text).expect("the command should read its input");
+    }
+
     pub fn has_exited(&mut self) -> bool {
         self.child.try_wait().expect("polling the process should succeed").is_some()
     }
 
     /// Waits for the command to exit.
     pub fn wait(mut self, limit: Duration) -> CommandOutput {
+        drop(self.child.stdin.take());
         let has_finished = wait_until(limit, || self.has_exited());
         let output = self.kill_and_wait();
         assert!(has_finished, "still running after {limit:?}: {output:?}");
@@ -215,4 +226,15 @@ pub fn loopback_peers(cluster: &str, nodes: u32) -> String {
         text += &format!("        (id: {node}, address: \"{host}:{port}\"),\n");
     }
     text + "    ],\n)\n"
+}
+
+/// A whole recording in memory.
+pub struct Recording {
+    pub header: Header,
+    pub entries: Vec<Entry>,
+}
+
+pub fn read_recording(path: &Path) -> io::Result<Recording> {
+    let (header, entries) = RecordingReader::open(path)?;
+    Ok(Recording { header, entries: entries.collect::<io::Result<_>>()? })
 }

@@ -4,7 +4,7 @@ use std::io::{self, BufReader};
 use std::path::PathBuf;
 
 use clap::Args;
-use cluster::run_child;
+use cluster::{ScenarioFile, run_child};
 use format::Trust;
 use registry::Registry;
 
@@ -34,10 +34,10 @@ pub fn child(
     received: Trust,
     args: &ChildArgs,
 ) -> Result<Exit, Error> {
-    let planned = plan::plan_node(out, registry, received, &args.file, &args.overrides)?;
+    let (sources, planned) = plan::plan_node(out, registry, received, &args.file, &args.overrides)?;
     let result = run_child(
         &planned.scenario,
-        &planned.file,
+        ScenarioFile { path: &planned.file, sources: &sources },
         &args.output_dir,
         interrupt::install_shutdown_handler(),
         BufReader::new(io::stdin()),

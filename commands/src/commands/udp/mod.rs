@@ -2,6 +2,7 @@
 
 mod child;
 mod collect;
+mod input;
 mod keygen;
 mod keys;
 mod node;
@@ -25,6 +26,9 @@ pub enum UdpCommand {
     #[command(after_help = "To use several hosts, start `stormglass udp node` on each one.")]
     Run(run::UdpRunArgs),
     /// Run one node of a multi-host cluster
+    #[command(
+        after_help = "The node takes operations from standard input, one per line, such as `Multicast(\"hello\")`."
+    )]
     #[command(arg_required_else_help = true)]
     Node(node::NodeArgs),
     /// Merge the recordings of the nodes and check the assertions

@@ -1,25 +1,30 @@
 //! `stormglass udp node`: one node of a scenario, on this host.
 
 use std::collections::BTreeSet;
-use std::io;
+use std::io::{self, IsTerminal};
 use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 
 use clap::Args;
-use cluster::{Deployment, StartConditions, StopFlag, Supervisor};
+use cluster::{Deployment, PreviousRun, ScenarioFile, StartConditions, StopFlag, Supervisor};
 use engine::sim::{Counters, StopReason};
 use engine::trace::FaultNumber;
 use format::{Scenario, Trust};
 use kernel::id::NodeId;
 use kernel::time::{SimDuration, SimTime};
-use registry::{LinkGuarantee, Registry};
+use registry::{LinkGuarantee, PortEvent, Registry};
+use run::EncodedObservation;
 use run::storage::OutputPath;
-use udp::clock_sync::MissingPeers;
+use serde_json::json;
+use udp::clock::Clock;
+use udp::clock_sync::{Alignment, MissingPeers, manual_clock};
 use udp::event_loop::{BoundSockets, Listener, LoopCommand, LoopError, LoopStatus};
 use udp::peers::Peers;
+use udp::recording::Mode;
 use udp::stats::LoopStats;
 use udp::store::OpenMode;
 
+use super::input::Input;
 use super::keys::load_keys;
 use crate::args::{OverrideArgs, parse_duration, parse_integer};
 use crate::error::Error;
@@ -64,11 +69,17 @@ pub struct NodeArgs {
     /// Do not wait for the peers, and assume that the scenario began this long ago
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     pub start_time: Option<SimDuration>,
+    /// Print each output as a line of JSON
+    #[arg(long)]
+    pub json: bool,
     /// Output directory for the recording
     #[arg(short = 'o', long = "output", value_name = "DIR")]
     #[arg(default_value = "runs/node")]
     pub output_dir: PathBuf,
 }
+
+/// The time limit of a node that only serves standard input, unless the scenario states one.
+const SERVING_TIME: SimDuration = SimDuration::from_secs(365 * 24 * 3_600);
 
 /// Runs one node.
 pub fn node(
@@ -77,7 +88,11 @@ pub fn node(
     received: Trust,
     args: &NodeArgs,
 ) -> Result<Exit, Error> {
-    let planned = plan::plan_node(out, registry, received, &args.file, &args.overrides)?;
+    let (sources, mut planned) =
+        plan::plan_node(out, registry, received, &args.file, &args.overrides)?;
+    if only_serves_input(&planned.scenario) {
+        planned.scenario.environment.stop.at = SERVING_TIME;
+    }
     if !args.peers.exists() {
         return Err(Error::usage(format!(
             "{}: no such file; `--peers` takes a peer list, which `stormglass udp keygen DIR -n \
@@ -132,7 +147,8 @@ pub fn node(
     let state = args.state.clone();
     let deployment = Deployment {
         scenario,
-        file: &planned.file,
+        file: ScenarioFile { path: &planned.file, sources: &sources },
+        mode: Mode::Standalone,
         local_nodes: BTreeSet::from([id]),
         first_node: id,
         cluster: peers.cluster().to_owned(),
@@ -149,7 +165,17 @@ pub fn node(
         name: id.to_string(),
         own_network: args.own_network,
     };
-    run_standalone(out, deployment, args).map_err(Error::io)
+    run_standalone(out, deployment, args).map_err(|error| match error {
+        LoopError::Io(error) if error.kind() == io::ErrorKind::InvalidInput => Error::usage(error),
+        error => Error::io(error),
+    })
+}
+
+/// Returns whether a scenario leaves all requests to standard input, and states no end.
+fn only_serves_input(scenario: &Scenario) -> bool {
+    scenario.workload.is_empty()
+        && scenario.spans.stop_at.is_none()
+        && scenario.protocol.entry.operation_names().next().is_some()
 }
 
 /// Runs a standalone node.
@@ -168,13 +194,25 @@ fn run_standalone(
         deployment.cluster,
         args.output_dir.display()
     ));
+    let (input, reader) = Input::new(out, scenario, id);
     let mut listener = StandaloneListener {
         supervisor: Supervisor::new(&deployment, stop, args.drain)?,
         out,
         scenario,
+        input,
+        stop,
+        prints_json: args.json,
+        has_reported_rejection: false,
     };
     let state_path = deployment.state_path.clone();
-    let result = deployment.run(&mut listener, |sockets| start(out, scenario, args, sockets, stop));
+    let result = deployment.run(&mut listener, |sockets, previous| {
+        let conditions = start(out, scenario, args, sockets, previous, stop)?;
+        if scenario.workload.is_empty() && io::stdin().is_terminal() {
+            out.note(super::input::usage(scenario));
+        }
+        reader.spawn(sockets.waker())?;
+        Ok(conditions)
+    });
     let outcome = match (result, interrupt::requested_exit()) {
         (Err(LoopError::Io(error)), Some(exit)) if error.kind() == io::ErrorKind::Interrupted => {
             // The node never ran, so the same command must be able to create the database again.
@@ -187,14 +225,28 @@ fn run_standalone(
     };
     let counters = &outcome.outcome.counters;
     let counts = &outcome.loop_outcome.stats;
-    out.print(format_args!(
-        "{id}: {} messages sent, {} received, {} indications; {} datagrams sent, {} received\n",
+    out.note(format_args!(
+        "{id}: {} messages sent, {} received, {} indications; {} datagrams sent, {} received",
         counters.messages,
         counters.received,
         counters.indications,
         counts.sockets.sent,
         counts.sockets.received
     ));
+    if interrupt::requested_exit().is_none()
+        && outcome.outcome.end_time >= SimTime::ZERO.after(scenario.stop.at)
+    {
+        out.note(format_args!("the run ended at {} (stop.at)", scenario.stop.at));
+    }
+    if listener.input.has_requests() {
+        out.eprintln(
+            "warning: the node stopped before it had taken all operations from standard input",
+        );
+    }
+    if let Some(panic) = &outcome.panicked {
+        let lines = Vec::from_iter(panic.message.lines().map(sanitize));
+        out.eprintln(format_args!("error: the protocol panicked: {}", lines.join("\n  ")));
+    }
     listener.supervisor.finish()?;
     Ok(match (interrupt::requested_exit(), outcome.loop_outcome.stop_reason) {
         (Some(exit), _) => exit,
@@ -205,25 +257,86 @@ fn run_standalone(
     })
 }
 
-/// Waits for the peers, unless the start time is given, and returns the start conditions.
+/// Learns the time of the run, and returns the start conditions.
 fn start(
     out: Console,
     scenario: &Scenario,
     args: &NodeArgs,
     sockets: &mut BoundSockets,
+    previous: Option<PreviousRun>,
     stop: &StopFlag,
 ) -> Result<StartConditions, LoopError> {
-    let conditions = |start_time| match args.fresh {
+    let hash = crc32fast::hash(scenario.identity().as_bytes()).into();
+    let (clock, alignment, start_time) = match (args.start_time, previous) {
+        (Some(elapsed), previous) => {
+            let start_time = SimTime::ZERO.after(elapsed);
+            let last_seen_at = previous.map_or(SimTime::ZERO, |it| it.last_seen_at());
+            if start_time < last_seen_at {
+                let text = format!(
+                    "--start-time {elapsed}: this node was still running at {}; omit the option to continue the run",
+                    last_seen_at.rounded()
+                );
+                return Err(io::Error::new(io::ErrorKind::InvalidInput, text).into());
+            }
+            let clock = manual_clock(elapsed);
+            sockets.assume_time(hash, clock, Alignment::MANUAL)?;
+            (clock, Alignment::MANUAL, start_time)
+        }
+        (None, Some(previous)) => {
+            let (clock, alignment) = rejoin(out, sockets, hash, &previous)?;
+            (clock, alignment, clock.now())
+        }
+        (None, None) => {
+            let (clock, alignment) = wait_for_peers(out, sockets, hash, stop)?;
+            // A new node that starts late must not skip its part of the workload.
+            (clock, alignment, if args.fresh { SimTime::ZERO } else { clock.now() })
+        }
+    };
+    let conditions = match args.fresh {
         true => StartConditions { start_time, ..StartConditions::first_start() },
         false => StartConditions::restart(scenario, start_time),
     };
-    let hash = crc32fast::hash(scenario.identity().as_bytes()).into();
-    if let Some(elapsed) = args.start_time {
-        return Ok(StartConditions {
-            clock: Some(sockets.assume_time(hash, elapsed)?),
-            ..conditions(SimTime::ZERO.after(elapsed))
-        });
+    Ok(StartConditions {
+        clock: Some(clock),
+        alignment: Some(alignment).filter(|it| !it.is_manual()),
+        ..conditions
+    })
+}
+
+/// Returns the clock of a node's earlier run. If no peer is running, the wall clock measures the
+/// downtime.
+fn rejoin(
+    out: Console,
+    sockets: &mut BoundSockets,
+    hash: u64,
+    previous: &PreviousRun,
+) -> io::Result<(Clock, Alignment)> {
+    if let Some((clock, alignment)) = sockets.rejoin(hash)? {
+        out.note(format_args!("joining a run that began {} ago", clock.now().rounded()));
+        return Ok((clock, alignment));
     }
+    let last_seen_at = previous.last_seen_at();
+    let by_wall_clock = Clock::from_epoch(previous.record.epoch);
+    let (clock, alignment) = match by_wall_clock.now() > last_seen_at {
+        true => (by_wall_clock, previous.record.alignment),
+        // The wall clock has been set back.
+        false => (Clock::start().with_current_time(last_seen_at), Alignment::MANUAL),
+    };
+    sockets.assume_time(hash, clock, alignment)?;
+    out.note(format_args!(
+        "no peer is running; continuing the run that began {} ago",
+        clock.now().rounded()
+    ));
+    Ok((clock, alignment))
+}
+
+/// Waits until all nodes are up, or until a peer knows the time of the run.
+fn wait_for_peers(
+    out: Console,
+    sockets: &mut BoundSockets,
+    hash: u64,
+    stop: &StopFlag,
+) -> io::Result<(Clock, Alignment)> {
     let mut reported = MissingPeers::default();
     let (clock, alignment) = sockets.synchronize_clock(hash, |missing| {
         if !missing.all.is_empty() && *missing != reported {
@@ -254,12 +367,7 @@ fn start(
         true => "all nodes are up; the scenario begins".to_owned(),
         false => format!("joining a run that began {} ago", now.since(SimTime::ZERO).rounded()),
     });
-    Ok(StartConditions {
-        clock: Some(clock),
-        alignment: Some(alignment).filter(|it| !it.is_manual()),
-        // A new node that starts late must not skip its part of the workload.
-        ..conditions(if args.fresh { SimTime::ZERO } else { now })
-    })
+    Ok((clock, alignment))
 }
 
 /// The event loop listener of a node that was started by hand.
@@ -267,17 +375,52 @@ struct StandaloneListener<'a> {
     supervisor: Supervisor,
     out: Console,
     scenario: &'a Scenario,
+    input: Input,
+    stop: &'a StopFlag,
+    prints_json: bool,
+    has_reported_rejection: bool,
+}
+
+impl StandaloneListener<'_> {
+    fn is_stopping(&self) -> bool {
+        self.stop.load(Ordering::Relaxed)
+    }
 }
 
 impl Listener for StandaloneListener<'_> {
     fn command(&mut self, status: &LoopStatus) -> LoopCommand {
+        if status.has_rejected_message && !std::mem::replace(&mut self.has_reported_rejection, true)
+        {
+            self.out.eprintln("warning: a link has dropped a message, because its backlog is full or the message is too large");
+        }
         self.supervisor.command(status)
     }
 
+    fn next_request(&mut self) -> Option<(NodeId, Vec<u8>)> {
+        self.input.next_request()
+    }
+
+    fn has_requests(&self) -> bool {
+        self.input.has_requests() && !self.is_stopping()
+    }
+
+    fn is_open(&self) -> bool {
+        self.input.is_open() && !self.is_stopping()
+    }
+
+    fn keeps_indications(&self) -> bool {
+        true
+    }
+
     fn on_indication(&mut self, now: SimTime, node: NodeId, bytes: &[u8]) {
-        if !self.out.is_quiet()
-            && let Some(text) = (self.scenario.protocol.entry.describe_indication)(bytes)
-        {
+        let entry = &self.scenario.protocol.entry;
+        if self.prints_json {
+            let event = PortEvent::new(entry, &EncodedObservation::Indicated(node, bytes.to_vec()));
+            if let Some(it) = event.and_then(|it| it.indication) {
+                let line = json!({ "at_ns": now.as_nanos(), "node": node.0, "kind": it.kind, "value": it.fields, "text": it.text });
+                self.out.print(format_args!("{line}\n"));
+            }
+        } else if let Some(text) = (entry.describe_indication)(bytes) {
             let time = format!("{now}ms");
             self.out.print(format_args!("{time:>12}  {node}  deliver  {}\n", sanitize(&text)));
         }

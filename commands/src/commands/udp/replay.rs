@@ -5,14 +5,12 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use cluster::{RecordingFile, read_recordings, replay_recordings};
-use engine::sim::StopReason;
+use cluster::read_recordings;
 use format::{Sources, Trust};
-use kernel::time::Moment;
 use registry::Registry;
+use run::RunOptions;
 use run::storage::bundle::{has_recordings, is_bundle, unpack};
 use run::storage::run_directory::{REPORT, RESOLVED, RESULT};
-use run::{ProtocolPanic, Run, RunOptions, evaluate_outcome};
 
 use super::collect;
 use crate::build_id::note_if_other_build;
@@ -22,7 +20,7 @@ use crate::output::console::Console;
 use crate::plan::require_program;
 use crate::saved::bundle::{report_fingerprint_match, rerun_fingerprint};
 use crate::saved::directory::load_scenario;
-use crate::saved::report::{report_in, saved_result_difference};
+use crate::saved::report::saved_result_difference;
 
 /// Arguments of `stormglass udp replay`.
 #[derive(Clone, Debug, Args)]
@@ -67,28 +65,6 @@ fn conclude(out: Console, difference: Option<String>, summary: &str) -> Exit {
             Exit::Success
         }
     }
-}
-
-/// Checks the assertions on the recordings of a whole run.
-fn evaluate(
-    registry: &Registry,
-    received: Trust,
-    recordings: &[RecordingFile],
-) -> Result<Run, Error> {
-    let scenario =
-        recordings[0].scenario(&mut Sources::new(), registry, received).map_err(Error::io)?;
-    let parts = replay_recordings(&scenario, recordings)
-        .map_err(|it| Error::new(Exit::Nondeterminism, it))?;
-    let outcome = parts.merge(&scenario);
-    let end = Moment { at: outcome.end_time, event: outcome.events };
-    let panicked = (outcome.stop_reason == StopReason::Panicked)
-        .then(|| ProtocolPanic::new(end, String::new()));
-    Ok(evaluate_outcome(
-        &scenario,
-        outcome,
-        panicked,
-        super::report::simulate(&scenario).metrics.steps,
-    ))
 }
 
 /// Replays each run and compares every output.
@@ -138,12 +114,12 @@ fn replay_run(
         let mut sources = Sources::new();
         let scenario = recording.scenario(&mut sources, registry, received).map_err(Error::io)?;
         require_program(&scenario)?;
-        let part = &recording.contents.header.instance;
+        let part = &recording.header.instance;
         if let Some(node) = part.local_nodes.iter().find(|node| node.0 >= scenario.nodes) {
             let message = format!("the recorded scenario has no {node}");
             return Err(Error::file(&recording.path, message));
         }
-        let replay_result = recording.replay(&scenario, None);
+        let replay_result = recording.replay(&scenario, 0).map_err(Error::io)?;
         if let Some(divergence) = replay_result.divergence {
             note_if_other_build(out, &recording.path);
             out.print(format_args!("{}: {divergence}\n", recording.path.display()));
@@ -152,7 +128,7 @@ fn replay_run(
         }
         inputs += replay_result.inputs;
         outputs += replay_result.outputs;
-        if recording.contents.is_truncated {
+        if recording.is_truncated {
             out.note(format_args!(
                 "note: {} ends with a partial entry, because its process was killed",
                 recording.path.display()
@@ -166,26 +142,21 @@ fn replay_run(
     );
     // A killed node is part of a run, but a recording of all nodes must be complete to determine
     // the verdict.
-    let is_partial = matches!(&recordings[..], [all] if all.contents.is_truncated);
+    let is_partial = matches!(&recordings[..], [all] if all.is_truncated);
     if is_partial {
         summary += "; the saved report is unverified, because the recording is incomplete";
     }
-    let difference = match !is_partial
-        && [RESULT, REPORT].iter().any(|name| path.join(name).exists())
-    {
-        true => {
-            out.note(
-                "note: of the saved results, only the verdicts are verified; the metrics, \
+    let difference =
+        match !is_partial && [RESULT, REPORT].iter().any(|name| path.join(name).exists()) {
+            true => {
+                out.note(
+                    "note: of the saved results, only the verdicts are verified; the metrics, \
                  explanations and trace are not",
-            );
-            let run = match report_in(&path).and_then(|it| it.udp).is_some_and(|it| it.is_collected)
-            {
-                true => collect::check(registry, received, &recordings)?.run,
-                false => evaluate(registry, received, &recordings)?,
-            };
-            saved_result_difference(&path, &run, false)
-        }
-        false => None,
-    };
+                );
+                let run = collect::check(out, registry, received, &recordings)?.checked.run;
+                saved_result_difference(&path, &run, false)
+            }
+            false => None,
+        };
     Ok(conclude(out, difference, &summary))
 }

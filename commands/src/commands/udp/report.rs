@@ -4,32 +4,32 @@ use std::io;
 use std::path::Path;
 use std::time::Duration;
 
+use cluster::CheckedRun;
 use engine::trace::{Trace, TraceEventKind};
 use format::{Scenario, Sources};
 use kernel::histogram::Histogram;
 use kernel::property::Moment;
+use run::real_time_limitations;
 use run::report::{
     DatagramCounts, Latencies, MetricsReport, Note, RunReport, SimulatedRun, UdpReport,
 };
 use run::storage::run_directory::{self, RunFiles, SavedRun, TraceFile};
 use run::storage::trace::TraceHeader;
-use run::{Run, RunOptions, real_time_limitations};
 use serde_json::json;
 use udp::stats::LoopStats;
 
 use crate::build_id::build_id;
 use crate::output::console::Console;
-use crate::output::run_report;
+use crate::output::run_report::{self, RunName};
 
 /// A finished UDP run and the simulation of the same scenario.
 pub struct FinishedRun<'a> {
     pub sources: &'a Sources,
     pub scenario: &'a Scenario,
-    pub run: &'a Run,
-    pub simulated: &'a Run,
-    /// Socket counters per process. Empty if `udp collect` assembled the run from separate
-    /// recordings. Latencies are then omitted, because the hosts' clocks may disagree.
-    pub loop_stats: &'a [LoopStats],
+    pub checked: &'a CheckedRun,
+    /// Whether `udp collect` assembled the run. Latencies are then omitted, because the hosts'
+    /// clocks may disagree.
+    pub is_collected: bool,
     /// Description of the deployment, such as `4 nodes on 127.0.0.1, one process`.
     pub deployment: String,
     /// Whether each node ran in a separate process.
@@ -38,34 +38,32 @@ pub struct FinishedRun<'a> {
     pub reproduce: String,
 }
 
-/// Simulates the same scenario, with its trace.
-pub fn simulate(scenario: &Scenario) -> Run {
-    run::evaluate(scenario, RunOptions { record: true, ..RunOptions::default() })
-}
-
 impl FinishedRun<'_> {
     /// Returns the report.
     pub fn report(&self) -> RunReport {
-        let has_counters = !self.loop_stats.is_empty();
+        let CheckedRun { run, simulated, loop_stats, clock_uncertainty, .. } = self.checked;
         let udp = UdpReport {
             deployment: self.deployment.clone(),
             separate_processes: self.separate_processes,
-            is_collected: false,
-            clock_uncertainty_ns: None,
-            message_latency_ns: if has_counters {
-                latencies(self.run.trace.as_ref())
-            } else {
-                None
+            is_collected: self.is_collected,
+            clock_uncertainty_ns: match self.is_collected {
+                true => clock_uncertainty.map(|it| it.as_nanos()),
+                false => None,
             },
-            datagrams: self.loop_stats.iter().map(|it| json!(it)).collect(),
-            datagram_totals: has_counters.then(|| self.datagram_totals()),
+            message_latency_ns: if self.is_collected {
+                None
+            } else {
+                latencies(run.trace.as_ref())
+            },
+            datagrams: loop_stats.iter().map(|it| json!(it)).collect(),
+            datagram_totals: self.datagram_totals(),
             simulated: SimulatedRun {
-                verdict: self.simulated.verdict,
-                metrics: MetricsReport::new(self.simulated),
-                message_latency_ns: latencies(self.simulated.trace.as_ref()),
+                verdict: simulated.verdict,
+                metrics: MetricsReport::new(simulated),
+                message_latency_ns: latencies(simulated.trace.as_ref()),
             },
         };
-        let mut report = RunReport::new(self.sources, self.scenario, self.run);
+        let mut report = RunReport::new(self.sources, self.scenario, run);
         report.udp = Some(udp);
         report.reproduce.clone_from(&self.reproduce);
         let limitations = real_time_limitations(self.scenario, self.separate_processes);
@@ -73,13 +71,17 @@ impl FinishedRun<'_> {
             limitations.into_iter().map(|limitation| Note::NotAppliedOverUdp { limitation }),
         );
         report.notes.extend(self.host_notes());
-        report.notes.extend(self.differences());
+        report.notes.extend_from_slice(&self.checked.notes);
+        if self.checked.is_comparable {
+            report.notes.extend(self.differences());
+        }
         report
     }
 
     /// Names the results that differ from those of the simulation.
     fn differences(&self) -> Vec<Note> {
-        let pairs = self.run.assertions.iter().zip(&self.simulated.assertions);
+        let CheckedRun { run, simulated, .. } = self.checked;
+        let pairs = run.assertions.iter().zip(&simulated.assertions);
         let differing = pairs.filter(|(real, simulated)| real.status != simulated.status);
         let mut notes =
             Vec::from_iter(differing.map(|(real, simulated)| Note::DiffersFromSimulation {
@@ -88,7 +90,7 @@ impl FinishedRun<'_> {
                 simulated: simulated.status,
             }));
         // A run that has panicked has no results.
-        let [real, simulated] = [self.run, self.simulated].map(|it| it.verdict);
+        let [real, simulated] = [run, simulated].map(|it| it.verdict);
         if notes.is_empty() && real != simulated {
             notes.push(Note::VerdictDiffersFromSimulation { real, simulated });
         }
@@ -103,7 +105,8 @@ impl FinishedRun<'_> {
         (root, id): (&Path, &Path),
         wall_time: Duration,
     ) -> io::Result<SavedRun> {
-        let FinishedRun { scenario, run, .. } = *self;
+        let scenario = self.scenario;
+        let run = &self.checked.run;
         let trace = run.trace.as_ref().map(|trace| {
             let header = TraceHeader::new(scenario, run_report::format_params(scenario));
             let mut file = TraceFile::create(root, id, &header)?;
@@ -116,20 +119,25 @@ impl FinishedRun<'_> {
     }
 
     fn sum(&self, counter: fn(&LoopStats) -> u64) -> u64 {
-        self.loop_stats.iter().map(counter).sum()
+        self.checked.loop_stats.iter().map(counter).sum()
     }
 
     fn datagram_totals(&self) -> DatagramCounts {
+        let sent = self.sum(|it| it.sockets.sent.saturating_sub(it.sent_before_start));
+        let received = self.sum(|it| it.sockets.received.saturating_sub(it.received_before_start));
         DatagramCounts {
-            sent: self.sum(|it| it.sockets.sent),
-            received: self.sum(|it| it.sockets.received),
-            lost: self.sum(|it| it.kernel_drops + it.sockets.send_losses.total()),
-            refused: self.sum(|it| it.datagrams.datagrams - it.datagrams.accepted)
+            sent,
+            received,
+            // A multicast datagram is received several times.
+            lost: sent.saturating_sub(received),
+            refused: self.sum(|it| it.sockets.send_losses.total() + it.messages.queue_full),
+            invalid: self.sum(|it| it.datagrams.datagrams.saturating_sub(it.datagrams.accepted))
                 + self.sum(|it| it.encryption.rejected()),
+            is_complete: !self.checked.has_killed_process,
         }
     }
 
-    /// Returns the drops and the stalls that this host caused.
+    /// Returns the drops that the hosts caused.
     fn host_notes(&self) -> Vec<Note> {
         let sum = |counter| self.sum(counter);
         let drops = [
@@ -139,16 +147,16 @@ impl FinishedRun<'_> {
             ),
             (
                 sum(|counts| counts.sockets.send_losses.too_long),
-                "datagrams were not sent because they exceed the MTU of this host's interface, \
+                "datagrams were not sent because they exceed the MTU of the sender's interface, \
                  which must be at least 1228B for IPv4 and 1280B for IPv6",
             ),
             (
                 sum(|counts| counts.sockets.send_losses.unreachable),
-                "datagrams were not sent because this host has no route to the peer",
+                "datagrams were not sent because the sender has no route to the peer",
             ),
             (
                 sum(|counts| counts.sockets.send_losses.prohibited),
-                "datagrams were not sent because a firewall or a route of this host rejected them",
+                "datagrams were not sent because a firewall or a route of the sender rejected them",
             ),
             (
                 sum(|counts| counts.sockets.send_losses.other),
@@ -170,14 +178,25 @@ impl FinishedRun<'_> {
             ),
         ];
         let drops = drops.into_iter().filter(|(count, _)| *count > 0);
-        let mut notes = Vec::from_iter(drops.map(|(count, description)| Note::DroppedByHost {
+        Vec::from_iter(drops.map(|(count, description)| Note::DroppedByHost {
             count,
             description: description.to_owned(),
-        }));
-        let count = sum(|counts| counts.pauses);
-        notes.extend((count > 0).then_some(Note::Stalled { count }));
-        notes
+        }))
     }
+}
+
+/// Returns the rows of a report's footer for a run that is saved in `dir`.
+pub(super) fn saved_run_footer(
+    scenario: &Scenario,
+    name: &RunName,
+    dir: &Path,
+) -> [(&'static str, String); 3] {
+    let consent = scenario.protocol.hosting.program.as_ref().map_or("", |_| " --allow-programs");
+    [
+        ("view", name.command("trace")),
+        ("replay", name.command("udp replay") + consent),
+        ("saved", dir.display().to_string()),
+    ]
 }
 
 /// Returns the percentiles of the times from send to receipt, unless no message was received.

@@ -7,16 +7,17 @@ use std::{env, io};
 
 use clap::Args;
 use cluster::{
-    NODES_MAX, RealRun, StopFlag, bind_addresses, create_run_directory, multicast_group,
+    NODES_MAX, RealRun, ScenarioFile, StopFlag, bind_addresses, create_run_directory,
+    multicast_group, simulate,
 };
 use format::{Sources, Trust};
 use kernel::time::SimDuration;
 use registry::Registry;
 use run::report::{Document, RunReport};
-use run::{Run, Verdict, evaluate_outcome};
+use run::{Run, Verdict};
 use udp::event_loop::LoopError;
 
-use super::report::{FinishedRun, simulate};
+use super::report::{FinishedRun, saved_run_footer};
 use crate::args::{OverrideArgs, parse_duration};
 use crate::build_id::build_id;
 use crate::error::Error;
@@ -133,7 +134,7 @@ pub fn run(
     let names = selected.iter().map(|(planned, _)| planned.scenario.name.chars().count());
     let name_width = if selected.len() > 1 { names.max() } else { None };
     let mut progress = Progress::new(selected.len(), args.json || out.is_quiet());
-    for (planned, simulated) in &selected {
+    for (planned, simulated) in selected {
         progress.set_message(&planned.scenario.name);
         let duration = simulated.metrics.virtual_time_ns / 1_000_000_000;
         if duration >= LONG_RUN_SECONDS && name_width.is_none() {
@@ -141,7 +142,7 @@ pub fn run(
         }
         let mut output = String::new();
         let udp_run = RunCommand { out, args, sources: &sources, stop, name_width };
-        match udp_run.run(planned, simulated) {
+        match udp_run.run(&planned, simulated) {
             Ok((report, text, saving)) => {
                 let verdict = report.verdict;
                 if counts.last_was_one_line() && verdict != Verdict::Pass {
@@ -198,7 +199,7 @@ impl RunCommand<'_> {
     fn run(
         &self,
         planned: &PlannedRun,
-        simulated: &Run,
+        simulated: Run,
     ) -> Result<(RunReport, String, Exit), LoopError> {
         let RunCommand { out, args, sources, stop, .. } = *self;
         let scenario = &planned.scenario;
@@ -226,7 +227,7 @@ impl RunCommand<'_> {
         );
         let udp_run = RealRun {
             scenario,
-            file: &planned.file,
+            file: ScenarioFile { path: &planned.file, sources },
             directory: &dir,
             group: multicast_group(scenario, args.bind),
             addresses,
@@ -236,16 +237,14 @@ impl RunCommand<'_> {
         };
         let arguments = plan::reproduce_arguments(planned, &args.overrides);
         let start_time = Instant::now();
-        let result = if args.processes {
-            udp_run.in_processes(&|| child_command(&arguments, &dir))?
+        let mut checked = if args.processes {
+            udp_run.in_processes(&|| child_command(&arguments, &dir), simulated)?
         } else {
-            udp_run.in_one_process()?
+            udp_run.in_one_process(simulated)?
         };
         let wall_time = start_time.elapsed();
-        let mut run =
-            evaluate_outcome(scenario, result.outcome, result.panicked, simulated.metrics.steps);
         if interrupt::requested_exit().is_some() {
-            run.object(run::Objection::Interrupted);
+            checked.run.object(run::Objection::Interrupted);
         }
         let mut reproduce = format!("{} udp run {}", program_name(), shell_join(&arguments));
         for (flag, is_set) in
@@ -258,9 +257,8 @@ impl RunCommand<'_> {
         let finished_run = FinishedRun {
             sources,
             scenario,
-            run: &run,
-            simulated,
-            loop_stats: &result.counts,
+            checked: &checked,
+            is_collected: false,
             deployment,
             separate_processes: args.processes,
             reproduce,
@@ -285,11 +283,7 @@ impl RunCommand<'_> {
             }
             None => RunName::latest(&self.args.runs_dir),
         };
-        let consent =
-            scenario.protocol.hosting.program.as_ref().map_or("", |_| " --allow-programs");
-        footer.push(("view", name.command("trace")));
-        footer.push(("replay", name.command("udp replay") + consent));
-        footer.push(("saved", dir.display().to_string()));
+        footer.extend(saved_run_footer(scenario, &name, dir));
         let text = run_report::render(self.out, report, Some(&name), None);
         text + &render_footer(&footer) + self.name_width.map_or("", |_| "\n")
     }

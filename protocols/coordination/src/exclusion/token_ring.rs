@@ -66,7 +66,7 @@ impl Protocol for TokenRing {
         match event {
             // Create the token only on the first boot. After a restart, the token may exist
             // elsewhere in the ring.
-            Event::Boot(boot) if boot.incarnation == 0 && fx.me() == NodeId(0) => {
+            Event::Boot(boot) if !boot.is_recovery() && fx.me() == NodeId(0) => {
                 self.on_token(fx);
             }
             Event::Boot(_) => (),

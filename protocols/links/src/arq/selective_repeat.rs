@@ -19,6 +19,7 @@ use alloc::vec::Vec;
 
 use kernel::prelude::*;
 use kernel::property::Ignored;
+use kernel::protocol::SendQueues;
 
 use super::config::RetransmissionConfig;
 use super::frame::{Frame, TransmissionId, Watermark};
@@ -209,6 +210,15 @@ impl<M: Payload> Arq<M> {
         self.endpoint.config.max_attempts.is_none()
             && self.messages.awaited_peers().all(is_selected)
             && self.large.as_ref().is_none_or(|it| it.segments.awaited_peers().all(is_selected))
+    }
+
+    pub(crate) fn send_queues(&self) -> SendQueues {
+        let capacity = u64::from(self.endpoint.config.max_backlog);
+        let backlogs = self.messages.backlog_lens().map(|len| SendQueues::one(len, capacity));
+        SendQueues {
+            unacknowledged: self.messages.unacked_count,
+            ..backlogs.fold(SendQueues::default(), SendQueues::and)
+        }
     }
 
     fn is_idle(&self) -> bool {

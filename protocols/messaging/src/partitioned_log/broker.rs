@@ -146,9 +146,10 @@ impl<Q: AtLeast<FairLoss>> Protocol for Broker<Q> {
                 let groups = self.settings.groups.numbers();
                 self.groups = groups.map(|group_number| (group_number, new_group())).collect();
                 self.claims = Claims::new(boot.incarnation);
+                let is_recovery = boot.is_recovery();
                 self.store = boot.disk;
                 self.last_transaction = TransactionId { epoch: boot.incarnation, seq: 0 };
-                if self.settings.commit_mode == CommitMode::WithResult && boot.incarnation > 0 {
+                if self.settings.commit_mode == CommitMode::WithResult && is_recovery {
                     // The broker may have crashed after it persisted a result but before it
                     // reported the result. Only the last commit in each partition can be affected,
                     // because a consumer waits for each commit to be confirmed. Report those

@@ -1,5 +1,6 @@
 //! Source locations in the scenario file and in command-line arguments.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -53,6 +54,8 @@ struct Source {
     name: String,
     text: String,
     trust: Trust,
+    /// For a generated text, the line of the user's file for each offset at which an entry starts.
+    original_lines: Option<BTreeMap<usize, usize>>,
 }
 
 /// Converts CRLF to LF, so that results do not depend on a file's line endings.
@@ -84,7 +87,7 @@ impl Sources {
         let id = SourceId(u32::try_from(self.texts.len()).unwrap_or(u32::MAX));
         let name = name.into();
         let text = normalize_newlines(text.into());
-        self.texts.push(Arc::new(Source { name, text, trust }));
+        self.texts.push(Arc::new(Source { name, text, trust, original_lines: None }));
         id
     }
 
@@ -95,6 +98,19 @@ impl Sources {
             text.clone_into(&mut Arc::make_mut(source).text);
         }
         sources
+    }
+
+    /// Declares that a source was generated from the user's file. [`Sources::line`] then returns the
+    /// given line for each span, and none for the others.
+    pub fn set_original_lines(
+        &mut self,
+        id: SourceId,
+        lines: impl Iterator<Item = (SourceSpan, usize)>,
+    ) {
+        if let Some(source) = self.texts.get_mut(id.0 as usize) {
+            let lines = lines.map(|(span, line)| (span.start, line)).collect();
+            Arc::make_mut(source).original_lines = Some(lines);
+        }
     }
 
     /// Returns the origin of a source.
@@ -134,6 +150,9 @@ impl Sources {
     /// such as `--set`.
     #[must_use]
     pub fn line(&self, span: SourceSpan) -> Option<usize> {
+        if let Some(lines) = &self.texts.get(span.source.0 as usize)?.original_lines {
+            return lines.get(&span.start).copied();
+        }
         let name = self.name(span.source);
         let is_option = name.starts_with('-') && name != "-";
         (!is_option).then(|| self.position(span).0)

@@ -7,14 +7,12 @@ use engine::sim::{
 use kernel::property::Moment;
 use kernel::time::SimTime;
 
-use super::PartRun;
-
 /// Returns the metrics of all parts at each of `times`, followed by those at the `end` of the run
 /// and at the `later` times. The snapshots have no measurements of the port, which need the merged history.
 ///
 /// `times` must start like each part's schedule. `renumber` finds an event in the merged trace.
 pub(super) fn merge_snapshots(
-    parts: &[PartRun],
+    parts: &[SimOutcome],
     times: &[SimTime],
     end: SimTime,
     later: &[SimTime],
@@ -23,7 +21,7 @@ pub(super) fn merge_snapshots(
     let mut merged =
         Vec::from_iter([times, &[end], later].concat().into_iter().map(empty_snapshot));
     let last = times.len();
-    for PartRun { outcome, .. } in parts {
+    for outcome in parts {
         let own = &outcome.real_time.snapshots;
         let at_end = final_snapshot(outcome);
         // A gauge or a sample belongs to one interval.

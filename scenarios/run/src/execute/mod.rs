@@ -23,7 +23,7 @@ use engine::sim::{
     StopReason,
 };
 use engine::trace::Recorder;
-use format::{AssertionKind, Scenario, TriggerSpec};
+use format::{AssertionKind, Scenario, TraceLevel, TriggerSpec};
 use kernel::id::NodeId;
 use kernel::interposer::SystemInputs;
 use kernel::property::RunEnd;
@@ -227,33 +227,85 @@ impl Iterator for Observations {
     }
 }
 
-/// Builds an engine that runs one part of a scenario's cluster, including its faults, under a
-/// real-time driver.
-///
-/// `history` receives every observation that the property checkers receive, for use with
-/// [`DistributedRun`](super::DistributedRun).
+/// Builds an engine that runs a scenario's whole cluster under a real-time driver. It checks the
+/// assertions, and traces the first `trace_limit` events.
 #[must_use]
 pub fn real_time_engine(
     scenario: &Scenario,
     instance: InstanceConfig,
-    history: Option<SharedHistory>,
+    trace_limit: usize,
+) -> Box<AnyEngine<'static>> {
+    let mut engine = build_instance(scenario, instance, |_| ());
+    start_measuring(&mut engine, scenario, trace_limit);
+    engine
+}
+
+/// Builds an engine that runs some nodes under a real-time driver. It checks, measures and traces
+/// nothing, so its memory does not grow. A [`Merger`](crate::Merger) checks the run afterward.
+#[must_use]
+pub fn unchecked_engine(scenario: &Scenario, instance: InstanceConfig) -> Box<AnyEngine<'static>> {
+    build_instance(scenario, instance, |experiment| {
+        experiment.setup.violation_limit = None;
+        let monitors = &mut experiment.monitor_config;
+        monitors.properties.clear();
+        monitors.metrics.clear();
+        monitors.gauges = false;
+        monitors.samples = false;
+        monitors.memory = false;
+    })
+}
+
+/// Builds an engine that repeats an [`unchecked_engine`]. It checks only the invariants, and passes
+/// the observations for all other checkers to `history`.
+pub(super) fn observed_engine(
+    scenario: &Scenario,
+    instance: InstanceConfig,
+    history: SharedHistory,
+    trace_limit: usize,
+) -> Box<AnyEngine<'static>> {
+    let mut engine = build_instance(scenario, instance, |experiment| {
+        experiment.setup.violation_limit = None;
+        let monitors = &mut experiment.monitor_config;
+        monitors
+            .properties
+            .retain(|it| scenario.protocol.entry.invariants.contains(&it.name.as_str()));
+        monitors.metrics.clear();
+        experiment.history = Some(history);
+    });
+    start_measuring(&mut engine, scenario, trace_limit);
+    engine
+}
+
+fn build_instance(
+    scenario: &Scenario,
+    instance: InstanceConfig,
+    attach: impl FnOnce(&mut Experiment),
 ) -> Box<AnyEngine<'static>> {
     // The keys of the link layer need not be secret, because the transport authenticates the sender
     // of every message.
-    let mut engine = build_engine(scenario, &Variation::default(), |experiment| {
-        // The checkers of a part see only its own nodes, so their violations mean nothing.
-        if instance.local_nodes.len() < scenario.nodes as usize {
-            experiment.setup.violation_limit = None;
-        }
+    build_engine(scenario, &Variation::default(), |experiment| {
         experiment.instance = Some(instance);
-        experiment.history = history;
         experiment.setup.limits.horizon = SimDuration::ZERO;
-    });
-    // Record everything, because a real-time run cannot be repeated to explain a failure.
-    enable_recording(&mut engine, scenario, (FULL_RECORDING, None));
+        attach(experiment);
+    })
+}
+
+fn start_measuring(engine: &mut AnyEngine<'_>, scenario: &Scenario, trace_limit: usize) {
+    if trace_limit > 0 {
+        let options = RecordingOptions { limit: trace_limit, ..FULL_RECORDING };
+        enable_recording(engine, scenario, (options, None));
+    }
     window_boundaries(scenario).into_iter().for_each(|at| engine.start_window(at));
     engine.schedule_snapshots(real_time_schedule(scenario));
-    engine
+}
+
+/// Returns the number of events that the trace of a real-time run has, unless a failure needs more.
+#[must_use]
+pub fn real_time_trace_limit(scenario: &Scenario) -> usize {
+    match scenario.trace == TraceLevel::Full || !Policy::of(scenario).can_repeat {
+        true => RECORDED_FULL_MAX,
+        false => RECORDED_MAX,
+    }
 }
 
 /// The reason why an exploration has no result.

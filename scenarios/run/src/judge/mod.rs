@@ -28,7 +28,7 @@ pub(super) use assertions::verdict;
 pub use bound::{Measured, MetricEstimate, decide};
 pub(super) use fault_notes::describe_faults;
 pub(super) use latency::{counts_late_operations, nanos};
-pub(super) use obligations::describe_delayers;
+pub(super) use obligations::{describe_delayers, process_name};
 pub use result::{AssertionResult, AssertionStatus, Doubt, Objection, Verdict};
 
 /// A warning that more nodes were faulty than the protocol tolerates, so that its guarantees do not

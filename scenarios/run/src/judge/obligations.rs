@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use format::Scenario;
+use kernel::id::NodeId;
 use kernel::property::{Delayer, ObligationReport};
 use kernel::summary::pluralize;
 
@@ -29,6 +30,9 @@ pub(crate) fn describe_delayers(scenario: &Scenario, delayers: &BTreeSet<Delayer
         }
         Delayer::UnstableNetwork => "the time before GST".to_owned(),
         Delayer::Downtime(node) => format!("the downtime of {}", node.named()),
+        Delayer::Suspension(node) => format!("the suspension of {}", process_name(node)),
+        Delayer::LateStart(node) => format!("the late start of {}", process_name(node)),
+        Delayer::Outage => "an outage of the network".to_owned(),
     };
     let mut names = Vec::from_iter(delayers.iter().take(DELAYERS_MAX).map(name));
     if delayers.len() > DELAYERS_MAX {
@@ -39,4 +43,9 @@ pub(crate) fn describe_delayers(scenario: &Scenario, delayers: &BTreeSet<Delayer
         Some((last, [])) => last.clone(),
         Some((last, others)) => format!("{} and {last}", others.join(", ")),
     }
+}
+
+/// Names the process of a node. [`NodeId::ALL`] stands for one with several nodes.
+pub(crate) fn process_name(node: NodeId) -> String {
+    if node == NodeId::ALL { "the process".to_owned() } else { node.named().to_string() }
 }

@@ -110,6 +110,8 @@ pub enum Doubt {
     Rounding,
     /// The clocks of the nodes may differ by this much, or by any amount.
     Clocks(Option<SimDuration>),
+    /// A channel may have had an outage that excuses the violation.
+    PossibleOutage,
     /// A process was stopped while the others were still running.
     Interrupted,
 }
@@ -127,6 +129,9 @@ impl fmt::Display for Doubt {
                 write!(f, "the nodes' clocks may differ by {}", it.rounded())
             }
             Doubt::Clocks(None) => f.write_str("the nodes' clocks are not synchronized"),
+            Doubt::PossibleOutage => {
+                f.write_str("a possible outage of the network would excuse it")
+            }
             Doubt::Interrupted => {
                 f.write_str("a node may have been stopped before the system was idle")
             }

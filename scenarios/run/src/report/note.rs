@@ -172,12 +172,42 @@ pub enum Note {
     /// This host dropped messages or datagrams of a UDP run.
     #[display("{count} {description}")]
     DroppedByHost { count: u64, description: String },
+    /// `at_ns` is the start of the longest suspension.
     #[display(
-        "an event loop stalled for more than a second, {}; this host is overloaded",
-        pluralize(*count, "time")
+        "{process} was suspended {}for {} from {}: none of its threads ran",
+        if *count > 1 { format!("{count} times, at most ") } else { String::new() },
+        SimDuration::from_nanos(*longest_ns).rounded(),
+        instant(*at_ns)
     )]
-    Stalled { count: u64 },
-    /// A process of a UDP run started late, was killed or was stopped.
+    Suspended { process: String, count: u64, longest_ns: u64, at_ns: u64 },
+    #[display("{process} started late: its recording begins at {}", instant(*at_ns))]
+    LateStart { process: String, at_ns: u64 },
+    /// A channel lost consecutive messages. The other counts are for the rest of the run.
+    #[display(
+        "{} from {sender} to {receiver}: all {} from {} to {} were lost, and {other_lost} of the \
+         other {other_messages}",
+        if *is_certain { "outage" } else { "possible outage" },
+        pluralize(*messages, "message"),
+        instant(*from_ns),
+        instant(*until_ns)
+    )]
+    Outage {
+        sender: String,
+        receiver: String,
+        is_certain: bool,
+        from_ns: u64,
+        until_ns: u64,
+        messages: u64,
+        other_lost: u64,
+        other_messages: u64,
+    },
+    #[display(
+        "{} came from standard input, which the simulation does not have{}",
+        pluralize(*requests, "request"),
+        if *has_equal_requests { "; checkers can only count equal requests, so a duplicate can hide a loss" } else { "" }
+    )]
+    ExternalRequests { requests: u64, has_equal_requests: bool },
+    /// A process of a UDP run restarted, was killed or was stopped.
     #[display("{description}")]
     Lifecycle { description: String },
     #[display(
@@ -226,6 +256,10 @@ impl Note {
             | Note::StoppedAfterViolation { .. }
             | Note::NotReproducible
             | Note::NotAppliedOverUdp { .. }
+            | Note::Suspended { .. }
+            | Note::LateStart { .. }
+            | Note::Outage { .. }
+            | Note::ExternalRequests { .. }
             | Note::Lifecycle { .. } => Level::Note,
             _ => Level::Warning,
         }

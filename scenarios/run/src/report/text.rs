@@ -12,7 +12,7 @@ use textwrap::core::display_width;
 use textwrap::{Options, WordSplitter};
 
 use super::{AssertionReport, Latencies, Level, MessageFate, MetricsReport, PanicOrigin};
-use super::{OpenTriggerReport, RunReport, UdpReport};
+use super::{DatagramCounts, Note, OpenTriggerReport, RunReport, UdpReport};
 use crate::explanation::{Excerpt, Explanation, LogLine, Row, RowKind, millis};
 use crate::{AssertionStatus, Verdict};
 
@@ -453,8 +453,12 @@ impl Text<'_> {
 
     /// Tabulates the real and the simulated metrics.
     fn comparison(&self, udp: &UdpReport) -> String {
-        let row = |name: &str, [real, simulated]: [String; 2]| {
-            format!("  {name:<22}{real:>14}{simulated:>14}\n")
+        // The simulation lacks the requests from standard input.
+        let is_comparable =
+            !self.report.notes.iter().any(|it| matches!(it, Note::ExternalRequests { .. }));
+        let row = |name: &str, [real, simulated]: [String; 2]| match is_comparable {
+            true => format!("  {name:<22}{real:>14}{simulated:>14}\n"),
+            false => format!("  {name:<22}{real:>14}\n"),
         };
         let metrics = [&self.report.metrics, &udp.simulated.metrics];
         let count = |name: &str| {
@@ -468,8 +472,8 @@ impl Text<'_> {
         text +=
             &row(if has_deliveries { "deliveries" } else { "indications" }, count("indications"));
         // The clocks of a collected run are less precise than a typical latency.
-        let Some(totals) = &udp.datagram_totals else { return text };
-        for (index, name) in ["p50", "p90", "p99"].into_iter().enumerate() {
+        let percentiles = if udp.is_collected { &[][..] } else { &["p50", "p90", "p99"] };
+        for (index, name) in percentiles.iter().enumerate() {
             let percentile = |latencies: Option<Latencies>| match latencies {
                 Some(latencies) => SimDuration::from_nanos(latencies[index]).rounded().to_string(),
                 None => "-".to_owned(),
@@ -477,10 +481,11 @@ impl Text<'_> {
             let latencies = [udp.message_latency_ns, udp.simulated.message_latency_ns];
             text += &row(&format!("message latency {name}"), latencies.map(percentile));
         }
-        let scope = if udp.separate_processes { " (not counting any killed process)" } else { "" };
+        let DatagramCounts { sent, received, lost, refused, invalid, is_complete } =
+            udp.datagram_totals;
+        let scope = if is_complete { "" } else { " (without the last second of a killed process)" };
         let totals = format!(
-            "{} sent, {} received, {} lost by this host, {} refused{scope}",
-            totals.sent, totals.received, totals.lost, totals.refused
+            "{sent} sent, {received} received, {lost} lost, {refused} refused, {invalid} invalid{scope}"
         );
         text + &wrap("  datagrams: ", &totals, "    ")
     }

@@ -22,25 +22,29 @@ pub struct UdpReport {
     pub clock_uncertainty_ns: Option<u64>,
     /// The measured latencies. Missing if the run was collected, or no message arrived.
     pub message_latency_ns: Option<Latencies>,
-    /// The socket counters of each process. Empty if the run was collected.
+    /// The socket counters of each process.
     pub datagrams: Vec<Value>,
     /// The sums of those counters.
-    pub datagram_totals: Option<DatagramCounts>,
+    pub datagram_totals: DatagramCounts,
     /// The simulation.
     pub simulated: SimulatedRun,
 }
 
-/// The numbers of datagrams in all processes that were not killed.
+/// The numbers of datagrams in all processes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DatagramCounts {
     /// The datagrams that were sent.
     pub sent: u64,
     /// The datagrams that were received.
     pub received: u64,
-    /// The datagrams that this host lost.
+    /// The datagrams that were sent but not received.
     pub lost: u64,
-    /// The datagrams that were rejected as invalid.
+    /// The datagrams that the sender's host refused to send.
     pub refused: u64,
+    /// The received datagrams that were rejected as invalid.
+    pub invalid: u64,
+    /// Whether every process recorded its final counters. A killed one lacks its last second.
+    pub is_complete: bool,
 }
 
 /// The results of the simulation with which a UDP run is compared.

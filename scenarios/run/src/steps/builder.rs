@@ -407,7 +407,7 @@ impl<'a> Builder<'a, '_> {
         };
         self.steps.link_traffic.extend(is_links.then_some(event.id));
         if let Some(action) = action {
-            self.wait_for_disk(step, event);
+            self.note_delay(step, event);
             let effects = &mut self.steps.all[step].effects;
             let is_repeated_mark = |it: &Effect<'_>| it.action == Action::Mark && it.text == text;
             if action != Action::Mark || !effects.iter().any(is_repeated_mark) {
@@ -418,9 +418,9 @@ impl<'a> Builder<'a, '_> {
     }
 
     /// Notes that an effect is later than the earlier parts of its step.
-    fn wait_for_disk(&mut self, step: usize, effect: &TraceEvent) {
+    fn note_delay(&mut self, step: usize, effect: &TraceEvent) {
         let step = &mut self.steps.all[step];
-        let action = Action::WaitForDisk(effect.at);
+        let action = Action::BusyUntil(effect.at);
         if self.shows_messages && effect.at > step.at && !step.has_effect(action) {
             step.effects.push(Effect { action, text: "", kind: "", messages: Vec::new() });
         }
@@ -475,7 +475,7 @@ impl<'a> Builder<'a, '_> {
                 self.awaited.entry(key).or_default().push_back(index);
             }
             if is_first && message.step == step && message.to != event.node {
-                self.wait_for_disk(step, event);
+                self.note_delay(step, event);
                 self.show_send(index);
             }
         }
@@ -490,7 +490,7 @@ impl<'a> Builder<'a, '_> {
         let Message { step, text, kind, .. } = self.steps.messages[index];
         let effects = &mut self.steps.all[step].effects;
         let mut since_last_write = effects.iter_mut().rev().take_while(|it| {
-            !matches!(it.action, Action::Write | Action::WaitForDisk(_) | Action::Twin(_))
+            !matches!(it.action, Action::Write | Action::BusyUntil(_) | Action::Twin(_))
         });
         match since_last_write.find(|it| it.action == Action::Send && it.text == text) {
             Some(effect) => effect.messages.push(index),

@@ -87,8 +87,8 @@ pub(crate) enum Action {
     Twin(Twin),
     Log,
     Panic,
-    /// A slow write delayed the remaining effects until this time.
-    WaitForDisk(SimTime),
+    /// A slow write, or in real time a slow handler, delayed the remaining effects until this time.
+    BusyUntil(SimTime),
     /// A crash preceded the end of the last write.
     AbortWrite,
 }
@@ -263,7 +263,7 @@ impl<'a> Steps<'a> {
             }
             _ => [""; 3],
         };
-        let effects = step.effects.iter().filter(|it| !matches!(it.action, Action::WaitForDisk(_)));
+        let effects = step.effects.iter().filter(|it| !matches!(it.action, Action::BusyUntil(_)));
         Shape {
             input,
             effects: effects.map(|it| (it.action, it.kind)).collect(),

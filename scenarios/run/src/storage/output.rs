@@ -93,7 +93,7 @@ impl OutputPath {
     }
 
     /// Like [`OutputPath::write_new`], for a file that only its owner may read on Unix.
-    pub fn write_private(&self, bytes: impl AsRef<[u8]>) -> io::Result<()> {
+    pub fn write_private(&self, mut contents: impl io::Read) -> io::Result<()> {
         self.prepare()?;
         let mut options = File::options();
         #[cfg(unix)]
@@ -103,7 +103,7 @@ impl OutputPath {
                 .write(true)
                 .create_new(true)
                 .open(self)
-                .and_then(|mut file| file.write_all(bytes.as_ref())),
+                .and_then(|mut file| io::copy(&mut contents, &mut file).map(drop)),
         )
     }
 

@@ -2,7 +2,7 @@
 //! messages over a real network.
 //!
 //! The code that executes effects, injects faults and feeds the checkers is the same as in a
-//! simulation. There are three differences:
+//! simulation. There are four differences:
 //!
 //! * The driver supplies the time through [`AnyEngine::advance`](super::AnyEngine::advance).
 //! * A message that the network model does not drop is emitted as [`Output::Sent`] instead of being
@@ -10,19 +10,23 @@
 //!   model assigned to it.
 //! * Disk writes are emitted as [`Output::Wrote`]. The driver must make each one durable before it
 //!   releases any later output.
+//! * An indication occurs when the driver [releases](super::AnyEngine::release) it, so its time
+//!   includes that of its handler and of the writes before it.
 //!
 //! The outputs are a deterministic function of the setup, the instance configuration and the
 //! sequence of calls. A recording of the calls therefore replays a real run exactly.
 
-use std::collections::BTreeSet;
+use std::any::Any;
+use std::collections::{BTreeSet, VecDeque};
 use std::fmt;
 
+use kernel::disk::Boot;
 use kernel::id::NodeId;
 use kernel::time::{SimDuration, SimTime};
 use serde::{Deserialize, Serialize};
 
 use super::faults::fault::Fault;
-use super::ids::EnvelopeSlot;
+use super::ids::{EnvelopeSlot, EventCause, IndicationSlot};
 use super::outcome::MetricsSnapshot;
 use super::setup::Setup;
 use crate::trace::FaultNumber;
@@ -80,6 +84,12 @@ pub struct BootState {
 }
 
 impl BootState {
+    /// Returns whether the node has run before, as [`Boot::is_recovery`] does.
+    #[must_use]
+    pub const fn is_recovery(&self) -> bool {
+        Boot { disk: (), incarnation: self.incarnation }.is_recovery()
+    }
+
     /// Returns the index of this incarnation's first random draw.
     pub(super) const fn first_draw_index(&self) -> u32 {
         (self.incarnation % 1_024) << 20
@@ -141,6 +151,43 @@ pub enum Output {
     },
 }
 
+/// A period in which the process of an instance did not run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Stall {
+    /// The reason.
+    pub cause: StallCause,
+    /// The start of the period.
+    pub from: SimTime,
+    /// The end of the period.
+    pub until: SimTime,
+}
+
+/// The reason for a [`Stall`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum StallCause {
+    /// The process had not started yet.
+    LateStart,
+    /// The operating system ran none of its threads.
+    Suspension,
+}
+
+/// The states of all nodes and the checkers of their invariants, which the instances of one run
+/// pass to each other. See [`AnyEngine::take_global_state`](super::AnyEngine::take_global_state).
+pub struct GlobalState {
+    pub(super) cluster: Box<dyn Any>,
+    /// The nodes that are down.
+    pub down: BTreeSet<NodeId>,
+}
+
+/// An indication that the driver has not released yet.
+#[derive(Clone, Copy)]
+pub(super) struct UnreleasedIndication {
+    pub(super) node: NodeId,
+    pub(super) slot: IndicationSlot,
+    pub(super) hash: u64,
+    pub(super) cause: EventCause,
+}
+
 /// The reason that the engine rejected an external input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum InputError {
@@ -179,6 +226,14 @@ pub(super) struct RealTime {
 struct RealTimeState {
     instance: InstanceConfig,
     outputs: Vec<Output>,
+    /// The latest indications, which the checkers have not observed yet.
+    unreleased: VecDeque<UnreleasedIndication>,
+    /// The number of indications that the checkers have observed before their release.
+    observed_early: usize,
+    /// The time of the latest restart.
+    restarted_at: Option<SimTime>,
+    /// The nodes of other instances that are down, while this instance has their states.
+    down_elsewhere: BTreeSet<NodeId>,
     /// Time up to which all events have been processed.
     processed_until: SimTime,
     /// The target time while the engine works through a backlog over several `advance` calls. This
@@ -212,6 +267,10 @@ impl RealTime {
             processed_until: instance.start_time,
             instance,
             outputs: Vec::new(),
+            unreleased: VecDeque::new(),
+            observed_early: 0,
+            restarted_at: None,
+            down_elsewhere: BTreeSet::new(),
             catch_up_time: None,
             workload_stopped: false,
             snapshot_times: Vec::new(),
@@ -267,6 +326,55 @@ impl RealTime {
         if let Some(state) = &mut self.state {
             state.outputs.push(output());
         }
+    }
+
+    /// Keeps an indication until it is released.
+    pub(super) fn hold(&mut self, indication: UnreleasedIndication) {
+        if let Some(state) = &mut self.state {
+            state.unreleased.push_back(indication);
+        }
+    }
+
+    /// Returns whether an indication of `node` waits for its release.
+    #[inline]
+    pub(super) fn holds_indication_of(&self, node: NodeId) -> bool {
+        self.state.as_ref().is_some_and(|state| state.unreleased.iter().any(|it| it.node == node))
+    }
+
+    /// Counts the release of the next indication, and returns it unless it has been observed.
+    pub(super) fn release_next(&mut self) -> Option<UnreleasedIndication> {
+        let state = self.state.as_mut()?;
+        if state.observed_early == 0 {
+            return state.unreleased.pop_front();
+        }
+        state.observed_early -= 1;
+        None
+    }
+
+    /// Removes the oldest indication, so that it can be observed before its release.
+    pub(super) fn take_early(&mut self) -> Option<UnreleasedIndication> {
+        let state = self.state.as_mut()?;
+        state.unreleased.pop_front().inspect(|_| state.observed_early += 1)
+    }
+
+    pub(super) const fn record_restart(&mut self, at: SimTime) {
+        if let Some(state) = &mut self.state {
+            state.restarted_at = Some(at);
+        }
+    }
+
+    pub(super) fn has_restarted_at(&self, at: SimTime) -> bool {
+        self.state.as_ref().is_some_and(|state| state.restarted_at == Some(at))
+    }
+
+    /// Replaces the nodes of other instances that are down, and returns the previous ones.
+    pub(super) fn replace_down_elsewhere(&mut self, nodes: BTreeSet<NodeId>) -> BTreeSet<NodeId> {
+        let state = self.state.as_mut().expect("the engine should be in real-time mode");
+        std::mem::replace(&mut state.down_elsewhere, nodes)
+    }
+
+    pub(super) fn is_down_elsewhere(&self, node: NodeId) -> bool {
+        self.state.as_ref().is_some_and(|state| state.down_elsewhere.contains(&node))
     }
 
     /// Returns the first activation of a fault that can still affect a node in this instance.

@@ -117,15 +117,12 @@ impl<'p, P: Node> Sim<'p, P> {
     /// Checks the invariant `name` of the program or of one of its layers. Returns `false` if there
     /// is no such invariant. Verdicts of invariants and properties appear in the order in which
     /// they were added.
+    ///
+    /// An instance that runs only some nodes needs the [states](AnyEngine::put_global_state) of the
+    /// others.
     pub fn watch_invariant(&mut self, name: &str) -> bool {
         let exists = self.engine.cluster.watch_invariant(name);
-        // Invariants need the states of all nodes, so they are not checked if some nodes run in
-        // another instance.
-        let is_complete = match self.engine.real_time.instance() {
-            Some(instance) => instance.local_nodes.len() == self.engine.processes.len(),
-            None => true,
-        };
-        self.engine.inspects_handlers |= exists && is_complete;
+        self.engine.inspects_handlers |= exists;
         exists
     }
 

@@ -58,4 +58,11 @@ pub enum Delayer {
     UnstableNetwork,
     /// The node was down, in a series of crashes that has no end or in a real-time run.
     Downtime(NodeId),
+    /// The operating system suspended the node's process. [`NodeId::ALL`] stands for a process with
+    /// several nodes.
+    Suspension(NodeId),
+    /// The node's process started late. [`NodeId::ALL`] stands for a process with several nodes.
+    LateStart(NodeId),
+    /// A channel of a real network lost all messages.
+    Outage,
 }

@@ -194,6 +194,7 @@ impl Sessions {
             }
             if now >= handshake.sent_at + RETRANSMISSION_INTERVAL {
                 handshake.sent_at = now;
+                self.stats.repeated_initiations += 1;
                 self.outbound.push((
                     local,
                     peer,

@@ -23,6 +23,8 @@ pub struct EncryptionStats {
 
     /// Sessions established.
     pub sessions: u64,
+    /// Initiations that were repeated because no response arrived.
+    pub repeated_initiations: u64,
     /// Outbound datagrams dropped because a handshake timed out or its queue was full.
     pub no_session: u64,
 }

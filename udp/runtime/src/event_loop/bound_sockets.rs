@@ -2,16 +2,20 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::time::{Duration, Instant};
 
 use engine::sim::AnyEngine;
 use kernel::id::NodeId;
-use kernel::time::{SimDuration, SimTime};
+use kernel::time::SimTime;
 
 use super::transport::Transport;
 use super::{EventLoop, TransportConfig};
 use crate::clock::Clock;
 use crate::clock_sync::{Alignment, MissingPeers, PROBE_INTERVAL};
 use crate::sockets::{Sockets, Waker};
+
+/// Time for which a restarted node waits for a peer that knows the time of the run.
+const REJOIN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The bound sockets of an event loop that has not started yet.
 pub struct BoundSockets {
@@ -63,26 +67,55 @@ impl BoundSockets {
         scenario: u64,
         mut on_wait: impl FnMut(&MissingPeers) -> io::Result<()>,
     ) -> io::Result<(Clock, Alignment)> {
-        let transport = &mut self.transport;
         loop {
-            transport.read_datagrams(SimTime::ZERO)?;
-            let sync = transport.clock_sync(scenario)?;
-            if let Some(result) = sync.poll() {
+            if let Some(result) = self.poll_clock(scenario)? {
                 return Ok(result);
             }
-            on_wait(&sync.missing_peers())?;
-            transport.send()?;
-            transport.wait(PROBE_INTERVAL)?;
+            on_wait(&self.transport.clock_sync(scenario)?.missing_peers())?;
         }
     }
 
-    /// Returns the clock of a run that began `elapsed` ago, and offers its time to the peers that
-    /// wait for it.
+    /// Like [`BoundSockets::synchronize_clock`], for a node that has been in a run. Returns `None`
+    /// if no peer responds within a second.
+    ///
+    /// # Errors
+    /// Returns socket errors.
+    pub fn rejoin(&mut self, scenario: u64) -> io::Result<Option<(Clock, Alignment)>> {
+        self.transport.clock_sync(scenario)?.is_rejoining = true;
+        let start = Instant::now();
+        while start.elapsed() < REJOIN_TIMEOUT
+            || self.transport.clock_sync(scenario)?.has_estimate()
+        {
+            if let Some(result) = self.poll_clock(scenario)? {
+                return Ok(Some(result));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Performs one round of the clock synchronization, and returns its result once it is final.
+    fn poll_clock(&mut self, scenario: u64) -> io::Result<Option<(Clock, Alignment)>> {
+        self.transport.read_datagrams(SimTime::ZERO)?;
+        let result = self.transport.clock_sync(scenario)?.poll();
+        if result.is_none() {
+            self.transport.send()?;
+            self.transport.wait(PROBE_INTERVAL)?;
+        }
+        Ok(result)
+    }
+
+    /// Takes `clock` as the time of the run, and offers it to the peers that wait for it.
     ///
     /// # Errors
     /// Fails if the operating system provides no entropy.
-    pub fn assume_time(&mut self, scenario: u64, elapsed: SimDuration) -> io::Result<Clock> {
-        Ok(self.transport.clock_sync(scenario)?.assume(elapsed))
+    pub fn assume_time(
+        &mut self,
+        scenario: u64,
+        clock: Clock,
+        alignment: Alignment,
+    ) -> io::Result<()> {
+        self.transport.clock_sync(scenario)?.assume(clock, alignment);
+        Ok(())
     }
 
     /// Creates an event loop that runs `engine` on these sockets with `clock`.

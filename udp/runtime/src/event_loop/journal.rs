@@ -5,8 +5,10 @@ use std::io;
 
 use engine::sim::Output;
 use kernel::id::NodeId;
+use kernel::time::SimTime;
 
 use super::LoopError;
+use crate::clock::Clock;
 use crate::recording::{Entry, RecordingWriter};
 use crate::store::{Store, StoreError};
 
@@ -31,6 +33,11 @@ impl Journal {
         self.recording = Some(recording);
     }
 
+    /// Starts the heartbeat of the recording, if there is one.
+    pub(super) fn start_heartbeat(&mut self, clock: Clock) -> io::Result<()> {
+        self.recording.as_mut().map_or(Ok(()), |it| it.start_heartbeat(clock))
+    }
+
     /// Appends an entry to the recording, if there is one.
     pub(super) fn record(&mut self, entry: impl FnOnce() -> Entry) -> io::Result<()> {
         match &mut self.recording {
@@ -47,20 +54,29 @@ impl Journal {
         }
     }
 
-    /// Persists the storage outputs of a batch (see `is_storage_output`), then records the whole
-    /// batch. [`first_batch_len`] determines where a batch ends.
-    pub(super) fn persist_batch(&mut self, batch: &mut Vec<Output>) -> Result<(), LoopError> {
-        if self.store.is_some() && batch.first().is_some_and(is_storage_output) {
+    /// Makes the storage outputs of a batch durable, with one commit. [`first_batch_len`]
+    /// determines where a batch ends.
+    pub(super) fn persist(&mut self, batch: &[Output]) -> Result<(), LoopError> {
+        if self.store.is_some() && batch.iter().any(is_storage_output) {
             // Record the inputs that caused a write before the write becomes durable.
             self.flush()?;
             self.commit(batch)?;
         }
+        Ok(())
+    }
+
+    /// Records a batch that is released at the time `at`.
+    pub(super) fn record_release(
+        &mut self,
+        at: SimTime,
+        batch: &mut Vec<Output>,
+    ) -> io::Result<()> {
         if let Some(recording) = &mut self.recording {
             // Move the outputs into the entry temporarily, to avoid a copy.
-            let entry = Entry::Outputs(std::mem::take(batch));
+            let entry = Entry::Outputs(at, std::mem::take(batch));
             recording.write(&entry)?;
             recording.flush()?;
-            if let Entry::Outputs(outputs) = entry {
+            if let Entry::Outputs(_, outputs) = entry {
                 *batch = outputs;
             }
         }
@@ -104,13 +120,25 @@ impl Journal {
     }
 }
 
-/// Returns the length of the first batch of outputs that can be released together. The batch ends
-/// before the first storage output that follows a non-storage output.
-pub(super) fn first_batch_len(outputs: &[Output]) -> usize {
-    let storage_count = outputs.iter().take_while(|output| is_storage_output(output)).count();
-    let other_outputs =
-        outputs[storage_count..].iter().take_while(|output| !is_storage_output(output));
-    storage_count + other_outputs.count()
+/// Returns the length of the first batch of outputs. All writes of a batch are committed together,
+/// and its other outputs are released afterward (group commit).
+///
+/// A process that is killed in between keeps writes whose earlier outputs are lost. For a message,
+/// that is ordinary loss. For an indication, it would violate the crash model, unless the kill
+/// would also lose a released indication. `keeps_indications` is set if it would not.
+pub(super) fn first_batch_len(outputs: &[Output], keeps_indications: bool) -> usize {
+    let is_barrier = |output: &Output| match output {
+        Output::Indicated(..) => keeps_indications,
+        // The listener may end the process here.
+        Output::Crashed(..) => true,
+        _ => false,
+    };
+    // Outputs before the first write need not wait for it.
+    let barrier = match outputs.first().is_some_and(is_storage_output) {
+        true => outputs.iter().position(is_barrier).unwrap_or(outputs.len()),
+        false => 0,
+    };
+    barrier + outputs[barrier..].iter().take_while(|output| !is_storage_output(output)).count()
 }
 
 /// Returns whether this output must be durable before any later output is released.

@@ -1,4 +1,4 @@
-//! Event loop timing: computes wait times and detects late wakeups and pauses.
+//! Event loop timing: computes wait times and detects late wakeups.
 
 use std::time::Duration;
 
@@ -15,11 +15,6 @@ const FAR_FUTURE: SimDuration = SimDuration::from_secs(1);
 /// Wakeup delay above which an iteration is late. Inbound messages may have waited in the socket
 /// during that delay.
 const LATE_THRESHOLD: SimDuration = SimDuration::from_millis(10);
-/// Wakeup delay above which the loop is considered suspended. If the whole cluster is local, the
-/// clock skips the delay.
-const SUSPEND_THRESHOLD: SimDuration = SimDuration::from_millis(100);
-/// Wakeup delay above which a pause is counted in the statistics.
-const PAUSE_THRESHOLD: SimDuration = SimDuration::from_secs(1);
 
 /// A scheduler that times event loop iterations and measures how late they start.
 pub(super) struct Pacer {
@@ -30,20 +25,11 @@ pub(super) struct Pacer {
     /// [`LATE_THRESHOLD`].
     lateness: SimDuration,
     iterations: u64,
-    pauses: u64,
-    longest_pause: SimDuration,
 }
 
 impl Pacer {
     pub(super) const fn new(clock: Clock) -> Pacer {
-        Pacer {
-            clock,
-            next_wakeup: SimTime::ZERO,
-            lateness: SimDuration::ZERO,
-            iterations: 0,
-            pauses: 0,
-            longest_pause: SimDuration::ZERO,
-        }
+        Pacer { clock, next_wakeup: SimTime::ZERO, lateness: SimDuration::ZERO, iterations: 0 }
     }
 
     /// Returns how long to wait for the start of the run (at most one tick), or `None` if the run
@@ -57,10 +43,15 @@ impl Pacer {
         self.clock.now()
     }
 
-    /// Begins an iteration and returns its start time.
-    pub(super) fn begin_iteration(&mut self) -> SimTime {
+    pub(super) const fn clock(&self) -> Clock {
+        self.clock
+    }
+
+    /// Begins an iteration at the time `now`.
+    pub(super) fn begin_iteration(&mut self, now: SimTime) {
         self.iterations += 1;
-        self.now()
+        let delay = now.since(self.next_wakeup);
+        self.lateness = if delay > LATE_THRESHOLD { delay } else { SimDuration::ZERO };
     }
 
     /// Returns whether the current iteration is late.
@@ -74,8 +65,8 @@ impl Pacer {
         SimDuration::from_nanos(delay.as_nanos().saturating_sub(self.lateness.as_nanos()))
     }
 
-    /// Returns the timeout for waiting until the event at `next`. `now` is the start of the current
-    /// iteration.
+    /// Returns the timeout for waiting until the event at `next`. Messages can have arrived since
+    /// `now`.
     pub(super) fn next_timeout(&mut self, now: SimTime, next: SimTime) -> Duration {
         let timeout = if next <= now {
             Duration::ZERO
@@ -89,28 +80,8 @@ impl Pacer {
         timeout
     }
 
-    /// Records the wakeup delay after a wait. If the whole cluster is local and was suspended,
-    /// rewinds the clock to the scheduled wakeup time.
-    pub(super) fn resume(&mut self, is_whole_cluster: bool) {
-        let wakeup_delay = self.now().as_nanos();
-        let wakeup_delay =
-            SimDuration::from_nanos(wakeup_delay.saturating_sub(self.next_wakeup.as_nanos()));
-        if wakeup_delay > PAUSE_THRESHOLD {
-            self.pauses += 1;
-            self.longest_pause = self.longest_pause.max(wakeup_delay);
-        }
-        self.lateness = SimDuration::ZERO;
-        if is_whole_cluster && wakeup_delay > SUSPEND_THRESHOLD {
-            self.clock = self.clock.with_current_time(self.next_wakeup);
-        } else if wakeup_delay > LATE_THRESHOLD {
-            self.lateness = wakeup_delay;
-        }
-    }
-
-    /// Copies the iteration and pause counters into `stats`.
+    /// Copies the iteration counter into `stats`.
     pub(super) const fn fill_stats(&self, stats: &mut LoopStats) {
         stats.iterations = self.iterations;
-        stats.pauses = self.pauses;
-        stats.longest_pause_ns = self.longest_pause.as_nanos();
     }
 }

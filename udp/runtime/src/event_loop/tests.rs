@@ -2,7 +2,8 @@ use std::collections::BTreeSet;
 use std::net::{SocketAddr, UdpSocket};
 use std::time::Duration;
 
-use engine::sim::{InstanceConfig, Setup, Sim};
+use engine::sim::{InstanceConfig, Packet, Setup, Sim};
+use engine::trace::FaultNumber;
 use kernel::prelude::*;
 use kernel::random::Delay;
 
@@ -92,7 +93,7 @@ impl<F: FnOnce()> Listener for SuspendingListener<F> {
         if let Some(on_suspend) = self.on_suspend.take_if(|_| !self.indications.is_empty()) {
             self.indications.truncate(1);
             on_suspend();
-            // Longer than the detector's timeout, and long enough to count as a pause.
+            // Longer than the detector's timeout.
             std::thread::sleep(Duration::from_millis(1_100));
         }
         if self.indications.len() > 1 { LoopCommand::Stop(None) } else { LoopCommand::Continue }
@@ -149,9 +150,8 @@ fn assert_peer_is_not_suspected(local_nodes: u32, on_suspend: impl FnOnce(Socket
     let mut engine = Sim::real_time(setup, instance, |_| Detector);
     let boot_states: Vec<BootState> = local_nodes.into_iter().map(BootState::initial).collect();
     let event_loop = bound.into_event_loop(&mut engine, Clock::start());
-    let outcome = event_loop.run(&boot_states, &mut listener).unwrap();
+    event_loop.run(&boot_states, &mut listener).unwrap();
     assert_eq!(listener.indications[..2], [Either::Right(PEER); 2]);
-    assert!(outcome.stats.pauses > 0);
 }
 
 /// A suspended loop reads its peer's queued heartbeat before its timeouts fire.
@@ -178,10 +178,53 @@ fn suspended_loop_drains_backlog_before_timers() {
     });
 }
 
-/// If all nodes run in the suspended loop, the clock skips the pause.
+/// Returns all sequences of up to six outputs of the kinds that affect batching.
+fn output_sequences() -> Vec<Vec<Output>> {
+    let packet = Packet {
+        from: OBSERVER,
+        to: PEER,
+        number: 0,
+        event: 0,
+        depth: 0,
+        sent_at: SimTime::ZERO,
+        delay: SimDuration::ZERO,
+        body: Vec::new(),
+    };
+    let kinds = [
+        Output::Wrote(OBSERVER, Vec::new()),
+        Output::Sent(packet),
+        Output::Indicated(OBSERVER, Vec::new()),
+        Output::Crashed(OBSERVER, FaultNumber(0)),
+    ];
+    let mut sequences = vec![Vec::new()];
+    for index in 0.. {
+        let shorter: Vec<Output> = sequences[index].clone();
+        if shorter.len() == 6 {
+            break;
+        }
+        sequences.extend(kinds.iter().map(|it| [&shorter[..], std::slice::from_ref(it)].concat()));
+    }
+    sequences.split_off(1)
+}
+
+/// A write never overtakes a crash or a kept indication, and nothing else separates two writes.
 #[test]
-fn clock_skips_suspension_of_whole_cluster() {
-    assert_peer_is_not_suspected(3, |_| ());
+fn a_batch_has_all_writes_that_can_be_committed_together() {
+    let is_write = |output: &Output| matches!(output, Output::Wrote(..));
+    for (outputs, keeps_indications) in
+        output_sequences().iter().flat_map(|it| [(it, false), (it, true)])
+    {
+        let is_barrier = |output: &Output| {
+            matches!(output, Output::Crashed(..))
+                || keeps_indications && matches!(output, Output::Indicated(..))
+        };
+        let (batch, rest) = outputs.split_at(first_batch_len(outputs, keeps_indications));
+        assert!(!batch.is_empty());
+        assert!(!batch.iter().skip_while(|it| !is_barrier(it)).any(is_write), "{outputs:?}");
+        if batch.iter().any(is_write) && rest.iter().any(is_write) {
+            assert!(batch.iter().any(is_barrier), "{outputs:?}");
+        }
+    }
 }
 
 /// A protocol that increments a counter on disk during its first incarnation. It writes enough to

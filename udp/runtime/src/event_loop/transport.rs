@@ -231,6 +231,7 @@ impl Transport {
         stats.clock_datagrams = self.clock_datagrams;
         stats.messages = self.messages;
         stats.kernel_drops = self.sockets.kernel_drops();
+        stats.counts_kernel_drops = crate::platform::counts_kernel_drops();
         stats.reassembly_bytes = self.decoder.table_bytes();
     }
 }

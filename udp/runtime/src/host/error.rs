@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use kernel::id::NodeId;
 
-use super::MEMORY_MAX;
+use super::{MEMORY_MAX, REQUEST_TIMEOUT};
 use crate::event_loop::LoopError;
 use crate::keys::KeyError;
 use crate::store::StoreError;
@@ -43,6 +43,24 @@ pub enum HostError {
     /// The indication queue overflowed because the application did not read it.
     #[error("the indication queue is full: the application is not reading the node's indications")]
     IndicationQueueFull,
+    /// The request was not accepted within [`REQUEST_TIMEOUT`]. The node keeps running.
+    #[error("the request was not accepted within {} s, because the node is busy or a peer does not acknowledge its messages", REQUEST_TIMEOUT.as_secs())]
+    Congested,
+    /// A reliable link could not accept a message of the protocol, so the node has stopped.
+    #[error(
+        "a reliable link could not accept a message, because its backlog is full or the message is too large"
+    )]
+    MessageRejected,
+    /// The node stopped before it had transmitted everything that it had accepted.
+    #[error(
+        "the node stopped with {requests} requests and {messages} messages unsent; raise `Host::drain_timeout`, or check that the peers are running"
+    )]
+    Unsent {
+        /// The number of requests that the protocol never received.
+        requests: u64,
+        /// The number of messages that a link never transmitted.
+        messages: u64,
+    },
     /// In-flight messages and pending timers exceeded [`MEMORY_MAX`] bytes.
     #[error("in-flight messages and pending timers use more than {} MiB", MEMORY_MAX >> 20)]
     MemoryLimit,

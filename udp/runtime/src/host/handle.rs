@@ -7,17 +7,20 @@ use std::io;
 use std::marker::PhantomData;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, TryRecvError, sync_channel};
 use std::thread::{Builder, JoinHandle};
 use std::time::Duration;
 
+use crossbeam_channel::{
+    Receiver, RecvTimeoutError, SendTimeoutError, Sender, TryRecvError, bounded,
+};
 use kernel::id::NodeId;
 use kernel::port::{Ind, Port, Req};
 use kernel::time::SimDuration;
 use kernel::wire;
 
 use super::listener::{ChannelListener, SharedState};
-use super::{Host, HostError, REQUESTS_MAX};
+use super::runner::FinalState;
+use super::{Host, HostError, REQUEST_TIMEOUT, REQUESTS_MAX};
 use crate::event_loop::{BoundSockets, LoopCommand};
 use crate::sockets::Waker;
 use crate::stats::LoopStats;
@@ -27,7 +30,7 @@ use crate::stats::LoopStats;
 #[derive(Debug)]
 pub struct NodeHandle<O: Port> {
     /// The node's thread, or `None` after it has been joined.
-    thread: Option<JoinHandle<Result<LoopStats, HostError>>>,
+    thread: Option<JoinHandle<Result<FinalState, HostError>>>,
     request_sender: RequestSender<O>,
     indication_rx: Receiver<Vec<u8>>,
     shared: Arc<SharedState>,
@@ -37,7 +40,7 @@ pub struct NodeHandle<O: Port> {
 
 /// A handle that sends requests to a node from any thread.
 pub struct RequestSender<O> {
-    request_tx: SyncSender<Vec<u8>>,
+    request_tx: Sender<Vec<u8>>,
     waker: Waker,
     port: PhantomData<fn(O)>,
 }
@@ -47,6 +50,9 @@ pub struct RequestSender<O> {
 pub struct StoppedNode<O: Port> {
     /// The final socket and message counters.
     pub stats: LoopStats,
+    /// The number of messages that a reliable link had transmitted without receiving an
+    /// acknowledgment, for example because the peer stopped first.
+    pub unacknowledged: u64,
     /// Indications that the application had not yet received.
     pub remaining_indications: Vec<Ind<O>>,
 }
@@ -57,17 +63,12 @@ impl<O: Port> NodeHandle<O> {
         host: &Host<'_>,
         sockets: &BoundSockets,
     ) -> (NodeHandle<O>, ChannelListener) {
-        let (request_tx, request_rx) = sync_channel(REQUESTS_MAX);
-        let (indication_tx, indication_rx) = sync_channel(host.indications_max);
+        let (request_tx, request_rx) = bounded(REQUESTS_MAX);
+        let (indication_tx, indication_rx) = bounded(host.indications_max);
         let shared = Arc::new(SharedState::new());
         let waker = sockets.waker();
-        let listener = ChannelListener::new(
-            host.me,
-            request_rx,
-            indication_tx,
-            waker.clone(),
-            Arc::clone(&shared),
-        );
+        let listener =
+            ChannelListener::new(host.me, request_rx, indication_tx, Arc::clone(&shared));
         let handle = NodeHandle {
             thread: None,
             request_sender: RequestSender { request_tx, waker, port: PhantomData },
@@ -83,18 +84,20 @@ impl<O: Port> NodeHandle<O> {
     pub(super) fn spawn(
         &mut self,
         me: NodeId,
-        run: impl FnOnce() -> Result<LoopStats, HostError> + Send + 'static,
+        run: impl FnOnce() -> Result<FinalState, HostError> + Send + 'static,
     ) -> io::Result<()> {
         let thread = Builder::new().name(me.to_string()).spawn(run)?;
         self.thread = Some(thread);
         Ok(())
     }
 
-    /// Submits a request, which the node handles immediately. Blocks while [`REQUESTS_MAX`]
-    /// requests are already queued.
+    /// Submits a request. Blocks while [`REQUESTS_MAX`] requests are queued, which happens if the
+    /// node or a peer is slower than the caller.
     ///
     /// # Errors
-    /// Fails if the node has stopped. [`NodeHandle::stop`] returns the cause.
+    /// Returns [`HostError::Congested`] if the request is still not accepted after
+    /// [`REQUEST_TIMEOUT`]. Also fails if the node has stopped, and [`NodeHandle::stop`] then
+    /// returns the cause.
     pub fn request(&self, request: &Req<O>) -> Result<(), HostError> {
         self.request_sender.request(request)
     }
@@ -157,14 +160,15 @@ impl<O: Port> NodeHandle<O> {
     /// Stops the node once it is quiescent or the [`Host::drain_timeout`] timeout expires.
     ///
     /// # Errors
-    /// If the node had already failed, returns that error.
+    /// If the node had already failed, returns that error. Returns [`HostError::Unsent`] if the
+    /// timeout expires before every accepted request has been handled and transmitted.
     pub fn stop(mut self) -> Result<StoppedNode<O>, HostError> {
         self.send_command(LoopCommand::Drain(self.drain_timeout));
         // Keep reading indications during the shutdown so that the queue does not overflow.
         let remaining_indications =
             self.indication_rx.iter().map(|bytes| decode_indication::<O>(&bytes)).collect();
-        let stats = self.join()?;
-        Ok(StoppedNode { stats, remaining_indications })
+        let FinalState { stats, unacknowledged } = self.join()?;
+        Ok(StoppedNode { stats, unacknowledged, remaining_indications })
     }
 
     fn send_command(&self, command: LoopCommand) {
@@ -172,7 +176,7 @@ impl<O: Port> NodeHandle<O> {
         self.request_sender.waker.wake();
     }
 
-    fn join(&mut self) -> Result<LoopStats, HostError> {
+    fn join(&mut self) -> Result<FinalState, HostError> {
         let thread = self.thread.take().ok_or(HostError::Stopped)?;
         let to_error = |payload: Box<dyn Any + Send>| Err(HostError::from_panic(payload.as_ref()));
         thread.join().unwrap_or_else(to_error)
@@ -190,11 +194,14 @@ impl<O: Port> RequestSender<O> {
     /// Submits a request, like [`NodeHandle::request`].
     ///
     /// # Errors
-    /// Fails if the node has stopped.
+    /// Fails if the node is congested or has stopped.
     pub fn request(&self, request: &Req<O>) -> Result<(), HostError> {
-        let result = self.request_tx.send(wire::encode(request));
+        let result = self.request_tx.send_timeout(wire::encode(request), REQUEST_TIMEOUT);
         self.waker.wake();
-        result.map_err(|_| HostError::Stopped)
+        result.map_err(|error| match error {
+            SendTimeoutError::Timeout(_) => HostError::Congested,
+            SendTimeoutError::Disconnected(_) => HostError::Stopped,
+        })
     }
 }
 

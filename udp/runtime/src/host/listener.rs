@@ -1,66 +1,62 @@
 //! The node's end of the channels: receives the application's requests and commands, and sends
 //! indications.
 
-use std::sync::mpsc::{Receiver, SyncSender, TrySendError};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use crossbeam_channel::{Receiver, Sender, TrySendError};
 use engine::sim::Counters;
 use kernel::id::NodeId;
 use kernel::time::SimTime;
 
-use super::REQUESTS_MAX;
+use super::HostError;
 use crate::event_loop::{Listener, LoopCommand, LoopStatus};
-use crate::sockets::Waker;
 use crate::stats::LoopStats;
 
 /// A listener that connects a node's event loop to its `NodeHandle` through channels.
 pub(super) struct ChannelListener {
     me: NodeId,
     request_rx: Receiver<Vec<u8>>,
-    indication_tx: SyncSender<Vec<u8>>,
-    waker: Waker,
+    indication_tx: Sender<Vec<u8>>,
     shared: Arc<SharedState>,
-    /// Whether an indication was dropped because the queue was full.
-    overflowed: bool,
+    /// The reason why the node must stop, if it has lost an indication or a message.
+    failure: Option<HostError>,
 }
 
 impl ChannelListener {
     pub(super) const fn new(
         me: NodeId,
         requests: Receiver<Vec<u8>>,
-        indication_tx: SyncSender<Vec<u8>>,
-        waker: Waker,
+        indication_tx: Sender<Vec<u8>>,
         shared: Arc<SharedState>,
     ) -> ChannelListener {
-        ChannelListener {
-            me,
-            request_rx: requests,
-            indication_tx,
-            waker,
-            shared,
-            overflowed: false,
-        }
+        ChannelListener { me, request_rx: requests, indication_tx, shared, failure: None }
     }
 
-    /// Returns whether the indication queue has overflowed.
-    pub(super) const fn has_overflowed(&self) -> bool {
-        self.overflowed
+    /// Returns the reason why the listener has stopped the node, if it has.
+    pub(super) const fn take_failure(&mut self) -> Option<HostError> {
+        self.failure.take()
+    }
+
+    /// Returns the number of requests that the node has not taken.
+    pub(super) fn waiting_requests(&self) -> u64 {
+        self.request_rx.len() as u64
     }
 }
 
 impl Listener for ChannelListener {
-    fn command(&mut self, _: &LoopStatus) -> LoopCommand {
-        if self.overflowed { LoopCommand::Stop(None) } else { *self.shared.command() }
+    fn command(&mut self, status: &LoopStatus) -> LoopCommand {
+        if status.has_rejected_message {
+            self.failure.get_or_insert(HostError::MessageRejected);
+        }
+        if self.failure.is_some() { LoopCommand::Stop(None) } else { *self.shared.command() }
     }
 
-    fn requests(&mut self) -> Vec<(NodeId, Vec<u8>)> {
-        let requests = self.request_rx.try_iter().take(REQUESTS_MAX);
-        let requests: Vec<_> = requests.map(|request| (self.me, request)).collect();
-        if requests.len() == REQUESTS_MAX {
-            // More requests may be queued, so the loop must not block.
-            self.waker.wake();
-        }
-        requests
+    fn next_request(&mut self) -> Option<(NodeId, Vec<u8>)> {
+        Some((self.me, self.request_rx.try_recv().ok()?))
+    }
+
+    fn has_requests(&self) -> bool {
+        !self.request_rx.is_empty()
     }
 
     fn is_open(&self) -> bool {
@@ -68,8 +64,9 @@ impl Listener for ChannelListener {
     }
 
     fn on_indication(&mut self, _: SimTime, _: NodeId, bytes: &[u8]) {
-        self.overflowed |=
-            matches!(self.indication_tx.try_send(bytes.to_vec()), Err(TrySendError::Full(_)));
+        if let Err(TrySendError::Full(_)) = self.indication_tx.try_send(bytes.to_vec()) {
+            self.failure.get_or_insert(HostError::IndicationQueueFull);
+        }
     }
 
     fn on_metrics(&mut self, _: SimTime, stats: &LoopStats, _: &Counters) {

@@ -25,12 +25,19 @@ pub(super) struct NodeRunner {
     pub(super) listener: ChannelListener,
 }
 
+/// The counters of a node that has stopped without an error.
+#[derive(Debug)]
+pub(super) struct FinalState {
+    pub(super) stats: LoopStats,
+    pub(super) unacknowledged: u64,
+}
+
 impl NodeRunner {
     /// Builds the protocol and runs it until the application stops the node or an error occurs.
     pub(super) fn run<P: Node>(
         mut self,
         program: impl Fn(&NodeContext) -> P + 'static,
-    ) -> Result<LoopStats, HostError> {
+    ) -> Result<FinalState, HostError> {
         let context = self.context;
         let mut engine =
             Sim::real_time(setup(context.nodes), self.instance, move |_| program(&context));
@@ -42,12 +49,21 @@ impl NodeRunner {
             event_loop = event_loop.with_recording(recording);
         }
         let outcome = event_loop.run(&[self.boot_state], &mut self.listener)?;
-        match (outcome.panic, outcome.stop_reason) {
-            (Some(payload), _) => Err(HostError::from_panic(payload.as_ref())),
-            (None, _) if self.listener.has_overflowed() => Err(HostError::IndicationQueueFull),
-            (None, StopReason::Memory) => Err(HostError::MemoryLimit),
-            (None, _) => Ok(outcome.stats),
+        if let Some(payload) = outcome.panic {
+            return Err(HostError::from_panic(payload.as_ref()));
         }
+        if let Some(failure) = self.listener.take_failure() {
+            return Err(failure);
+        }
+        if outcome.stop_reason == StopReason::Memory {
+            return Err(HostError::MemoryLimit);
+        }
+        let queues = engine.send_queues();
+        let requests = self.listener.waiting_requests();
+        if requests + queues.waiting > 0 {
+            return Err(HostError::Unsent { requests, messages: queues.waiting });
+        }
+        Ok(FinalState { stats: outcome.stats, unacknowledged: queues.unacknowledged })
     }
 }
 

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use kernel::prelude::*;
 use kernel::text::Text;
 use links::{
-    AuthenticFairLoss, Authenticator, CongestionControl, DEFAULT_MAX_BACKLOG, LoggedLink,
+    AuthenticFairLoss, Authenticator, CongestionControl, DEFAULT_MAX_BACKLOG, FifoLink, LoggedLink,
     ReliableLink, RetransmissionConfig, Rto,
 };
 use tempfile::TempDir;
@@ -80,7 +80,7 @@ fn two_nodes_exchange_messages() {
     }
     sender_thread.join().unwrap();
     for node in [node0, node1] {
-        let StoppedNode { stats, remaining_indications } = node.stop().unwrap();
+        let StoppedNode { stats, remaining_indications, .. } = node.stop().unwrap();
         assert_eq!(remaining_indications, []);
         assert_eq!(stats.violated_invariant(), None);
         assert!(stats.messages.accepted >= 500);
@@ -300,4 +300,95 @@ fn replay_matches_recording() {
     assert!(replayed.outputs >= 20, "{}", replayed.outputs);
     let other = Host::new(NodeId(1), &peers).replay(&path, reliable_link);
     assert!(matches!(other, Err(HostError::RecordingMismatch(_))));
+}
+
+/// The backlog is far smaller than the number of requests, so the caller must be blocked.
+#[test]
+fn a_request_loop_loses_no_message() {
+    const COUNT: u32 = 6_000;
+    for max_backlog in [1, 50, 1_000] {
+        let peers = peers(2, &[]);
+        let link = move |_: &NodeContext| {
+            ReliableLink::<u32>::new(RetransmissionConfig { max_backlog, ..LINK })
+        };
+        let sender = host(NodeId(0), &peers, link).unwrap();
+        let requests = sender.request_sender();
+        let mut receiver = std::thread::scope(|scope| {
+            scope.spawn(move || {
+                for number in 0..COUNT {
+                    while let Err(error) = requests.request(&unicast(1, number)) {
+                        assert!(matches!(error, HostError::Congested), "{error}");
+                    }
+                }
+            });
+            host(NodeId(1), &peers, link).unwrap()
+        });
+        let delivered = BTreeSet::from_iter((0..COUNT).map(|_| next_indication(&mut receiver).msg));
+        assert!(delivered.into_iter().eq(0..COUNT));
+        sender.stop().unwrap();
+    }
+}
+
+/// No peer is running, so the messages fill the window and the backlog.
+#[test]
+fn unsent_messages_are_an_error() {
+    let peers = peers(2, &[]);
+    for (count, is_unsent) in [(10, false), (2_000, true)] {
+        let node = host(NodeId(0), &peers, reliable_link).unwrap();
+        (0..count).for_each(|number| node.request(&unicast(1, number)).unwrap());
+        match node.stop() {
+            Ok(stopped) => assert_eq!((stopped.unacknowledged, is_unsent), (10, false)),
+            Err(error) => {
+                assert!(is_unsent && matches!(error, HostError::Unsent { .. }), "{error}")
+            }
+        }
+    }
+}
+
+/// A protocol that sends more messages at its boot than a link can hold, or indicates whether the
+/// boot is a recovery.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Floods(u32);
+
+impl Protocol for Floods {
+    type Offers = Link<u32, Reliable>;
+    type Needs = Link<u32, Reliable>;
+    type Timer = Never;
+    type Disk = ();
+
+    fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
+        if let Event::Boot(boot) = event {
+            (0..self.0).for_each(|number| fx.send(NodeId(1), number));
+            fx.indicate(Arrival { from: NodeId(0), msg: boot.is_recovery().into() });
+        }
+    }
+}
+
+#[test]
+fn a_node_stops_if_its_protocol_overflows_a_link() {
+    let config = RetransmissionConfig { max_backlog: 10, ..LINK };
+    let node =
+        host(NodeId(0), &peers(2, &[]), move |_| Floods(2_000).over(ReliableLink::new(config)))
+            .unwrap();
+    assert!(matches!(node.stop(), Err(HostError::MessageRejected)));
+}
+
+/// Protocols that cannot recover, such as PBFT, would otherwise never start.
+#[test]
+fn a_start_without_a_state_file_is_no_recovery() {
+    let mut node = host(NodeId(0), &peers(2, &[]), |it| Floods(0).over(reliable_link(it))).unwrap();
+    assert_eq!(next_indication(&mut node).msg, 0);
+}
+
+#[test]
+fn a_sender_without_a_state_file_can_restart() {
+    let peers = peers(2, &[]);
+    let fifo = |_: &NodeContext| FifoLink::<u32, _>::new(1_024).over(ReliableLink::new(LINK));
+    let mut receiver = host(NodeId(1), &peers, fifo).unwrap();
+    for start in 0..3 {
+        let sender = host(NodeId(0), &peers, fifo).unwrap();
+        let numbers = 10 * start..10 * (start + 1);
+        numbers.clone().for_each(|number| sender.request(&unicast(1, number)).unwrap());
+        numbers.for_each(|number| assert_eq!(next_indication(&mut receiver).msg, number));
+    }
 }

@@ -97,6 +97,12 @@ pub(crate) fn kernel_drops<'a>(_sockets: impl Iterator<Item = &'a UdpSocket>) ->
     0
 }
 
+/// Returns whether [`kernel_drops`] is supported.
+pub(crate) fn counts_kernel_drops() -> bool {
+    prefer_linux!(true);
+    false
+}
+
 /// Returns options that create a file which only its owner can access.
 ///
 /// On Windows the file inherits the access control list of its directory.
@@ -142,6 +148,25 @@ pub fn raise_open_file_limit() {
             // Ignore the error. If the limit stays too low, opening a socket fails later with a
             // clear message.
             let _ = setrlimit(Resource::Nofile, limit);
+        }
+    }
+}
+
+/// If standard input is a terminal, blocks until it has input for this process. A background job
+/// that reads from its terminal would be suspended.
+pub fn wait_for_foreground_input() {
+    #[cfg(unix)]
+    {
+        use rustix::event::{PollFd, PollFlags, poll};
+        const RETRY: Duration = Duration::from_millis(200);
+        let stdin = io::stdin();
+        while rustix::termios::tcgetpgrp(&stdin).is_ok() {
+            // Any error, such as a signal, only ends the wait early.
+            let is_readable = poll(&mut [PollFd::new(&stdin, PollFlags::IN)], None).is_ok();
+            if is_readable && rustix::termios::tcgetpgrp(&stdin) == Ok(rustix::process::getpgrp()) {
+                return;
+            }
+            std::thread::park_timeout(RETRY);
         }
     }
 }

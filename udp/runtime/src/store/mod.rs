@@ -28,8 +28,10 @@ use kernel::wire::{decode, encode};
 use redb::{
     Database, Durability, ReadableDatabase, ReadableTable, Table, TableDefinition, WriteTransaction,
 };
+use serde::{Deserialize, Serialize};
 
 use crate::clock;
+use crate::clock_sync::Alignment;
 
 pub use error::StoreError;
 use error::{InternalError, InternalResult};
@@ -61,6 +63,17 @@ pub struct Identity {
     pub program: String,
 }
 
+/// The run in which a node last took part.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RunRecord {
+    /// Time zero of the run on this host's wall clock, in nanoseconds since the Unix epoch.
+    pub epoch: i64,
+    /// The relation of that time to the time of the run.
+    pub alignment: Alignment,
+    /// The first event number of the node's latest process, which identifies its recording.
+    pub number_offset: u64,
+}
+
 /// The mode in which to open a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OpenMode {
@@ -90,6 +103,8 @@ const FORMAT: u32 = 1;
 
 const META: TableDefinition<&str, &[u8]> = TableDefinition::new("meta");
 const OWNER: &str = "owner";
+/// The key of the [`RunRecord`].
+const RUN: &str = "run";
 /// Metadata by process: next incarnation, first write, next write, and whether a snapshot exists.
 const NODES: TableDefinition<u32, (u32, u64, u64, bool)> = TableDefinition::new("nodes");
 const SNAPSHOTS: TableDefinition<u32, &[u8]> = TableDefinition::new("snapshots");
@@ -172,6 +187,30 @@ impl Store {
     pub fn record_incarnation(&mut self, node: NodeId, incarnation: u32) -> Result<(), StoreError> {
         self.transact(|_, metadata_by_node| {
             metadata_mut(metadata_by_node, node).next_incarnation = incarnation.saturating_add(1);
+            Ok(())
+        })
+    }
+
+    /// Returns the run that was last saved, if any.
+    ///
+    /// # Errors
+    /// Fails if the file cannot be read.
+    pub fn run(&self) -> Result<Option<RunRecord>, StoreError> {
+        let read = || -> InternalResult<_> {
+            let bytes = self.database.begin_read()?.open_table(META)?.get(RUN)?;
+            let invalid = || InternalError::corrupted("the run record is invalid");
+            bytes.map(|it| decode(it.value()).ok_or_else(invalid)).transpose()
+        };
+        read().map_err(|error| error.with_path(&self.path))
+    }
+
+    /// Saves the current run. Durable on return.
+    ///
+    /// # Errors
+    /// Fails if the commit fails.
+    pub fn save_run(&mut self, run: &RunRecord) -> Result<(), StoreError> {
+        self.transact(|tables, _| {
+            tables.meta.insert(RUN, encode(run).as_slice())?;
             Ok(())
         })
     }
@@ -263,9 +302,8 @@ impl Store {
             owner.3.iter().map(|node| (*node, metadata)).collect();
         let change = begin_durable_write(&database)?;
         {
-            let mut meta = change.open_table(META)?;
-            meta.insert(OWNER, encode(owner).as_slice())?;
             let mut tables = Tables::open(&change)?;
+            tables.meta.insert(OWNER, encode(owner).as_slice())?;
             for (node, metadata) in &metadata_by_node {
                 tables.nodes.insert(node.0, metadata.to_tuple())?;
             }
@@ -364,6 +402,7 @@ impl NodeMetadata {
 
 /// The tables that a write transaction modifies.
 struct Tables<'t> {
+    meta: Table<'t, &'static str, &'static [u8]>,
     nodes: Table<'t, u32, (u32, u64, u64, bool)>,
     snapshots: Table<'t, u32, &'static [u8]>,
     writes: Table<'t, (u32, u64), &'static [u8]>,
@@ -372,6 +411,7 @@ struct Tables<'t> {
 impl<'t> Tables<'t> {
     fn open(transaction: &'t WriteTransaction) -> InternalResult<Tables<'t>> {
         Ok(Tables {
+            meta: transaction.open_table(META)?,
             nodes: transaction.open_table(NODES)?,
             snapshots: transaction.open_table(SNAPSHOTS)?,
             writes: transaction.open_table(WRITES)?,

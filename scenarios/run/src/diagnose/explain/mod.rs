@@ -29,7 +29,7 @@ use super::trials::{Trials, trial};
 use crate::execute::cluster::RecordingOptions;
 use crate::execute::{Extent, FaultSelection, Probes, RECORDED_FULL_MAX, RECORDED_MAX, Variation};
 use crate::explanation::{Excerpt, Explanation, ExplanationNote, LogLine, Row, RowKind, millis};
-use crate::judge::{AssertionResult, Run, RunDivergence, Verdict};
+use crate::judge::{AssertionResult, Run, RunDivergence, Verdict, process_name};
 use crate::plan::interleaving_fault_number;
 use crate::policy::Policy;
 use crate::steps::Steps;
@@ -315,6 +315,9 @@ impl Explainer<'_> {
             }
             Some(Delayer::UnstableNetwork) => format!("the network stabilizes at {at}"),
             Some(Delayer::Downtime(node)) => format!("{} restarts at {at}", rows::node(node)),
+            Some(Delayer::Suspension(node)) => format!("{} resumes at {at}", process_name(node)),
+            Some(Delayer::LateStart(node)) => format!("{} starts at {at}", process_name(node)),
+            Some(Delayer::Outage) => format!("the outage ends at {at}"),
             None => format!("the last fault ends at {at}"),
         };
         format!("deadline: {} after {origin}", deadline.at.since(deadline.calm_since))

@@ -245,7 +245,7 @@ impl Describer<'_> {
             Action::Log => format!("logs {}", clip(effect.text, LINE_CHARS_MAX)),
             Action::Panic if self.scenario.protocol.hosting.program.is_some() => "fails".to_owned(),
             Action::Panic => "panics".to_owned(),
-            Action::WaitForDisk(until) => format!("waits for the disk until {}", millis(until)),
+            Action::BusyUntil(until) => format!("is busy until {}", millis(until)),
             Action::AbortWrite => "crashes before that write completes".to_owned(),
         }
     }

@@ -17,7 +17,7 @@ use crate::sim::cluster::{ErasedEffect, ErasedEvent, ErasedObservation};
 use crate::sim::event_log::EventKind;
 use crate::sim::ids::{EventCause, IndicationSlot, TimerSlot};
 use crate::sim::processes::flags::NodeFlags;
-use crate::sim::real_time::Output;
+use crate::sim::real_time::UnreleasedIndication;
 use crate::sim::samples::RecordedSample;
 use crate::sim::schedule::ScheduledEvent;
 use crate::sim::timers::ArmedTimer;
@@ -198,6 +198,21 @@ impl AnyEngine<'_> {
     }
 
     fn indicate(&mut self, node: NodeId, slot: IndicationSlot, hash: u64, cause: EventCause) {
+        if self.real_time.is_enabled() {
+            return self.emit_indication(UnreleasedIndication { node, slot, hash, cause });
+        }
+        self.record_indication(node, slot, hash, cause);
+    }
+
+    /// Makes an indication an event, and shows it to the checkers.
+    #[inline(always)]
+    pub(super) fn record_indication(
+        &mut self,
+        node: NodeId,
+        slot: IndicationSlot,
+        hash: u64,
+        cause: EventCause,
+    ) {
         let counters = self.event_log.counters_mut();
         counters.indications += 1;
         counters.depth = counters.depth.max(cause.depth);
@@ -207,8 +222,6 @@ impl AnyEngine<'_> {
             TraceEventKind::Deliver(text(indication))
         });
         self.observe(event, ErasedObservation::Indicated(node, slot));
-        self.real_time
-            .emit_output(|| Output::Indicated(node, self.cluster.value(indication).encode()));
         self.cluster.free(indication);
     }
 

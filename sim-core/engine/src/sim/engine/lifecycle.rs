@@ -36,6 +36,7 @@ impl AnyEngine<'_> {
         if !self.processes.is_up(node) {
             return;
         }
+        self.observe_indications_before_change(node);
         self.timers.disarm_all(node);
         let event = self.event(EventKind::Crash, node, u64::from(fault));
         self.record_fault_effect(fault, event);
@@ -101,6 +102,7 @@ impl AnyEngine<'_> {
         fault: FaultNumber,
     ) -> EventCause {
         self.event_log.counters_mut().recoveries += 1;
+        self.real_time.record_restart(self.scheduler.now());
         self.faults.set_last_repair(self.scheduler.now(), fault);
         let event = self.event(EventKind::Recover, node, u64::from(incarnation));
         self.trace_event(event, EventId::NONE, node, |_| TraceEventKind::Recover(fault));
@@ -121,6 +123,7 @@ impl AnyEngine<'_> {
         if !self.processes.is_up(node) {
             return self.leave_while_down(node);
         }
+        self.observe_indications_before_change(node);
         self.timers.disarm_all(node);
         let moment = self.moment(event);
         self.processes.mark_down(node, moment, fault, DownReason::Left);
@@ -164,6 +167,7 @@ impl AnyEngine<'_> {
         };
         if incarnation > 0 {
             self.cluster.rebuild(node);
+            self.real_time.record_restart(self.scheduler.now());
             self.real_time.emit_output(|| Output::Restarted(node, incarnation));
         }
         self.faults.set_last_repair(self.scheduler.now(), fault);

@@ -378,8 +378,8 @@ impl AnyEngine<'_> {
     #[cold]
     fn check_invariants(&mut self, node: NodeId, event: EventId) {
         let moment = self.moment(event);
-        let processes = &self.processes;
-        self.cluster.check_invariants(moment, node, &|node| processes.is_up(node));
+        let is_up = |node| self.processes.is_up(node) && !self.real_time.is_down_elsewhere(node);
+        self.cluster.check_invariants(moment, node, &is_up);
     }
 }
 

@@ -1,18 +1,26 @@
 //! The protocol-independent interface for the drivers of [real-time mode](crate::sim::real_time).
 
+use std::collections::BTreeSet;
+
 use kernel::id::NodeId;
 use kernel::port::Group;
+use kernel::property::Delayer;
+use kernel::protocol::SendQueues;
 use kernel::time::{SimDuration, SimTime};
 
 use super::AnyEngine;
 use super::run::RunState;
+use crate::sim::cluster::ErasedObservation;
 use crate::sim::ids::{EnvelopeSlot, EventCause};
 use crate::sim::net::copy::Transit;
 use crate::sim::net::in_flight::Envelope;
 use crate::sim::net::model::MAX_HOLD_TIME;
 use crate::sim::outcome::{RealTimeMetrics, SimOutcome, StopReason};
 use crate::sim::processes::busy::PendingInput;
-use crate::sim::real_time::{BootState, InputError, Output, Packet};
+use crate::sim::real_time::{
+    BootState, GlobalState, InputError, InstanceConfig, Output, Packet, Stall, StallCause,
+    UnreleasedIndication,
+};
 use crate::sim::value::ValueRef;
 use crate::trace::{EventId, FaultNumber};
 
@@ -49,7 +57,7 @@ impl AnyEngine<'_> {
         self.begin_initial_faults();
         for boot_state in boot_states {
             if self.processes.is_up(boot_state.node) {
-                let cause = if boot_state.incarnation == 0 {
+                let cause = if !boot_state.is_recovery() {
                     EventCause::NONE
                 } else {
                     self.record_recovery(
@@ -72,6 +80,9 @@ impl AnyEngine<'_> {
     /// overdue was missed because the instance was suspended or starved of CPU. Such a timer is
     /// postponed once, until after all messages that are due by now. This avoids spurious timeouts
     /// for messages that have already arrived.
+    ///
+    /// The batch ends before a request to a node that [has unreleased
+    /// indications](AnyEngine::has_unreleased_indications).
     pub fn advance(&mut self, now: SimTime) -> Option<StopReason> {
         let end = SimTime::ZERO.after(self.limits.max_time);
         self.advance_clock(now.min(end));
@@ -82,7 +93,13 @@ impl AnyEngine<'_> {
                 return Some(reason);
             }
             match self.scheduler.next_at() {
-                Some(at) if at <= until.as_nanos() => self.step(),
+                Some(at) if at <= until.as_nanos() => {
+                    let requested = self.scheduler.next_requested_node();
+                    if requested.is_some_and(|node| self.has_unreleased_indications(node)) {
+                        return None;
+                    }
+                    self.step();
+                }
                 _ => {
                     self.real_time.end_catch_up(until);
                     return (now >= end).then_some(StopReason::Time);
@@ -92,10 +109,123 @@ impl AnyEngine<'_> {
         None
     }
 
-    /// Submits an encoded request to a node's top-level port.
+    /// Declares that the driver has released the next outputs at the time `now`, and that this
+    /// number of them are indications. The checkers observe those indications now.
+    pub fn release(&mut self, now: SimTime, indications: usize) {
+        if indications > 0 {
+            self.advance_clock(now);
+        }
+        for _ in 0..indications {
+            if let Some(UnreleasedIndication { node, slot, hash, cause }) =
+                self.real_time.release_next()
+            {
+                self.record_indication(node, slot, hash, cause);
+            }
+        }
+    }
+
+    /// Returns whether an indication of `node` has not been [released](AnyEngine::release). A
+    /// request should wait for that. Otherwise the checkers observe the indication too early, because
+    /// it must precede the request.
+    #[must_use]
+    pub fn has_unreleased_indications(&self, node: NodeId) -> bool {
+        self.real_time.holds_indication_of(node)
+    }
+
+    /// Emits an indication, and keeps it for the checkers until it is released.
+    #[cold]
+    pub(super) fn emit_indication(&mut self, indication: UnreleasedIndication) {
+        let bytes = self.cluster.value(ValueRef::Indication(indication.slot)).encode();
+        self.real_time.outputs().push(Output::Indicated(indication.node, bytes));
+        self.real_time.hold(indication);
+        // An output counts as a replay only at the instant of the restart.
+        if self.real_time.has_restarted_at(self.scheduler.now()) {
+            self.observe_unreleased_indications();
+        }
+    }
+
+    /// Keeps the order of a node's observations, before it gets a request or stops.
+    #[inline]
+    pub(super) fn observe_indications_before_change(&mut self, node: NodeId) {
+        if self.real_time.holds_indication_of(node) {
+            self.observe_unreleased_indications();
+        }
+    }
+
+    #[cold]
+    fn observe_unreleased_indications(&mut self) {
+        while let Some(UnreleasedIndication { node, slot, hash, cause }) =
+            self.real_time.take_early()
+        {
+            self.record_indication(node, slot, hash, cause);
+        }
+    }
+
+    /// Declares that the process did not run for a period. The checkers treat it as a temporary
+    /// fault.
+    pub fn stall(&mut self, stall: Stall) {
+        let nodes = &self.instance().local_nodes;
+        let node = if nodes.len() == 1 { nodes.first().copied() } else { None };
+        let node = node.unwrap_or(NodeId::ALL);
+        let delayer = match stall.cause {
+            StallCause::LateStart => Delayer::LateStart(node),
+            StallCause::Suspension => Delayer::Suspension(node),
+        };
+        let event = self.event_log.last_event();
+        let end = self.stop_time();
+        self.advance_clock(stall.from.min(end));
+        self.observe(event, ErasedObservation::Disrupted(stall.until, delayer));
+        self.advance_clock(stall.until.min(end));
+        if stall.until <= end {
+            self.faults.set_last_repair(stall.until, FaultNumber::UNCOUNTED);
+            self.observe(event, ErasedObservation::Healed);
+        }
+    }
+
+    /// Returns the outgoing messages that the links of the local nodes hold.
+    #[must_use]
+    pub fn send_queues(&self) -> SendQueues {
+        let queues = self.instance().local_nodes.iter().map(|node| self.cluster.send_queues(*node));
+        queues.fold(SendQueues::default(), SendQueues::and)
+    }
+
+    /// Returns whether a local node has emitted this mark.
+    #[must_use]
+    pub fn has_marked(&self, name: &str) -> bool {
+        self.event_log.marks().contains_key(name)
+    }
+
+    /// Removes the states of the nodes and the checkers, so that the next instance can check
+    /// invariants across all nodes. This instance must [get them back](AnyEngine::put_global_state)
+    /// before it continues.
+    pub fn take_global_state(&mut self) -> GlobalState {
+        let mut down = self.real_time.replace_down_elsewhere(BTreeSet::new());
+        let local = self.instance().local_nodes.iter();
+        down.extend(local.filter(|node| !self.processes.is_up(**node)));
+        GlobalState { cluster: self.cluster.take_nodes(), down }
+    }
+
+    /// Takes over the states and the checkers from another instance of the same scenario. A new
+    /// instance keeps the initial states of its own nodes.
+    ///
+    /// # Panics
+    /// Panics if the other instance runs another protocol.
+    pub fn put_global_state(&mut self, state: GlobalState) {
+        let GlobalState { cluster, mut down } = state;
+        let instance = self.real_time.instance().expect("the engine should be in real-time mode");
+        down.retain(|node| !instance.local_nodes.contains(node));
+        self.cluster.put_nodes(cluster, &instance.local_nodes);
+        self.real_time.replace_down_elsewhere(down);
+    }
+
+    fn instance(&self) -> &InstanceConfig {
+        self.real_time.instance().expect("the engine should be in real-time mode")
+    }
+
+    /// Submits an encoded request to a node's top-level port. A node that is down drops it.
     ///
     /// # Errors
-    /// Returns an error if the node is not local or is down, or if the request cannot be decoded.
+    /// Returns an error if the node is not local, or if the request cannot be decoded.
     pub fn submit_request(
         &mut self,
         now: SimTime,
@@ -103,9 +233,6 @@ impl AnyEngine<'_> {
         request: &[u8],
     ) -> Result<(), InputError> {
         self.ensure_local(node)?;
-        if !self.processes.is_up(node) {
-            return Err(InputError::NotLocal);
-        }
         let request = self.cluster.decode_request(request);
         let (slot, hash) = request.ok_or(InputError::Malformed)?;
         self.advance_clock(now);
@@ -153,6 +280,10 @@ impl AnyEngine<'_> {
     /// Ends the run and returns its outcome. `idle_since` is the time at which the whole cluster
     /// became idle, or `None` if the cluster is still active.
     pub fn end(&mut self, stop_reason: StopReason, idle_since: Option<SimTime>) -> SimOutcome {
+        // The last handler may have returned long after its event.
+        if let Some(at) = idle_since {
+            self.advance_clock(at.min(self.stop_time()));
+        }
         self.outcome(stop_reason, idle_since)
     }
 

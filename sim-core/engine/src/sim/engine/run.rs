@@ -468,6 +468,11 @@ impl<'s> AnyEngine<'s> {
         self.early_stop.stop_on_interrupt(is_interrupted);
     }
 
+    /// Stops recording, and returns the trace so far.
+    pub fn take_trace(&mut self) -> Option<Trace> {
+        self.event_log.end_recording()
+    }
+
     /// Records the next `events` events of a run that a limit has ended, and that has returned its
     /// outcome.
     ///

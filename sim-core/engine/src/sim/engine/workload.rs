@@ -43,8 +43,12 @@ impl AnyEngine<'_> {
             return;
         }
         let n = match self.closed_loops.on_due(node, job) {
-            // Each process of a real cluster counts only its own requests.
-            Some(n) if self.real_time.is_enabled() => self.workload.request_number(job, node, n),
+            // Each process of a real cluster counts only its own requests. It issues less than one
+            // per microsecond, so a restarted process continues above all earlier numbers.
+            Some(n) if self.real_time.is_enabled() => {
+                let first = self.real_time.start_time().as_nanos() / 1_000;
+                self.workload.request_number(job, node, first + n)
+            }
             Some(n) => n,
             None => {
                 let (n, next_at) = self.workload.advance(job, node, at.as_nanos());
@@ -76,6 +80,7 @@ impl AnyEngine<'_> {
         slot: RequestSlot,
         hash: u64,
     ) {
+        self.observe_indications_before_change(node);
         if !self.closed_loops.is_empty() {
             self.closed_loops.on_request(node, origin.job.into(), self.scheduler.now());
         }
@@ -88,6 +93,7 @@ impl AnyEngine<'_> {
 
     /// Delivers a request to a node. The request is skipped if the node is down.
     pub(super) fn deliver_request(&mut self, node: NodeId, slot: RequestSlot, hash: u64) {
+        self.observe_indications_before_change(node);
         let request = ValueRef::Request(slot);
         if !self.processes.is_up(node) {
             self.event_log.counters_mut().requests_to_crashed += 1;

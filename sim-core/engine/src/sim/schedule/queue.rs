@@ -131,6 +131,12 @@ impl EventQueue {
         self.bottom.front().map(|entry| entry.at)
     }
 
+    /// Returns the entry that [`pop`](Self::pop) would return.
+    pub(crate) fn peek(&mut self) -> Option<QueueEntry> {
+        self.next_at()?;
+        self.bottom.front().copied()
+    }
+
     /// Refills `bottom` if it is empty and returns the newly sorted entries for prefetching.
     /// Returns no entries if `bottom` was not empty.
     #[inline]

@@ -1,17 +1,19 @@
-//! Finds the results of a distributed run that are uncertain because of clock offsets or an
-//! interruption.
+//! Finds the results of a distributed run that are uncertain because of clock offsets, a possible
+//! fault or an interruption.
 
-use engine::sim::{SimOutcome, StopReason};
+use std::collections::BTreeSet;
+
+use engine::sim::PropertyVerdict;
 use format::{Assertion, AssertionKind, MetricExpr, Scenario, Threshold};
-use kernel::property::CheckResult;
+use kernel::property::{CheckResult, RunEnd};
 use kernel::time::{SimDuration, SimTime};
-use registry::engine_builder::{EncodedObservation, RecordedObservation};
+use registry::engine_builder::{EncodedObservation, MonitorConfig, NodeScope, RecordedObservation};
 use registry::metrics::{MetricKind, is_builtin, split_label};
 
-use super::distributed::{DistributedRun, merge_parts};
-use super::execute::cluster::checks_and_metrics;
-use super::judge::{self, AssertionResult, AssertionStatus, Doubt, Run, Verdict};
-use super::plan::property_assertions;
+use super::merged_run::{DistributedRun, RealFault, insert_faults};
+use crate::execute::cluster::checks_and_metrics;
+use crate::judge::{self, AssertionResult, AssertionStatus, Doubt, Run, Verdict};
+use crate::plan::property_assertions;
 
 /// The offset that is tried if the uncertainty has no bound.
 const UNBOUNDED: SimDuration = SimDuration::from_secs(365 * 24 * 3_600);
@@ -22,37 +24,43 @@ impl DistributedRun {
     ///
     /// This affects deadlines, time windows and bounds on durations. It also affects a safety
     /// violation that disappears if one clock is shifted, because a property such as
-    /// linearizability orders events by time.
-    pub fn apply_clock_uncertainty(
+    /// linearizability orders events by time. `shifted` must return the runs in which one clock is
+    /// ahead of or behind all others by the given offset.
+    pub fn apply_clock_uncertainty<I: Iterator<Item = DistributedRun>>(
         &self,
         scenario: &Scenario,
         uncertainty: Option<SimDuration>,
+        shifted: impl FnOnce(SimDuration) -> I,
         run: &mut Run,
     ) {
         if self.parts.len() < 2 || run.panicked.is_some() {
             return;
         }
         let offset = uncertainty.unwrap_or(UNBOUNDED);
-        let extremes = |limit: SimDuration| {
-            [
-                SimDuration::from_nanos(limit.as_nanos().saturating_sub(offset.as_nanos())),
-                limit.saturating_add(offset),
-            ]
-        };
-        let [strict, lenient] = [0, 1].map(|extreme| {
-            let mut monitors = checks_and_metrics(scenario);
+        let with_deadlines = |change: &dyn Fn(SimDuration) -> SimDuration| {
+            let mut monitors = properties_only(scenario);
             for property in &mut monitors.properties {
-                property.within = extremes(property.within)[extreme];
+                if property.within == SimDuration::ZERO && property.outputs.is_none() {
+                    property.scope = NodeScope::None;
+                }
+                property.within = change(property.within);
             }
-            merge_parts(scenario, self, &monitors)
+            self.check(scenario, &monitors, &self.history, &self.end())
+        };
+        let strict = with_deadlines(&|limit| {
+            SimDuration::from_nanos(limit.as_nanos().saturating_sub(offset.as_nanos()))
         });
+        let lenient = with_deadlines(&|limit| limit.saturating_add(offset));
+        let certain = certain_safety_violations(scenario, run, shifted(offset));
+        // Only the metrics of the original are needed.
+        let trace = run.trace.take();
         let original = run.clone();
+        run.trace = trace;
         for (assertion, verdict, result) in results(scenario, run) {
-            let is_violated = |outcome: &SimOutcome| is_violated(outcome, verdict);
             let is_uncertain = match (&assertion.kind, result.status) {
                 (_, AssertionStatus::Pending | AssertionStatus::NotExercised) => false,
                 (AssertionKind::Eventually { .. } | AssertionKind::Outputs(_), _) => {
-                    is_violated(&strict) != is_violated(&lenient)
+                    is_violated(&strict, verdict) != is_violated(&lenient, verdict)
                 }
                 (AssertionKind::Recovery { within, .. }, _) => {
                     // The recovery time is measured in tenths of its bound.
@@ -61,8 +69,8 @@ impl DistributedRun {
                 (AssertionKind::Metric { expr, .. }, _) if self.is_near_boundary(expr, offset) => {
                     true
                 }
-                (AssertionKind::Always { .. }, AssertionStatus::Violated) if verdict.is_some() => {
-                    self.shifted_outcomes(scenario, offset).any(|it| !is_violated(&it))
+                (AssertionKind::Always { .. }, AssertionStatus::Violated) => {
+                    verdict.is_some_and(|it| !certain.contains(&it))
                 }
                 (
                     AssertionKind::Metric {
@@ -86,21 +94,40 @@ impl DistributedRun {
         update_verdict(scenario, run);
     }
 
+    /// Makes each violation inconclusive that these faults would excuse. The evidence for them, or
+    /// for their length, is unclear.
+    pub fn apply_possible_faults(&self, scenario: &Scenario, faults: &[RealFault], run: &mut Run) {
+        let Some(latest) = faults.iter().map(|it| it.until).max() else { return };
+        if !run.assertions.iter().any(AssertionResult::is_violation) {
+            return;
+        }
+        let mut history = self.history.clone();
+        insert_faults(&mut history, faults);
+        let excused = self.check(scenario, &properties_only(scenario), &history, &self.end());
+        let later_repair = latest.since(self.last_repair(scenario).unwrap_or(SimTime::ZERO));
+        for (assertion, verdict, result) in results(scenario, run) {
+            let is_uncertain = match assertion.kind {
+                AssertionKind::Recovery { within, .. } => later_repair.saturating_mul(10) > within,
+                _ => verdict.is_some() && !is_violated(&excused, verdict),
+            };
+            if result.is_violation() && is_uncertain {
+                make_undecided(result, Doubt::PossibleOutage);
+            }
+        }
+        update_verdict(scenario, run);
+    }
+
     /// Makes each violation inconclusive if stopping a process at the time `at` may have caused it.
     /// A stopped process cannot meet a deadline or contribute to a metric. Safety violations
     /// remain.
     pub fn apply_interruption(&self, scenario: &Scenario, at: SimTime, run: &mut Run) {
-        if self.idle_since.is_some_and(|idle_since| idle_since < at) {
+        let was_idle = self.idle_since.is_some_and(|idle_since| idle_since < at);
+        if was_idle || !run.assertions.iter().any(AssertionResult::is_violation) {
             return;
         }
-        let mut prefix = self.clone();
-        prefix.stop_reason = StopReason::Time;
-        prefix.idle_since = None;
-        for part in &mut prefix.parts {
-            part.observations.retain(|it| it.moment.at < at);
-            part.outcome.end_time = at;
-        }
-        let prefix = merge_parts(scenario, &prefix, &checks_and_metrics(scenario));
+        let history = &self.history[..self.history.partition_point(|it| it.moment.at < at)];
+        let end = RunEnd { at, complete: true, idle_since: None, inactive_since: None };
+        let prefix = self.check(scenario, &properties_only(scenario), history, &end);
         for (assertion, verdict, result) in results(scenario, run) {
             if result.status == AssertionStatus::Violated
                 && !matches!(assertion.kind, AssertionKind::Always { .. })
@@ -115,10 +142,6 @@ impl DistributedRun {
     /// Returns whether shifting a clock by `offset` could move something that the metric counts
     /// across a boundary of its window.
     fn is_near_boundary(&self, expr: &MetricExpr, offset: SimDuration) -> bool {
-        let is_near = |at: SimTime| {
-            let mut boundaries = expr.window.bounds().into_iter().flatten();
-            boundaries.any(|it| it.as_nanos().abs_diff(at.as_nanos()) < offset.as_nanos())
-        };
         let is_at_port = |it: &&RecordedObservation| {
             matches!(
                 it.observation,
@@ -128,36 +151,41 @@ impl DistributedRun {
         let counts_only_port = expr.metric.kind != MetricKind::Gauge
             && !expr.metric.is_signed
             && !is_builtin(split_label(expr.metric.name).0);
-        self.parts.iter().any(|part| {
-            let mut events = part.outcome.trace.iter().flat_map(|it| &it.events);
+        expr.window.bounds().into_iter().flatten().any(|boundary| {
+            let is_near =
+                |at: SimTime| at.as_nanos().abs_diff(boundary.as_nanos()) < offset.as_nanos();
+            let distance = self.boundary_distances.get(&SimTime::ZERO.after(boundary));
             match counts_only_port {
-                true => part.observations.iter().filter(is_at_port).any(|it| is_near(it.moment.at)),
-                false => events.any(|it| is_near(it.at)),
+                true => self.history.iter().filter(is_at_port).any(|it| is_near(it.moment.at)),
+                false => distance.is_some_and(|it| *it < offset),
             }
         })
     }
+}
 
-    /// Returns the outcomes in which the clock of one part is `offset` ahead of or behind all other
-    /// clocks.
-    fn shifted_outcomes(
-        &self,
-        scenario: &Scenario,
-        offset: SimDuration,
-    ) -> impl Iterator<Item = SimOutcome> {
-        let shifts = (0..self.parts.len()).flat_map(|part| [(part, true), (part, false)]);
-        shifts.map(move |(shifted, is_ahead)| {
-            let mut run = self.clone();
-            let parts = run.parts.iter_mut().enumerate();
-            for (_, part) in parts.filter(|(index, _)| (*index == shifted) == is_ahead) {
-                let events = part.outcome.trace.iter_mut().flat_map(|it| &mut it.events);
-                let times = events.map(|it| &mut it.at).chain([&mut part.outcome.end_time]);
-                for time in times.chain(part.observations.iter_mut().map(|it| &mut it.moment.at)) {
-                    *time = time.after(offset);
-                }
-            }
-            run.merge(scenario)
-        })
+/// Returns the positions of the violated safety properties that are also violated in all `shifted`
+/// runs.
+fn certain_safety_violations(
+    scenario: &Scenario,
+    run: &mut Run,
+    mut shifted: impl Iterator<Item = DistributedRun>,
+) -> BTreeSet<usize> {
+    let violated = results(scenario, run).filter(|(assertion, _, result)| {
+        matches!(assertion.kind, AssertionKind::Always { .. }) && result.is_violation()
+    });
+    let mut certain = BTreeSet::from_iter(violated.filter_map(|(_, verdict, _)| verdict));
+    while !certain.is_empty()
+        && let Some(other) = shifted.next()
+    {
+        let verdicts =
+            other.check(scenario, &properties_only(scenario), &other.history, &other.end());
+        certain.retain(|it| is_violated(&verdicts, Some(*it)));
     }
+    certain
+}
+
+fn properties_only(scenario: &Scenario) -> MonitorConfig {
+    MonitorConfig { metrics: Vec::new(), ..checks_and_metrics(scenario) }
 }
 
 /// Returns each enabled assertion, the index of its verdict if it checks a property, and its
@@ -173,8 +201,8 @@ fn results<'a>(
     })
 }
 
-fn is_violated(outcome: &SimOutcome, verdict: Option<usize>) -> bool {
-    verdict.is_some_and(|it| matches!(outcome.verdicts[it].result, CheckResult::Violated(_)))
+fn is_violated(verdicts: &[PropertyVerdict], verdict: Option<usize>) -> bool {
+    verdict.is_some_and(|it| matches!(verdicts[it].result, CheckResult::Violated(_)))
 }
 
 fn make_undecided(result: &mut AssertionResult, doubt: Doubt) {

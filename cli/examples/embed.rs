@@ -1,16 +1,15 @@
 //! Runs a custom protocol over UDP. The program hosts two nodes, and one sends a message to the
 //! other.
 //!
-//! `cargo run -p stormglass-udp --example hello`
+//! `cargo run --example embed`
 
 use std::error::Error;
 use std::io::Write;
 use std::net::UdpSocket;
 
-use kernel::prelude::*;
-use kernel::text::Text;
-use links::{ReliableLink, RetransmissionConfig};
-use udp::peers::{Peer, Peers};
+use stormglass::links::{ReliableLink, RetransmissionConfig};
+use stormglass::prelude::*;
+use stormglass::udp::{self, Peer, Peers};
 
 /// A protocol that multicasts each request to the other nodes and delivers every message that it
 /// receives. It runs over a reliable link.

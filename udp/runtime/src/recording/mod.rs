@@ -1,0 +1,294 @@
+//! Recordings: ordered logs of all inputs and outputs of an engine instance, which runs some or all
+//! nodes of a cluster.
+//!
+//! An engine is deterministic, so a recording replays exactly. [`replay()`] feeds the inputs to
+//! another engine and compares every output byte for byte.
+//!
+//! Each entry is appended before its effects become externally visible. Each entry is a checksummed
+//! frame ([`FrameFormat`]). Earlier entries therefore remain readable if the process is killed, and
+//! truncation can be distinguished from corruption.
+//!
+//! One frame precedes the entries: the *heartbeat*, which is the latest time at which the process was
+//! running. It is overwritten in place, and dates a kill even if the event loop was idle or stuck.
+
+mod heartbeat;
+mod replay;
+
+use std::fs::File;
+use std::io::{self, BufReader, BufWriter, Read, Write};
+use std::path::{Path, PathBuf};
+
+use engine::sim::{BootState, InstanceConfig, Output, Packet, Stall, StopReason};
+use engine::trace::frame::{FrameFormat, FrameRead};
+use kernel::id::NodeId;
+use kernel::time::SimTime;
+use serde::{Deserialize, Serialize};
+
+use self::heartbeat::Heartbeat;
+use crate::clock::Clock;
+use crate::clock_sync::Alignment;
+use crate::platform;
+use crate::stats::LoopStats;
+
+pub use replay::{DivergenceKind, Replay, ReplayDivergence, ReplayResult, finish, replay};
+
+/// The first line of a recording, with the format name and version.
+const MAGIC: &[u8] = b"stormglass.recording/3\n";
+/// After the heartbeat, the body of each frame is one postcard-encoded [`Entry`].
+const FRAMES: FrameFormat = FrameFormat { checksum: crc32fast::hash, body_max: u32::MAX };
+
+/// The description of a recorded run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Header {
+    /// The version of the simulation semantics.
+    pub model_version: u32,
+    /// The resolved scenario.
+    pub scenario: String,
+    /// Path of the scenario file. Paths in the scenario are relative to it.
+    pub file: String,
+    /// The line of that file for each assertion, followed by that for each fault. An entry from the
+    /// command line has none.
+    pub lines: Vec<Option<usize>>,
+    /// The way in which the process was started.
+    pub mode: Mode,
+    /// The `number_offset` of the node's previous process in this run, if its database records one.
+    pub predecessor: Option<u64>,
+    /// Configuration of the recorded instance.
+    pub instance: InstanceConfig,
+    /// Fingerprints of the secret keys that a [hosted](crate::host()) protocol used. A recording
+    /// never contains a key.
+    pub keys: Vec<(NodeId, String)>,
+    /// The relation of the instance's clock to the time of the run, if it is known.
+    pub alignment: Option<Alignment>,
+}
+
+/// The way in which a recorded process was started.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Mode {
+    /// It runs the whole cluster, and checks the assertions itself.
+    WholeCluster,
+    /// It runs one node for a parent process.
+    Child,
+    /// It runs one node on its own.
+    Standalone,
+}
+
+/// An entry of a recording.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Entry {
+    /// The header, which is always the first entry.
+    Header(Box<Header>),
+    /// The processes started.
+    Started(Vec<BootState>),
+    /// The clock advanced.
+    Advanced(SimTime),
+    /// A message arrived.
+    Received(SimTime, Packet),
+    /// A process received a request.
+    Requested(SimTime, NodeId, Vec<u8>),
+    /// The workload stopped issuing requests.
+    WorkloadStopped,
+    /// The next outputs, and the time at which they were released.
+    Outputs(SimTime, Vec<Output>),
+    /// The run ended. Holds the reason and the time at which the system became idle, which is
+    /// `None` if it never did.
+    Ended(StopReason, Option<SimTime>),
+    /// A graceful shutdown was requested, for example with Ctrl-C.
+    Interrupted(SimTime),
+    /// The process did not run for a period.
+    Stalled(Stall),
+    /// The counters at this time. They are recorded once per second, and at the end.
+    Counted(SimTime, Box<LoopStats>),
+}
+
+impl Entry {
+    /// Returns the time at which the entry takes effect, if it states one.
+    #[must_use]
+    pub const fn time(&self) -> Option<SimTime> {
+        match *self {
+            Entry::Advanced(at)
+            | Entry::Received(at, _)
+            | Entry::Requested(at, ..)
+            | Entry::Outputs(at, _)
+            | Entry::Interrupted(at)
+            | Entry::Stalled(Stall { from: at, .. })
+            | Entry::Counted(at, _) => Some(at),
+            Entry::Header(_) | Entry::Started(_) | Entry::WorkloadStopped | Entry::Ended(..) => {
+                None
+            }
+        }
+    }
+}
+
+/// A writer for a recording file.
+#[derive(Debug)]
+pub struct RecordingWriter {
+    file: BufWriter<File>,
+    path: PathBuf,
+    bytes: Vec<u8>,
+    heartbeat: Option<Heartbeat>,
+}
+
+impl RecordingWriter {
+    /// Creates the file with owner-only permissions, because it contains the seed of all random
+    /// choices.
+    ///
+    /// # Errors
+    /// Returns I/O errors, annotated with the path. Fails if the file exists.
+    pub fn create(path: &Path, header: Header) -> io::Result<RecordingWriter> {
+        let file = platform::private_file().open(path);
+        let file = file.map_err(|error| error_with_path(path, &error))?;
+        let mut recording = RecordingWriter {
+            file: BufWriter::with_capacity(1 << 16, file),
+            path: path.to_owned(),
+            bytes: Vec::new(),
+            heartbeat: None,
+        };
+        let prefix = [MAGIC, &heartbeat::encode(SimTime::ZERO)?].concat();
+        recording.file.write_all(&prefix).map_err(|error| error_with_path(path, &error))?;
+        recording.write(&Entry::Header(Box::new(header)))?;
+        recording.flush()?;
+        Ok(recording)
+    }
+
+    /// Keeps the heartbeat up to date until this writer is dropped.
+    pub(crate) fn start_heartbeat(&mut self, clock: Clock) -> io::Result<()> {
+        let heartbeat = Heartbeat::start(&self.path, clock);
+        self.heartbeat = Some(heartbeat.map_err(|error| error_with_path(&self.path, &error))?);
+        Ok(())
+    }
+
+    /// Appends an entry.
+    ///
+    /// # Errors
+    /// Returns I/O errors, annotated with the path.
+    pub fn write(&mut self, entry: &Entry) -> io::Result<()> {
+        FRAMES.begin(&mut self.bytes);
+        self.bytes = postcard::to_extend(entry, std::mem::take(&mut self.bytes))
+            .map_err(|error| error_with_path(&self.path, &io::Error::other(error)))?;
+        let result = FRAMES.seal(&mut self.bytes).and_then(|()| self.file.write_all(&self.bytes));
+        result.map_err(|error| error_with_path(&self.path, &error))
+    }
+
+    /// Flushes buffered entries to the kernel, so that they survive a crash of this process.
+    ///
+    /// # Errors
+    /// Returns I/O errors, annotated with the path.
+    pub fn flush(&mut self) -> io::Result<()> {
+        self.file.flush().map_err(|error| error_with_path(&self.path, &error))
+    }
+}
+
+/// A recording that is read one entry at a time. It yields the entries after the header, up to the
+/// last complete one.
+#[derive(Debug)]
+pub struct RecordingReader {
+    file: BufReader<File>,
+    path: PathBuf,
+    body: Vec<u8>,
+    is_truncated: bool,
+    heartbeat: SimTime,
+}
+
+const TRUNCATED: &str = "the recording is truncated before its first entry";
+const CORRUPTED: &str = "the recording is corrupt; restore it from a backup";
+const FOREIGN: &str = "not a recording, or recorded by a different version of Stormglass";
+
+impl RecordingReader {
+    /// Opens a recording and reads its header.
+    ///
+    /// # Errors
+    /// Fails if the file is unreadable, corrupted or not a recording. Returns
+    /// [`io::ErrorKind::UnexpectedEof`] if the header is incomplete, which means that the process
+    /// was killed before it did anything.
+    pub fn open(path: &Path) -> io::Result<(Header, RecordingReader)> {
+        let file = File::open(path).map_err(|error| error_with_path(path, &error))?;
+        let mut reader = RecordingReader {
+            file: BufReader::with_capacity(1 << 16, file),
+            path: path.to_owned(),
+            body: Vec::new(),
+            is_truncated: false,
+            heartbeat: SimTime::ZERO,
+        };
+        let mut magic = Vec::new();
+        let result = reader.file.by_ref().take(MAGIC.len() as u64).read_to_end(&mut magic);
+        result.map_err(|error| error_with_path(path, &error))?;
+        if !MAGIC.starts_with(&magic) {
+            return Err(reader.error(io::ErrorKind::InvalidData, FOREIGN));
+        }
+        if reader.read_frame()? {
+            let heartbeat = heartbeat::decode(&reader.body);
+            reader.heartbeat =
+                heartbeat.ok_or_else(|| reader.error(io::ErrorKind::InvalidData, CORRUPTED))?;
+        }
+        match reader.read_entry()? {
+            Some(Entry::Header(header)) => Ok((*header, reader)),
+            Some(_) => Err(reader.error(io::ErrorKind::InvalidData, CORRUPTED)),
+            None => Err(reader.error(io::ErrorKind::UnexpectedEof, TRUNCATED)),
+        }
+    }
+
+    /// Returns whether the reader has reached an incomplete entry, which a killed process leaves.
+    #[must_use]
+    pub const fn is_truncated(&self) -> bool {
+        self.is_truncated
+    }
+
+    /// Returns the latest time at which the process is known to have existed, within 20 ms of its
+    /// end. It is zero if the event loop never started.
+    #[must_use]
+    pub const fn heartbeat(&self) -> SimTime {
+        self.heartbeat
+    }
+
+    fn read_entry(&mut self) -> io::Result<Option<Entry>> {
+        if !self.read_frame()? {
+            return Ok(None);
+        }
+        match postcard::take_from_bytes(&self.body) {
+            Ok((entry, [])) => Ok(Some(entry)),
+            _ => Err(self.error(io::ErrorKind::InvalidData, CORRUPTED)),
+        }
+    }
+
+    /// Reads the next frame into `body`. Returns whether there is a complete one.
+    fn read_frame(&mut self) -> io::Result<bool> {
+        let frame = FRAMES.read(&mut self.file, &mut self.body);
+        match frame.map_err(|error| error_with_path(&self.path, &error))? {
+            FrameRead::Complete(_) => Ok(true),
+            FrameRead::Corrupted(_) => Err(self.error(io::ErrorKind::InvalidData, CORRUPTED)),
+            FrameRead::Eof => Ok(false),
+            FrameRead::Truncated => {
+                self.is_truncated = true;
+                Ok(false)
+            }
+        }
+    }
+
+    fn error(&self, kind: io::ErrorKind, reason: &str) -> io::Error {
+        error_with_path(&self.path, &io::Error::new(kind, reason))
+    }
+}
+
+impl Iterator for RecordingReader {
+    type Item = io::Result<Entry>;
+
+    fn next(&mut self) -> Option<io::Result<Entry>> {
+        match self.read_entry() {
+            Ok(Some(Entry::Header(_))) => {
+                Some(Err(self.error(io::ErrorKind::InvalidData, CORRUPTED)))
+            }
+            result => result.transpose(),
+        }
+    }
+}
+
+/// Returns the number of indications among `outputs`.
+#[must_use]
+pub fn count_indications(outputs: &[Output]) -> usize {
+    outputs.iter().filter(|output| matches!(output, Output::Indicated(..))).count()
+}
+
+fn error_with_path(path: &Path, error: &io::Error) -> io::Error {
+    io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+}

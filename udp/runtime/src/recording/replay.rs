@@ -1,0 +1,211 @@
+//! Feeds a recording to an engine, and compares the outputs.
+
+use std::any::Any;
+use std::collections::VecDeque;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::{fmt, io};
+
+use engine::sim::{AnyEngine, InputError, Output, SimOutcome, StopReason};
+use kernel::time::SimTime;
+
+use super::{Entry, RecordingReader, count_indications};
+
+/// A point at which a replay diverged from the recording.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReplayDivergence {
+    /// Time of the divergence on the run's clock.
+    pub time: SimTime,
+    /// The input or output that differs.
+    pub kind: DivergenceKind,
+}
+
+/// The kind of divergence.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum DivergenceKind {
+    /// An output differs.
+    Output {
+        /// Position of the output, starting at 1.
+        position: u64,
+        /// The recorded output, or `None` if the recording has no further output.
+        recorded: Option<Output>,
+        /// The replayed output, or `None` if the replay produced no further output.
+        replayed: Option<Output>,
+    },
+    /// The replay rejected an input that the recorded run accepted.
+    Input {
+        /// Position of the input, starting at 1.
+        position: u64,
+        /// The reason for the rejection.
+        reason: InputError,
+    },
+}
+
+impl fmt::Display for ReplayDivergence {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let describe = |output: &Option<Output>| match output {
+            Some(output) => format!("{output:?}"),
+            None => "no further output".to_owned(),
+        };
+        match &self.kind {
+            DivergenceKind::Output { position, recorded, replayed } => {
+                writeln!(f, "output {position} at {}ms differs", self.time)?;
+                writeln!(f, "  recorded  {}", describe(recorded))?;
+                write!(f, "  replayed  {}", describe(replayed))
+            }
+            DivergenceKind::Input { position, reason } => {
+                writeln!(f, "input {position} at {}ms differs", self.time)?;
+                writeln!(f, "  recorded  accepted")?;
+                write!(f, "  replayed  rejected: {reason}")
+            }
+        }
+    }
+}
+
+/// The result of a replay.
+#[derive(Debug)]
+pub struct ReplayResult {
+    /// Number of outputs compared.
+    pub outputs: u64,
+    /// Number of inputs fed to the engine.
+    pub inputs: u64,
+    /// The outcome of the replayed run.
+    pub outcome: SimOutcome,
+    /// The first divergence, if any.
+    pub divergence: Option<ReplayDivergence>,
+}
+
+/// Feeds a recording to an engine with the same scenario and instance configuration, and compares
+/// all outputs.
+///
+/// # Errors
+/// Fails if the recording is unreadable or corrupted.
+pub fn replay(
+    recording: RecordingReader,
+    engine: &mut AnyEngine<'static>,
+) -> io::Result<ReplayResult> {
+    let mut replay = Replay::default();
+    let mut divergence = None;
+    let mut end = (StopReason::Time, None);
+    for entry in recording {
+        let entry = entry?;
+        if let Entry::Ended(reason, quiescent_since) = entry {
+            end = (reason, quiescent_since);
+        }
+        divergence = replay.feed(&entry, engine).err().map(|it| *it);
+        if divergence.is_some() {
+            break;
+        }
+    }
+    let outcome = finish(engine, end);
+    Ok(ReplayResult { outputs: replay.outputs, inputs: replay.inputs, outcome, divergence })
+}
+
+/// Ends a run with the recorded stop reason and returns its outcome.
+pub fn finish(engine: &mut AnyEngine<'static>, end: (StopReason, Option<SimTime>)) -> SimOutcome {
+    match end {
+        (StopReason::Panicked, _) => engine.outcome_after_panic(),
+        (stop_reason, quiescent_since) => engine.end(stop_reason, quiescent_since),
+    }
+}
+
+/// The progress of the replay of one recording.
+#[derive(Debug, Default)]
+pub struct Replay {
+    time: SimTime,
+    outputs: u64,
+    inputs: u64,
+    /// Replayed outputs of the current loop iteration that have not been compared yet. The
+    /// recording has one output entry per commit, so an iteration can span several entries.
+    unmatched_outputs: VecDeque<Output>,
+    /// Whether the processes have started.
+    has_started: bool,
+    /// The reason why the engine rejected the latest input. That is no divergence if the recording
+    /// ends there, because the same error ended the recorded run. For example, a process that cannot
+    /// read its disk does not start.
+    rejection: Option<InputError>,
+    /// The payload of the protocol's panic, if it has panicked.
+    pub panic: Option<Box<dyn Any + Send>>,
+}
+
+impl Replay {
+    /// Passes the next entry to the engine, or compares it with the engine's outputs.
+    ///
+    /// # Errors
+    /// Returns the divergence if the engine behaves differently than recorded.
+    pub fn feed(
+        &mut self,
+        entry: &Entry,
+        engine: &mut AnyEngine<'static>,
+    ) -> Result<(), Box<ReplayDivergence>> {
+        if let Some(reason) = self.rejection {
+            return Err(self.diverge(DivergenceKind::Input { position: self.inputs, reason }));
+        }
+        match entry {
+            Entry::Header(_) | Entry::Counted(..) => (),
+            Entry::Stalled(stall) => engine.stall(*stall),
+            Entry::Outputs(at, outputs) => {
+                self.unmatched_outputs.extend(engine.outputs().drain(..));
+                for recorded in outputs {
+                    self.compare(Some(recorded))?;
+                }
+                engine.release(*at, count_indications(outputs));
+            }
+            Entry::Ended(..) => {
+                self.unmatched_outputs.extend(engine.outputs().drain(..));
+                self.compare(None)?;
+            }
+            input => {
+                self.compare(None)?;
+                self.inputs += 1;
+                self.time = input.time().unwrap_or(self.time);
+                match catch_unwind(AssertUnwindSafe(|| self.feed_input(input, engine))) {
+                    Ok(result) => self.rejection = result.err(),
+                    // If the recorded run also panicked, its `Entry::Ended` records that.
+                    Err(payload) => self.panic = Some(payload),
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn feed_input(
+        &mut self,
+        input: &Entry,
+        engine: &mut AnyEngine<'static>,
+    ) -> Result<(), InputError> {
+        match input {
+            // A genuine recording never has two start entries.
+            Entry::Started(_) if self.has_started => return Err(InputError::NotLocal),
+            Entry::Started(boot_states) => {
+                self.has_started = true;
+                engine.start(boot_states)?;
+            }
+            _ if !self.has_started => return Err(InputError::NotLocal),
+            Entry::Advanced(now) => _ = engine.advance(*now),
+            Entry::Received(now, packet) => engine.receive(*now, packet)?,
+            Entry::Requested(now, node, request) => engine.submit_request(*now, *node, request)?,
+            Entry::WorkloadStopped => engine.stop_workload(),
+            _ => (),
+        }
+        Ok(())
+    }
+
+    /// Compares the next replayed output with `recorded`. `None` expects no further output.
+    fn compare(&mut self, recorded: Option<&Output>) -> Result<(), Box<ReplayDivergence>> {
+        let replayed = self.unmatched_outputs.pop_front();
+        if recorded == replayed.as_ref() {
+            self.outputs += u64::from(recorded.is_some());
+            return Ok(());
+        }
+        let position = self.outputs + 1;
+        Err(self.diverge(DivergenceKind::Output {
+            position,
+            recorded: recorded.cloned(),
+            replayed,
+        }))
+    }
+
+    fn diverge(&self, kind: DivergenceKind) -> Box<ReplayDivergence> {
+        Box::new(ReplayDivergence { time: self.time, kind })
+    }
+}
