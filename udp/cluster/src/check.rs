@@ -185,7 +185,7 @@ fn check_processes(
     Ok(checked)
 }
 
-/// Returns the times at which nodes were stopped for good. A stop before a restart is a crash.
+/// Returns the times at which nodes were stopped permanently. A stop before a restart is a crash.
 fn final_interruptions(recordings: &[RecordingFile]) -> impl Iterator<Item = SimTime> {
     let has_successor = |it: &RecordingFile| {
         let mut of_node = recordings.iter().filter(|other| other.node() == it.node());
