@@ -77,7 +77,8 @@ pub struct RecordingFile {
     pub(crate) summary: Summary,
 }
 
-/// The longest time between two entries of an idle event loop, which records its counters every second.
+/// The longest time between two entries of an idle event loop, which records its counters every
+/// second.
 const IDLE_SILENCE_MAX: SimDuration = SimDuration::from_millis(1_200);
 
 /// The stop reason of a run and the time at which it became idle, if it did.

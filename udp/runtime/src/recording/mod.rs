@@ -8,8 +8,9 @@
 //! frame ([`FrameFormat`]). Earlier entries therefore remain readable if the process is killed, and
 //! truncation can be distinguished from corruption.
 //!
-//! One frame precedes the entries: the *heartbeat*, which is the latest time at which the process was
-//! running. It is overwritten in place, and dates a kill even if the event loop was idle or stuck.
+//! One frame precedes the entries: the *heartbeat*, which is the latest time at which the process
+//! was running. It is overwritten in place, and dates a kill even if the event loop was idle or
+//! stuck.
 
 mod heartbeat;
 mod replay;
