@@ -6,33 +6,33 @@
 //! shrunk in turn.
 
 mod constraints;
+mod minimized;
+mod pin;
 mod requests;
 mod reseed;
 mod steps;
+mod walks;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
-use std::path::Path;
 
-use derive_more::Display;
 use engine::sim::{StepAction, StopReason};
-use engine::trace::{Trace, TraceEventKind};
-use format::{
-    Environment, NodeSet, ReductionLimits, Scenario, StopConditions, TraceLevel, TriggerSpec,
-};
+use engine::trace::Trace;
+use format::{Environment, ReductionLimits, Scenario, StopConditions, TraceLevel};
 use kernel::canonical::digest;
 use kernel::property::Moment;
 use kernel::time::SimDuration;
-use run::{Run, job_streams, with_sampled_nodes};
+use run::Run;
 
 use crate::chaos::walk::is_safety;
-use crate::failed_run::{FailedRun, ORIGINAL, RunChange, header, operations};
+use crate::failed_run::{FailedRun, operations};
 use crate::failure::{Failure, FailureKind};
 use crate::fault_class::{fails_for_same_reason, remaining_needs};
 use crate::policy::Policy;
 use crate::steps::{run_without_explanations, with_taken_steps};
 use constraints::Constraints;
 
+pub use minimized::{MinimizedScenario, ShrinkObstacle};
 pub use steps::as_interleavings;
 
 /// Maximum number of nodes that the shrinker tries to remove.
@@ -42,85 +42,13 @@ const NODES_MAX: usize = 9;
 const SMALL_RUN_FAULTS: usize = 2;
 const SMALL_RUN_EVENTS: u64 = 500;
 
-/// A minimized scenario, with statistics about the minimization.
-#[derive(Clone, Debug)]
-pub struct MinimizedScenario {
-    /// The number of runs that the minimization took.
-    pub runs: u64,
-    /// The number of messages received before the violation.
-    pub deliveries: u64,
-    /// The reason why the minimization gave up, if it did. The scenario still has the failure.
-    pub obstacle: Option<ShrinkObstacle>,
-    /// The failure that the scenario reproduces. It may need fewer classes of fault than the
-    /// original one.
-    pub failure: Failure,
-    pub(crate) scenario: Box<Scenario>,
-    /// The run that failed, if that is the regression test.
-    pub(crate) original: Option<Box<Scenario>>,
-    pub(crate) changes: Vec<RunChange>,
-}
-
-/// The reason why a scenario is only partially minimized.
-#[derive(Clone, Copy, Debug, Display, PartialEq, Eq)]
-pub enum ShrinkObstacle {
-    /// The budget was used up, or the user interrupted the work.
-    #[display("shrinking stopped early")]
-    Stopped,
-    /// The run is too long for an interleaving, or does not fail as one.
-    #[display("its steps could not be shrunk")]
-    NoSteps,
-}
-
-impl MinimizedScenario {
-    /// Returns the contents of a scenario file that will be saved next to the original.
-    #[must_use]
-    pub fn text(&self) -> String {
-        self.header() + &self.scenario.text()
-    }
-
-    /// Returns the contents of a scenario file that will be saved in `directory`, which must exist.
-    /// File references are made relative to that directory.
-    #[must_use]
-    pub fn text_in(&self, directory: &Path) -> String {
-        self.header() + &self.scenario.text_in(directory)
-    }
-
-    /// Like [`MinimizedScenario::text`], for the run that failed. Returns `None` if the minimized
-    /// scenario is itself the regression test.
-    #[must_use]
-    pub fn original_text(&self) -> Option<String> {
-        Some(header(ORIGINAL, &self.failure, &self.changes) + &self.original.as_ref()?.text())
-    }
-
-    /// Like [`MinimizedScenario::original_text`], for a file in `directory`.
-    #[must_use]
-    pub fn original_text_in(&self, directory: &Path) -> Option<String> {
-        let text = self.original.as_ref()?.text_in(directory);
-        Some(header(ORIGINAL, &self.failure, &self.changes) + &text)
-    }
-
-    /// Returns the number of listed steps.
-    #[must_use]
-    pub fn steps(&self) -> usize {
-        self.scenario.interleaving.as_ref().map_or(0, |it| it.steps.len())
-    }
-
-    fn header(&self) -> String {
-        let title = match self.obstacle {
-            None => "Minimized scenario".to_owned(),
-            Some(obstacle) => format!("Partially minimized scenario ({obstacle})"),
-        };
-        header(&title, &self.failure, &self.changes)
-    }
-}
-
 /// A callback that is invoked before each run and can stop the work by returning `Break`.
 pub type ProgressCallback<'p> = dyn Fn() -> ControlFlow<()> + Sync + 'p;
 
 /// The limits of a minimization.
 #[derive(Clone, Copy, Debug)]
 pub struct ShrinkOptions<'k> {
-    /// Maximum number of runs. Default: 10,000.
+    /// Maximum number of runs, apart from those that look for a shorter random walk. Default: 10,000.
     pub runs_max: u64,
     /// Whether to stop after a quarter of the work of a default search, because a test waits.
     pub is_brief: bool,
@@ -190,7 +118,8 @@ pub(crate) fn shrink_run(
         constraints: Constraints::new(scenario, first, failure),
         runs: 1,
         runs_max,
-        work_left: is_brief.then(|| Policy::of(scenario).costs.budget / 4),
+        work: 0,
+        work_max: if is_brief { Policy::of(scenario).costs.budget / 4 } else { u64::MAX },
         duration: scenario.stop.at,
         is_stopped: false,
         lacks_steps: false,
@@ -262,8 +191,9 @@ struct Shrinker<'s> {
     constraints: Constraints,
     runs: u64,
     runs_max: u64,
-    /// The estimated cost that further runs may have, if it is limited.
-    work_left: Option<u64>,
+    /// The estimated cost of the runs so far, and its limit.
+    work: u64,
+    work_max: u64,
     /// The original `stop.at`.
     duration: SimDuration,
     is_stopped: bool,
@@ -436,10 +366,14 @@ impl Shrinker<'_> {
     fn run_to_violation(&mut self, scenario: &Scenario) -> Run {
         self.runs += u64::from(!self.should_stop());
         let mut run = run_without_explanations(scenario, false);
-        if let Some(violation) = self.violation_moment(&run) {
+        if let Some(detection) = self.violation_moment(&run) {
+            // A checker can need later events to confirm a violation.
+            let results = run.assertions.iter().filter(|it| it.subject == self.failure.property);
+            let violation = results.filter_map(|it| it.violation.as_ref()).next();
+            let moment = violation.map_or(detection, |it| it.since);
             self.runs += u64::from(!self.should_stop());
             let mut shortened = scenario.clone();
-            shortened.environment.stop.events = violation.event;
+            shortened.environment.stop.events = moment.event;
             run = run_without_explanations(&shortened, false);
         }
         run
@@ -492,7 +426,7 @@ impl Shrinker<'_> {
 
     fn run(&mut self, scenario: &Scenario, record: bool) -> Option<Run> {
         self.is_stopped =
-            self.is_stopped || self.work_left == Some(0) || (self.progress)().is_break();
+            self.is_stopped || self.work >= self.work_max || (self.progress)().is_break();
         if self.is_stopped {
             return None;
         }
@@ -500,7 +434,7 @@ impl Shrinker<'_> {
         let run = run_without_explanations(scenario, record);
         let cost =
             Policy::of(scenario).costs.of_run(scenario, run.metrics.events, SimDuration::ZERO);
-        self.work_left = self.work_left.map(|it| it.saturating_sub(cost));
+        self.work = self.work.saturating_add(cost);
         Some(run)
     }
 
@@ -556,91 +490,5 @@ impl Shrinker<'_> {
         let run = run_without_explanations(&limited, false);
         let result = if run.stop_reason == StopReason::Events { limited } else { full };
         self.failure.occurs_in(&run).then_some(result)
-    }
-
-    /// Makes the draws of each entry independent of the edits that follow. Faults get the nodes and
-    /// times that were sampled, and workload entries that have an earlier twin get the number of
-    /// their stream. Returns `None` if the failure disappears.
-    fn pin_draws(&mut self, current: &Scenario) -> Option<Scenario> {
-        let timed =
-            self.replace_triggers_with_times(current, |it| matches!(it, TriggerSpec::Between(..)));
-        // A fault with several targets samples a time for each, so that it may have to keep its
-        // range.
-        timed.into_iter().chain([current.environment.clone()]).find_map(|mut candidate| {
-            for (position, fault) in candidate.faults.iter_mut().enumerate() {
-                fault.definition.kind = with_sampled_nodes(current, position);
-            }
-            for (entry, stream) in candidate.workload.iter_mut().zip(job_streams(current)) {
-                if let Some(stream) = stream.filter(|it| it.number > 0) {
-                    entry.stream = Some(stream.number);
-                }
-            }
-            self.test(current, candidate)
-        })
-    }
-
-    /// Replaces each trigger that `is_selected` accepts with the time at which its fault first
-    /// fired. Returns `None` if no such fault fired.
-    fn replace_triggers_with_times(
-        &mut self,
-        current: &Scenario,
-        is_selected: fn(&TriggerSpec) -> bool,
-    ) -> Option<Environment> {
-        let trace = self.trace(current)?;
-        let mut changed = false;
-        let timed = current.with_edited_faults(|position, fault| {
-            let fires = |kind| matches!(
-                kind,
-                TraceEventKind::Crash(it) | TraceEventKind::Fault(it) | TraceEventKind::Absent(it)
-                    if it.index() == position
-            );
-            let joins = |kind| matches!(kind, TraceEventKind::Join(it) if it.index() == position);
-            // A `Join` fault first records that the node is absent, so prefer the join event.
-            let first = |is_match: &dyn Fn(TraceEventKind) -> bool| {
-                trace.events.iter().find(|record| is_match(record.kind))
-            };
-            if fault.trigger.as_ref().is_some_and(is_selected)
-                && let Some(record) = first(&joins).or_else(|| first(&fires))
-            {
-                let at = SimDuration::from_nanos(record.at.as_nanos());
-                fault.trigger = Some(TriggerSpec::At(at));
-                changed = true;
-            }
-            true
-        });
-        changed.then_some(timed)
-    }
-
-    /// Replaces `node: All` in each fault with the nodes that the fault affected, so that later
-    /// reductions cannot retarget it.
-    fn pin_fault_targets(&mut self, current: &Scenario) -> Option<Scenario> {
-        let trace = self.trace(current)?;
-        let mut targets: BTreeMap<usize, BTreeSet<u32>> = BTreeMap::new();
-        for record in &trace.events {
-            if let TraceEventKind::Crash(fault) | TraceEventKind::Fault(fault) = record.kind {
-                targets.entry(fault.index()).or_default().insert(record.node.0);
-            }
-        }
-        let mut changed = false;
-        let candidate = current.with_edited_faults(|position, fault| {
-            // A partition affects the links to other nodes, so the trace does not identify its
-            // targets.
-            let is_partition = fault.kind.traits().is_partition;
-            let mut affected = targets.remove(&position);
-            if is_partition {
-                affected = None;
-            }
-            fault.kind.retain_nodes(&mut |_, nodes| {
-                // Only the first node set contains the targets.
-                if let Some(affected) = affected.take()
-                    && *nodes == NodeSet::All
-                {
-                    *nodes = NodeSet::List(affected.into_iter().collect());
-                    changed = true;
-                }
-                true
-            })
-        });
-        changed.then(|| self.test(current, candidate)).flatten()
     }
 }

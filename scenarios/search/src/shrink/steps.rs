@@ -30,10 +30,10 @@ const TIMERS_MAX: usize = 8;
 const LIMITED_STEPS_MAX: usize = 100;
 
 /// A failing run, and the steps that repeat it.
-struct Listed {
+pub(super) struct Listed {
     /// The scenario without the faults that the steps replace.
-    scenario: Scenario,
-    steps: Vec<InterleavingStep>,
+    pub(super) scenario: Scenario,
+    pub(super) steps: Vec<InterleavingStep>,
     trace: Trace,
     /// The event of the last step.
     until: u64,
@@ -41,14 +41,14 @@ struct Listed {
 
 /// The condition under which a candidate has the same failure.
 #[derive(Clone, Copy, PartialEq)]
-enum Test {
+pub(super) enum Test {
     /// It still needs the same classes of fault.
     SameNeeds,
     /// It may need fewer, because only faults were removed.
     Equivalent,
 }
 
-fn is_timed(steps: &[InterleavingStep]) -> bool {
+pub(super) fn is_timed(steps: &[InterleavingStep]) -> bool {
     steps.iter().any(|it| it.at.is_some())
 }
 
@@ -59,7 +59,7 @@ fn permanent_crashes(steps: &[InterleavingStep]) -> usize {
 }
 
 /// Returns the measure that each accepted candidate lowers.
-fn size(scenario: &Scenario, steps: &[InterleavingStep]) -> impl Ord + use<> {
+pub(super) fn size(Listed { scenario, steps, .. }: &Listed) -> impl Ord + use<> {
     let count = |has: fn(&InterleavingStep) -> bool| steps.iter().filter(|it| has(it)).count();
     let crashes = count(InterleavingStep::crashes);
     let options = count(|it| it.crash_after.is_some())
@@ -110,6 +110,7 @@ impl Shrinker<'_> {
         let needs = self.failure.needs.clone();
         let listed = self.convert(current).and_then(|mut listed| {
             self.reduce_steps(&mut listed);
+            self.try_walks(&mut listed);
             let is_too_long = policy.limits_steps && listed.steps.len() > LIMITED_STEPS_MAX;
             (!is_too_long).then(|| self.write(listed))?
         });
@@ -154,7 +155,7 @@ impl Shrinker<'_> {
     }
 
     /// Runs some steps. If the failure recurs, returns the steps that the run has really taken.
-    fn replay(
+    pub(super) fn replay(
         &mut self,
         mut scenario: Scenario,
         steps: Vec<InterleavingStep>,
@@ -202,9 +203,9 @@ impl Shrinker<'_> {
             return false;
         }
         let needs = self.failure.needs.clone();
-        let current = size(&listed.scenario, &listed.steps);
+        let current = size(listed);
         let result = self.replay(scenario, steps, test);
-        let Some(smaller) = result.filter(|it| size(&it.scenario, &it.steps) < current) else {
+        let Some(smaller) = result.filter(|it| size(it) < current) else {
             self.failure.needs = needs;
             return false;
         };
@@ -231,7 +232,7 @@ impl Shrinker<'_> {
     }
 
     /// Applies all reductions until none of them preserves the failure. The cheap ones come first.
-    fn reduce_steps(&mut self, listed: &mut Listed) {
+    pub(super) fn reduce_steps(&mut self, listed: &mut Listed) {
         loop {
             self.assume_links(listed);
             self.try_edit(listed, Test::SameNeeds, |all| {

@@ -1,0 +1,89 @@
+//! Replaces the end of a minimized interleaving with a short random walk.
+//!
+//! Removing steps ends in a local minimum, such as a failure in a second term that the first term
+//! could have had too. By then, the cluster and the workload are so small that short walks often
+//! fail in the same way. This is an iterated local search.
+
+use engine::sim::{Interleaving, RandomWalk, StepAction};
+use format::FaultFamily;
+
+use super::Shrinker;
+use super::steps::{Listed, Test, is_timed, size};
+use crate::chaos::walk::allows_walks;
+use crate::steps::{with_listed_steps, written};
+
+/// The number of steps up to which a failure is short enough.
+const SHORT_STEPS: usize = 8;
+/// The length of a walk, as a multiple of the minimized steps. Most of its steps are irrelevant.
+const LENGTH_FACTOR: usize = 6;
+/// The limits on the walks and their reductions: a number of runs, and a divisor of the budget of a
+/// default search.
+const RUNS_MAX: u64 = 5_000;
+const BUDGET_DIVISOR: u64 = 10;
+
+impl Shrinker<'_> {
+    /// Shrinks the walks that have the failure, and keeps the smallest result.
+    pub(super) fn try_walks(&mut self, listed: &mut Listed) {
+        if self.should_stop() {
+            return;
+        }
+        let budget = self.constraints.policy.costs.budget / BUDGET_DIVISOR;
+        // The later reductions need the other half of a limit on the work.
+        let work_max = self.work.saturating_add(budget).min(self.work_max / 2);
+        let runs_before = self.runs;
+        let runs_max = std::mem::replace(&mut self.runs_max, runs_before + RUNS_MAX);
+        // A walk can turn out to have a known failure, which shows nothing about this one.
+        let known = std::mem::take(&mut self.known);
+        let needs = self.failure.needs.clone();
+        for seed in 0.. {
+            if self.work >= work_max || self.should_stop() || !self.may_walk(listed) {
+                break;
+            }
+            let Some(mut found) = self.walk(listed, seed) else { continue };
+            self.reduce_steps(&mut found);
+            if self.failure.needs == needs && size(&found) < size(listed) {
+                *listed = found;
+            }
+            self.failure.needs.clone_from(&needs);
+        }
+        self.known = known;
+        self.runs_max = runs_max.saturating_add(self.runs - runs_before);
+    }
+
+    /// Returns whether the failure is long, and any order of its events is within the model.
+    fn may_walk(&self, listed: &Listed) -> bool {
+        listed.steps.len() > SHORT_STEPS
+            && !self.failure.is_liveness()
+            && !is_timed(&listed.steps)
+            && allows_walks(&listed.scenario, &[FaultFamily::Delays, FaultFamily::Pauses])
+    }
+
+    /// Returns a walk that follows a prefix of the steps, if it has the failure. The walk has only
+    /// the kinds of fault that the steps have.
+    fn walk(&mut self, listed: &Listed, seed: u64) -> Option<Listed> {
+        let has =
+            |is_match: fn(StepAction) -> bool| listed.steps.iter().any(|it| is_match(it.action));
+        let walk = RandomWalk {
+            seed,
+            steps: u32::try_from(LENGTH_FACTOR * listed.steps.len()).ok()?,
+            restarts: has(|it| it == StepAction::Restart),
+            duplicates: has(|it| matches!(it, StepAction::Duplicate(_))),
+            drops_stale_messages: listed.scenario.links.is_assumed(),
+            keeps_workload: true,
+        };
+        let prefix = usize::try_from(seed).ok()? % (listed.steps.len() / 2);
+        let mut candidate = listed.scenario.clone();
+        candidate.environment.interleaving = Some(Interleaving {
+            steps: written(listed.steps[..prefix].to_vec(), false),
+            walk: Some(walk),
+            ends_run: true,
+            ..Interleaving::default()
+        });
+        let run = self.run(&candidate, false)?;
+        if !self.failure.occurs_in(&run) {
+            return None;
+        }
+        let steps = with_listed_steps(&candidate)?.environment.interleaving?.steps;
+        self.replay(listed.scenario.clone(), steps, Test::SameNeeds)
+    }
+}
