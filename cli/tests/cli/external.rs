@@ -116,7 +116,7 @@ fn guide_leads_to_a_minimized_failure() {
     let commands: Vec<&str> =
         guide.lines().filter_map(|line| line.strip_prefix("stormglass ")).take(3).collect();
     let first = commands[0].replace("examples/nodes/python/broadcast.py", "./node");
-    project.expect(&first, 0, &["PASS   3 of 3, identical in both runs", "messages_per_operation"]);
+    project.expect(&first, 0, &["PASS   4 of 4, identical in both runs", "messages_per_operation"]);
     project.expect(
         commands[1],
         1,
@@ -154,7 +154,7 @@ def handle(body):
     project.write_scenario("", "");
     let fingerprint = |seed: u64| {
         let command = format!("run s.ron --seed {seed} --set stop.at=\"4s\" --check-determinism");
-        let text = project.expect(&command, 0, &["3 IDs", "identical in both runs"]);
+        let text = project.expect(&command, 0, &["4 IDs", "identical in both runs"]);
         text.split_once("fingerprint ").unwrap().1[..19].to_owned()
     };
     let first = fingerprint(1);
@@ -188,7 +188,7 @@ def handle(body):
         trace.lines().filter_map(entry).collect::<Vec<_>>()
     };
     // The wall clock starts at 1,735,689,600 s.
-    assert_eq!(log("", 0), ["1250 1 at 601.25", "2250 2 at 602.25", "3250 3 at 603.25"]);
+    assert_eq!(log("", 0)[..3], ["1250 1 at 601.25", "2250 2 at 602.25", "3250 3 at 603.25"]);
     assert_eq!(log(r#"Skew(node: 0, by: "5s")"#, 0)[0], "1250 1 at 606.25");
     assert_eq!(log(r#"Pause(node: 0, at: "1.1s", for: "0.5s")"#, 0)[0], "1600 1 at 601.60");
     assert_eq!(log(r#"Crash(node: 0, at: "1.5s", for: "0.1s")"#, 1)[1], "2250 1 at 602.25");
@@ -312,7 +312,7 @@ for step in map(json.loads, sys.stdin):
 "#,
     );
     project.write_scenario("mode: Library", r#"Crash(node: 0, at: "1.5s", for: "0.1s")"#);
-    project.expect("run s.ron", 0, &["3 IDs"]);
+    project.expect("run s.ron", 0, &["4 IDs"]);
     project.expect(
         "trace",
         0,

@@ -105,10 +105,14 @@ impl Project {
 }
 
 fn scenario(protocol: &str) -> String {
-    let operation = if protocol.starts_with("Maelstrom") { "Echo" } else { r#"Multicast("x")"# };
+    // A workload would make the run outlast the time in which a program must respond to `init`.
+    let workload = match protocol.starts_with("Maelstrom") {
+        true => "",
+        false => r#"(at: "1ms", node: 0, do: Multicast("x"))"#,
+    };
     format!(
-        r#"(name: "s", nodes: 2, protocol: {protocol}, links: FairLoss, workload: [(at: "1ms", node: 0, do: {operation})],
-            expect: ["requests < 1"], stop: (at: "50ms"))"#
+        r#"(name: "s", nodes: 2, protocol: {protocol}, links: FairLoss, workload: [{workload}],
+            expect: ["requests > 1"], stop: (at: "50ms", when: Never))"#
     )
 }
 
@@ -277,11 +281,9 @@ fn a_saved_failure_never_supplies_the_protocol() {
             for consent in ["", " --allow-programs"] {
                 let (output, _) = project.run(&format!("check s.ron --seeds 1{consent}"));
                 assert!(!project.has_started("FOREIGN"), "{attack}");
-                // A file that only names another protocol runs against the user's, if that has the
-                // same operations.
-                let status = if is_program { "still fails" } else { "cannot be replayed" };
+                // A file that only names another protocol runs against the user's.
                 assert!(
-                    attack == &injected || output.contains(&format!("{name}   {status}")),
+                    attack == &injected || output.contains(&format!("{name}   still fails")),
                     "{attack}\n{output}"
                 );
             }

@@ -24,14 +24,14 @@ fn project(program: &str, [server, client]: [&str; 2], fields: &str) -> Project 
     project
 }
 
-/// Adds elements until 2 s, and reads them at 40 s.
+/// Adds elements until 2 s.
 fn store(mode: &str, faults: &str) -> Project {
     project(
         "store.py",
         [mode, "client"],
         &format!(
-            r#"workload: [(every: "200ms", at: "200ms", until: "2s", node: 1, do: Broadcast), (at: "40s", node: 1, do: Read)],
-        faults: [{faults}], expect: ["eventually convergence within 1s"], stop: (at: "41s", when: Never)"#
+            r#"workload: [(every: "200ms", at: "200ms", until: "2s", node: 1, do: Broadcast)],
+        faults: [{faults}], expect: ["eventually convergence within 1s"]"#
         ),
     )
 }
@@ -112,6 +112,12 @@ fn search_shrinks_and_explains_a_lost_write() {
         &["triggered by a power loss, minimized", "power loss: /data/log", "unsynced bytes"],
     );
     assert!(report.contains("faults: [Crash(") && !report.contains("faults[1]"), "{report}");
+    let explanation = project.expect(
+        "run runs/latest/scenario.resolved.ron --allow-programs",
+        1,
+        &["ok for Broadcast", "for Read"],
+    );
+    assert!(explanation.lines().count() <= 40, "{explanation}");
     project.expect("view latest -o run.html", 0, &[]);
     project.expect("export --to pcapng -o run.pcapng", 0, &[]);
 }
@@ -219,54 +225,33 @@ for request in map(json.loads, sys.stdin):
 "#;
 
 #[test]
-fn final_reads_pass_only_if_they_cover_every_written_key() {
+fn the_final_reads_cover_every_written_key() {
     if !has_namespaces() {
         return;
     }
     let project = Project::with_script("");
     project.write("client.py", FORGETFUL_CLIENT);
-    // The 21 keys need two reads each.
-    for (lost, reads, code) in [(0, 30, 3), (0, 42, 1), (20, 30, 1), (5, 41, 3), (5, 42, 0)] {
+    for (lost, code) in [(0, 1), (2_000, 1), (5, 0)] {
         let scenario = format!(
-            r#"(name: "s", nodes: 2, stop: (at: 9s, when: Never), expect: ["always linearizability"],
+            r#"(name: "s", nodes: 2, expect: ["always linearizability"],
             protocol: Servers(workload: LinKv, servers: {{"db": (command: "sleep 99")}},
                 client: "python3 -S /scenario/client.py {lost}"),
-            faults: [Kill(node: "db", at: 2500ms, for: 500ms)],
-            workload: [(at: 1s, node: 1, do: Put(0, 1)), (at: 1500ms, node: 1, do: Get(0)),
-                (at: 2s, node: 1, do: Put(20, 2)),
-                (at: 6s, every: 20ms, count: {reads}, node: 1, do: FinalRead)])"#
+            workload: [(at: 1s, node: 1, do: Put(0, 1)), (at: 2s, node: 1, do: Put(2000, 2))])"#
         );
         project.write("s.ron", &scenario);
-        let text = if code == 3 { "the final reads missed 1 key" } else { "linearizability" };
-        project.expect("run s.ron", code, &[text]);
+        assert!(!project.expect("run s.ron", code, &["linearizability"]).contains("undetected"));
     }
-    let early = "note: some final reads preceded the end of a fault";
-    project.expect("run s.ron --set faults.0.for=4s", 0, &[early]);
-    project.expect("run s.ron --set faults.0.at=8s", 3, &[early, "no client was active"]);
-    let late_gst = "run s.ron --set timing=PartiallySynchronous(gst:6700ms,bound:5ms)";
-    assert!(!project.expect(late_gst, 0, &["PASS"]).contains(early));
-    let caveat = "some keys had no final read";
-    project.expect("run s.ron --set workload.3.do=Get(0)", 0, &[&format!("note: {caveat}")]);
-    let search = "check s.ron --set workload.3.do=Get(0) --seeds 2 --junit j.xml";
-    project.expect(search, 0, &[&format!("in 2 of 2 runs, {caveat}")]);
-    assert!(std::fs::read_to_string(project.path().join("j.xml")).unwrap().contains(caveat));
 }
 
 #[test]
-fn a_cluster_without_a_final_read_does_not_pass() {
-    if !has_namespaces() {
-        return;
-    }
+fn the_templates_are_valid_and_assert_recovery() {
     let project = Project::with_script("");
-    project.write(
-        "s.ron",
-        r##"(name: "s", nodes: 2, protocol: Servers(workload: LinKv,
-        servers: {"db": (command: "sleep 99")},
-        client: r#"read line; echo '{"type": "write_ok", "in_reply_to": 1}'; sleep 99"#),
-        expect: ["always linearizability"], workload: [(at: "1s", node: 1, do: Put), (at: "2s",
-        node: 1, do: FinalRead)], stop: (at: "9s", when: Never))"##,
-    );
-    project.expect("run s.ron", 3, &["no final read succeeded"]);
+    for protocol in ["Maelstrom", "Servers"] {
+        project.expect(&format!("new scenario {protocol} --protocol {protocol}"), 0, &[]);
+        project.expect(&format!("validate {protocol}.ron"), 0, &["0 errors, 0 warnings"]);
+        let text = std::fs::read_to_string(project.path().join(format!("{protocol}.ron"))).unwrap();
+        assert!(text.contains("\n        \"eventually availability within 10s\""), "{text}");
+    }
 }
 
 #[test]
@@ -412,18 +397,19 @@ fn a_server_that_does_not_recover_violates_liveness() {
     }
     let program = repository_file("cli/tests/inputs/servers/store.py");
     for (restart, faults, code, text) in [
-        (
-            "sleep(99)",
-            r#"Kill(node: 0, at: "0.5s", for: "0.1s")"#,
-            1,
-            "operations at client failed from",
-        ),
-        ("sleep(0.5)", r#"Kill(node: 0, at: "0.5s", for: "0.1s")"#, 0, "client: "),
-        ("sleep(0)", r#"Kill(node: 0, at: "0.5s", for: "3s")"#, 0, "client: "),
-        ("sleep(0)", r#"Crash(node: 0, at: "0.5s")"#, 3, "the last operation at client failed"),
-        ("sleep(0)", r#"Kill(node: 0, at: "0.5s")"#, 1, "failure needs faults[0]"),
+        ("sleep(99)", r#"Kill(node: 0, at: "0.5s", for: "0.1s")"#, 1, "failed 3 times"),
+        ("sleep(0.5)", r#"Kill(node: 0, at: "0.5s", for: "0.1s")"#, 0, "1 client"),
+        // The recovery starts when the last fault has ended, even if an event has triggered it.
+        ("sleep(0.5)", r#"Kill(node: 0, at: "9s", for: "9s")"#, 0, "1 client"),
+        ("sleep(0.5)", r#"Kill(node: 0, when: Mark("sync", 3), for: "9s")"#, 0, "1 client"),
+        ("sleep(99)", r#"Kill(node: 0, at: "9s", for: "9s")"#, 1, "failure needs faults[0]"),
+        ("sleep(0)", r#"Crash(node: 0, at: "0.5s")"#, 3, "but faults[0] never ends"),
+        ("sleep(0)", r#"Kill(node: 0, at: "0.5s")"#, 3, "but faults[0] never ends"),
+        ("sleep(0)", r#"Isolate(node: 0, at: "0.5s")"#, 3, "but faults[0] never ends"),
+        ("sleep(0)", r#"Kill(node: 0, at: "0.5s", for: "1h")"#, 3, "before its final operations"),
     ] {
-        let workload = r#"workload: [(every: "200ms", at: "200ms", until: "5s", node: 1, do: Broadcast)], stop: (at: "6s", when: Never)"#;
+        let workload =
+            r#"workload: [(every: "200ms", at: "200ms", until: "2s", node: 1, do: Broadcast)]"#;
         let fields = format!(
             r#"{workload}, faults: [{faults}], expect: ["always valid_responses", "eventually availability within 1s"]"#
         );
@@ -444,7 +430,7 @@ fn a_server_that_does_not_recover_violates_liveness() {
     project.expect(
         "run s.ron --without expect[0]",
         3,
-        &["the last operation at client did not succeed (client: 0 ok, 10 errors, 0 timeouts)"],
+        &["the final Read at client failed 3 times"],
     );
 }
 
@@ -512,12 +498,13 @@ fn an_operation_without_a_response_is_not_availability() {
     project.write(
         "s.ron",
         r##"(name: "s", nodes: 2, protocol: Servers(workload: GSet,
-        servers: {"db": (command: "sleep 99")},
-        client: r#"read line; echo '{"type": "add_ok", "in_reply_to": 1}'; sleep 99"#),
+        servers: {"db": (command: "sleep 999")},
+        client: r#"read line; echo '{"type": "add_ok", "in_reply_to": 1}'; sleep 999"#),
         expect: ["eventually availability within 1s"], workload: [(clients: 1, at: "1s",
-        until: "2s", node: 1, do: Broadcast)], stop: (at: "4s", when: Never))"##,
+        until: "2s", node: 1, do: Broadcast)])"##,
     );
-    project.expect("run s.ron", 3, &["has had no response since"]);
+    project.expect("run s.ron", 1, &["failed 3 times, last with timeout"]);
+    project.expect("run s.ron --set protocol.timeout=1h", 3, &["has had no response since"]);
 }
 
 /// However rare the outage is, and whether the client gets errors or no response at all.
@@ -526,8 +513,8 @@ fn a_search_with_only_safety_assertions_does_not_tolerate_an_outage() {
     if !has_namespaces() {
         return;
     }
-    let fields = r#"workload: [(every: "200ms", at: "200ms", until: "2s", node: 1, do: Broadcast), (every: "1s", at: "3s", count: 2, node: 1, do: Read)],
-        expect: ["always no_creation"], stop: (at: "5s", when: Never)"#;
+    let fields = r#"workload: [(every: "200ms", at: "200ms", until: "2s", node: 1, do: Broadcast)],
+        expect: ["always no_creation"]"#;
     for (restart, code, text) in
         [("sleep(99)", 3, "ended before the system had recovered"), ("sleep(0)", 0, "PASS")]
     {
@@ -567,7 +554,7 @@ fn random_faults_reach_the_startup_and_grow_with_the_window() {
     }
     let window = |from, until| {
         format!(
-            r#"workload: [(every: "1min", at: "{from}s", until: "{until}s", node: 1, do: Broadcast), (at: "98s", node: 1, do: Broadcast)], stop: (at: "99s", when: Never)"#
+            r#"workload: [(every: "1min", at: "{from}s", until: "{until}s", node: 1, do: Broadcast)], stop: (at: "99s")"#
         )
     };
     for (server, fields, code) in [
@@ -578,7 +565,7 @@ fn random_faults_reach_the_startup_and_grow_with_the_window() {
         let project = Project::with_script("");
         project.write(
             "client",
-            r#"exec sed -u 's/.*"msg_id":\([0-9]*\).*/{"type": "add_ok", "in_reply_to": \1}/'"#,
+            r#"exec sed -u 's/.*"msg_id":\([0-9]*\),"type":"\(.*\)"}/{"type": "\2_ok", "in_reply_to": \1}/; s/"read_ok"/&, "value": []/'"#,
         );
         project.write(
             "s.ron",
@@ -630,7 +617,7 @@ fn reads_and_writes_do_not_hide_an_outage_of_each_other() {
         return;
     }
     let project = Project::with_script("");
-    for (broken, noun) in [("add", "write"), ("read", "read")] {
+    for (broken, operation) in [("add", "Broadcast"), ("read", "Read")] {
         // The first four requests succeed.
         project.write(
             "client.sh",
@@ -646,23 +633,23 @@ fn reads_and_writes_do_not_hide_an_outage_of_each_other() {
         done"#
             ),
         );
-        let last = if broken == "add" { "Read" } else { "Broadcast(99)" };
-        for (assertion, code, text) in [
-            ("eventually availability within 1s", 1, format!("{noun}s at client failed")),
-            ("eventually availability within 9s", 3, format!("the last {noun} at client failed")),
-            ("always valid_responses", 3, format!("the last {noun} at client did not succeed")),
-        ] {
+        for (assertion, code) in
+            [("eventually availability within 1s", 1), ("always valid_responses", 3)]
+        {
             project.write(
                 "s.ron",
                 &format!(
                     r#"(name: "s", nodes: 2, protocol: Servers(workload: GSet,
                     servers: {{"db": ({IDLE})}}, client: "sh /scenario/client.sh"),
                     workload: [(at: 1s, every: 500ms, count: 8, node: 1, do: Broadcast),
-                    (at: 1.2s, every: 500ms, count: 8, node: 1, do: Read), (at: 5s, node: 1,
-                    do: {last})], expect: "{assertion}", stop: (at: 6s, when: Never))"#
+                    (at: 1.2s, every: 500ms, count: 8, node: 1, do: Read)], expect: "{assertion}")"#
                 ),
             );
-            project.expect("run s.ron", code, &[&text]);
+            project.expect(
+                "run s.ron",
+                code,
+                &[&format!("the final {operation}"), "failed 3 times"],
+            );
         }
     }
 }

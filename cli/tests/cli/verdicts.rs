@@ -496,7 +496,7 @@ fn failures_that_need_different_faults_are_separate() {
 fn a_saved_run_starts_its_program_only_with_consent() {
     let directory = copy_inputs();
     let marker = directory.path().join("MARKER");
-    assert_command(&directory, "run view-starts-program.ron", 1, "FAIL");
+    assert_command(&directory, "run view-starts-program.ron", 5, "did not respond to `init`");
     fs::remove_file(&marker).unwrap();
     for (command, code) in
         [("view latest", 0), ("check --shrink", 2), ("plot latest --over-time messages", 2)]

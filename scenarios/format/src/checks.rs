@@ -107,7 +107,7 @@ pub(super) fn warn_if_after_stop(f: &mut Fields<'_>, scenario: &Scenario, stop: 
         let (RequestSchedule::Once { at: begin } | RequestSchedule::Repeated { from: begin, .. }) =
             entry.schedule;
         if begin > end {
-            let subject = if begin <= scenario.horizon() {
+            let subject = if begin <= scenario.horizon() && !scenario.has_final_phase() {
                 "this workload entry runs only if the run must continue: it starts"
             } else {
                 "this workload entry never runs: it starts"

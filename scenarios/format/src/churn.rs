@@ -40,7 +40,10 @@ impl Scenario {
                     | AssertionKind::Sometimes { .. }
             )
         });
-        if !has_deadline && metrics.all(|it| is_builtin(split_label(it).0)) {
+        if !has_deadline
+            && !self.has_final_phase()
+            && metrics.all(|it| is_builtin(split_label(it).0))
+        {
             return stop;
         }
         let activations = self.faults.iter().map(|it| estimate_activations(it, self));

@@ -119,6 +119,9 @@ impl FaultDefinition {
             FaultDuration::For(length) | FaultDuration::Recurring(length) => {
                 Some(self.earliest_start().saturating_add(length))
             }
+            FaultDuration::ForUntil(length, until) => {
+                Some(self.earliest_start().saturating_add(length).min(until))
+            }
         }
     }
 }
@@ -148,6 +151,10 @@ impl Serialize for NamedFault<'_> {
             (FaultDuration::Until(at), _) => fields.add("until", at)?,
             (FaultDuration::For(length) | FaultDuration::Recurring(length), _) => {
                 fields.add("for", length)?;
+            }
+            (FaultDuration::ForUntil(length, until), _) => {
+                fields.add("for", length)?;
+                fields.add("until", until)?;
             }
         }
         if let Some(Repetition { every, until, count }) = repetition {

@@ -41,6 +41,7 @@ pub mod overlay;
 mod parse;
 mod partitions;
 mod permit;
+mod phases;
 mod protocol_settings;
 mod read;
 mod reduce;

@@ -112,6 +112,9 @@ impl Reduce for FaultDuration {
         }
         match self {
             FaultDuration::Forever => {}
+            &mut FaultDuration::ForUntil(length, _) => {
+                selector.reset(self, FaultDuration::For(length));
+            }
             FaultDuration::Until(time)
             | FaultDuration::For(time)
             | FaultDuration::Recurring(time) => {
@@ -403,6 +406,7 @@ pub(super) fn parse_end(
             (None, None) if until.is_none() && info.end == FaultEnd::Required => {
                 missing("until", &format!("`{}` requires an end", f.name()), "add `until` or `for`")
             }
+            (None, Some(_)) if is_triggered => (),
             (None, Some(_)) if until.is_some() => {
                 report_conflict(f, "until", "for", "without `every`, a fault has only one end")
             }
@@ -429,8 +433,13 @@ pub(super) fn parse_end(
         }
     }
     let single_end = if every.is_none() { until } else { None };
-    let end = duration.map(FaultDuration::For).or(single_end.map(FaultDuration::Until));
-    (end.unwrap_or(FaultDuration::Forever), repetition)
+    let end = match (duration, single_end) {
+        (Some(length), Some(until)) => FaultDuration::ForUntil(length, until),
+        (Some(length), None) => FaultDuration::For(length),
+        (None, Some(until)) => FaultDuration::Until(until),
+        (None, None) => FaultDuration::Forever,
+    };
+    (end, repetition)
 }
 
 /// Reports an error if the fault could end before it starts.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use format::{FaultFamily, FaultKind, Scenario};
+use format::{FaultDuration, FaultFamily, FaultKind, Scenario};
 use run::Run;
 use serde::{Deserialize, Serialize};
 
@@ -41,6 +41,13 @@ impl Reached {
                     && fault.repetition.is_some() =>
             {
                 Some(FaultFamily::Losses)
+            }
+            // For programs, it delays single messages by degrading their channel after a send.
+            Some(fault)
+                if matches!(fault.kind, FaultKind::Degrade { .. })
+                    && matches!(fault.end, FaultDuration::ForUntil(..)) =>
+            {
+                Some(FaultFamily::TargetedDelays)
             }
             Some(fault) => fault.kind.family(fault.end).filter(|it| {
                 *it != FaultFamily::Restarts

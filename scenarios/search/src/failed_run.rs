@@ -123,15 +123,16 @@ impl FailedRun {
         result.is_violation() && Failure::from_result(result).property == self.failure.property
     }
 
-    /// Returns the scenario with only the violated assertion.
+    /// Returns the scenario with only the violated assertion, and those on which its events depend.
     pub(crate) fn regression_test(&self) -> Scenario {
         let mut test = self.scenario.clone().without_annotations();
         // A panic may come from any checker.
         if self.run.assertions.iter().any(|it| self.is_violated(it)) {
             let mut results = self.run.assertions.iter();
-            test.environment
-                .expect
-                .retain(|_| results.next().is_some_and(|it| self.is_violated(it)));
+            test.environment.expect.retain(|assertion| {
+                results.next().is_some_and(|it| self.is_violated(it))
+                    || self.scenario.is_timed_by(assertion)
+            });
             test.environment.expect_violation.clear();
         }
         // A corrected protocol may need more events than the search allowed.

@@ -193,14 +193,14 @@ impl Search<'_> {
         };
         chaos.apply(perturbation, search.scenario, &mut scenario);
         if checks != Checks::All {
-            scenario.environment.expect.retain(|it| search.evaluates(it, checks));
+            let is_kept =
+                |it: &Assertion| search.evaluates(it, checks) || self.scenario.is_timed_by(it);
+            scenario.environment.expect.retain(is_kept);
             checks.adjust_deadlines(&mut scenario.environment.expect);
         }
         if let Some(listed) = with_listed_steps(&scenario) {
             scenario = listed;
-        } else if scenario.fault_assumptions().recovery_mark.is_some()
-            || chaos.timed_faults.is_some()
-        {
+        } else if scenario.fault_assumptions().recovery_mark.is_some() {
             let mut replications = Replications::checking(scenario, CheckSelection::NONE);
             search.run_within_fault_model(&mut replications, &RunOptions::default());
             scenario = replications.scenario().clone();

@@ -11,8 +11,9 @@ mod links_do_not_matter;
 mod passes_are_checked;
 mod points_are_runs;
 #[path = "../../../cli/tests/cli/prerequisites.rs"]
-#[expect(dead_code, reason = "these tests need only Python")]
+#[expect(dead_code, reason = "these tests need no namespaces")]
 mod prerequisites;
+mod programs_recover;
 mod project;
 mod runs_replay;
 mod saved_failures_are_tests;

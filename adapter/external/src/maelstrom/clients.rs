@@ -8,7 +8,7 @@ use kernel::summary::summary;
 use serde_json::{Map, Value, json};
 
 use super::session::{Session, check_fields};
-use super::{Indication, MaelstromNode, MaelstromSettings, Operation, Workload};
+use super::{Indication, MaelstromNode, MaelstromSettings, Request, Workload};
 use crate::message::{Message, parse_client};
 use crate::program::Program;
 
@@ -55,10 +55,8 @@ impl Server {
         }
     }
 
-    pub fn on_request(&mut self, operation: Operation, cx: &Context<MaelstromNode>) {
-        let Some((id, body)) = self.session.start(operation) else {
-            return;
-        };
+    pub fn on_request(&mut self, request: Request, cx: &Context<MaelstromNode>) {
+        let (id, body) = self.session.start(request);
         let mut client = u64::from(cx.me().0);
         while self.requests.values().any(|it| it.0 == client) {
             client += u64::from(self.settings.servers);

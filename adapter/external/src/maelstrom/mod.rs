@@ -6,7 +6,7 @@
 
 mod check;
 mod clients;
-mod final_reads;
+mod final_operations;
 mod generator;
 mod operation;
 mod outcome;
@@ -18,13 +18,14 @@ mod workload;
 
 use adapter::{Context, Packet, StateMachine, host};
 use kernel::prelude::*;
-use kernel::protocol_spec::Permit;
+use kernel::protocol_spec::{FinalPhase, Permit, RecoverySchedule};
 use macros::Settings;
 
 use crate::message::Message;
 use crate::program::ProgramSettings;
 pub(crate) use check::assertions;
 use clients::{Server, Timer};
+pub(crate) use final_operations::FinalOperations;
 use services::Services;
 pub(crate) use session::Session;
 
@@ -34,6 +35,21 @@ pub use outcome::{
 };
 pub use port::{MaelstromPort, Request};
 pub use workload::{Topology, Workload};
+
+/// The workload and the assertions of a new scenario for a broadcast or a set.
+pub(crate) const SET_TEMPLATE: Template = Template {
+    workload: &[
+        r#"(every: "500ms", at: "2s", until: "10s", node: All, do: Broadcast)"#,
+        r#"(every: "1s", at: "2s", until: "10s", node: All, do: Read)"#,
+    ],
+    assertions: &[
+        "always valid_responses",
+        "always no_creation",
+        "eventually availability within 10s",
+        "eventually convergence within 10s",
+    ],
+    ..Template::LONG_DEADLINE
+};
 
 /// The settings of the protocol `Maelstrom`.
 #[derive(Clone, Debug, Settings)]
@@ -70,9 +86,14 @@ impl ProtocolSpec for MaelstromSettings {
         source: "Kingsbury, Maelstrom",
         fault_free_only: &["total_availability"],
         has_own_transport: true,
+        has_final_phase: true,
         template: Template {
             parameters: r#"workload: Broadcast, program: "./node""#,
-            ..Template::LONG_DEADLINE
+            comment: &[
+                "The last node hosts lin-kv and the other services. All others run your program.",
+                "The guide's page `external-nodes.md` describes its messages.",
+            ],
+            ..SET_TEMPLATE
         },
         ..ProtocolInfo::new(
             "Maelstrom",
@@ -87,6 +108,13 @@ impl ProtocolSpec for MaelstromSettings {
         request.check(reader, self.workload);
     }
 
+    fn final_phase(
+        &self,
+        schedule: RecoverySchedule,
+    ) -> Option<Box<dyn FinalPhase<MaelstromPort>>> {
+        Some(Box::new(FinalOperations::new(self.workload, 0..self.servers, schedule)))
+    }
+
     fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
         FaultAssumptions::default()
             .exclude(
@@ -95,7 +123,7 @@ impl ProtocolSpec for MaelstromSettings {
             )
             .exclude(
                 FaultFamily::Losses,
-                "Maelstrom does not duplicate messages (`--chaos losses` injects them anyway)",
+                "Maelstrom loses messages only in partitions (`--chaos losses` injects them anyway)",
             )
             .exclude(
                 FaultFamily::Clocks,
@@ -156,7 +184,7 @@ impl StateMachine for MaelstromNode {
 
     fn on_request(&mut self, request: Request, cx: &Context<Self>) {
         if let Role::Server(server) = &mut self.0 {
-            server.on_request(request.operation, cx);
+            server.on_request(request, cx);
         }
     }
 

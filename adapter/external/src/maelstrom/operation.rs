@@ -43,9 +43,38 @@ pub enum Operation {
     /// Executes a transaction.
     #[display("Txn(\"{}\")", _0.iter().map(MicroOp::to_string).collect::<Vec<_>>().join(" "))]
     Txn(Vec<MicroOp>),
-    /// Reads the next keys that the node has yet to read in full. If there are none, it never
-    /// completes.
-    FinalRead,
+}
+
+impl Operation {
+    /// Returns the keys and the values that the operation may write. A set has only key 0, and a
+    /// counter has none.
+    pub(super) fn writes(&self) -> Vec<(u64, i64)> {
+        match *self {
+            Operation::Broadcast(value) => vec![(0, value)],
+            Operation::Send(key, value)
+            | Operation::Put(key, value)
+            | Operation::Cas(key, _, value) => vec![(key, value)],
+            Operation::Txn(ref steps) => {
+                steps.iter().filter_map(|it| Some((it.key, it.write?))).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    /// Replaces the values that [`Operation::writes`] returns.
+    pub(super) fn with_value(mut self, new: i64) -> Operation {
+        match &mut self {
+            Operation::Broadcast(value)
+            | Operation::Send(_, value)
+            | Operation::Put(_, value)
+            | Operation::Cas(_, _, value) => *value = new,
+            Operation::Txn(steps) => {
+                steps.iter_mut().filter_map(|it| it.write.as_mut()).for_each(|it| *it = new);
+            }
+            _ => (),
+        }
+        self
+    }
 }
 
 /// One step of a transaction: `r1` reads key 1, and `w1=7` writes or appends 7 to it.

@@ -9,8 +9,6 @@ use macros::payload;
 pub(super) const KEY_DOES_NOT_EXIST: u64 = 20;
 /// The error `precondition-failed`.
 pub(super) const PRECONDITION_FAILED: u64 = 22;
-/// The error `txn-conflict`.
-pub(super) const TXN_CONFLICT: u64 = 30;
 /// The error codes that guarantee that the operation had no effect.
 pub(super) const DEFINITE_ERRORS: [u64; 9] = [1, 10, 11, 12, 14, 20, 21, 22, 30];
 
@@ -96,10 +94,8 @@ pub struct Completion {
     pub index: usize,
     /// The result.
     pub outcome: Outcome,
-    /// The operation. For a `FinalRead`, it is the actual read.
+    /// The operation.
     pub operation: super::Operation,
-    /// Whether the request was a `FinalRead`.
-    pub is_final: bool,
 }
 
 /// The result of an operation.

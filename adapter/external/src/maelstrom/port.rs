@@ -1,10 +1,16 @@
 //! The port of Maelstrom's clients, and its requests.
 
+use std::collections::BTreeMap;
+use std::fmt;
+
 use kernel::prelude::*;
 use macros::payload;
 
 use super::generator::Generator;
 use super::{Indication, Operation, Workload};
+
+/// The number of attempts at each final operation. One can fail because of a stale connection.
+pub(super) const ATTEMPTS: u8 = 3;
 
 /// The port between Maelstrom's clients and the property checkers.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -16,8 +22,7 @@ impl Port for MaelstromPort {
 }
 
 /// An operation, with the parameters from which its repetitions are generated.
-#[payload]
-#[display("{operation}")]
+#[payload(Display)]
 pub struct Request {
     /// The operation.
     pub operation: Operation,
@@ -25,6 +30,31 @@ pub struct Request {
     pub(super) number: u64,
     /// The parameters of the random arguments.
     pub(super) generator: Generator,
+    /// The attempt, if this is a final operation.
+    pub(super) attempt: Option<Attempt>,
+}
+
+impl fmt::Display for Request {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.attempt {
+            None => write!(f, "{}", self.operation),
+            Some(attempt) => write!(f, "{} ({attempt})", self.operation),
+        }
+    }
+}
+
+/// An attempt at a final operation.
+#[payload]
+#[display("final, attempt {number}")]
+pub(super) struct Attempt {
+    /// The number, from 1 to [`ATTEMPTS`].
+    pub number: u8,
+    /// Whether a success lets the client finish.
+    pub is_last_operation: bool,
+    /// For a poll, the first offset of each log. The default is 0.
+    pub offsets: BTreeMap<u64, i64>,
+    /// A fault that is still in effect, so that a failure proves nothing.
+    pub permanent_fault: Option<String>,
 }
 
 impl Request {

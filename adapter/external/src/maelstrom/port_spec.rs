@@ -116,9 +116,6 @@ pub enum OperationArguments {
         #[setting(default = 16, range = 1..=1_000_000)]
         writes_per_key: u64,
     },
-    /// Read the next keys or messages. With `clients`, it is repeated until the node has read all
-    /// of them.
-    FinalRead,
     /// Execute a transaction.
     Txn {
         /// Reads and writes, such as `r1 w2=7`. A write appends in `TxnListAppend`. Default:
@@ -184,13 +181,12 @@ impl PortSpec for MaelstromPort {
                 generator.length = length;
                 (Operation::Txn(steps), keys)
             }
-            Arguments::FinalRead => (Operation::FinalRead, 1),
             Arguments::Random { workload, keys, length, writes_per_key } => {
                 generator = Generator { mix: Some(workload), keys, length, writes_per_key };
                 (workload.templates().swap_remove(0), keys)
             }
         };
-        Request { operation, number: 0, generator: Generator { keys, ..generator } }
+        Request { operation, number: 0, generator: Generator { keys, ..generator }, attempt: None }
     }
 
     fn nth_request(request: &Request, number: u64) -> Request {

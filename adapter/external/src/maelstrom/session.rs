@@ -6,9 +6,8 @@ use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
-use super::final_reads::FinalReads;
 use super::outcome::{DEFINITE_ERRORS, KEY_DOES_NOT_EXIST};
-use super::{Completion, MicroOp, Operation, Outcome, Reply, Workload};
+use super::{Completion, MicroOp, Operation, Outcome, Reply, Request, Workload};
 
 /// The operations of one incarnation of a node.
 pub struct Session {
@@ -22,7 +21,6 @@ pub struct Session {
     positions: BTreeMap<u64, i64>,
     /// The highest offset that has been polled in each log since the last commit.
     polled: BTreeMap<u64, i64>,
-    final_reads: FinalReads,
 }
 
 struct PendingOperation {
@@ -40,31 +38,24 @@ impl Session {
             pending: BTreeMap::new(),
             positions: BTreeMap::new(),
             polled: BTreeMap::new(),
-            final_reads: FinalReads::new(),
         }
     }
 
-    /// Returns the message ID and the body of a request, or `None` for a `FinalRead` that has
-    /// nothing left to read.
-    pub fn start(&mut self, mut operation: Operation) -> Option<(u64, Value)> {
+    /// Returns the message ID and the body of a request.
+    pub fn start(&mut self, request: Request) -> (u64, Value) {
         let index = self.request_count;
         self.request_count += 1;
-        self.final_reads.observe(&operation);
-        let is_final = operation == Operation::FinalRead;
-        if is_final {
-            operation = self.final_reads.next(self.workload)?;
-        }
         let id = self.first_id + index as u64;
-        let mut body = self.encode(&operation, is_final);
+        let mut body = self.encode(&request);
         body["msg_id"] = id.into();
-        let completion = Completion { index, outcome: Outcome::TimedOut, operation, is_final };
+        let completion =
+            Completion { index, outcome: Outcome::TimedOut, operation: request.operation };
         self.pending.insert(id, PendingOperation { body: body.clone(), completion });
-        Some((id, body))
+        (id, body)
     }
 
     pub fn time_out(&mut self, id: u64) -> Option<Completion> {
-        let completion = self.pending.remove(&id)?.completion;
-        Some(self.finish(completion))
+        Some(self.pending.remove(&id)?.completion)
     }
 
     /// Handles the body of a response. Returns `None` if the request is not pending.
@@ -74,20 +65,13 @@ impl Session {
         let outcome =
             outcome.unwrap_or_else(|reason| Outcome::Invalid(format!("{reason} in {response}")));
         self.update_positions(&outcome);
-        Some(self.finish(Completion { outcome, ..completion }))
+        Some(Completion { outcome, ..completion })
     }
 
-    fn finish(&mut self, completion: Completion) -> Completion {
-        if completion.is_final {
-            self.final_reads.on_outcome(&completion.operation, &completion.outcome);
-        }
-        completion
-    }
-
-    /// Returns the body of the request for an operation, without its `msg_id`.
-    fn encode(&mut self, operation: &Operation, is_final: bool) -> Value {
+    /// Returns the body of a request, without its `msg_id`.
+    fn encode(&mut self, request: &Request) -> Value {
         let workload = self.workload;
-        match *operation {
+        match request.operation {
             Operation::Echo(number) => {
                 json!({"type": "echo", "echo": format!("Please echo {number}")})
             }
@@ -97,13 +81,12 @@ impl Session {
             }
             Operation::Broadcast(message) => json!({"type": "broadcast", "message": message}),
             Operation::Add(delta) => json!({"type": "add", "delta": delta}),
-            Operation::Read | Operation::FinalRead => json!({"type": "read"}),
+            Operation::Read => json!({"type": "read"}),
             Operation::Send(key, message) => {
                 json!({"type": "send", "key": key.to_string(), "msg": message})
             }
             Operation::Poll(first, keys) => {
-                let positions =
-                    if is_final { &self.final_reads.positions } else { &self.positions };
+                let positions = request.attempt.as_ref().map_or(&self.positions, |it| &it.offsets);
                 let position = |key| (key, positions.get(&key).copied().unwrap_or(0));
                 json!({"type": "poll", "offsets": (first..first + keys).map(position).collect::<BTreeMap<_, _>>()})
             }

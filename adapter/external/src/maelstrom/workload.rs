@@ -90,7 +90,6 @@ impl Workload {
             Operation::Broadcast(_) => is_set,
             Operation::Add(..0) => self == Workload::PnCounter,
             Operation::Add(_) => is_counter,
-            Operation::FinalRead => self.has_keys(),
             Operation::Read => is_set || is_counter,
             Operation::Send(..)
             | Operation::Poll(..)

@@ -24,7 +24,7 @@ use supervisor::{
 use super::layer::{Fx, Layer, Timer};
 use super::transport::Transport;
 use super::{SHELL, ServerGroup, ServersSettings, address_of, antithesis};
-use crate::maelstrom::{Assertion, AssertionKind, AssertionStatus, Indication, Operation, Session};
+use crate::maelstrom::{Assertion, AssertionKind, AssertionStatus, Indication, Request, Session};
 use crate::output::{ASSERTIONS, OUTPUT_MAX, Output, STDERR, STDOUT, quote};
 use crate::process::{Process, require};
 
@@ -309,7 +309,7 @@ impl Host {
             Event::Boot(Boot { incarnation, .. }) => {
                 self.transport.on_tcp_event(Event::Boot(Boot { disk: (), incarnation }), fx)
             }
-            Event::Request(request) => self.on_request(request.operation, fx),
+            Event::Request(request) => self.on_request(request, fx),
             Event::Indication(Arrival { from, msg }) => self.transport.on_packet(from, msg, fx),
             Event::Timer(Timer::Tcp) => self.transport.on_tcp_event(Event::Timer(Retransmit), fx),
             Event::Timer(Timer::Tick) => self.tick = None,
@@ -371,9 +371,9 @@ impl Host {
         };
     }
 
-    fn on_request(&mut self, operation: Operation, mut fx: Fx<'_>) {
+    fn on_request(&mut self, request: Request, mut fx: Fx<'_>) {
         if self.group.is_none()
-            && let Some((id, body)) = self.session.as_mut().and_then(|it| it.start(operation))
+            && let Some((id, body)) = self.session.as_mut().map(|it| it.start(request))
         {
             self.requests.push(body.to_string());
             fx.arm(Timer::Timeout(id), self.settings.timeout);

@@ -15,13 +15,17 @@ use std::path::PathBuf;
 
 use kernel::port_spec::PropertySpec;
 use kernel::prelude::*;
-use kernel::protocol_spec::{Declarations, ExternalProgram, FaultModel, Permit};
+use kernel::protocol_spec::{
+    Declarations, ExternalProgram, FaultModel, FinalPhase, Permit, RecoverySchedule,
+};
 use kernel::settings::{MarkInfo, Named, Settings as _};
 use kernel::text::intern;
 use links::tcp::TcpSettings;
 use macros::Settings;
 
-use crate::maelstrom::{MaelstromPort, Request, Workload, assertions};
+use crate::maelstrom::{
+    FinalOperations, MaelstromPort, Request, SET_TEMPLATE, Workload, assertions,
+};
 
 const SHELL: &str = "/bin/sh";
 /// The name of the group of client nodes.
@@ -176,6 +180,7 @@ impl ProtocolSpec for ServersSettings {
             ("Byzantine", "run a modified server in a separate group"),
         ],
         is_black_box: true,
+        has_final_phase: true,
         implied_property: Some(assertions::NAME),
         has_own_transport: true,
         fault_free_only: &["total_availability"],
@@ -183,7 +188,11 @@ impl ProtocolSpec for ServersSettings {
         sync_mark: Some("sync"),
         template: Template {
             parameters: r#"workload: GSet, servers: {"db": (command: "/scenario/server")}, client: "/scenario/client""#,
-            ..Template::LONG_DEADLINE
+            comment: &[
+                "Node 0 runs your server, and all others run your client, which translates the operations.",
+                "`/scenario` is the directory of this file. The guide's page `servers.md` has an example of both.",
+            ],
+            ..SET_TEMPLATE
         },
         ..ProtocolInfo::new(
             "Servers",
@@ -227,6 +236,14 @@ impl ProtocolSpec for ServersSettings {
         } else {
             self.server_count()..self.nodes
         })]
+    }
+
+    fn final_phase(
+        &self,
+        schedule: RecoverySchedule,
+    ) -> Option<Box<dyn FinalPhase<MaelstromPort>>> {
+        let clients = self.server_count()..self.nodes;
+        Some(Box::new(FinalOperations::new(self.workload?, clients, schedule)))
     }
 
     fn fault_assumptions(&self, _: u32) -> FaultAssumptions {

@@ -253,6 +253,10 @@ struct ScenarioSkeleton<'a> {
 impl ScenarioSkeleton<'_> {
     /// Returns assertions for the protocol's guarantees.
     fn assertions(&self) -> Vec<String> {
+        let declared = self.entry.info.template.assertions;
+        if !declared.is_empty() {
+            return declared.iter().map(ToString::to_string).collect();
+        }
         let properties = self.entry.properties.clone().into_iter();
         // Under heavy loss, these links need many timeouts, and so a longer deadline.
         let deadline = match (self.entry.required_links, self.entry.info.template) {
@@ -344,6 +348,7 @@ impl ScenarioSkeleton<'_> {
         let info = self.entry.info;
         let nodes = if info.shorthand.is_some() { "" } else { NODES };
         let mut text = TEMPLATE.replace("NODES", nodes).replace("NAME", self.name);
+        text.extend(info.template.comment.iter().map(|line| format!("    // {line}\n")));
         if info.shorthand.is_some() {
             text.push_str(&field(
                 &format!("{},", info.template.parameters),

@@ -3,6 +3,7 @@
 
 use std::env;
 use std::error::Error;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use tokio::fs::{self, File};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
@@ -10,6 +11,8 @@ use tokio::net::{TcpListener, TcpStream};
 
 const PORT: u16 = 7000;
 const LOG: &str = "elements";
+
+static IS_READ_ONLY: AtomicBool = AtomicBool::new(false);
 
 type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
 
@@ -23,6 +26,8 @@ async fn main() -> Result<()> {
         tokio::spawn(async move {
             if let Err(error) = serve(stream).await {
                 eprintln!("the request from {peer} failed: {error}");
+                IS_READ_ONLY
+                    .store(env::var_os("READ_ONLY_AFTER_ERROR").is_some(), Ordering::Relaxed);
             }
         });
     }
@@ -40,6 +45,9 @@ async fn serve(mut stream: TcpStream) -> Result<()> {
 }
 
 async fn replicate(element: i64) -> Result<String> {
+    if IS_READ_ONLY.load(Ordering::Relaxed) {
+        return Err("the server is read-only".into());
+    }
     for host in Vec::from_iter(env::args().skip(1)) {
         let mut replica = TcpStream::connect((host, PORT)).await?;
         replica.write_all(format!("store {element}\n").as_bytes()).await?;

@@ -36,8 +36,10 @@ pub(crate) type RecordingTarget<'s> = (RecordingOptions, Option<&'s mut dyn Trac
 /// Builds the protocol-independent part of a cluster from a scenario.
 pub(super) fn build_cluster(scenario: &Scenario, latency: LatencyMode) -> Experiment {
     let PlannedFaults { list, behaviors } = plan::plan_faults(scenario);
+    let mut setup = plan::setup(scenario, list, latency);
     Experiment {
-        setup: plan::setup(scenario, list, latency),
+        final_phase: plan::final_phase(scenario, &mut setup),
+        setup,
         behaviors,
         links: links(scenario),
         may_duplicate: may_duplicate(scenario),

@@ -57,7 +57,8 @@ impl LiveRun {
                     experiment.history = Some(history.clone());
                     experiment.host.terminal = terminal;
                     experiment.setup.violation_limit = None;
-                    // The driver can still wake an idle system.
+                    // The driver can still issue requests, and wake an idle system.
+                    experiment.final_phase = None;
                     experiment.setup.limits.stop_when_quiescent = false;
                 });
             engine.allow_injection();

@@ -284,6 +284,10 @@ fn build_instance(
     // The keys of the link layer need not be secret, because the transport authenticates the sender
     // of every message.
     build_engine(scenario, &Variation::default(), |experiment| {
+        // The final operations depend on the history of all clients.
+        if instance.local_nodes.len() < scenario.nodes as usize {
+            experiment.final_phase = None;
+        }
         experiment.instance = Some(instance);
         experiment.setup.limits.horizon = SimDuration::ZERO;
         attach(experiment);
@@ -383,8 +387,8 @@ impl Executor {
         variation: &Variation,
         probes: Probes<'static>,
     ) -> Execution {
-        // Such a run needs its own thread, and an engine cannot move between threads.
-        if scenario.protocol.hosting.interposer.is_some() {
+        // A run with an interposer needs its own thread, and a final phase cannot be reset.
+        if scenario.protocol.hosting.interposer.is_some() || scenario.has_final_phase() {
             return execute(scenario, variation, probes);
         }
         let faults = plan::plan_faults(scenario);

@@ -108,6 +108,7 @@ impl Variation {
         experiment.doubled_capacity = self.doubled_capacity;
         if self.omits_workload {
             experiment.jobs.clear();
+            experiment.final_phase = None;
         }
         let Experiment { setup, monitor_config, .. } = experiment;
         match &self.faults {

@@ -266,6 +266,7 @@ impl Truncation {
             | StopReason::Memory
             | StopReason::Violation
             | StopReason::Interrupted => Some(Truncation::ResourceLimit),
+            StopReason::Time if scenario.has_final_phase() => None,
             StopReason::Time if scenario.stop.when == StopWhen::Quiescent => {
                 Some(Truncation::StopTime)
             }

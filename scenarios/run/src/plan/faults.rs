@@ -559,6 +559,9 @@ pub(super) fn describe(fault: &FaultSpec) -> String {
         FaultDuration::For(duration) | FaultDuration::Recurring(duration) => {
             text.push_str(&format!(", for {duration}"))
         }
+        FaultDuration::ForUntil(duration, until) => {
+            text.push_str(&format!(", for {duration} and at most until {until}"))
+        }
     }
     if let Some(Repetition { every, until, count }) = fault.repetition {
         text.push_str(&format!(", every {every}"));

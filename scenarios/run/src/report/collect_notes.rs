@@ -109,7 +109,7 @@ fn ungrouped_nodes(scenario: &Scenario, run: &Run) -> Vec<Note> {
     let may_omit_nodes = |number: usize| match &scenario.faults[number].kind {
         FaultKind::Partition { groups } => {
             let sizes = groups.iter().map(|it| it.size(scenario.nodes));
-            sizes.sum::<u64>() < u64::from(scenario.nodes)
+            sizes.sum::<u64>() < u64::from(scenario.faultable_nodes())
         }
         _ => false,
     };
@@ -118,7 +118,9 @@ fn ungrouped_nodes(scenario: &Scenario, run: &Run) -> Vec<Note> {
     }
     let mut notes = Vec::new();
     for layout in partition_layouts(scenario) {
-        let ungrouped = (0..).zip(&layout.groups).filter(|(_, group)| group.is_none());
+        let ungrouped = (0..scenario.faultable_nodes())
+            .zip(&layout.groups)
+            .filter(|(_, group)| group.is_none());
         let nodes = Vec::from_iter(ungrouped.map(|(node, _)| NodeId(node)));
         if may_omit_nodes(layout.fault.index())
             && !nodes.is_empty()
@@ -266,6 +268,7 @@ fn stop_note(scenario: &Scenario, run: &Run) -> Option<Note> {
         // A real run can also be stopped by hand before that time.
         StopReason::Time
             if stop.when == StopWhen::Quiescent
+                && !scenario.has_final_phase()
                 && run.metrics.virtual_time_ns >= stop.at.as_nanos() =>
         {
             let is_undecided =

@@ -13,7 +13,7 @@ use textwrap::{Options, WordSplitter};
 
 use super::{AssertionReport, Latencies, Level, MessageFate, MetricsReport, PanicOrigin};
 use super::{DatagramCounts, Note, OpenTriggerReport, RunReport, UdpReport};
-use crate::explanation::{Excerpt, Explanation, LogLine, Row, RowKind, millis};
+use crate::explanation::{Excerpt, Explanation, ExplanationNote, LogLine, Row, RowKind, millis};
 use crate::{AssertionStatus, Verdict};
 
 /// Maximum number of columns of a line, unless it is a command or the output of a program.
@@ -196,7 +196,9 @@ impl Text<'_> {
     fn form(&self) -> Form {
         let explanation = self.report.explanation.as_ref();
         let is_small = explanation.is_some_and(|it| {
-            (1..=SMALL_RUN_STEPS).contains(&it.total_steps.max(it.long.rows.len()))
+            // The steps of a black box are its operations, few of which concern a failure.
+            !it.notes.contains(&ExplanationNote::LogsOmitted)
+                && (1..=SMALL_RUN_STEPS).contains(&it.total_steps.max(it.long.rows.len()))
         });
         self.options.form.unwrap_or(if is_small { Form::Long } else { Form::Short })
     }

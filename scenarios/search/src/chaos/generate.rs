@@ -58,8 +58,12 @@ impl Chaos {
     /// Generates the faults of a run.
     pub(crate) fn generate(&self, run: u64) -> Perturbation {
         let rng = &mut Stream::Faults.rng(run);
-        if let Some(timed) = &self.timed_faults {
-            return timed.generate(&self.families, rng);
+        if self.has_processes {
+            let perturbation = match &self.timed_faults {
+                Some(timed) => timed.generate(&self.families, rng),
+                None => self.generate_within_horizon(rng),
+            };
+            return self.confine(perturbation, rng);
         }
         // Even a search with one run checks every assertion as it is stated.
         let may_be_relaxed = run % RUNS_PER_SEARCH_SEED != 1;

@@ -8,6 +8,7 @@ mod rounds;
 mod storm;
 mod timed_faults;
 pub(crate) mod walk;
+mod window;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,7 +16,6 @@ use std::sync::Arc;
 use engine::sim::FaultDuration;
 use format::{
     Assertion, AssertionKind, AssumedGuarantee, ChaosSettings, FaultFamily, LinkSpec, Scenario,
-    TriggerSpec,
 };
 use kernel::id::NodeId;
 use kernel::protocol_spec::{FaultModel, FaultTolerance};
@@ -29,6 +29,7 @@ use baseline::{Activity, Baseline};
 use perturbation::{Perturbation, WorkloadSize};
 use timed_faults::TimedFaults;
 use walk::{allows_walks, walk_links, workload_sizes};
+use window::fault_window;
 
 /// The longest outage that is added to a short run.
 const OUTAGE_MAX: SimDuration = SimDuration::from_secs(5);
@@ -66,8 +67,10 @@ pub struct Chaos {
     baseline_notes: NoteCounts,
     /// The inclusive range of nodes that may be faulty.
     pub(super) faulty_range: (u32, u32),
-    /// The time by which all faults except crashes end. It equals the duration of the baseline run,
-    /// but is at least 1 ms.
+    /// Whether the nodes are programs, whose faults must all end by the horizon.
+    has_processes: bool,
+    /// The time by which all faults except crashes start. It is the duration of the baseline run, but
+    /// at least 1 ms. For programs, it is the end of the workload.
     pub(super) horizon: SimDuration,
     /// A longer horizon that some runs use, so that faults can last until long timers fire and
     /// trigger retries.
@@ -240,10 +243,15 @@ impl Chaos {
         let mut timers = profile.timers();
         // The timers of a program include those of its runtime and its clients, so they reveal no
         // time scale.
-        if Policy::of(scenario).has_processes {
+        let has_processes = Policy::of(scenario).has_processes;
+        if has_processes {
             timers.clear();
         }
-        let horizon = SimDuration::from_nanos(baseline.metrics.virtual_time_ns.max(1_000_000));
+        let horizon = match has_processes {
+            true => fault_window(scenario).end,
+            false => SimDuration::from_nanos(baseline.metrics.virtual_time_ns),
+        };
+        let horizon = horizon.max(SimDuration::from_millis(1));
         let timeout_margin = timers.iter().max().copied().unwrap_or_default();
         let timeout_margin = timeout_margin.min(scenario.stop.at).saturating_mul(2);
         let extended_horizon = match timeout_margin > horizon {
@@ -285,12 +293,14 @@ impl Chaos {
             baseline_exceeds_tolerance: baseline.too_many_faulty.is_some(),
             faulty_range: tolerance
                 .map_or(FaultTolerance::ANY_NODE, |tolerance| tolerance.faultable_nodes),
+            has_processes,
             horizon,
             extended_horizon,
             longest_outage: (has_retransmission && extended_horizon < longest_outage)
                 .then_some(longest_outage),
-            extended_stop: (!is_black_box && scenario.stop.at < extended_horizon.saturating_mul(2))
-                .then(|| recovery_time(scenario).saturating_add(extended_horizon)),
+            extended_stop: (!has_processes
+                && scenario.stop.at < extended_horizon.saturating_mul(2))
+            .then(|| recovery_time(scenario).saturating_add(extended_horizon)),
             event_limit: (baseline.metrics.events.saturating_mul(30) + 10_000)
                 .min(scenario.stop.events),
             latency_bound: max_latency.clamp(SimDuration::from_micros(1), horizon),
@@ -387,8 +397,8 @@ impl Chaos {
     }
 
     /// Removes the random crashes that made more nodes faulty than the protocol tolerates, because
-    /// others had not recovered yet, and the aimed faults of a black box that started too late.
-    /// Returns whether `scenario` has changed, so that its `run` must be repeated.
+    /// others had not recovered yet. Returns whether `scenario` has changed, so that its `run` must
+    /// be repeated.
     pub(super) fn remove_excess_faults(
         &self,
         base: &Scenario,
@@ -396,17 +406,9 @@ impl Chaos {
         run: &Run,
     ) -> bool {
         let first = base.fixed_fault_count();
-        let excess = run
-            .excess_crashes
-            .iter()
-            .map(|it| it.index())
-            .filter(|it| *it >= first && !self.overrides_tolerance);
-        let listed = &run.faults[run.faults.len().saturating_sub(scenario.faults.len())..];
-        let late = (first..listed.len()).filter(|it| {
-            let is_aimed = matches!(scenario.faults[*it].trigger, Some(TriggerSpec::When(_)));
-            is_aimed && self.timed_faults.as_ref().is_some_and(|timed| timed.is_late(&listed[*it]))
-        });
-        let excess = BTreeSet::from_iter(excess.chain(late));
+        let excess = run.excess_crashes.iter().map(|it| it.index());
+        let excess =
+            BTreeSet::from_iter(excess.filter(|it| *it >= first && !self.overrides_tolerance));
         excess.iter().rev().for_each(|it| drop(scenario.environment.faults.remove(*it)));
         if !excess.is_empty() {
             for (index, fault) in scenario.environment.faults.iter_mut().enumerate().skip(first) {

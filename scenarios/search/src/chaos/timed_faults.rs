@@ -1,13 +1,12 @@
 //! Generates the random faults of a [black box](kernel::protocol_spec::ProtocolInfo::is_black_box).
 //!
 //! Its messages reveal nothing about its state, so most faults start at random times, as with a
-//! Jepsen nemesis. They end with the main workload, which leaves the rest of the run for recovery
-//! and final reads. The others aim at the startup, at a sync or at a mark of the scenario.
+//! Jepsen nemesis. The others aim at the startup, at a sync or at a mark of the scenario.
 
 use std::ops::Range;
 
 use format::{
-    Drift, FaultDefinition, FaultFamily, FaultKind, NodeSet, Offset, RequestSchedule, Scenario,
+    Drift, FaultDefinition, FaultFamily, FaultKind, NodeSet, Offset, Probability, Scenario, Skew,
     TriggerEvent, TriggerSpec,
 };
 use kernel::id::NodeId;
@@ -15,10 +14,11 @@ use kernel::time::SimDuration;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
-use run::{FaultReport, Run};
+use run::Run;
 
 use super::generate::{crash, isolate, pause, round_duration, up_to};
 use super::perturbation::Perturbation;
+use super::window::fault_window;
 use crate::sampling::{fault_probability, one_of};
 
 const MILLISECOND: u64 = 1_000_000;
@@ -29,8 +29,7 @@ const SLOT_MIN: u64 = 2_000 * MILLISECOND;
 
 #[derive(Clone, Debug)]
 pub(crate) struct TimedFaults {
-    /// The period of the first workload entry that has an end, or else the first half of the run,
-    /// in nanoseconds.
+    /// The period of the faults, in nanoseconds.
     window: Range<u64>,
     nodes: u32,
     /// The nodes that are not clients, or all nodes if each one accepts requests.
@@ -43,13 +42,7 @@ pub(crate) struct TimedFaults {
 
 impl TimedFaults {
     pub(super) fn new(scenario: &Scenario, baseline: &Run) -> TimedFaults {
-        let stop = scenario.stop.at.as_nanos();
-        let window = scenario.workload.iter().find_map(|entry| match entry.schedule {
-            RequestSchedule::Repeated { from, until, .. } => {
-                Some(from.as_nanos()..until?.as_nanos().min(stop))
-            }
-            RequestSchedule::Once { .. } => None,
-        });
+        let window = fault_window(scenario);
         let (clients, servers): (Vec<_>, Vec<_>) = (0..scenario.nodes)
             .partition(|it| scenario.protocol.roles.accepts_requests(NodeId(*it)));
         let sync_mark = scenario.protocol.entry.info.sync_mark;
@@ -57,7 +50,7 @@ impl TimedFaults {
             Some(name) == sync_mark || scenario.protocol.entry.scenario_marks().any(|it| it == name)
         };
         TimedFaults {
-            window: window.filter(|it| !it.is_empty()).unwrap_or(0..stop / 2),
+            window: window.start.as_nanos()..window.end.as_nanos(),
             nodes: scenario.nodes,
             sync_mark,
             servers: if servers.is_empty() { clients.clone() } else { servers },
@@ -69,12 +62,6 @@ impl TimedFaults {
                 .map(|(name, it)| (*name, it.count))
                 .collect(),
         }
-    }
-
-    /// Returns whether a fault started after the window, because its mark came late. It would leave
-    /// no time for recovery.
-    pub(super) fn is_late(&self, fault: &FaultReport) -> bool {
-        fault.first.is_some_and(|it| it.at.as_nanos() > self.window.end)
     }
 
     /// Generates a series of faults from each of one or two families.
@@ -91,20 +78,12 @@ impl TimedFaults {
             .collect();
         let mut perturbation = Perturbation::default();
         for _ in 0..=rng.random_range(0..3) / 2 {
-            match weighted.choose(rng) {
-                None => (),
-                Some(FaultFamily::Delays) => {
-                    perturbation.latency =
-                        Some(up_to(round_duration(MILLISECOND << rng.random_range(0..8))))
-                }
-                Some(family) => {
-                    let aimed = rng.random_ratio(1, 2).then(|| self.aimed(*family, rng)).flatten();
-                    if aimed.is_none() || rng.random_ratio(1, 2) {
-                        perturbation.faults.extend(self.series(*family, rng));
-                    }
-                    perturbation.faults.extend(aimed);
-                }
+            let Some(&family) = weighted.choose(rng) else { break };
+            let aimed = rng.random_ratio(1, 2).then(|| self.aimed(family, rng)).flatten();
+            if aimed.is_none() || rng.random_ratio(1, 2) {
+                perturbation.faults.extend(self.series(family, rng));
             }
+            perturbation.faults.extend(aimed);
         }
         perturbation
     }
@@ -211,10 +190,17 @@ impl TimedFaults {
                     .partition(|it| *it == first || *it != other && rng.random_ratio(1, 2));
                 FaultKind::Partition { groups: vec![NodeSet::List(near), NodeSet::List(far)] }
             }
-            (FaultFamily::Losses, _) => FaultKind::Omission {
-                node,
-                send: fault_probability(rng),
-                receive: kernel::random::Probability::NEVER,
+            (FaultFamily::Losses, _) => FaultKind::Degrade {
+                from: node,
+                to: NodeSet::All,
+                loss: fault_probability(rng),
+                delay: None,
+            },
+            (FaultFamily::Delays, choice) => FaultKind::Degrade {
+                from: if choice == 0 { node } else { NodeSet::All },
+                to: NodeSet::All,
+                loss: Probability::NEVER,
+                delay: Some(up_to(round_duration(MILLISECOND << rng.random_range(0..8)))),
             },
             (FaultFamily::Disks, _) => FaultKind::SlowDisk {
                 node,
@@ -228,15 +214,9 @@ impl TimedFaults {
                     i64::from(sign)
                         * ((100 * MILLISECOND) << rng.random_range(0..10)).cast_signed(),
                 );
-                return Some(FaultDefinition::new(FaultKind::Step { node: one, by }));
+                FaultKind::Skew { node: NodeSet::One(first), offset: Skew::By(by) }
             }
-            (
-                FaultFamily::Delays
-                | FaultFamily::TargetedDelays
-                | FaultFamily::Byzantine
-                | FaultFamily::Workloads,
-                _,
-            ) => {
+            (FaultFamily::TargetedDelays | FaultFamily::Byzantine | FaultFamily::Workloads, _) => {
                 return None;
             }
         };

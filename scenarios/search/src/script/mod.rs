@@ -103,8 +103,8 @@ impl Recording {
         if self.result == Ok(run.fingerprint) {
             return true;
         }
-        // A plain run omits the last futile retransmissions, but a scripted run does not.
-        run.has_stalled_links
+        // Only a plain run omits the last futile retransmissions, and has a final phase.
+        (run.has_stalled_links || self.scenario.has_final_phase())
             && self.result == Ok(LiveRun::drive(&self.scenario, None, LiveRun::finish))
     }
 }

@@ -215,6 +215,9 @@ impl Shrinker<'_> {
         if self.constraints.policy.has_processes {
             current = self.with_single_fault(&current).unwrap_or(current);
             current = self.stop_after_violation(&current).unwrap_or(current);
+            if !self.constraints.policy.uses_only_timed_faults && !self.failure.is_metric() {
+                current = self.with_listed_requests(&current).unwrap_or(current);
+            }
             self.reduce(&mut current);
         }
         current = self.shorten_run(current);

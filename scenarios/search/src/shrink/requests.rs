@@ -6,8 +6,23 @@ use format::{Environment, NodeSet, RequestSchedule, Scenario};
 use kernel::summary::MAX_SUMMARY_CHARS;
 use kernel::time::SimDuration;
 
+use super::Shrinker;
+
+/// Maximum number of requests of a program that are listed individually.
+const LISTED_MAX: usize = 1_000;
+
+impl Shrinker<'_> {
+    /// Lists the requests of a program individually. Its failure often needs only one of them, and
+    /// an interleaving, which would also show that, rarely includes the final operations.
+    pub(super) fn with_listed_requests(&mut self, current: &Scenario) -> Option<Scenario> {
+        let trace = self.trace(current)?;
+        let listed = expand_workload(current, &trace, u64::MAX)?;
+        (listed.workload.len() <= LISTED_MAX).then(|| self.test(current, listed))?
+    }
+}
+
 /// Returns the environment with one workload entry for each request up to the event `until`.
-/// Returns `None` if no entry issued one of the requests.
+/// Returns `None` if no entry issued one of the requests, unless it is a final operation.
 pub(super) fn expand_workload(
     scenario: &Scenario,
     trace: &Trace,
@@ -18,7 +33,10 @@ pub(super) fn expand_workload(
         let TraceEventKind::Request(text) = event.kind else { continue };
         let at = SimDuration::from_nanos(event.at.as_nanos());
         let summary = trace.string(text);
-        let RequestOrigin { job, repetition } = *trace.requests.get(&event.id)?;
+        let RequestOrigin { job, repetition } = match trace.requests.get(&event.id) {
+            None if scenario.has_final_phase() => continue,
+            origin => *origin?,
+        };
         let mut entry = scenario.workload[job as usize].clone();
         if scenario.protocol.entry.displays_operations
             && summary.chars().count() < MAX_SUMMARY_CHARS

@@ -8,6 +8,7 @@ use kernel::port::Req;
 use kernel::port_spec::PortSpec;
 use kernel::property::Property;
 use kernel::protocol::Node;
+use kernel::protocol_spec::FinalPhase;
 use kernel::time::SimDuration;
 
 use super::engine::{AnyEngine, Engine};
@@ -15,6 +16,7 @@ use super::real_time::{InstanceConfig, RealTime};
 use super::setup::{Job, Repeat, Setup};
 use super::typed_cluster::{JobRequest, TypedCluster};
 use super::workload::JobSchedule;
+use crate::trace::FaultNumber;
 
 /// A simulated cluster in which every node runs the program `P`.
 ///
@@ -99,6 +101,18 @@ impl<'p, P: Node> Sim<'p, P> {
         );
         self.engine.cluster.add_job(JobRequest { request, nth_request });
         (**self).add_job(JobSchedule { at, repeat, nodes });
+    }
+
+    /// Ends the run with the operations of `generator`, which can move the time limit in either
+    /// direction. `permanent_faults` has the number and the name of each fault without an end. The
+    /// engine cannot be [reset](AnyEngine::reset) afterward.
+    pub fn end_with(
+        &mut self,
+        generator: Box<dyn FinalPhase<P::Offers>>,
+        permanent_faults: Vec<(FaultNumber, String)>,
+    ) {
+        self.engine.cluster.final_phase = Some(generator);
+        self.start_final_phase(permanent_faults);
     }
 
     /// Checks `property` during this run. For a liveness property, `within` is the time allowed to

@@ -222,6 +222,11 @@ impl FailurePattern {
         recovered.filter(|recovered| recovered.at == now.at)
     }
 
+    /// Returns the nodes that have left the group or have not joined yet.
+    pub fn absent(&self) -> impl Iterator<Item = NodeId> + '_ {
+        self.histories.iter().filter(|(_, history)| history.is_absent).map(|(node, _)| *node)
+    }
+
     /// Returns the nodes that are down because of a crash, each with the moment it crashed.
     pub fn down(&self) -> impl Iterator<Item = (NodeId, Moment)> + '_ {
         let crashed = self.histories.iter().filter(|(_, history)| !history.is_absent);

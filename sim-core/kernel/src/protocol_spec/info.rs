@@ -33,6 +33,9 @@ pub struct ProtocolInfo {
     /// messages, timers or writes. A search then injects faults at random times and shrinks only
     /// those faults, and an explanation shows no messages.
     pub is_black_box: bool,
+    /// Whether a run with a workload ends with a [`FinalPhase`](super::FinalPhase). `stop.at` then
+    /// limits only the workload.
+    pub has_final_phase: bool,
     /// Whether the protocol models or assumes a separate transport, such as TCP. Its messages are
     /// then neither fragmented nor limited in size.
     pub has_own_transport: bool,
@@ -87,6 +90,7 @@ impl ProtocolInfo {
             ],
             implied_property: None,
             is_black_box: false,
+            has_final_phase: false,
             has_own_transport: false,
             is_synchronous: false,
             fault_free_only: &[],
@@ -192,11 +196,16 @@ pub struct Template {
     /// The workload entries in scenario syntax. Empty if one request of each kind is a typical
     /// workload.
     pub workload: &'static [&'static str],
+    /// The assertions, in scenario syntax. Empty if those of the port's guarantees are suitable.
+    pub assertions: &'static [&'static str],
+    /// The lines of a comment above the protocol, such as the files that the user must supply.
+    pub comment: &'static [&'static str],
 }
 
 impl Template {
     /// Default parameters and a deadline of one second.
-    pub const DEFAULT: Template = Template { parameters: "", deadline: "1s", workload: &[] };
+    pub const DEFAULT: Template =
+        Template { parameters: "", deadline: "1s", workload: &[], assertions: &[], comment: &[] };
 
     /// Default parameters and a deadline of ten seconds, for protocols that wait for timeouts.
     pub const LONG_DEADLINE: Template = Template { deadline: "10s", ..Template::DEFAULT };

@@ -3,6 +3,7 @@
 
 mod declarations;
 mod faults;
+mod final_phase;
 mod hosting;
 mod info;
 mod instrumentation;
@@ -19,6 +20,7 @@ use super::settings::{Reader, Settings, Variation};
 pub use super::permit::{Permit, Trust};
 pub use declarations::Declarations;
 pub use faults::{FaultAssumptions, FaultFamily, FaultModel, FaultTolerance};
+pub use final_phase::{FinalPhase, FinalStep, RecoverySchedule};
 pub use hosting::{ExternalProgram, ForeignPanic, HostContext, Hosting, HostingError, Terminal};
 pub use info::{MessageComplexity, MessageCost, ProtocolInfo, Shorthand, Template};
 pub use instrumentation::{Instrumentation, Label, LabeledGraph, LabeledValues, MetricLabels};
@@ -83,6 +85,11 @@ pub trait ProtocolSpec: Settings + Clone + Debug + Send + Sync + 'static {
     /// Returns the properties that these settings add to those of the port.
     fn properties(&self) -> Vec<PropertySpec<Self::Port>> {
         Vec::new()
+    }
+
+    /// Returns the generator of the final operations, if [`ProtocolInfo::has_final_phase`] is set.
+    fn final_phase(&self, _schedule: RecoverySchedule) -> Option<Box<dyn FinalPhase<Self::Port>>> {
+        None
     }
 
     /// Returns the facts about these settings that the port's metrics depend on.

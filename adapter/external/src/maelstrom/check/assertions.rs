@@ -6,16 +6,15 @@ use std::ops::Range;
 use kernel::id::NodeId;
 use kernel::port_spec::PropertySpec;
 use kernel::property::{
-    Caveat, CheckResult, CrashKind, Description, Moment, Observation, Property, PropertyInfo,
-    PropertyKind, RunEnd, Violation,
+    CheckResult, CrashKind, Description, Moment, Observation, Property, PropertyInfo, PropertyKind,
+    RunEnd, Violation,
 };
 use kernel::summary::{node_list, pluralize};
 use kernel::text::intern;
 use kernel::time::{SimTime, format_instant};
 
-use super::availability::{describe_clients, find_unrecovered, last_failure_caveats};
+use super::availability::{Unfinished, find_unfinished};
 use super::history::History;
-use super::is_served;
 use crate::maelstrom::{Assertion, AssertionKind, AssertionStatus, Indication, MaelstromPort};
 
 pub const NAME: &str = "program_assertions";
@@ -27,13 +26,13 @@ const LISTED_MAX: usize = 5;
 pub fn property(self_driven: Range<u32>) -> PropertySpec<MaelstromPort> {
     let description = "No program reports a failed assertion, no process crashes, and no client \
         exits with an error.";
-    PropertySpec::new(PropertyInfo::new(NAME, PropertyKind::Safety, description), move |overlay| {
+    PropertySpec::new(PropertyInfo::new(NAME, PropertyKind::Safety, description), move |_| {
         Checker {
             unfinished: self_driven.clone().map(NodeId).collect(),
-            history: History::new(overlay.nodes()),
+            history: History::default(),
             assertions: BTreeMap::new(),
             asserting_nodes: BTreeSet::new(),
-            last_permanent_crash: SimTime::ZERO,
+            stable_since: SimTime::ZERO,
             last_exit: None,
             last_evidence: None,
         }
@@ -48,7 +47,8 @@ struct Checker {
     assertions: BTreeMap<String, AssertionStatus>,
     /// The nodes that have declared or evaluated an assertion.
     asserting_nodes: BTreeSet<NodeId>,
-    last_permanent_crash: SimTime,
+    /// The latest permanent crash or end of a temporary fault.
+    stable_since: SimTime,
     /// The last time at which a self-driving client finished.
     last_exit: Option<SimTime>,
     /// The last time at which an assertion held or an operation succeeded. The exit status is the
@@ -104,17 +104,17 @@ impl Checker {
 
     /// Returns the result of a run that has no evidence after its last fault. A series of faults
     /// without an end does not count, because it outlasts every client.
-    fn find_missing_evidence(&self, end: &RunEnd, unmet: &str) -> Option<CheckResult> {
-        let last_fault = self.history.stable_since(end.at).max(self.last_permanent_crash);
-        if self.last_evidence.is_some_and(|it| it >= last_fault) {
+    fn find_missing_evidence(&self, unmet: &str) -> Option<CheckResult> {
+        let stable_since = self.stable_since;
+        if self.last_evidence.is_some_and(|it| it >= stable_since) {
             return None;
         }
-        let after = match last_fault {
+        let after = match stable_since {
             SimTime::ZERO => String::new(),
             at => format!(" after the last fault (since {})", format_instant(at)),
         };
         let last_call = self.history.calls.last().map(|it| it.invoked.at);
-        Some(match self.last_exit.max(last_call).is_some_and(|it| it >= last_fault) {
+        Some(match self.last_exit.max(last_call).is_some_and(|it| it >= stable_since) {
             true => CheckResult::Pending(format!(
                 "no assertion held and no operation succeeded{after}{unmet}"
             )),
@@ -130,28 +130,31 @@ impl Property<MaelstromPort> for Checker {
         observation: &Observation<'_, MaelstromPort>,
     ) -> Result<(), Violation> {
         let completed = self.history.observe(moment, observation);
-        if completed.is_some_and(|it| is_served(&self.history.calls[it])) {
+        if completed.is_some_and(|it| self.history.calls[it].is_served()) {
             self.last_evidence = Some(moment.at);
         }
         match *observation {
             Observation::Indicated(node, Indication::Assertion(assertion)) => {
                 self.on_assertion(moment, node, assertion)?;
             }
-            Observation::Crashed(_, CrashKind::Permanent) => self.last_permanent_crash = moment.at,
+            Observation::Crashed(_, CrashKind::Permanent) => {
+                self.stable_since = self.stable_since.max(moment.at);
+            }
+            Observation::Disrupted(until, _) => self.stable_since = self.stable_since.max(until),
             _ => (),
         }
         Ok(())
     }
 
-    fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        if let Some((node, noun)) = find_unrecovered(&self.history, end) {
-            let counts =
-                describe_clients(&self.history).map(|it| format!(" ({it})")).unwrap_or_default();
-            return CheckResult::Pending(format!(
-                "the last {noun} at {} did not succeed{counts}; `eventually availability within \
-                 ..` decides this if later {noun}s follow",
-                node.named()
-            ));
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        match find_unfinished(&self.history, |it| self.history.failures.is_correct(it)) {
+            Some(Unfinished::Unexcused(reason)) => {
+                let hint = "only `availability` checks the recovery";
+                return CheckResult::Pending(format!("{reason}; {hint}"));
+            }
+            // An undecided result would make the whole search inconclusive.
+            Some(Unfinished::Excused(reason)) => return CheckResult::NotExercised(reason),
+            Some(Unfinished::NotStarted) | None => (),
         }
         let unmet = self.describe_unmet();
         // A crashed client need not finish, as long as another one does.
@@ -164,14 +167,10 @@ impl Property<MaelstromPort> for Checker {
             ));
         }
         let held = self.assertions.values().filter(|it| **it == AssertionStatus::Held).count();
-        self.find_missing_evidence(end, &unmet).unwrap_or_else(|| match held as u64 {
+        self.find_missing_evidence(&unmet).unwrap_or_else(|| match held as u64 {
             0 => CheckResult::Held(format!("no client failed{unmet}")),
             count => CheckResult::Held(format!("{} held{unmet}", pluralize(count, "assertion"))),
         })
-    }
-
-    fn caveats(&self) -> Vec<Caveat> {
-        last_failure_caveats(&self.history, |node| self.history.is_running(node))
     }
 
     fn parts(&self) -> BTreeMap<String, bool> {

@@ -1,280 +1,113 @@
-//! The availability of the system to its clients. Safety checks cannot fail if no operation
-//! succeeds.
-
-use std::collections::{BTreeMap, BTreeSet};
+//! The availability of the system after its faults: each client finishes its
+//! [final operations](crate::maelstrom::final_operations).
 
 use kernel::id::NodeId;
 use kernel::property::{
-    Caveat, CheckResult, Description, Eventually, Judge, Ledger, Liveness, Moment, Observation,
-    Property, RunEnd, Source, Unmet, Violation, eventually,
+    CheckResult, Description, Ledger, Liveness, Moment, Observation, Source, Unmet, Violation,
 };
 use kernel::summary::pluralize;
-use kernel::time::{SimTime, format_instant};
+use kernel::time::format_instant;
 
 use super::history::{Call, History};
-use super::outage::{Class, Evidence, Outage, Outages};
-use super::{is_served, newly_faulty};
-use crate::maelstrom::{MaelstromPort, Outcome};
+use super::newly_faulty;
+use crate::maelstrom::port::ATTEMPTS;
+use crate::maelstrom::{MaelstromPort, Operation, Outcome};
 
-/// Maximum number of clients whose counts a report lists.
-const LISTED_MAX: usize = 8;
-
-/// Returns the completed operations of each client that are in a class.
-fn by_client(history: &History, class: Class) -> BTreeMap<NodeId, Vec<&Call>> {
-    let mut clients = BTreeMap::<_, Vec<_>>::new();
-    for call in history.completed().filter(|it| class.includes(it)) {
-        clients.entry(call.node).or_default().push(call);
-    }
-    clients
+/// The reason why the final operations do not show that the system has recovered.
+#[derive(derive_more::Display)]
+pub enum Unfinished {
+    /// No client has issued one.
+    #[display("the run ended before its final operations")]
+    NotStarted,
+    /// A client has failed, and a permanent fault may be the cause.
+    #[display("{_0}")]
+    Excused(String),
+    /// A client has failed or is still waiting.
+    #[display("{_0}")]
+    Unexcused(String),
 }
 
-/// Returns whether an operation in a class has started at or after `since`, and has succeeded.
-fn is_served_since(history: &History, class: Class, since: SimTime) -> bool {
-    history.completed().any(|it| class.includes(it) && is_served(it) && it.invoked.at >= since)
-}
-
-/// Finds a client whose reads or writes end with failures for which `is_unexcused` holds. A stale
-/// connection can cause one failure, so one is tolerated if any client has succeeded in that class
-/// since the last fault and the time `stable`.
-fn find_partial_outage(
+/// Returns the reason why some client that `is_awaited` selects has not finished, if there is one.
+pub fn find_unfinished(
     history: &History,
-    stable: SimTime,
-    is_unexcused: impl Fn(&Call) -> bool,
-) -> Option<(NodeId, Class)> {
-    let since = stable.max(history.last_fault());
-    Class::ALL.into_iter().find_map(|class| {
-        let tolerated = usize::from(is_served_since(history, class, since));
-        by_client(history, class).into_iter().find_map(|(node, calls)| {
-            let failures = calls.into_iter().rev().take_while(|it| !is_served(it));
-            (failures.filter(|it| is_unexcused(it)).count() > tolerated).then_some((node, class))
-        })
+    is_awaited: impl Fn(NodeId) -> bool,
+) -> Option<Unfinished> {
+    if history.last_attempts().next().is_none() {
+        return Some(Unfinished::NotStarted);
+    }
+    let call = history.last_attempts().find(|it| is_awaited(it.node) && !has_finished(it))?;
+    let problem = match call.outcome() {
+        _ if has_given_up(call) => describe_failure(call),
+        Some(_) => format!("the run ended before {} had finished", call.node.named()),
+        None => format!(
+            "the final {call} has had no response since {}",
+            format_instant(call.invoked.at)
+        ),
+    };
+    Some(match permanent_fault(history, call) {
+        Some(fault) => Unfinished::Excused(format!("{problem}, but {fault}")),
+        None => Unfinished::Unexcused(problem),
     })
 }
 
-/// Returns the caveats for clients whose last write or last read has failed, which a fault or a
-/// stale connection may excuse.
-pub fn last_failure_caveats(history: &History, is_checked: impl Fn(NodeId) -> bool) -> Vec<Caveat> {
-    let has_failed = |call: &Call| !is_served(call) && is_checked(call.node);
-    let mut caveats = Vec::new();
-    for (class, text) in [
-        (Class::Write, "a client's last write failed, so writes may still be unavailable"),
-        (Class::Read, "a client's last read failed, so reads may still be unavailable"),
-    ] {
-        // This is the order of invocations, because a timeout can follow later successes.
-        let mut last = BTreeMap::new();
-        for call in history.calls.iter().filter(|it| class.includes(it)) {
-            if call.completion.is_some() || call.is_discarded {
-                last.insert(call.node, call);
-            }
-        }
-        if last.into_values().any(has_failed) {
-            caveats.push(Caveat(text));
-        }
-    }
-    caveats
+fn has_finished(call: &Call) -> bool {
+    call.is_served() && call.attempt.as_ref().is_some_and(|it| it.is_last_operation)
 }
 
-/// Lists the successes, errors and timeouts of each client, those with the most failures first.
-/// Returns nothing if no operation has failed.
-pub fn describe_clients(history: &History) -> Option<String> {
-    let mut counts = BTreeMap::<NodeId, [u64; 3]>::new();
-    for call in history.completed() {
-        let column = if is_served(call) {
-            0
-        } else {
-            1 + usize::from(call.outcome() == Some(&Outcome::TimedOut))
-        };
-        counts.entry(call.node).or_default()[column] += 1;
-    }
-    let mut counts = Vec::from_iter(counts);
-    counts.sort_by_key(|(_, [_, errors, timeouts])| std::cmp::Reverse(errors + timeouts));
-    counts.first().filter(|it| it.1[1..] != [0, 0])?;
-    let line = |(node, [ok, errors, timeouts]): &(NodeId, [u64; 3])| {
-        format!(
-            "{}: {ok} ok, {}, {}",
-            node.named(),
-            pluralize(*errors, "error"),
-            pluralize(*timeouts, "timeout")
-        )
-    };
-    let more =
-        (counts.len() > LISTED_MAX).then(|| format!("and {} more", counts.len() - LISTED_MAX));
-    Some(Vec::from_iter(counts.iter().take(LISTED_MAX).map(line).chain(more)).join("; "))
+fn has_given_up(call: &Call) -> bool {
+    let has_failed = call.completion.is_some() && !call.is_served();
+    has_failed && call.attempt.as_ref().is_some_and(|it| it.number == ATTEMPTS)
 }
 
-/// Replaces a result that claims to have held if some client has failed without a fault, and has
-/// never been served.
-pub fn require_service(
+/// Describes a fault that is still in effect during a final operation.
+fn permanent_fault(history: &History, call: &Call) -> Option<String> {
+    let named = call.attempt.as_ref()?.permanent_fault.as_ref();
+    let failures = &history.failures;
+    let down = || failures.down().next().map(|(node, _)| format!("{} is down", node.named()));
+    let absent = || failures.absent().next().map(|node| format!("{} is absent", node.named()));
+    named.map(|it| format!("{it} never ends")).or_else(down).or_else(absent)
+}
+
+/// Reports a client that has given up without a permanent fault. Returns whether it has thereby
+/// violated its obligation.
+pub fn refute_recovery<K: Clone + Ord>(
+    ledger: &mut Ledger<K>,
+    key: K,
     history: &History,
-    result: CheckResult,
-    is_checked: impl Fn(NodeId) -> bool,
-) -> CheckResult {
-    let is_unserved = |calls: &[&Call]| {
-        !calls.iter().any(|it| is_served(it)) && calls.iter().any(|it| history.is_undisturbed(it))
-    };
-    let mut clients = by_client(history, Class::Any).into_iter();
-    match clients.find(|(node, calls)| is_checked(*node) && is_unserved(calls)) {
-        Some((node, _)) if matches!(result, CheckResult::Held(_)) => CheckResult::Pending(format!(
-            "no operation at {} succeeded ({})",
-            node.named(),
-            describe_clients(history).unwrap_or_default()
-        )),
-        _ => result,
+    call: &Call,
+) -> bool {
+    if !has_given_up(call) || permanent_fault(history, call).is_some() {
+        return false;
     }
+    let last_success = history.workload().filter(|it| it.node == call.node && it.reply().is_some());
+    let since = last_success.last().map_or(Moment::START, Call::end);
+    ledger.refute(key, since, call.invoked, call.node, ())
 }
 
-/// Finds a client that ends the run without service, although no fault is in effect. This needs no
-/// deadline, and therefore proves no violation. Also returns the class of the failed operations.
-pub fn find_unrecovered(history: &History, end: &RunEnd) -> Option<(NodeId, Class)> {
-    if !history.are_all_running() {
-        return None;
-    }
-    let clients = by_client(history, Class::Any);
-    let stable = history.stable_since(end.at);
-    let is_unrecovered = |node: &NodeId| {
-        let last = clients.get(node).and_then(|calls| calls.last());
-        let is_waiting =
-            || history.calls.iter().any(|it| it.node == *node && it.completion.is_none());
-        match last {
-            Some(call) if is_served(call) => call.end().at < stable && is_waiting(),
-            Some(call) => call.end().at >= stable || is_waiting(),
-            None => is_waiting(),
-        }
-    };
-    let total = (0..history.nodes).map(NodeId).find(is_unrecovered).map(|it| (it, Class::Any));
-    total.or_else(|| find_partial_outage(history, stable, |it| it.invoked.at >= stable))
+/// Describes the last attempt of a client that has given up.
+pub fn describe_failure(call: &Call) -> String {
+    let outcome = call.outcome().unwrap_or(&Outcome::TimedOut);
+    format!("the final {call} failed {ATTEMPTS} times, last with {outcome}")
 }
 
-/// The checker of `availability`: every outage of a correct client ends by its deadline.
-#[derive(Clone, Hash)]
-pub struct AvailabilityChecker(Eventually<Availability, Option<Outage>>);
-
-impl AvailabilityChecker {
-    pub fn new(nodes: u32) -> AvailabilityChecker {
-        AvailabilityChecker(eventually(Availability {
-            history: History::new(nodes),
-            outages: Outages::default(),
-            violated: BTreeMap::new(),
-        }))
-    }
-
-    /// Finds a read or a write that is overdue, and that no later one of its kind has overtaken.
-    /// Only its timeout would show that it has failed. A crash cancels the timeout, so any success
-    /// overtakes an operation that a crash discarded.
-    fn find_stuck(&self, end: &RunEnd) -> Option<&Call> {
-        let rule = self.0.rule();
-        let ledger = self.0.ledger();
-        let mut overtaking = BTreeSet::new();
-        let mut oldest = None;
-        for call in rule.history.calls.iter().rev() {
-            let has_success = |is_write| overtaking.contains(&(call.node, is_write));
-            let is_overtaken =
-                has_success(call.is_write()) || call.is_discarded && has_success(!call.is_write());
-            if is_served(call) {
-                overtaking.insert((call.node, call.is_write()));
-            } else if call.completion.is_none()
-                && !call.is_final
-                && !is_overtaken
-                && rule.is_awaited(ledger, call.node)
-                && ledger.is_overdue(call.invoked.at, end.at, call.node)
-            {
-                oldest = Some(call);
-            }
-        }
-        oldest
-    }
-}
-
-impl Property<MaelstromPort> for AvailabilityChecker {
-    fn observe(
-        &mut self,
-        moment: Moment,
-        observation: &Observation<'_, MaelstromPort>,
-    ) -> Result<(), Violation> {
-        self.0.observe(moment, observation)
-    }
-
-    fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        match (self.0.finish(end), self.find_stuck(end)) {
-            (result @ CheckResult::Violated(_), _) | (result, None) => result,
-            (_, Some(call)) => CheckResult::Pending(format!(
-                "{call} has had no response since {}; a shorter `timeout` would decide this",
-                format_instant(call.invoked.at)
-            )),
-        }
-    }
-
-    fn judge(&mut self) -> Option<&mut Judge> {
-        self.0.judge()
-    }
-
-    fn caveats(&self) -> Vec<Caveat> {
-        let rule = self.0.rule();
-        let ledger = self.0.ledger();
-        let history = &rule.history;
-        let mut caveats = last_failure_caveats(history, |node| rule.is_awaited(ledger, node));
-        for (class, text) in [
-            (Class::Write, "the availability of writes was not shown after the last fault"),
-            (Class::Read, "the availability of reads was not shown after the last fault"),
-        ] {
-            if history.calls.iter().any(|it| !it.is_final && class.includes(it))
-                && !is_served_since(history, class, history.last_fault())
-            {
-                caveats.push(Caveat(text));
-            }
-        }
-        caveats
-    }
-}
-
-#[derive(Clone, Hash)]
-struct Availability {
+/// The rule of `availability`.
+#[derive(Clone, Default, Hash)]
+pub struct Availability {
     history: History,
-    outages: Outages,
-    /// For each client with a violation, the outages that are violations and have not ended.
-    violated: BTreeMap<NodeId, BTreeSet<Outage>>,
-}
-
-impl Availability {
-    /// Returns whether a pass requires the client to be served at the end of the run.
-    fn is_awaited(&self, ledger: &Ledger<Option<Outage>>, node: NodeId) -> bool {
-        ledger.can_own(node) && !self.violated.contains_key(&node)
-    }
-
-    fn on_completion(&mut self, ledger: &mut Ledger<Option<Outage>>, index: usize) {
-        let call = &self.history.calls[index];
-        let node = call.node;
-        let was_served = self.outages.is_served(node);
-        // The client may depend on a node that stays down. Only a success shows that it does not.
-        let is_evidence = is_served(call) || self.history.are_all_running();
-        let mut is_violated = false;
-        for Evidence { outage, since, until } in self.outages.on_completion(&self.history, index) {
-            is_violated |= self.violated.get(&node).is_some_and(|it| it.contains(&outage));
-            // An outage of all operations is not counted again for the reads or the writes.
-            if !is_violated && is_evidence && ledger.refute(Some(outage), since, until, node, ()) {
-                self.violated.entry(node).or_default().insert(outage);
-                is_violated = true;
-            }
-            if is_served(call) && self.violated.get_mut(&node).is_some_and(|it| it.remove(&outage))
-            {
-                ledger.meet(&Some(outage));
-            }
-        }
-        if is_served(call) && !was_served && !is_violated && ledger.can_own(node) {
-            ledger.count_met();
-        }
-    }
+    /// The clients that have violated their obligations. A scope may tolerate them.
+    violators: Vec<NodeId>,
 }
 
 impl Liveness<MaelstromPort> for Availability {
-    /// An outage, or `None` for the service that a faulty client no longer needs.
-    type Key = Option<Outage>;
+    /// The index of a client's last attempt, or `None` for the service that a faulty client no longer
+    /// needs.
+    type Key = Option<usize>;
     type Data = ();
 
     const ROLES: [&'static str; 2] = ["the client", ""];
 
     fn noun(&self) -> &'static str {
-        "outage"
+        "client"
     }
 
     fn observe(
@@ -284,9 +117,14 @@ impl Liveness<MaelstromPort> for Availability {
     ) -> Result<(), Violation> {
         let now = ledger.now();
         if let Some(index) = self.history.observe(now, observation) {
-            self.on_completion(ledger, index);
-        } else if let Observation::Recovered(_) = observation {
-            self.outages.on_restart(&self.history, now);
+            let call = &self.history.calls[index];
+            if has_finished(call) && ledger.can_own(call.node) {
+                ledger.count_met();
+            } else if !self.violators.contains(&call.node)
+                && refute_recovery(ledger, Some(index), &self.history, call)
+            {
+                self.violators.push(call.node);
+            }
         } else if let Some(node) = newly_faulty(&self.history, now, observation)
             && self.history.calls.iter().any(|it| it.node == node)
         {
@@ -297,28 +135,24 @@ impl Liveness<MaelstromPort> for Availability {
     }
 
     fn describe(&self, unmet: Unmet<'_, Self::Key>) -> Description {
-        let outage = unmet.key.expect("only an outage should be a violation");
-        outage.describe(&self.history).into()
+        let index = unmet.key.expect("only a failed attempt should be a violation");
+        describe_failure(&self.history.calls[index]).into()
     }
 
     fn summarize(&self, ledger: &Ledger<Self::Key>, _: u64) -> CheckResult {
-        let stable = self.history.stable_since(ledger.now().at);
-        let is_awaited = |node| self.is_awaited(ledger, node);
-        let mut clients = by_client(&self.history, Class::Any);
-        clients.retain(|node, _| is_awaited(*node));
-        let is_recovered =
-            |calls: &[&Call]| calls.last().is_some_and(|it| is_served(it) && it.end().at >= stable);
-        let total = clients.iter().find(|(_, calls)| !is_recovered(calls));
-        let total = total.map(|(node, _)| (*node, Class::Any));
-        // A later fault does not excuse a failure.
-        let is_unexcused = |call: &Call| is_awaited(call.node) && self.history.is_undisturbed(call);
-        match total.or_else(|| find_partial_outage(&self.history, stable, is_unexcused)) {
-            Some((node, class)) => CheckResult::Pending(format!(
-                "the last {class} at {} failed, or preceded the end of a fault; later {class}s at \
-                 that client would decide this",
-                node.named()
-            )),
-            None => CheckResult::held(clients.len() as u64, "client"),
+        let is_awaited = |node| ledger.can_own(node) && !self.violators.contains(&node);
+        let clients = self.history.last_attempts().filter(|it| is_awaited(it.node));
+        let count = clients.count() as u64;
+        let has_read_only_round = self.history.calls.iter().any(|it| {
+            has_finished(it) && matches!(it.operation, Operation::Read | Operation::Poll(..))
+        });
+        match find_unfinished(&self.history, is_awaited) {
+            Some(reason) => CheckResult::Pending(reason.to_string()),
+            None if has_read_only_round && count > 0 => {
+                let clients = pluralize(count, "client");
+                CheckResult::Held(format!("{clients}, which wrote only after the longest deadline"))
+            }
+            None => CheckResult::held(count, "client"),
         }
     }
 }

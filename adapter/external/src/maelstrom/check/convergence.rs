@@ -9,12 +9,10 @@ use kernel::property::{
 };
 use kernel::summary::{node_list, pluralize};
 
-use super::availability::require_service;
+use super::availability::{describe_failure, find_unfinished, refute_recovery};
 use super::history::{Call, History};
-use super::lapse::Lapse;
 use super::newly_faulty;
-use super::outage::{Evidence, Outages};
-use super::unseen::Unseen;
+use super::unseen::{Lapse, Unseen};
 use crate::maelstrom::{MaelstromPort, Operation, Reply};
 
 /// Maximum number of optional additions whose subsets are enumerated.
@@ -25,9 +23,10 @@ fn reads(history: &History) -> impl DoubleEndedIterator<Item = &Call> + Clone {
     history.completed().filter(|call| call.operation == Operation::Read && call.reply().is_some())
 }
 
-/// Returns the acknowledged broadcasts with their messages, in the order of their completions.
+/// Returns the workload's acknowledged broadcasts with their messages, in the order of their
+/// completions.
 fn broadcasts(history: &History) -> impl Iterator<Item = (&Call, i64)> {
-    history.completed().filter_map(|call| match (&call.operation, call.reply()) {
+    history.workload().filter_map(|call| match (&call.operation, call.reply()) {
         (Operation::Broadcast(message), Some(_)) => Some((call, *message)),
         _ => None,
     })
@@ -66,13 +65,13 @@ pub fn no_creation(history: &History, _: &mut Vec<Caveat>) -> Result<CheckResult
 
 /// The rule of `convergence`. A history shows the state of a node only in its reads, so only a read
 /// can violate the property.
-#[derive(Clone, Hash)]
+#[derive(Clone, Default, Hash)]
 pub struct Convergence {
     history: History,
-    /// The indices of the acknowledged broadcasts and additions, in the order of their completions.
+    /// The indices of the workload's acknowledged broadcasts and additions, in the order of their
+    /// completions.
     updates: Vec<usize>,
     readers: BTreeMap<NodeId, Reader>,
-    outages: Outages,
     unseen: Unseen,
 }
 
@@ -90,16 +89,6 @@ struct Reader {
 }
 
 impl Convergence {
-    pub fn new(nodes: u32) -> Convergence {
-        Convergence {
-            history: History::new(nodes),
-            updates: Vec::new(),
-            readers: BTreeMap::new(),
-            outages: Outages::default(),
-            unseen: Unseen::default(),
-        }
-    }
-
     /// Returns the number of updates that were acknowledged before a node joined.
     fn count_before_join(&self, node: NodeId) -> usize {
         let join = self.history.failures.last_join(node);
@@ -170,59 +159,36 @@ impl Convergence {
         }
     }
 
-    /// Reports an outage that keeps a reader from obtaining an update that it has never read.
-    fn on_failed_read(&mut self, ledger: &mut Ledger<Lapse>, index: usize, evidence: &[Evidence]) {
-        let node = self.history.calls[index].node;
-        let first = self.count_before_join(node);
-        let reader = self.readers.entry(node).or_default();
-        let Some(update) = self.updates.get(reader.reflected.max(first)) else {
-            return;
-        };
-        // The reader may depend on a node that stays down.
-        if !self.history.are_all_running() {
-            return;
-        }
-        for &Evidence { outage, since, until } in evidence {
-            let lapse = Lapse::Unreadable(outage);
-            let since = since.max(self.history.calls[*update].end());
-            if reader.lapses.contains(&lapse) || ledger.refute(lapse, since, until, node, ()) {
-                return reader.record(lapse, index);
-            }
-        }
-    }
-
     fn on_completion(&mut self, ledger: &mut Ledger<Lapse>, index: usize) {
-        let evidence = self.outages.on_completion(&self.history, index);
         let call = &self.history.calls[index];
-        if ledger.failures().is_byzantine(call.node) {
-            return;
-        }
         self.unseen.on_completion(ledger, call, index);
         match (&call.operation, call.reply()) {
-            (Operation::Add(_) | Operation::Broadcast(_), Some(_)) => self.updates.push(index),
+            (Operation::Add(_) | Operation::Broadcast(_), Some(_)) if call.attempt.is_none() => {
+                self.updates.push(index);
+            }
             (_, Some(Reply::Records(logs))) => {
                 logs.keys().for_each(|key| self.unseen.check(ledger, &self.history, *key));
             }
             _ if !ledger.can_own(call.node) => (),
             (Operation::Read, Some(_)) => self.on_read(ledger, index),
-            (Operation::Read, None) => self.on_failed_read(ledger, index, &evidence),
+            (Operation::Read | Operation::Poll(..), None) if self.has_updates() => {
+                let lapse = Lapse::Unreadable(index);
+                if refute_recovery(ledger, lapse, &self.history, call) {
+                    self.readers.entry(call.node).or_default().record(lapse, index);
+                }
+            }
             _ => (),
         }
     }
 
-    /// Returns whether a node's last read follows all temporary faults and reflects all updates.
-    fn has_converged(&self, ledger: &Ledger<Lapse>, reader: &Reader) -> bool {
-        reader.last_read.map(|it| &self.history.calls[it]).is_some_and(|read| {
-            // A sum does not show which additions it includes, so the read must follow them all.
-            let is_conclusive = matches!(read.reply(), Some(Reply::Elements(_)))
-                || self
-                    .updates
-                    .last()
-                    .is_none_or(|it| self.history.calls[*it].end() < read.invoked);
-            is_conclusive
-                && read.end().at >= self.history.stable_since(ledger.now().at)
-                && self.missing(read).is_empty()
-        })
+    fn has_updates(&self) -> bool {
+        !self.updates.is_empty() || self.unseen.summarize().is_some()
+    }
+
+    /// Returns whether a node's last read reflects all updates. After a restart that extends no
+    /// deadline, it can lack some without a violation.
+    fn has_converged(&self, reader: &Reader) -> bool {
+        reader.last_read.is_some_and(|it| self.missing(&self.history.calls[it]).is_empty())
     }
 
     fn describe_missing(&self, update: usize, nodes: &[NodeId]) -> String {
@@ -275,12 +241,12 @@ impl Liveness<MaelstromPort> for Convergence {
         if let Some(index) = self.history.observe(now, observation) {
             self.on_completion(ledger, index);
         }
-        match *observation {
-            Observation::Requested(node, request) if request.operation == Operation::Read => {
-                self.readers.entry(node).or_default();
+        if let Observation::Requested(node, request) = *observation {
+            match request.operation {
+                Operation::Read => _ = self.readers.entry(node).or_default(),
+                Operation::CommitOffsets => self.unseen.on_commit(ledger, node),
+                _ => (),
             }
-            Observation::Recovered(_) => self.outages.on_restart(&self.history, now),
-            _ => (),
         }
         if let Some(node) = newly_faulty(&self.history, now, observation)
             && let Some(reader) = self.readers.get(&node)
@@ -297,11 +263,12 @@ impl Liveness<MaelstromPort> for Convergence {
     }
 
     fn describe(&self, unmet: Unmet<'_, Lapse>) -> Description {
-        Description::from(match *unmet.key {
-            Lapse::Missing(update) => self.describe_missing(update, unmet.owners),
-            Lapse::Unseen(send) => self.unseen.describe(&self.history.calls[send], unmet.owners),
-            Lapse::Unreadable(outage) => outage.describe(&self.history),
-        })
+        let calls = &self.history.calls;
+        match *unmet.key {
+            Lapse::Missing(update) => self.describe_missing(update, unmet.owners).into(),
+            Lapse::Unseen(send) => self.unseen.describe(&calls[send], unmet.owners).into(),
+            Lapse::Unreadable(read) => describe_failure(&calls[read]).into(),
+        }
     }
 
     fn summarize(&self, ledger: &Ledger<Lapse>, _: u64) -> CheckResult {
@@ -310,15 +277,18 @@ impl Liveness<MaelstromPort> for Convergence {
             ledger.can_own(node)
                 && self.readers.get(&node).is_none_or(|it| it.violations.is_empty())
         };
+        if let Some(reason) = find_unfinished(&self.history, is_awaited) {
+            return CheckResult::Pending(reason.to_string());
+        }
         let readers = self.readers.iter().filter(|(node, _)| is_awaited(**node));
-        let lagging = readers.clone().filter(|(_, reader)| !self.has_converged(ledger, reader));
+        let lagging = readers.clone().filter(|(_, reader)| !self.has_converged(reader));
         let lagging = Vec::from_iter(lagging.map(|(node, _)| *node));
-        let result = match (self.unseen.summarize(), readers.count() as u64) {
+        match (self.unseen.summarize(), readers.count() as u64) {
             (Some(result), _) => result,
             _ if self.updates.is_empty() => CheckResult::NotExercised("no update succeeded".into()),
             (_, 0) => CheckResult::NotExercised("no correct node received a read".into()),
             _ if !lagging.is_empty() => CheckResult::Pending(format!(
-                "no read at {} succeeded after the deadline",
+                "the last read at {} lacks an update, but a restart preceded it too closely",
                 node_list(&lagging)
             )),
             (_, count) => CheckResult::Held(format!(
@@ -326,8 +296,7 @@ impl Liveness<MaelstromPort> for Convergence {
                 pluralize(self.updates.len() as u64, "update"),
                 pluralize(count, "node")
             )),
-        };
-        require_service(&self.history, result, is_awaited)
+        }
     }
 }
 

@@ -4,13 +4,11 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Display};
 
 use kernel::id::NodeId;
-use kernel::property::{
-    Caveat, CheckResult, Delayer, Disruptions, FailurePattern, Moment, Observation, Violation,
-};
-use kernel::summary::pluralize;
+use kernel::property::{FailurePattern, Moment, Observation, Violation};
 use kernel::time::SimTime;
 
 use crate::maelstrom::outcome::{KEY_DOES_NOT_EXIST, PRECONDITION_FAILED};
+use crate::maelstrom::port::Attempt;
 use crate::maelstrom::{Indication, MaelstromPort, Operation, Outcome, Reply};
 
 /// An operation and its outcome.
@@ -18,13 +16,12 @@ use crate::maelstrom::{Indication, MaelstromPort, Operation, Outcome, Reply};
 pub struct Call {
     pub node: NodeId,
     pub operation: Operation,
-    /// Whether the operation is a `FinalRead`, which is replaced with the actual read when it
-    /// completes.
-    pub is_final: bool,
+    /// The number of the request.
+    pub number: u64,
+    /// The attempt, if this is a final operation.
+    pub(in crate::maelstrom) attempt: Option<Attempt>,
     pub invoked: Moment,
     pub completion: Option<(Moment, Outcome)>,
-    /// Whether the node crashed before the operation completed.
-    pub is_discarded: bool,
 }
 
 impl Call {
@@ -53,14 +50,9 @@ impl Call {
             )
     }
 
-    /// Returns whether the operation needs a system that accepts writes.
-    pub fn is_write(&self) -> bool {
-        use Operation::{Add, Broadcast, Cas, CommitOffsets, Put, Send, Txn};
-        match &self.operation {
-            Txn(steps) => steps.iter().any(|it| it.write.is_some()),
-            Cas(..) => !self.is_mismatch(),
-            other => matches!(other, Add(_) | Broadcast(_) | CommitOffsets | Put(..) | Send(..)),
-        }
+    /// Returns whether the node served the operation.
+    pub fn is_served(&self) -> bool {
+        self.reply().is_some() || self.is_mismatch()
     }
 
     /// Returns the completion, or the invocation if the operation is pending.
@@ -91,13 +83,11 @@ impl Display for Call {
 pub struct History {
     /// The operations, in the order of their invocations.
     pub calls: Vec<Call>,
-    /// The number of nodes.
-    pub nodes: u32,
     pub failures: FailurePattern,
-    /// The periods of the temporary faults, and the time before the network stabilizes.
-    disruptions: Disruptions,
-    /// See [`History::last_fault`].
-    last_fault: SimTime,
+    /// See [`History::calm_since`].
+    calm_since: SimTime,
+    /// The index of each client's latest final operation since that time.
+    last_attempts: BTreeMap<NodeId, usize>,
     /// For each node, the indices of the operations of its current incarnation.
     incarnations: BTreeMap<NodeId, Vec<usize>>,
     /// The indices of the completed operations, in the order of their completions.
@@ -105,10 +95,6 @@ pub struct History {
 }
 
 impl History {
-    pub fn new(nodes: u32) -> History {
-        History { nodes, ..History::default() }
-    }
-
     /// Records an observation. Returns the index of the operation that it completes, if any.
     pub fn observe(
         &mut self,
@@ -119,47 +105,50 @@ impl History {
         match *observation {
             Observation::Requested(node, request) => {
                 self.incarnations.entry(node).or_default().push(self.calls.len());
-                let operation = request.operation.clone();
-                let is_final = operation == Operation::FinalRead;
+                match request.attempt {
+                    Some(_) => _ = self.last_attempts.insert(node, self.calls.len()),
+                    None => self.postpone_recovery(moment.at),
+                }
                 self.calls.push(Call {
                     node,
-                    operation,
-                    is_final,
+                    operation: request.operation.clone(),
+                    number: request.number,
+                    attempt: request.attempt.clone(),
                     invoked: moment,
                     completion: None,
-                    is_discarded: false,
                 });
             }
             Observation::Indicated(node, Indication::Completion(completion)) => {
                 let index = *self.incarnations.get(&node)?.get(completion.index)?;
                 let call = &mut self.calls[index];
                 call.completion = Some((moment, completion.outcome.clone()));
-                if completion.is_final {
-                    call.operation = completion.operation.clone();
+                if call.attempt.is_none() && call.reply().is_some() {
+                    self.postpone_recovery(moment.at);
                 }
                 self.completion_order.push(index);
                 return Some(index);
             }
-            Observation::Disrupted(until, delayer) => {
-                self.disruptions.add(moment.at, until);
-                if delayer != Delayer::UnstableNetwork {
-                    self.last_fault = self.last_fault.max(until);
-                }
-            }
-            Observation::Crashed(node, _) => {
-                self.last_fault = self.last_fault.max(moment.at);
-                for index in self.incarnations.get(&node).into_iter().flatten() {
-                    let call = &mut self.calls[*index];
-                    call.is_discarded = call.completion.is_none();
-                }
-            }
-            Observation::Recovered(node) => {
-                self.last_fault = self.last_fault.max(moment.at);
-                self.incarnations.remove(&node);
-            }
+            Observation::Disrupted(until, _) => self.postpone_recovery(until),
+            Observation::Recovered(node) => _ = self.incarnations.remove(&node),
             _ => (),
         }
         None
+    }
+
+    fn postpone_recovery(&mut self, until: SimTime) {
+        self.calm_since = self.calm_since.max(until);
+        self.last_attempts.clear();
+    }
+
+    /// Returns the latest end of a temporary fault, or the time of the workload's last request or
+    /// successful response if that is later.
+    pub const fn calm_since(&self) -> SimTime {
+        self.calm_since
+    }
+
+    /// Returns the latest final operation of each client.
+    pub fn last_attempts(&self) -> impl Iterator<Item = &Call> {
+        self.last_attempts.values().map(|index| &self.calls[*index])
     }
 
     /// Returns whether a node is correct and up.
@@ -167,85 +156,9 @@ impl History {
         self.failures.is_correct(node) && self.failures.is_up(node)
     }
 
-    /// Returns whether all nodes are correct and up.
-    pub fn are_all_running(&self) -> bool {
-        (0..self.nodes).all(|node| self.is_running(NodeId(node)))
-    }
-
-    /// Returns the end of the latest period that has started by `at` and extends deadlines.
-    pub fn stable_since(&self, at: SimTime) -> SimTime {
-        self.disruptions.stable_since(at)
-    }
-
-    /// Returns the time of the last crash, restart or end of a temporary fault. The time before the
-    /// network stabilizes is not a fault.
-    pub const fn last_fault(&self) -> SimTime {
-        self.last_fault
-    }
-
-    /// Returns whether no temporary fault was in effect during an operation.
-    pub fn is_undisturbed(&self, call: &Call) -> bool {
-        self.stable_since(call.end().at) <= call.invoked.at
-    }
-
-    /// Returns the result of a check of `count` operations that found no anomaly. If some keys
-    /// could have lost a write unnoticed, it adds a caveat. The result is inconclusive if the
-    /// workload has final reads, and they have missed such a key.
-    pub fn held(&self, count: u64, noun: &str, caveats: &mut Vec<Caveat>) -> CheckResult {
-        let has_final_reads = self.calls.iter().any(|it| it.is_final);
-        if has_final_reads && !self.calls.iter().any(|it| it.is_final && it.reply().is_some()) {
-            return CheckResult::Pending(
-                "no final read succeeded, so the nodes may have lost their data".to_owned(),
-            );
-        }
-        // Until the last fault has ended, a restart or a healed partition can still lose a write.
-        let follows_faults = |call: &Call| call.invoked.at >= self.last_fault;
-        // A search injects faults at any time, so a fault after the final reads is only a caveat.
-        let missed = self.count_unread_keys(|it| it.is_final || follows_faults(it));
-        if missed > 0 {
-            caveats.push(Caveat("some keys had no final read, so a lost write may go undetected"));
-        } else if self.count_unread_keys(follows_faults) > 0 {
-            caveats.push(Caveat(
-                "some final reads preceded the end of a fault, so a lost write may go undetected",
-            ));
-        }
-        match CheckResult::held(count, noun) {
-            CheckResult::Held(_) if missed > 0 && has_final_reads => CheckResult::Pending(format!(
-                "the final reads missed {}, which may have lost a write; they read each key once, \
-                 so start them at every client only after the last write and the last fault, and \
-                 allow enough time",
-                pluralize(missed, "key")
-            )),
-            result => result,
-        }
-    }
-
-    /// Counts the keys whose last acknowledged write precedes no read for which `is_evidence` holds.
-    fn count_unread_keys(&self, is_evidence: impl Fn(&Call) -> bool) -> u64 {
-        let mut unread = BTreeMap::new();
-        for call in self.completed().filter(|it| it.reply().is_some()) {
-            let accesses = match &call.operation {
-                Operation::Txn(steps) => {
-                    steps.iter().map(|it| (it.key, it.write.is_some())).collect()
-                }
-                Operation::Put(key, _) | Operation::Cas(key, ..) => vec![(*key, true)],
-                Operation::Get(key) => vec![(*key, false)],
-                _ => Vec::new(),
-            };
-            for (key, is_write) in accesses {
-                if is_write {
-                    unread.insert(key, call.end().event);
-                } else if is_evidence(call) && unread.get(&key) < Some(&call.invoked.event) {
-                    unread.remove(&key);
-                }
-            }
-        }
-        unread.len() as u64
-    }
-
-    /// Like [`History::completed`], without the final reads.
+    /// Like [`History::completed`], without the final operations.
     pub fn workload(&self) -> impl Iterator<Item = &Call> {
-        self.completed().filter(|it| !it.is_final)
+        self.completed().filter(|it| it.attempt.is_none())
     }
 
     /// Returns the completed operations, in the order of their completions.

@@ -19,7 +19,7 @@ impl Explainer<MaelstromPort> for History {
         let datatype = datatype(self);
         let mut events = Vec::new();
         let mut busy_until = Vec::new();
-        for call in self.calls.iter().filter(|it| it.operation != Operation::FinalRead) {
+        for call in &self.calls {
             // A process ends with its first indefinite operation.
             let (kind, end) = match call.reply() {
                 Some(_) => ("ok", call.end().event),

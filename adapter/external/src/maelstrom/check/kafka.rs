@@ -1,7 +1,7 @@
 //! The properties of the Kafka-style log. Offsets may be sparse, and a poll need not return recent
 //! messages.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use kernel::property::{Caveat, CheckResult, Violation};
 
@@ -75,10 +75,7 @@ pub fn unique_offsets(history: &History, _: &mut Vec<Caveat>) -> Result<CheckRes
     Ok(CheckResult::held(by_offset.len() as u64, "message"))
 }
 
-pub fn no_lost_write(
-    history: &History,
-    caveats: &mut Vec<Caveat>,
-) -> Result<CheckResult, Violation> {
+pub fn no_lost_write(history: &History, _: &mut Vec<Caveat>) -> Result<CheckResult, Violation> {
     let mut known = BTreeMap::new();
     for record in history.completed().flat_map(records) {
         known.entry((record.key, record.offset)).or_insert(record);
@@ -123,27 +120,7 @@ pub fn no_lost_write(
             _ => (),
         }
     }
-    let is_unpolled = |(key, offset): &&(u64, i64)| {
-        highest_polled.get(key).is_none_or(|highest| offset > highest)
-    };
-    let unpolled = known.keys().filter(is_unpolled).count();
-    let late_polls = history.completed().filter(|it| {
-        matches!(it.reply(), Some(Reply::Records(_))) && it.invoked.at >= history.last_fault()
-    });
-    let surviving = BTreeSet::from_iter(late_polls.flat_map(records).map(|it| (it.key, it.offset)));
-    if surviving.len() < known.len() {
-        caveats.push(Caveat(
-            "some messages were polled only before the last fault or not at all, so their loss would \
-             go undetected",
-        ));
-    }
-    Ok(match CheckResult::held(count, "polled range") {
-        CheckResult::Held(ranges) => CheckResult::Held(format!(
-            "{ranges}; {unpolled} of {} messages were never polled",
-            known.len()
-        )),
-        other => other,
-    })
+    Ok(CheckResult::held(count, "polled range"))
 }
 
 pub fn monotonic_offsets(history: &History, _: &mut Vec<Caveat>) -> Result<CheckResult, Violation> {

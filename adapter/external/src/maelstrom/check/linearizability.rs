@@ -41,7 +41,7 @@ impl SequentialSpec for Store {
     }
 }
 
-pub fn registers(history: &History, caveats: &mut Vec<Caveat>) -> Result<CheckResult, Violation> {
+pub fn registers(history: &History, _: &mut Vec<Caveat>) -> Result<CheckResult, Violation> {
     let mut by_key: BTreeMap<u64, Vec<&Call>> = BTreeMap::new();
     for call in &history.calls {
         if let Operation::Get(key) | Operation::Put(key, _) | Operation::Cas(key, ..) =
@@ -106,7 +106,7 @@ pub fn registers(history: &History, caveats: &mut Vec<Caveat>) -> Result<CheckRe
     }
     match violations.into_iter().min_by_key(|violation| violation.since.event) {
         Some(violation) => Err(violation),
-        None if is_complete => Ok(history.held(count, "operation", caveats)),
+        None if is_complete => Ok(CheckResult::held(count, "operation")),
         None => Ok(CheckResult::Pending(
             "too many operations overlap or timed out; use fewer clients".to_owned(),
         )),

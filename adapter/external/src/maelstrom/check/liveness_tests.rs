@@ -1,11 +1,12 @@
-//! Tests of `convergence` and `availability` on histories with faults.
+//! Tests of `convergence` on histories with faults.
 
 use std::collections::BTreeSet;
 
 use kernel::property::{CheckResult, CrashKind, Delayer, Scope};
 
-use super::tests::{DONE, Entry, Fault, LIMIT, Run};
+use super::tests::{DONE, Entry, FINAL, Fault, LIMIT, Run};
 use super::*;
+use crate::maelstrom::Operation;
 
 const END: u64 = 80;
 const ERROR: Outcome = Outcome::Failed(11);
@@ -19,10 +20,6 @@ fn read(node: u32, time: (u64, u64), elements: &[i64]) -> Entry {
     (node, time, Operation::Read, Outcome::Ok(Reply::Elements(elements.to_vec())))
 }
 
-const fn failure(at: u64) -> Entry {
-    (1, (at, at), Operation::Read, ERROR)
-}
-
 #[track_caller]
 fn assert_verdict(property: &str, entries: &[Entry], faults: &[(u64, Fault)], expected: &str) {
     let verdict = Run { entries, faults }.verdict(property, Scope::All);
@@ -31,21 +28,26 @@ fn assert_verdict(property: &str, entries: &[Entry], faults: &[(u64, Fault)], ex
 
 #[test]
 fn a_stale_read_counts_from_its_invocation() {
-    let with = |time| [BROADCAST, read(1, time, &[]), read(1, (50, 50), &[7])];
+    let with = |time| [BROADCAST, read(1, time, &[]), read(1, (FINAL, FINAL), &[7])];
     assert_verdict("convergence", &with((11, 40)), &[], "held");
     assert_verdict("convergence", &with((12, 15)), &[], "missing at node 1");
     assert_verdict("convergence", &with((12, 15)), &[stop(16, 1)], "missing at node 1");
     // The read may have taken effect after the fault.
     assert_verdict("convergence", &with((12, 15)), &[(14, Fault::Temporary(14))], "held");
     assert_verdict("convergence", &with((12, 15)), &[(16, Fault::Temporary(20))], "missing");
-    assert_verdict("convergence", &with((5, 5)), &[(51, Fault::Temporary(52))], "pending");
+    assert_verdict(
+        "convergence",
+        &with((5, 5)),
+        &[(FINAL + 1, Fault::Temporary(FINAL + 2))],
+        "pending",
+    );
 }
 
 #[test]
 fn extensions_and_waivers_are_reported() {
-    let entries = &[BROADCAST, read(1, (15, 15), &[]), read(2, (15, 15), &[7])];
+    let entries = &[BROADCAST, read(1, (15, 15), &[]), read(2, (FINAL, FINAL), &[7])];
     let run = Run { entries, faults: &[(2, Fault::Temporary(8)), stop(20, 1)] };
-    let (result, report) = run.check("convergence", Scope::All, END);
+    let (result, report) = run.check("convergence", Scope::All, FINAL);
     assert_eq!(result, CheckResult::Held("1 update reached 1 node".to_owned()));
     assert_eq!([report.opened, report.met, report.waived, report.open], [2, 1, 1, 0]);
     assert_eq!(report.extension.unwrap().delayers, BTreeSet::from([Delayer::Fault(0)]));
@@ -55,86 +57,10 @@ fn extensions_and_waivers_are_reported() {
 
 #[test]
 fn a_scope_keeps_violations_by_owner() {
-    let stale = [BROADCAST, read(1, (15, 15), &[]), read(2, (15, 15), &[7])];
-    let outage = [BROADCAST, failure(2), failure(13), failure(14), read(2, (15, 15), &[7])];
-    for (property, entries) in
-        [("convergence", &stale[..]), ("convergence", &outage), ("availability", &outage)]
-    {
-        let verdict = |scope| Run { entries, faults: &[] }.verdict(property, scope);
-        assert!(verdict(Scope::Only(vec![NodeId(1)])).contains("node 1"));
-        assert_eq!(verdict(Scope::Only(vec![NodeId(2)])), "held");
-    }
-}
-
-#[test]
-fn an_outage_needs_two_consecutive_failures_after_the_deadline() {
-    let check = |entries: &[Entry], faults: &[_], expected| {
-        assert_verdict("availability", entries, faults, expected);
-    };
-    let outage = [failure(2), failure(13), failure(14)];
-    let message = "all 3 operations at node 1 failed from 2.000s to 14.000s";
-    check(&outage, &[], message);
-    check(&outage, &[stop(15, 0)], message);
-    check(&outage, &[stop(15, 1)], message);
-    check(&outage, &[(3, Fault::Temporary(4))], "pending");
-    check(&[failure(2), failure(12), failure(14)], &[], "pending");
-    check(&[failure(2), failure(13), failure(13)], &[], "pending");
-    let slow = (1, (0, 20), Operation::Read, Outcome::TimedOut);
-    check(&[slow, read(1, (19, 19), &[]), failure(21), failure(22)], &[], "pending");
-    // Only the success shows that the client does not depend on the crashed node.
-    let ended = [&outage[..], &[read(1, (20, 20), &[])]].concat();
-    check(&outage, &[stop(1, 0)], "pending");
-    check(&ended, &[stop(1, 0)], message);
-    check(&ended, &[(1, Fault::Crash(0, CrashKind::Temporary)), (15, Fault::Restart(0))], "held");
-}
-
-/// Compares the checker with the rule for a pass. Two clients run seven operations, which all end
-/// before any deadline, and one fault occurs at any time.
-#[test]
-fn generated_passes_of_availability_match_the_rule() {
-    let mut counts = BTreeMap::<_, u32>::new();
-    for seed in 0..5_000 {
-        let mut random = Random(seed);
-        let start = random.below(7);
-        let until = start + random.below(3);
-        let (fault, period, last_fault) = match seed % 3 {
-            0 => ((start, Fault::Temporary(until)), start..until, until),
-            1 => ((0, Fault::Unstable(until)), 0..until, 0),
-            _ => (stop(start, 2), 0..0, start),
-        };
-        let entries = Vec::from_iter((0..7).map(|at| {
-            let mut entry = read(u32::from(random.below(2) == 0), (at, at), &[]);
-            if random.below(2) == 0 {
-                entry = (entry.0, entry.1, Operation::Broadcast(7), DONE);
-            }
-            if random.below(3) == 0 {
-                entry.3 = ERROR;
-            }
-            entry
-        }));
-        let is_success_from = |it: &Entry, from| it.3 != ERROR && it.1.0 >= from;
-        let is_tested = |operation: &Operation, from| {
-            entries.iter().any(|it| it.2 == *operation && is_success_from(it, from))
-        };
-        let has_recovered = |(client, _, operation, _): &Entry| {
-            let own = Vec::from_iter(entries.iter().rev().filter(|it| it.0 == *client));
-            let failures =
-                own.iter().filter(|it| it.2 == *operation).take_while(|it| it.3 == ERROR);
-            let unexcused = failures.filter(|it| !period.contains(&it.1.0)).count();
-            let tolerated = usize::from(is_tested(operation, last_fault.max(period.end)));
-            is_success_from(own[0], period.end) && unexcused <= tolerated
-        };
-        let ends_with_failure = |(client, _, operation, _): &Entry| {
-            entries.iter().rfind(|it| it.0 == *client && it.2 == *operation).unwrap().3 == ERROR
-        };
-        let has_caveat =
-            entries.iter().any(|it| ends_with_failure(it) || !is_tested(&it.2, last_fault));
-        let expected = entries.iter().all(has_recovered).then_some(has_caveat);
-        let run = Run { entries: &entries, faults: &[fault] };
-        assert_eq!(run.pass("availability").map(|it| !it.is_empty()), expected, "{run:?}");
-        *counts.entry(expected).or_default() += 1;
-    }
-    assert!(counts.len() == 3 && counts.values().all(|it| *it >= 100), "{counts:?}");
+    let entries = &[BROADCAST, read(1, (15, 15), &[]), read(2, (FINAL, FINAL), &[7])];
+    let verdict = |scope| Run { entries, faults: &[] }.verdict("convergence", scope);
+    assert!(verdict(Scope::Only(vec![NodeId(1)])).contains("node 1"));
+    assert_eq!(verdict(Scope::Only(vec![NodeId(2)])), "held");
 }
 
 #[test]
@@ -148,21 +74,31 @@ fn a_message_is_unseen_only_if_all_nodes_keep_missing_it() {
         let polls = Vec::from_iter(polls.iter().map(|(node, at)| poll(*node, *at, &[])));
         assert_verdict("convergence", &[&[send], &polls[..], last].concat(), &[], expected);
     };
-    let found = [poll(0, 30, &[(5, 7)])];
+    let found = [poll(0, FINAL, &[(5, 7)])];
     check(&[(0, 12), (0, 13), (0, 14)], &found, "got offset 5, but after the deadline");
     check(&[(0, 11), (0, 13), (0, 14)], &found, "held");
     check(&[(0, 11), (0, 13), (0, 14)], &[], "pending");
     check(&[(0, 2), (1, 12), (1, 13), (1, 14)], &found, "held");
+    // A log may delete a polled message only after its commit.
+    let polled = poll(0, 2, &[(5, 7)]);
+    let commit = (0, (3, 3), Operation::CommitOffsets, Outcome::Ok(Reply::Done));
+    let emptied = [(0, FINAL), (0, FINAL + 1), (0, FINAL + 2)];
+    check(&emptied, std::slice::from_ref(&polled), "got offset 5, but after the deadline");
+    check(&emptied, &[polled, commit], "held");
 }
 
 /// A linear congruential generator (Knuth's MMIX).
-struct Random(u64);
+pub(super) struct Random(pub u64);
 
 impl Random {
-    const fn below(&mut self, bound: u64) -> u64 {
+    pub const fn below(&mut self, bound: u64) -> u64 {
         self.0 =
             self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (self.0 >> 33) % bound
+    }
+
+    pub fn index(&mut self, length: u64) -> usize {
+        usize::try_from(self.below(length)).unwrap()
     }
 }
 
@@ -224,26 +160,27 @@ fn is_violated(run: Run<'_>, property: &str, end: u64) -> bool {
 #[test]
 fn generated_violations_are_final() {
     let mut counts = BTreeMap::<_, u32>::new();
-    for (seed, property) in (0..150).flat_map(|it| [(it, "convergence"), (it, "availability")]) {
+    let property = "convergence";
+    for seed in 0..150 {
         let (entries, mut faults) = generate(seed, 40);
         let run = Run { entries: &entries, faults: &faults };
         let mut ends = (0..=END).step_by(8);
         let Some(first) = ends.find(|end| is_violated(run, property, *end)) else { continue };
-        *counts.entry((property, seed % 3)).or_default() += 1;
+        *counts.entry(seed % 3).or_default() += 1;
         assert!(ends.all(|end| is_violated(run, property, end)), "{property}, seed {seed}");
         faults.push((first + 1, Fault::Temporary(END)));
         faults.extend((0..3).map(|node| stop(first + 1, node)));
         assert!(is_violated(Run { entries: &entries, faults: &faults }, property, END + 9));
     }
-    assert!(counts.len() == 6 && counts.values().all(|it| *it >= 3), "{counts:?}");
+    assert!(counts.len() == 3 && counts.values().all(|it| *it >= 3), "{counts:?}");
 }
 
 #[test]
 fn generated_systems_within_the_limit_never_fail() {
-    for (seed, property) in (0..300).flat_map(|it| [(it, "convergence"), (it, "availability")]) {
+    for seed in 0..300 {
         let (entries, faults) = generate(seed, LIMIT);
         let run = Run { entries: &entries, faults: &faults };
-        assert!(!is_violated(run, property, END + 9), "{property}, seed {seed}");
+        assert!(!is_violated(run, "convergence", END + 9), "seed {seed}");
     }
 }
 
@@ -273,47 +210,4 @@ fn generated_stale_reads_match_the_rule() {
         counts[usize::from(expected)] += 1;
     }
     assert!(counts.iter().all(|it| *it >= 30), "{counts:?}");
-}
-
-#[test]
-fn a_read_does_not_hide_a_write_without_a_response() {
-    let hanging = (0, (2, 200), Operation::Broadcast(8), Outcome::TimedOut);
-    let with = |last| [BROADCAST, hanging.clone(), last];
-    assert_verdict("availability", &with(read(0, (9, 9), &[7])), &[], "pending");
-    assert_verdict("availability", &with((0, (9, 9), Operation::Broadcast(9), DONE)), &[], "held");
-    // A crash discards the write. Only another client's write shows that writes are available.
-    let faults = &[(3, Fault::Crash(0, CrashKind::Temporary)), (4, Fault::Restart(0))];
-    let entries =
-        [hanging.clone(), read(0, (9, 9), &[]), (1, (9, 9), Operation::Broadcast(9), DONE)];
-    let caveats = |entries| Run { entries, faults }.pass("availability").map(|it| it.len());
-    assert_eq!([caveats(&entries[..2]), caveats(&entries)], [Some(2), Some(1)]);
-}
-
-#[test]
-fn a_late_timeout_is_not_the_last_operation() {
-    let entries = &[(0, (0, 9), Operation::Read, Outcome::TimedOut), read(0, (2, 3), &[])];
-    assert_eq!(Run { entries, faults: &[] }.pass("valid_responses"), Some(Vec::new()));
-}
-
-#[test]
-fn a_fault_does_not_hide_that_an_operation_never_succeeded() {
-    for (count, latency) in (1..8).flat_map(|it| [(it, 0), (it, 1)]) {
-        let failures = (0..count).map(|at| (1, (at, at + latency), Operation::Read, ERROR));
-        let entries = &Vec::from_iter(failures.chain([BROADCAST]));
-        let caveats = Run { entries, faults: &[(0, Fault::Temporary(20))] }.pass("valid_responses");
-        assert_eq!(caveats.map(|it| it.len()), (count < UNSERVED_MIN).then_some(1));
-    }
-}
-
-#[test]
-fn a_poll_covers_a_message_only_after_the_last_fault() {
-    let records = Reply::Records([(1, (0, vec![(5, 7)]))].into());
-    let entries = &[
-        (0, (0, 1), Operation::Send(1, 7), Outcome::Ok(Reply::Number(5))),
-        (0, (4, 6), Operation::Poll(1, 1), Outcome::Ok(records)),
-    ];
-    for end in 2..9 {
-        let caveats = Run { entries, faults: &[(2, Fault::Temporary(end))] }.pass("no_lost_write");
-        assert_eq!(caveats.unwrap().is_empty(), end <= 4);
-    }
 }

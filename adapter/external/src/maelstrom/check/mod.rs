@@ -7,11 +7,11 @@ mod convergence;
 mod history;
 mod jepsen;
 mod kafka;
-mod lapse;
 mod linearizability;
 #[cfg(test)]
 mod liveness_tests;
-mod outage;
+#[cfg(test)]
+mod recovery_tests;
 #[cfg(test)]
 mod tests;
 mod transactions;
@@ -30,34 +30,36 @@ use kernel::property::{
 };
 use kernel::property::{Column, Operations, Sample};
 
-use super::{MaelstromPort, Operation, Outcome, Reply};
-use availability::AvailabilityChecker;
+use super::{MaelstromPort, Outcome, Reply};
+use availability::{Availability, Unfinished, find_unfinished};
 use convergence::Convergence;
-use history::Call;
 pub use history::History;
 
 /// A run is inconclusive if at least this many operations of one kind completed, and none
 /// succeeded.
 const UNSERVED_MIN: u64 = 5;
 
+const NO_FINAL_OPERATIONS: Caveat =
+    Caveat("the run had no final operations, so a lost write or an outage may go undetected");
+
 /// A check of a whole history. It adds the gaps in its evidence to the list.
 type Check = fn(&History, &mut Vec<Caveat>) -> Result<CheckResult, Violation>;
 
 pub fn properties() -> Vec<PropertySpec<MaelstromPort>> {
     let spec = |(info, check): (PropertyInfo, Check)| {
-        PropertySpec::new(info, move |overlay| HistoryChecker::new(overlay.nodes(), check))
+        PropertySpec::new(info, move |_| HistoryChecker::new(check))
     };
     let liveness = [
         PropertySpec::liveness(
             "availability",
-            "The operations of each client succeed again when no fault is in effect.",
-            |overlay| AvailabilityChecker::new(overlay.nodes()),
+            "After the workload and its faults, each client can write and read everything.",
+            |_| eventually(Availability::default()),
         ),
         PropertySpec::liveness(
             "convergence",
             "Every read after the deadline reflects each acknowledged broadcast, addition or \
              message of a log.",
-            |overlay| eventually(Convergence::new(overlay.nodes())),
+            |_| eventually(Convergence::default()),
         ),
     ];
     safety_checks().into_iter().map(spec).chain(liveness).collect()
@@ -160,14 +162,14 @@ fn safety_checks() -> Vec<(PropertyInfo, Check)> {
 
 pub const METRICS: MetricSpec<MaelstromPort> = MetricSpec {
     metrics: &[
-        Metric::number("operations", "operations that clients started, including final reads"),
+        Metric::number("operations", "operations that clients started, including the final ones"),
         Metric::number(
             "messages_per_operation",
             "messages between nodes and services per operation",
         ),
         Metric::fraction(
             "ok_ratio",
-            "fraction of the completed operations that succeeded, without final reads; a missing \
+            "fraction of the completed operations that succeeded, without the final ones; a missing \
              key or a `Cas` mismatch counts as a success",
         ),
         Metric::durations("operation_latency", "time from a request to its successful response"),
@@ -177,9 +179,9 @@ pub const METRICS: MetricSpec<MaelstromPort> = MetricSpec {
         )
         .with_windowing(Windowing::WholeRun),
     ],
-    observer: |overlay, _| {
+    observer: |_, _| {
         Box::new(HistoryMetrics {
-            history: History::new(overlay.nodes()),
+            history: History::default(),
             calls: Operations::default(),
             broadcasts: Operations::default(),
         })
@@ -197,9 +199,9 @@ struct HistoryChecker {
 }
 
 impl HistoryChecker {
-    fn new(nodes: u32, check: Check) -> HistoryChecker {
+    fn new(check: Check) -> HistoryChecker {
         HistoryChecker {
-            history: History::new(nodes),
+            history: History::default(),
             check,
             cached_result: None,
             caveats: Vec::new(),
@@ -228,9 +230,18 @@ impl Property<MaelstromPort> for HistoryChecker {
         let cached = self.cached_result.take();
         let check = || {
             self.caveats.clear();
-            let result = (self.check)(&self.history, &mut self.caveats)
-                .unwrap_or_else(CheckResult::Violated);
-            availability::require_service(&self.history, result, |_| true)
+            let history = &self.history;
+            let result =
+                (self.check)(history, &mut self.caveats).unwrap_or_else(CheckResult::Violated);
+            match (result, find_unfinished(history, |it| history.failures.is_correct(it))) {
+                (result @ CheckResult::Held(_), Some(Unfinished::NotStarted)) => {
+                    self.caveats.push(NO_FINAL_OPERATIONS);
+                    result
+                }
+                // A system that serves no client has no anomalies either.
+                (CheckResult::Held(_), Some(reason)) => CheckResult::Pending(reason.to_string()),
+                (result, _) => result,
+            }
         };
         self.cached_result.insert(cached.unwrap_or_else(check)).clone()
     }
@@ -238,11 +249,6 @@ impl Property<MaelstromPort> for HistoryChecker {
     fn caveats(&self) -> Vec<Caveat> {
         self.caveats.clone()
     }
-}
-
-/// Returns whether the node served the operation.
-fn is_served(call: &Call) -> bool {
-    call.reply().is_some() || call.is_mismatch()
 }
 
 /// Returns the node that stops being correct at an observation, which `history` has recorded.
@@ -261,7 +267,7 @@ fn newly_faulty(
     }
 }
 
-fn valid_responses(history: &History, caveats: &mut Vec<Caveat>) -> Result<CheckResult, Violation> {
+fn valid_responses(history: &History, _: &mut Vec<Caveat>) -> Result<CheckResult, Violation> {
     // For each kind of operation, the numbers of successes and of completions.
     let mut counts: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
     for call in history.completed() {
@@ -271,32 +277,22 @@ fn valid_responses(history: &History, caveats: &mut Vec<Caveat>) -> Result<Check
                 crate::output::quote(reason)
             )));
         }
-        if call.is_final {
-            continue;
-        }
         let (successes, completions) = counts.entry(digest(&call.operation).kind).or_default();
-        *successes += u64::from(is_served(call));
+        *successes += u64::from(call.is_served());
         *completions += 1;
     }
-    caveats.extend(availability::last_failure_caveats(history, |node| history.is_running(node)));
     // A node that rejects all writes has no anomalies either.
     let is_unserved = |(_, count): &(_, &(u64, u64))| count.0 == 0 && count.1 >= UNSERVED_MIN;
     Ok(match counts.iter().find(is_unserved) {
         Some((name, (_, count))) => {
             CheckResult::Pending(format!("no `{name}` succeeded, and {count} failed"))
         }
-        None => match (
-            CheckResult::held(counts.values().map(|count| count.0).sum(), "successful response"),
-            availability::describe_clients(history),
-        ) {
-            (CheckResult::Held(_), Some(clients)) => CheckResult::Held(clients),
-            (result, _) => result,
-        },
+        None => CheckResult::held(counts.values().map(|it| it.0).sum(), "successful response"),
     })
 }
 
 fn total_availability(history: &History, _: &mut Vec<Caveat>) -> Result<CheckResult, Violation> {
-    match history.workload().find(|call| !is_served(call)) {
+    match history.workload().find(|call| !call.is_served()) {
         Some(call) => Err(call.violation(format_args!(
             "ended with {}",
             call.outcome().unwrap_or(&Outcome::TimedOut)
@@ -307,7 +303,7 @@ fn total_availability(history: &History, _: &mut Vec<Caveat>) -> Result<CheckRes
 
 fn unique_ids(history: &History, _: &mut Vec<Caveat>) -> Result<CheckResult, Violation> {
     let mut generated = BTreeMap::new();
-    for call in history.workload() {
+    for call in history.completed() {
         if let Some(Reply::Id(id)) = call.reply()
             && let Some(earlier) = generated.insert(id, call)
         {
@@ -347,13 +343,13 @@ impl Property<MaelstromPort> for HistoryMetrics {
         let mut calls = calls.clone();
         let mut broadcasts = broadcasts.clone();
         for call in history.workload() {
-            let latency = if is_served(call) { Sample::Elapsed } else { Sample::Failed };
-            calls.record(call.invoked.at, call.end(), [latency, Sample::of(is_served(call))]);
+            let latency = if call.is_served() { Sample::Elapsed } else { Sample::Failed };
+            calls.record(call.invoked.at, call.end(), [latency, Sample::of(call.is_served())]);
         }
         convergence::record_stable_latencies(history, &mut broadcasts);
-        let started = history.calls.iter().filter(|it| it.operation != Operation::FinalRead);
-        let mut measurements = vec![Measurement::count("operations", started.count() as u64)];
-        let open = history.calls.iter().filter(|it| it.completion.is_none() && !it.is_final);
+        let mut measurements = vec![Measurement::count("operations", history.calls.len() as u64)];
+        let open =
+            history.calls.iter().filter(|it| it.completion.is_none() && it.attempt.is_none());
         let columns = [("operation_latency", Column::Latency), ("ok_ratio", Column::SuccessRatio)];
         measurements.extend(calls.measure(columns, open.map(|it| it.invoked.at), end));
         measurements.extend(broadcasts.measure([("stable_latency", Column::Latency)], [], end));

@@ -7,13 +7,17 @@ use kernel::time::{SimDuration, SimTime};
 
 use super::*;
 use crate::maelstrom::generator::Generator;
+use crate::maelstrom::port::Attempt;
 use crate::maelstrom::{Completion, Indication, MicroOp, Operation, Request};
 
 pub(super) const DONE: Outcome = Outcome::Ok(Reply::Done);
 /// The time limit of the liveness properties, in seconds.
 pub(super) const LIMIT: u64 = 10;
 
-/// An operation at a node, with its start and end in seconds. A `FinalRead` reads key 0.
+/// The second from which each operation is the last one of its client's final phase.
+pub(super) const FINAL: u64 = 95;
+
+/// An operation at a node, with its start and end in seconds.
 pub(super) type Entry = (u32, (u64, u64), Operation, Outcome);
 
 /// A fault, without its start.
@@ -21,10 +25,7 @@ pub(super) type Entry = (u32, (u64, u64), Operation, Outcome);
 pub(super) enum Fault {
     /// A temporary fault that lasts until this second.
     Temporary(u64),
-    /// The time until the global stabilization time, which is this second.
-    Unstable(u64),
     Crash(u32, CrashKind),
-    Restart(u32),
 }
 
 /// A history of three nodes.
@@ -52,14 +53,7 @@ impl Run<'_> {
             let Some(is_end) = is_end else {
                 observe(match self.faults[index].1 {
                     Fault::Temporary(until) => Observation::Disrupted(at(until), Delayer::Fault(0)),
-                    Fault::Unstable(until) => {
-                        Observation::Disrupted(at(until), Delayer::UnstableNetwork)
-                    }
                     Fault::Crash(node, kind) => Observation::Crashed(NodeId(node), kind),
-                    Fault::Restart(node) => {
-                        started[node as usize].clear();
-                        Observation::Recovered(NodeId(node))
-                    }
                 });
                 continue;
             };
@@ -67,37 +61,26 @@ impl Run<'_> {
             let (started, node) = (&mut started[node as usize], NodeId(node));
             if !is_end {
                 started.push(index);
-                let request = Request { operation, number: 0, generator: Generator::DEFAULT };
+                let attempt = (second >= FINAL).then(|| Attempt {
+                    number: 1,
+                    is_last_operation: true,
+                    offsets: BTreeMap::new(),
+                    permanent_fault: None,
+                });
+                let request =
+                    Request { operation, number: 0, generator: Generator::DEFAULT, attempt };
                 observe(Observation::Requested(node, &request));
             } else if let Some(index) = started.iter().position(|it| *it == index) {
-                let is_final = operation == Operation::FinalRead;
-                let operation = if is_final { Operation::Get(0) } else { operation };
-                let completion = Completion { index, outcome, operation, is_final };
+                let completion = Completion { index, outcome, operation };
                 observe(Observation::Indicated(node, &Indication::Completion(completion)));
             }
         }
     }
 
-    /// Returns a checker that has observed the history up to the second `end`.
-    fn checker(self, property: &str, scope: Scope, end: u64) -> impl Property<MaelstromPort> {
-        let spec = properties().into_iter().find(|it| it.info.name == property).unwrap();
-        let checker = (spec.checker)(&Overlay::complete(3));
-        let mut checker =
-            Scoped::new(checker, spec.info.attribution, scope, 3, MaelstromPort::is_result);
-        checker.set_limit(SimDuration::from_secs(LIMIT));
-        self.replay(end, |moment, observation| checker.observe(moment, observation).unwrap());
-        checker
-    }
-
-    /// Returns the caveats if the property holds.
-    pub fn pass(self, property: &str) -> Option<Vec<Caveat>> {
-        let mut checker = self.checker(property, Scope::All, 100);
-        matches!(checker.finish(&run_end(100)), CheckResult::Held(_)).then(|| checker.caveats())
-    }
-
     /// Checks the history up to the second `end`.
     pub fn check(self, property: &str, scope: Scope, end: u64) -> (CheckResult, ObligationReport) {
-        let mut checker = self.checker(property, scope, end);
+        let mut checker = checker(property, scope, LIMIT);
+        self.replay(end, |moment, observation| checker.observe(moment, observation).unwrap());
         let result = checker.finish(&run_end(end));
         (result, checker.judge().map(|it| it.report().clone()).unwrap_or_default())
     }
@@ -107,16 +90,30 @@ impl Run<'_> {
     }
 }
 
-fn at(second: u64) -> SimTime {
+/// Returns the checker of an assertion about three nodes, with a time limit in seconds.
+pub(super) fn checker(
+    property: &str,
+    scope: Scope,
+    limit: u64,
+) -> impl Property<MaelstromPort> + use<> {
+    let spec = properties().into_iter().find(|it| it.info.name == property).unwrap();
+    let checker = (spec.checker)(&Overlay::complete(3));
+    let mut checker =
+        Scoped::new(checker, spec.info.attribution, scope, 3, MaelstromPort::is_result);
+    checker.set_limit(SimDuration::from_secs(limit));
+    checker
+}
+
+pub(super) fn at(second: u64) -> SimTime {
     SimTime::ZERO.after(SimDuration::from_secs(second))
 }
 
-fn run_end(second: u64) -> RunEnd {
+pub(super) fn run_end(second: u64) -> RunEnd {
     RunEnd { at: at(second), complete: true, idle_since: None, inactive_since: None }
 }
 
 /// Returns `held`, `pending`, `not exercised`, the waiver or the violation.
-fn abbreviate(result: CheckResult) -> String {
+pub(super) fn abbreviate(result: CheckResult) -> String {
     match result {
         CheckResult::Held(_) => "held".to_owned(),
         CheckResult::Pending(_) => "pending".to_owned(),
@@ -132,7 +129,7 @@ fn verdict(property: &str, entries: &[Entry]) -> String {
     let Some((_, check)) = safety_checks().into_iter().find(|it| it.0.name == property) else {
         return run.verdict(property, Scope::All);
     };
-    let mut history = History::new(3);
+    let mut history = History::default();
     run.replay(100, |moment, observation| _ = history.observe(moment, observation));
     abbreviate(check(&history, &mut Vec::new()).unwrap_or_else(CheckResult::Violated))
 }
@@ -160,8 +157,8 @@ fn broadcast_is_due_only_after_its_deadline() {
         |outcome, last| [(0, (0, 1), Operation::Broadcast(7), outcome), read(0, 2, &[7]), last];
     assert_verdict("convergence", &with(DONE, read(1, 11, &[])), "pending");
     assert_verdict("convergence", &with(DONE, read(1, 12, &[])), "missing at node 1");
-    assert_verdict("convergence", &with(DONE, read(1, 3, &[7])), "held");
-    assert_verdict("convergence", &with(Outcome::TimedOut, read(1, 12, &[])), "not exercised");
+    assert_verdict("convergence", &with(DONE, read(1, FINAL, &[7])), "held");
+    assert_verdict("convergence", &with(Outcome::TimedOut, read(1, FINAL, &[])), "not exercised");
     assert_verdict("no_creation", &with(Outcome::TimedOut, read(1, 3, &[7])), "held");
     assert_verdict("no_creation", &with(Outcome::Failed(11), read(1, 3, &[7])), "returned 7");
     assert_verdict("no_creation", &with(DONE, read(1, 3, &[7, 8])), "returned 8");
@@ -183,7 +180,7 @@ fn counter_may_include_indefinite_additions() {
     for value in 0..120 {
         let expected =
             if [9, 10, 14, 15].contains(&value) { "held" } else { "4 values from 9 to 15" };
-        assert_verdict("convergence", &with_read(20, value), expected);
+        assert_verdict("convergence", &with_read(FINAL, value), expected);
     }
     assert_verdict("convergence", &with_read(5, 0), "pending");
     let recent = (0, (18, 19), Operation::Add(3), DONE);
@@ -351,35 +348,6 @@ fn each_anomaly_violates_its_level_and_the_stronger_ones() {
         for (level, property) in LEVELS.into_iter().enumerate() {
             let verdict = verdict(property, &history);
             assert_eq!(verdict == "held", level < weakest, "{name}, {property}: {verdict}");
-        }
-    }
-}
-
-/// Generates every order of a write, a read, and the start and end of a fault.
-#[test]
-fn a_read_covers_a_write_only_after_the_end_of_every_fault() {
-    let crash = |kind| Fault::Crash(2, kind);
-    for digits in 0..6_u64.pow(4) {
-        let [write, read, start, length] = [1, 6, 36, 216].map(|it| digits / it % 6);
-        let end = start + length;
-        let value = Outcome::Ok(Reply::Values(vec![(read > write).then_some(7)]));
-        for (faults, last_fault) in [
-            (&[(start, Fault::Temporary(end))][..], end),
-            (&[(start, crash(CrashKind::Permanent))], start),
-            (&[(start, crash(CrashKind::Temporary)), (end, Fault::Restart(2))], end),
-            (&[(0, Fault::Unstable(end))], 0),
-        ] {
-            let caveats = |operation| {
-                let put = (0, (write, write), Operation::Put(0, 7), DONE);
-                let entries = &[put, (1, (read, read), operation, value.clone())];
-                Run { entries, faults }.pass("linearizability").map(|it| it.len())
-            };
-            let expected = usize::from(read <= write || read < last_fault);
-            assert_eq!(
-                [caveats(Operation::FinalRead), caveats(Operation::Get(0))],
-                [(read > write).then_some(expected), Some(expected)],
-                "write at {write}, read at {read}, {faults:?}"
-            );
         }
     }
 }

@@ -46,7 +46,7 @@ pub fn check(
     let (calls, all): (Vec<_>, Vec<_>) =
         history.calls.iter().filter_map(|it| Some((it, transaction(it)?))).unzip();
     let committed = calls.iter().filter(|it| it.reply().is_some()).count();
-    let held = history.held(committed as u64, "transaction", caveats);
+    let held = CheckResult::held(committed as u64, "transaction");
     let anomaly = match transactions::check(&all, datatype(history), level) {
         Verdict::Invalid(anomaly) => anomaly,
         Verdict::DuplicateWrite(index) => {

@@ -1,5 +1,5 @@
-//! The convergence of the Kafka-style log: some poll returns each acknowledged message. Jepsen
-//! calls a message that none returns `unseen`.
+//! The convergence of the Kafka-style log: each acknowledged message is consumed, which means that
+//! a client commits it or that a final poll returns it. Jepsen calls any other message `unseen`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,21 +8,32 @@ use kernel::property::{CheckResult, Ledger, Moment};
 use kernel::summary::node_list;
 
 use super::history::{Call, History};
-use super::lapse::Lapse;
-use crate::maelstrom::final_reads::EMPTY_POLLS;
+use crate::maelstrom::final_operations::EMPTY_POLLS;
 use crate::maelstrom::{Operation, Reply};
 
-/// The acknowledged messages, and the polls that have returned or missed them.
+/// A way in which a reader can lack an update. Each number is the index of an operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Lapse {
+    /// A read lacks this update. For a counter, it may lack an earlier one instead.
+    Missing(usize),
+    /// The polls lack the message of this send.
+    Unseen(usize),
+    /// This read was the last of its attempts, and has failed.
+    Unreadable(usize),
+}
+
+/// The workload's acknowledged messages, and the polls that have returned or missed them.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Unseen {
     acknowledged: u64,
-    /// The index and the offset of each acknowledged send that no poll has returned, by key and
-    /// message.
+    /// The index and the offset of each acknowledged send that is not consumed, by key and message.
     sends: BTreeMap<(u64, i64), (usize, i64)>,
     /// The sends that are violations.
     violated: BTreeSet<usize>,
-    /// The keys and messages that polls have returned.
-    polled: BTreeSet<(u64, i64)>,
+    /// The keys and messages that are consumed. A log may delete them.
+    consumed: BTreeSet<(u64, i64)>,
+    /// The keys and messages that each node has polled since its last commit.
+    uncommitted: BTreeMap<NodeId, Vec<(u64, i64)>>,
     /// For each node that polls and each key, the last consecutive polls without a message.
     empty_polls: BTreeMap<NodeId, BTreeMap<u64, Vec<EmptyPoll>>>,
 }
@@ -38,9 +49,11 @@ impl Unseen {
     /// Records a completed operation.
     pub fn on_completion(&mut self, ledger: &mut Ledger<Lapse>, call: &Call, index: usize) {
         match (&call.operation, call.reply()) {
-            (&Operation::Send(key, message), Some(&Reply::Number(offset))) => {
+            (&Operation::Send(key, message), Some(&Reply::Number(offset)))
+                if call.attempt.is_none() =>
+            {
                 self.acknowledged += 1;
-                if self.polled.contains(&(key, message)) {
+                if self.consumed.contains(&(key, message)) {
                     ledger.count_met();
                 } else {
                     self.sends.insert((key, message), (index, offset));
@@ -49,10 +62,23 @@ impl Unseen {
             (_, Some(Reply::Records(logs))) => {
                 for (key, (offset, records)) in logs {
                     self.record_poll(call, *key, *offset, records.is_empty());
-                    records.iter().for_each(|it| self.record_message(ledger, *key, it.1));
+                    for &(_, message) in records {
+                        if call.attempt.is_some() {
+                            self.consume(ledger, *key, message);
+                        } else {
+                            self.uncommitted.entry(call.node).or_default().push((*key, message));
+                        }
+                    }
                 }
             }
             _ => (),
+        }
+    }
+
+    /// Consumes the messages that a node has polled.
+    pub fn on_commit(&mut self, ledger: &mut Ledger<Lapse>, node: NodeId) {
+        for (key, message) in self.uncommitted.remove(&node).unwrap_or_default() {
+            self.consume(ledger, key, message);
         }
     }
 
@@ -66,8 +92,8 @@ impl Unseen {
         }
     }
 
-    fn record_message(&mut self, ledger: &mut Ledger<Lapse>, key: u64, message: i64) {
-        self.polled.insert((key, message));
+    fn consume(&mut self, ledger: &mut Ledger<Lapse>, key: u64, message: i64) {
+        self.consumed.insert((key, message));
         match self.sends.remove(&(key, message)) {
             Some((send, _)) if self.violated.contains(&send) => ledger.meet(&Lapse::Unseen(send)),
             Some(_) => ledger.count_met(),
@@ -124,6 +150,6 @@ impl Unseen {
 
     fn describe_count(&self) -> String {
         let Unseen { sends, acknowledged, .. } = self;
-        format!("{} of {acknowledged} acknowledged messages were never polled", sends.len())
+        format!("{} of {acknowledged} acknowledged messages were never consumed", sends.len())
     }
 }

@@ -92,7 +92,7 @@ impl Explainer<'_> {
         if let Some(lapse) = wait.lapse {
             let step = steps.step_of(lapse.event);
             if deadline.is_some_and(|it| it < lapse.at) && step.is_some() {
-                let step = labels.add(step, "the violation: the property must stay true by now")?;
+                let step = labels.add(step, "the violation, after the deadline")?;
                 return Some(FailureKind::Safety(step, lapse.event));
             }
             labels.add(step, "the property stops holding here");

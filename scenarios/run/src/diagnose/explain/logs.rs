@@ -11,7 +11,7 @@ use crate::explanation::LogLine;
 /// before a stack dump, or after a traceback.
 const STEP_LINES: [usize; 2] = [3, 1];
 /// The numbers of lines that are kept at the start and at the end of the run.
-const RUN_LINES: [usize; 2] = [8, 12];
+const RUN_LINES: [usize; 2] = [5, 5];
 /// Minimum length of a hexadecimal ID without digits. Shorter words, such as `bad`, are English.
 const ID_LENGTH_MIN: usize = 6;
 

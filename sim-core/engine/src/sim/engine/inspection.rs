@@ -233,9 +233,8 @@ impl AnyEngine<'_> {
             verdicts: self.cluster.verdicts_at_stop(&end),
             has_stalled_links: stop_reason == StopReason::Quiescent
                 && self.timers.has_only_link_timers(),
-            has_workload_ended: !self.scheduler.has_requests()
-                && !self.processes.has_waiting_requests()
-                && !self.closed_loops.can_continue(&self.workload, end.at, |it| self.is_gone(it)),
+            has_workload_ended: !self.has_future_requests(end.at)
+                && !self.processes.has_waiting_requests(),
             in_flight: self.net.copies_in_flight(),
             gauges: self.read_gauges(end.at),
             samples: self.event_log.take_samples(),

@@ -21,6 +21,7 @@ mod busy;
 mod disk;
 mod downtime;
 mod faults;
+mod final_phase;
 mod inject;
 mod inspection;
 mod interleaving;
@@ -65,6 +66,7 @@ use super::timers::Timers;
 use super::value::ValueRef;
 use super::workload::Workload;
 use crate::trace::{EventId, Recorder, StringId, TraceEvent, TraceEventKind};
+use final_phase::PendingFinalPhase;
 use inspection::StateCapture;
 use interleaving::{InterleavingState, StepInputs};
 use state_text::StateCache;
@@ -84,6 +86,7 @@ pub struct Engine<'s, C: ?Sized> {
     timers: Timers,
     pub(super) workload: Workload,
     pub(super) closed_loops: ClosedLoops,
+    final_phase: Option<PendingFinalPhase>,
     faults: Faults,
     pub(super) event_log: EventLog<'s>,
     pub(super) step: HandlerContext,
@@ -145,6 +148,7 @@ impl<'s, C> Engine<'s, C> {
             timers: Timers::default(),
             workload: Workload::new(setup.seed),
             closed_loops: ClosedLoops::default(),
+            final_phase: None,
             event_log: EventLog::new(base, setup.fault_count),
             faults: Faults::new(
                 setup.faults,
@@ -282,6 +286,7 @@ impl AnyEngine<'_> {
             ScheduledEvent::Packet(packet) => self.on_packet(packet),
             ScheduledEvent::Resume => self.resume(node),
             ScheduledEvent::Step => self.on_step_due(),
+            ScheduledEvent::FinalPhase => self.on_final_phase_due(previous_time),
         }
     }
 

@@ -6,6 +6,7 @@ use kernel::property::{Measurement, RunEnd};
 use kernel::time::SimTime;
 
 use super::AnyEngine;
+use super::final_phase::next_slice;
 use crate::sim::cluster::ErasedObservation;
 use crate::sim::footprint::{BYTES_PER_HASHED_BYTE, BYTES_PER_NODE, SizeEstimator};
 use crate::sim::ids::{EventCause, node_id};
@@ -214,7 +215,7 @@ impl AnyEngine<'_> {
                 self.start_interleaving();
             }
         }
-        let mut stop = self.event_loop(breakpoint);
+        let mut stop = self.run_slices(breakpoint);
         if stop.is_some() && self.continue_after_walk() {
             stop = self.event_loop(breakpoint);
         }
@@ -223,6 +224,22 @@ impl AnyEngine<'_> {
             None => RunState::Running,
         };
         self.run_state == RunState::Running
+    }
+
+    /// Like [`AnyEngine::event_loop`], but lets a final phase move the time limit.
+    fn run_slices(&mut self, breakpoint: Breakpoint) -> Option<(StopReason, Option<SimTime>)> {
+        while self.final_phase.is_some() {
+            let next = self.scheduler.next_at().map_or(self.scheduler.now(), SimTime::from_nanos);
+            let at = next_slice(next);
+            if at >= breakpoint.at {
+                break;
+            }
+            let stop = self.event_loop(Breakpoint { at, ..breakpoint });
+            if stop.is_some() || self.event_log.last_event() >= breakpoint.event {
+                return stop;
+            }
+        }
+        self.event_loop(breakpoint)
     }
 
     /// Returns the event after which an interleaving will start.

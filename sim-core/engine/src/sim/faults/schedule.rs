@@ -36,13 +36,12 @@ impl Schedule {
     /// if the series ends before that activation.
     #[must_use]
     pub fn start_of(&self, activation: u64, first: SimTime) -> Option<SimTime> {
-        let Some(Repetition { every, until, count }) = self.repetition else {
-            return (activation == 0).then_some(first);
+        let Some(Repetition { every, count, .. }) = self.repetition else {
+            return (activation == 0 && first < self.latest_end()).then_some(first);
         };
         let start = first.after(every.saturating_mul(activation));
         let is_counted = count.is_none_or(|count| activation < count);
-        let is_in_time = start < SimTime::ZERO.after(until.unwrap_or(SimDuration::MAX));
-        (is_counted && is_in_time).then_some(start)
+        (is_counted && start < self.latest_end()).then_some(start)
     }
 
     /// Returns the end time of the activation that starts at `start`, or `None` if it has no end.
@@ -51,10 +50,20 @@ impl Schedule {
         let end = match self.duration {
             FaultDuration::Forever => return None,
             FaultDuration::Until(at) => SimTime::ZERO.after(at),
-            FaultDuration::For(length) | FaultDuration::Recurring(length) => start.after(length),
+            FaultDuration::For(length)
+            | FaultDuration::ForUntil(length, _)
+            | FaultDuration::Recurring(length) => start.after(length),
         };
-        let until = self.repetition.and_then(|it| it.until).unwrap_or(SimDuration::MAX);
-        Some(end.min(SimTime::ZERO.after(until)))
+        Some(end.min(self.latest_end()))
+    }
+
+    /// Returns the time at which any activation is cut short, and from which none starts.
+    fn latest_end(&self) -> SimTime {
+        let until = match self.duration {
+            FaultDuration::ForUntil(_, until) => Some(until),
+            _ => self.repetition.and_then(|it| it.until),
+        };
+        SimTime::ZERO.after(until.unwrap_or(SimDuration::MAX))
     }
 
     /// Returns the start times of the activations up to `limit`, in order. If an event triggers the
@@ -67,7 +76,8 @@ impl Schedule {
 
     /// Returns whether the fault belongs to a series that never ends. Such a fault extends no
     /// deadline, because no deadline would ever expire if it did.
-    pub(crate) fn is_endless(&self) -> bool {
+    #[must_use]
+    pub fn is_endless(&self) -> bool {
         matches!(self.duration, FaultDuration::Recurring(_))
             || self.repetition.is_some_and(|it| it.until.is_none() && it.count.is_none())
     }
@@ -77,7 +87,9 @@ impl Schedule {
         self.repetition.is_none_or(|repetition| match self.duration {
             FaultDuration::Forever => repetition.every > SimDuration::ZERO,
             FaultDuration::For(length) => repetition.every > length,
-            FaultDuration::Until(_) | FaultDuration::Recurring(_) => false,
+            FaultDuration::Until(_) | FaultDuration::ForUntil(..) | FaultDuration::Recurring(_) => {
+                false
+            }
         })
     }
 }
@@ -136,6 +148,9 @@ pub enum FaultDuration {
     Until(SimDuration),
     /// The fault ends the given duration after it began.
     For(SimDuration),
+    /// The fault lasts for the first duration, but at most until the second, which is a virtual
+    /// time. A later trigger has no effect.
+    ForUntil(SimDuration, SimDuration),
     /// The fault lasts for the given duration and is one cycle of churn that never ends. Its end
     /// does not count as a repair and extends no deadline.
     Recurring(SimDuration),

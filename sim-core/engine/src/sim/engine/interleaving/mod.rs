@@ -525,5 +525,6 @@ impl AnyEngine<'_> {
                 PendingKind::Request { .. } => self.cluster.free(event.value),
             }
         }
+        self.schedule_final_phase();
     }
 }
