@@ -27,6 +27,7 @@ jobs:
           - { name: Third-party crates, script: release examples }
           - { name: Fingerprints on aarch64, script: aarch64 }
           - { name: Playground, script: release playground }
+          - { name: Course, script: release course }
           - { name: Correct servers, script: release correct }
           - { name: Shipped binaries, script: package }
     steps:

@@ -53,7 +53,7 @@ use named_results::run_named_scenarios;
 )]
 #[command(after_help = "\
 Exit codes:
-  0  all assertions held            5  a protocol panicked
+  0  all assertions held            5  panic or exception
   1  an assertion was violated      6  nondeterminism
   2  invalid usage or scenario     70  internal error
   3  inconclusive                  74  I/O error
@@ -79,6 +79,9 @@ struct Cli {
     /// Allow a saved run, a recording or a bundle to start its program
     #[arg(long, global = true, display_order = 902)]
     allow_programs: bool,
+    /// Format a failure as the message of a test, for the Python package
+    #[arg(long, global = true, hide = true)]
+    for_test: bool,
 }
 
 /// The sections of `--help`, with their subcommands.
@@ -435,7 +438,7 @@ See also:
 pub fn parse_and_run(registry: &Registry) -> ! {
     let cli = command().try_get_matches().and_then(|it| Cli::from_arg_matches(&it));
     let mut cli = cli.unwrap_or_else(|error| exit_with_error(error, registry));
-    let out = Console::new(cli.color, cli.quiet);
+    let out = Console::new(cli.color, cli.quiet).for_test(cli.for_test);
     let received = if cli.allow_programs { Trust::NamedByUser } else { Trust::Received };
     let code = panics::catch_internal_errors(out, || {
         let result = run_named_scenarios(out, registry, received, &mut cli.command)

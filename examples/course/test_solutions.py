@@ -11,9 +11,12 @@ COURSE = Path(__file__).parent
 
 
 def files(pattern):
+    """Selects some files of all assignments. The ID of the first solution in each one ends with "-first"."""
     paths = sorted(COURSE.glob(pattern))
     assert len(paths) >= 5
-    return pytest.mark.parametrize("node", paths, ids=lambda it: it.relative_to(COURSE).as_posix())
+    first = {path.parent: path for path in reversed(paths) if path.name != "node.py"}.values()
+    ids = [it.relative_to(COURSE).as_posix() + ("-first" if it in first else "") for it in paths]
+    return pytest.mark.parametrize("node", paths, ids=ids)
 
 
 def grade(directory, node, *options):
@@ -39,4 +42,4 @@ def test_wrong_solution_fails(tmp_path, node):
     result = grade(tmp_path, node, "--exitfirst", "-k", test)
     assert result.returncode == pytest.ExitCode.TESTS_FAILED, result.stdout
     # The test must fail with a violation, not with an error or an inconclusive result.
-    assert not re.search("nothing was run|PANICKED|no verdict|^E +INCONCLUSIVE", result.stdout, re.MULTILINE)
+    assert not re.search("nothing was run|no verdict|^E +(ERROR|INCONCLUSIVE)", result.stdout, re.MULTILINE)

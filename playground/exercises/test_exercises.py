@@ -30,3 +30,21 @@ def test_only_a_search_finds_the_bug(tmp_path, exercise):
 def test_solution_passes(tmp_path, exercise):
     result = search(tmp_path, exercise, "solution.py")
     assert result.returncode == 0, result.stdout
+
+
+@pytest.mark.parametrize(
+    ("name", "old", "new"),
+    [
+        ("link", "(sender, number)", "number"),
+        ("link", "(sender, number)", "(sender, text)"),
+        ("multicast", "(origin, text) in self.delivered", "any(text == it for _, it in self.delivered)"),
+        ("rpc", "key not in self.applied", "key not in sorted(self.applied, key=lambda it: it[::-1])[-4:]"),
+        ("vector-clocks", "all(past[i] <= self.clock[i] for i in self.nodes)", "past <= self.clock"),
+        ("vector-clocks", "all(past[i] <= self.clock[i] for i in self.nodes)", "sum(past) <= sum(self.clock)"),
+    ],
+)
+def test_a_plausible_wrong_fix_fails(tmp_path, name, old, new):
+    exercise = Path(__file__).with_name(f"exercise-{name}")
+    code = (exercise / "solution.py").read_text(encoding="utf-8")
+    (tmp_path / "wrong.py").write_text(code.replace(old, new), encoding="utf-8")
+    assert "\nFAIL" in search(tmp_path, exercise, (tmp_path / "wrong.py").as_posix()).stdout

@@ -4,6 +4,9 @@
 //! lacks is a tuple that starts with an ellipsis, as `_values.py` describes. Python decodes only
 //! what [`Writer`] has produced from a typed value.
 
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+
 use kernel::text::Text;
 
 use crate::channel::Failure;
@@ -116,8 +119,12 @@ impl Writer {
             Value::Bytes(bytes) => self.bytes(bytes),
             Value::List(items) => self.items(b'[', items.iter()),
             Value::Tuple(items) => self.values(items),
-            Value::Set(items) => self.items(b'<', items.iter()),
-            Value::FrozenSet(items) => self.items(b'>', items.iter()),
+            Value::Set(items) => self.set(b'<', items),
+            Value::FrozenSet(items) => self.set(b'>', items),
+            Value::Dict(entries) if entries.iter().any(|(key, _)| key.has_record()) => {
+                self.tuple(3).raw(b".{0").header(b'[', 2 * entries.len());
+                entries.iter().fold(self, |writer, (key, value)| writer.value(key).value(value))
+            }
             Value::Dict(entries) => {
                 self.raw(b"{");
                 for (key, value) in entries {
@@ -126,12 +133,17 @@ impl Writer {
                 self.raw(b"0")
             }
             Value::Record(class, fields) => {
-                self.tuple(2 + fields.len()).raw(b".").text(class.as_str());
-                for (name, value) in fields {
-                    self.tuple(2).text(name.as_str()).value(value);
-                }
-                self
+                self.tuple(3).raw(b".").text(class.as_str()).fields(fields)
             }
+        }
+    }
+
+    /// Appends a set. A packed record is not hashable, so a set of records is packed too.
+    fn set(&mut self, code: u8, items: &BTreeSet<Value>) -> &mut Writer {
+        if items.iter().any(Value::has_record) {
+            self.tuple(3).raw(b".").header(code, 0).items(b'[', items.iter())
+        } else {
+            self.items(code, items.iter())
         }
     }
 }
@@ -277,7 +289,7 @@ impl<'a> Reader<'a> {
             [b'<'] => Value::Set(self.items(depth)?),
             [b'>'] => Value::FrozenSet(self.items(depth)?),
             [b'('] if self.0.get(4) == Some(&b'.') && self.0[..4] != [0; 4] => {
-                self.record(depth)?
+                self.packed(depth)?
             }
             [b'('] => Value::Tuple(self.items(depth)?),
             [b'{'] => {
@@ -295,12 +307,48 @@ impl<'a> Reader<'a> {
         (0..self.length()?).map(|_| self.nested(depth + 1)).collect()
     }
 
-    fn record(&mut self, depth: u32) -> Result<Value, Failure> {
-        let count = self.length()?.saturating_sub(2);
+    /// Reads a tuple that starts with an ellipsis.
+    fn packed(&mut self, depth: u32) -> Result<Value, Failure> {
+        let count = self.length()?;
         self.accepts(b'.');
-        let class = self.text().map_err(|_| unsupported("an ellipsis"))?;
-        let field = |_| Ok((self.named()?.into(), self.nested(depth + 1)?));
-        Ok(Value::Record(class.into(), (0..count).map(field).collect::<Result<_, Failure>>()?))
+        if count == 3 && self.0.first() == Some(&b'u') {
+            let class = self.shared_text()?;
+            self.accepts(b'{').then_some(()).ok_or_else(|| unsupported("an ellipsis"))?;
+            let mut fields = Vec::new();
+            while !self.accepts(b'0') {
+                fields.push((self.shared_text()?, self.nested(depth + 1)?));
+            }
+            return Ok(Value::Record(class, fields));
+        }
+        let parts = (count == 3).then(|| Ok((self.nested(depth + 1)?, self.nested(depth + 1)?)));
+        Ok(match parts.transpose()? {
+            Some((Value::Set(_), Value::List(items))) => Value::Set(items.into_iter().collect()),
+            Some((Value::FrozenSet(_), Value::List(items))) => {
+                Value::FrozenSet(items.into_iter().collect())
+            }
+            Some((Value::Dict(_), Value::List(items))) => {
+                let mut items = items.into_iter();
+                Value::Dict(std::iter::from_fn(|| items.next().zip(items.next())).collect())
+            }
+            _ => return Err(unsupported("an ellipsis")),
+        })
+    }
+
+    /// Reads the name of a class or a field. A list of records repeats a few names, which then share
+    /// their memory.
+    fn shared_text(&mut self) -> Result<Text, Failure> {
+        const RECENT_MAX: usize = 32;
+        thread_local!(static RECENT: RefCell<Vec<Text>> = const { RefCell::new(Vec::new()) });
+        let name = self.text()?;
+        Ok(RECENT.with_borrow_mut(|recent| {
+            recent.iter().find(|it| it.as_str() == name).cloned().unwrap_or_else(|| {
+                if recent.len() == RECENT_MAX {
+                    recent.clear();
+                }
+                recent.push(name.into());
+                recent[recent.len() - 1].clone()
+            })
+        }))
     }
 
     fn long(&mut self) -> Result<Value, Failure> {
@@ -327,6 +375,8 @@ mod tests {
     fn no_damaged_encoding_panics() {
         let value = Value::from(serde_json::json!({"a": [1, 2.5, "x", null, u64::MAX, i64::MIN]}));
         let value = Value::Record("Entry".into(), vec![("value".into(), value)]);
+        let keyed = Value::Dict(vec![(value.clone(), Value::None)]);
+        let value = Value::List(vec![Value::FrozenSet([value].into()), keyed]);
         let bytes = Writer::default().value(&value).finish();
         assert_eq!(Reader(&bytes).value().ok(), Some(value));
         for (position, byte) in (0..bytes.len()).flat_map(|at| (0..=255).map(move |it| (at, it))) {

@@ -8,9 +8,12 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::name::Name;
-use crate::value::{Fields, write_call};
+use crate::value::{Fields, Value, write_arguments};
 
 /// A kind with named fields.
+///
+/// The last fields can be those of `_runtime.py`, whose names start with `#`: the number of a call, and
+/// the keys of a component. Only the keys are shown.
 ///
 /// The binary encoding ends with a checksum of the kind, the field names and the types. A fault
 /// that edits the encoding can therefore change only the values, as it can for a Rust type.
@@ -58,7 +61,16 @@ impl<'de> Deserialize<'de> for Message {
 
 impl fmt::Display for Message {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write_call(f, self.kind.0, &self.fields)
+        f.write_str(self.kind.0)?;
+        let count =
+            self.fields.iter().take_while(|(name, _)| !name.as_str().starts_with('#')).count();
+        let (own, envelope) = self.fields.split_at(count);
+        for (name, value) in envelope {
+            if let ("#keys", Value::Tuple(keys)) = (name.as_str(), value) {
+                keys.iter().try_for_each(|key| write!(f, "[{key}]"))?;
+            }
+        }
+        write_arguments(f, own)
     }
 }
 
@@ -68,7 +80,6 @@ mod tests {
     use kernel::wire;
 
     use super::*;
-    use crate::value::Value;
 
     fn message(value: Value) -> Message {
         Message {

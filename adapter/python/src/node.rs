@@ -45,11 +45,12 @@ impl Timer {
         let arguments = Vec::from_iter(arguments.iter().map(Value::canonical));
         let mut text = String::new();
         let mut label = [0; 24];
-        summarize_into(
-            &mut text,
-            &Vec::from_iter(arguments.iter().map(Value::to_string)).join(", "),
-            label.len() - 2,
-        );
+        let shown = match &arguments[..] {
+            // The timer of a wait has its subject and its number.
+            [Value::Str(subject), _] if method.0.starts_with('#') => subject.as_str().to_owned(),
+            _ => Vec::from_iter(arguments.iter().map(Value::to_string)).join(", "),
+        };
+        summarize_into(&mut text, &shown, label.len() - 2);
         // A longer text is truncated.
         let _ = (&mut label[..]).write(text.as_bytes());
         Timer { method, arguments_hash: digest(arguments.as_slice()).hash, label }
@@ -58,9 +59,10 @@ impl Timer {
 
 impl fmt::Display for Timer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let method = self.method.0.trim_start_matches('#');
         match String::from_utf8_lossy(&self.label).trim_end_matches('\0') {
-            "" => write!(f, "{}", self.method),
-            label => write!(f, "{}({label})", self.method),
+            "" => f.write_str(method),
+            label => write!(f, "{method}({label})"),
         }
     }
 }
@@ -237,6 +239,14 @@ impl<P: Port> Protocol for Process<P> {
         let (phase, detail, items): (Name, String, Vec<String>) =
             serde_json::from_str(summary).ok()?;
         Some(StateSummary { phase: phase.0, detail, items })
+    }
+
+    fn waiting_tasks(&self) -> Vec<String> {
+        self.object.ask("tasks").and_then(|it| serde_json::from_str(&it).ok()).unwrap_or_default()
+    }
+
+    fn export_state(&self) -> Option<String> {
+        self.object.ask("attributes")
     }
 }
 

@@ -134,6 +134,11 @@ impl Object {
             .map_or("", |it| it.summary.get_or_init(|| self.query("summary").unwrap_or_default()))
     }
 
+    /// Returns the answer to a query of `_host.py`, unless the object has not started or has failed.
+    pub fn ask(&self, query: &str) -> Option<String> {
+        self.has_started().then(|| self.query(query).ok()).flatten()
+    }
+
     /// Returns a value that is equal only for equal states: the text of the attributes, whose length
     /// measures the state, and the hash of the history if that text is not enough.
     fn identity(&self) -> (&str, Option<u64>) {

@@ -20,7 +20,9 @@ macro_rules! modules {
 /// The modules of the package `stormglass`.
 const MODULES: &[(&str, &str)] = modules!(
     "__init__",
+    "_components",
     "_describe",
+    "_disk",
     "_guards",
     "_host",
     "_interpreter",
@@ -30,6 +32,7 @@ const MODULES: &[(&str, &str)] = modules!(
     "_script",
     "_state",
     "_step",
+    "_tasks",
     "_values",
     "_virtual",
     "node",

@@ -36,8 +36,8 @@ pub enum Value {
     FrozenSet(#[serde(deserialize_with = "nested")] BTreeSet<Value>),
     /// The entries, in insertion order.
     Dict(#[serde(deserialize_with = "nested")] Vec<(Value, Value)>),
-    /// An instance of the dataclass, named tuple or enum with this name. The name of an enum's
-    /// member includes that of the enum.
+    /// An instance of the class with this name. The name of an enum's member includes that of the
+    /// enum. A field without a name has the contents of a collection, such as a `Counter`.
     Record(Text, #[serde(deserialize_with = "nested")] Fields),
 }
 
@@ -49,6 +49,15 @@ impl Value {
             i64::try_from(if is_negative { -number } else { number }).ok()
         });
         small.flatten().map_or(Value::Long { is_negative, magnitude }, Value::Int)
+    }
+
+    /// Returns whether this key of a set or a dictionary is or contains a record.
+    pub fn has_record(&self) -> bool {
+        match self {
+            Value::Tuple(items) => items.iter().any(Value::has_record),
+            Value::FrozenSet(items) => items.iter().any(Value::has_record),
+            _ => matches!(self, Value::Record(..)),
+        }
     }
 
     /// Returns one representative of all values that Python considers equal to this one.
@@ -98,6 +107,7 @@ impl Value {
             Value::Str(text) => text.as_str().into(),
             Value::Long { .. } | Value::Bytes(_) => self.to_string().into(),
             Value::Record(class, fields) if fields.is_empty() => class.as_str().into(),
+            Value::Record(_, fields) if fields[0].0.as_str().is_empty() => fields[0].1.to_json(),
             Value::Record(_, fields) => {
                 fields.iter().map(|(name, it)| (name.as_str(), it.to_json())).collect()
             }
@@ -198,11 +208,13 @@ pub fn write_items<T>(
     f.write_str(close)
 }
 
-/// Writes a name and its fields like a call: `data(origin=0, text="a")`.
-pub fn write_call(f: &mut fmt::Formatter<'_>, name: &str, fields: &Fields) -> fmt::Result {
-    f.write_str(name)?;
+/// Writes some fields like the arguments of a call: `(origin=0, text="a")`.
+pub fn write_arguments(f: &mut fmt::Formatter<'_>, fields: &[(Text, Value)]) -> fmt::Result {
     let brackets = if fields.is_empty() { ["", ""] } else { ["(", ")"] };
-    write_items(f, brackets, fields, |f, (name, value)| write!(f, "{}={value}", name.as_str()))
+    write_items(f, brackets, fields, |f, (name, value)| match name.as_str() {
+        "" => write!(f, "{value}"),
+        name => write!(f, "{name}={value}"),
+    })
 }
 
 /// Formats the value much like Python's `repr`.
@@ -217,7 +229,9 @@ impl fmt::Display for Value {
                 f.write_str(if *is_negative { "-0x" } else { "0x" })?;
                 magnitude.iter().rev().try_for_each(|it| write!(f, "{it:02x}"))
             }
-            Value::Record(class, fields) => write_call(f, class.as_str(), fields),
+            Value::Record(class, fields) => {
+                f.write_str(class.as_str()).and_then(|()| write_arguments(f, fields))
+            }
             Value::Float(bits) => write!(f, "{:?}", f64::from_bits(*bits)),
             Value::Str(text) => write!(f, "{text}"),
             Value::Bytes(bytes) => write!(f, "b\"{}\"", bytes.escape_ascii()),

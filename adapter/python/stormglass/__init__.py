@@ -4,13 +4,17 @@ A protocol derives from `Node`, or from one of the ports such as `Multicast`. It
 `Liveness`. The module `stormglass.testing` runs simulations from tests.
 """
 
-from ._runtime import Future
-from .node import Component, Disk, Node, RequestId, operation
+from ._components import Component, Components
+from ._disk import Disk
+from ._tasks import CancelledError, Future, QuorumError
+from .node import Node, RequestId, operation
 from .ports import Consensus, FailureDetector, Link, Multicast, MutualExclusion, Register, ReplicatedLog
 from .properties import Inconclusive, Linearizability, Liveness, Property, Request, Safety
 
 __all__ = [
+    "CancelledError",
     "Component",
+    "Components",
     "Consensus",
     "Disk",
     "FailureDetector",
@@ -23,6 +27,7 @@ __all__ = [
     "MutualExclusion",
     "Node",
     "Property",
+    "QuorumError",
     "Register",
     "ReplicatedLog",
     "Request",

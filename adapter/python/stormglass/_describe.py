@@ -20,10 +20,11 @@ from types import ModuleType
 from typing import Any
 
 from . import _interpreter, _step, _values
+from ._components import Components, Declaration
 from ._guards import user_modules
 from ._runtime import Blueprint, Handler, Operation, Part
-from .node import Component, Node, snake_case
-from .properties import Linearizability, Liveness, Property, Request, Safety, Termination, _Routes
+from .node import Node, snake_case
+from .properties import Linearizability, Liveness, Property, Safety, Termination, _Routes
 
 # Each link guarantee, with those that it implies.
 _LINKS = {
@@ -56,11 +57,18 @@ class Program:
         places += [(path or first_path, name) for path, name in map(_split_class, classes[1:])]
         sys.path[:0] = [*(os.path.dirname(os.path.abspath(path)) for path, _ in places), os.getcwd()]
         named = [name for _, name in places]
-        self.roots = [_find_node_class(_import(path), path, name, named) for path, name in places]
-        property_classes = _find_properties(_import(properties or first_path))
-        _values.register(user_modules())
-        _values.inspects_all = "numpy" in sys.modules
+        files = [_import(path) for path, _ in places]
+        self.roots = [_find_node_class(file, *place, named) for file, place in zip(files, places)]
+        properties_file = _import(properties or first_path)
+        property_classes = _find_properties(properties_file)
+        modules = list(dict.fromkeys([*user_modules(), *files]))
+        _values.register(modules)
+        _values.inspects_all = _may_have_buffers(modules)
+        # A property compares the values of all versions, so it rebuilds them with the classes of the first.
+        self.namespace = _values.Namespace([*files, properties_file], modules, files)
         self.blueprints = [_plan(it) for it in self.roots]
+        for blueprint, file in zip(self.blueprints, files):
+            blueprint.namespace = _values.Namespace([file], modules, files)
         self.parts = [part for blueprint in self.blueprints for part in blueprint.parts.values()]
         for blueprint in self.blueprints:
             for other in self.blueprints:
@@ -127,6 +135,18 @@ class Program:
         }
 
 
+def _may_have_buffers(modules: Iterable[ModuleType]) -> bool:
+    """Returns whether the user's values can include an object that `marshal` would take for `bytes`."""
+    has_subclass = any(issubclass(it, bytes) for it in _values.names)
+    has_mention = any(re.search(rb"array|memoryview|getbuffer", _read(it)) for it in modules)
+    return has_subclass or has_mention or "numpy" in sys.modules
+
+
+def _records() -> list[type]:
+    """Returns the classes that can be messages and outputs."""
+    return list(filter(_values.is_record_class, _values.names))
+
+
 def _split_class(text: str) -> tuple[str, str]:
     """Returns the file and the name of a class, either of which can be empty."""
     path, separator, name = text.rpartition(".py:")
@@ -179,24 +199,33 @@ def _find_node_class(module: ModuleType, path: str, name: str, named: list[str])
     raise LoadError(f"choose one of the classes in {path}: {', '.join(f'{path}:{key}' for key in own)}")
 
 
-def _components(cls: type) -> dict[str, Component[Any]]:
+def _components(cls: type) -> dict[str, Declaration[Any]]:
     """Returns the components of a class, in the order of their declarations."""
     members = {name: it for base in reversed(cls.__mro__) for name, it in vars(base).items()}
-    return {name: it for name, it in members.items() if isinstance(it, Component)}
+    return {name: it for name, it in members.items() if isinstance(it, Declaration)}
 
 
 def _plan(root: type[Node]) -> Blueprint:
     blueprint = Blueprint(operations=_find_operations(root))
 
-    def add(path: str, cls: type[Node], settings: dict[str, Any]) -> None:
+    def add(path: str, declaration: Declaration[Any], key_count: int, shared: dict[str, str]) -> None:
+        cls = declaration.cls
         if path.count(".") > _NESTING_MAX:
             raise LoadError(f"the class `{cls.__name__}` is a component of itself")
         _check_methods(cls)
-        for name, component in _components(cls).items():
+        components = _components(cls)
+        for name, component in components.items():
             _check_component(cls, name, component)
-            add(f"{path}.{name}", component.cls, component.settings)
+        # A shared component starts before its users.
+        used = {it.name for component in components.values() for it in component.shared.values()}
+        children = {it: f"{path}.{it}" for it in sorted(components, key=lambda it: it not in used) if it not in shared}
+        for name, child in children.items():
+            passed = {key: {**children, **shared}[it.name] for key, it in components[name].shared.items()}
+            add(child, components[name], key_count + isinstance(components[name], Components), passed)
         names = {name for name, value in inspect.getmembers(cls) if _is_setting(name, value)}
-        part = blueprint.parts[path] = Part(cls, settings, f"{path}.".replace(".", "_")[1:], names)
+        prefix, is_keyed = f"{path}.".replace(".", "_")[1:], isinstance(declaration, Components)
+        part = Part(cls, declaration.settings, prefix, names, is_keyed, key_count, children, shared)
+        blueprint.parts[path] = part
         upcalls = tuple(f"on_{name}_" for name in _components(cls))
         for kind, handler in _find_handlers(cls, upcalls).items():
             if part.prefix + kind in blueprint.routes:
@@ -204,11 +233,14 @@ def _plan(root: type[Node]) -> Blueprint:
             blueprint.routes[part.prefix + kind] = (path, handler)
             part.kinds.add(kind)
 
-    add("", root, {})
+    add("", Declaration(root), 0, {})
+    for part in blueprint.parts.values():
+        for used in (blueprint.parts[it] for it in part.shared.values()):
+            used.has_late_users |= used.key_count < part.key_count
     return blueprint
 
 
-def _check_component(parent: type[Node], name: str, component: Component[Any]) -> None:
+def _check_component(parent: type[Node], name: str, component: Declaration[Any]) -> None:
     cls = component.cls
     if not _is_node_class(cls):
         raise LoadError(f"the component `{name}` needs a class that derives from `stormglass.Node` or from a port")
@@ -216,6 +248,14 @@ def _check_component(parent: type[Node], name: str, component: Component[Any]) -
         raise LoadError(f"the component `{name}` hides `Node.{name}`; choose another name")
     if unknown := [it for it in component.settings if not hasattr(cls, it)]:
         raise LoadError(f"the component `{name}` sets `{unknown[0]}`, which `{cls.__name__}` lacks")
+    for key, passed in component.shared.items():
+        own, other = _components(cls).get(key), _components(parent).get(passed.name)
+        if own is None:
+            raise LoadError(f"the component `{name}` sets `{key}`, which is not a component of `{cls.__name__}`")
+        if other is None or other is component or isinstance(own, Components) or isinstance(other, Components):
+            raise LoadError(f"`{key}` of the component `{name}` must be another `Component` of `{parent.__name__}`")
+        if _is_node_class(own.cls) and _is_node_class(other.cls) and own.cls._port != other.cls._port:
+            raise LoadError(f"`{cls.__name__}.{key}` needs the port {own.cls._port}, which `{passed.name}` lacks")
     outputs = [it if it[0].islower() else snake_case(it) for it in _find_outputs([cls])]
     known = [f"{name}_{it}" for it in [*cls._indications, *outputs]]
     longer = tuple(f"{it}_" for it in _components(parent) if it.startswith(f"{name}_"))
@@ -273,7 +313,7 @@ def _find_handlers(cls: type, excluded: tuple[str, ...] = ()) -> dict[str, Handl
             continue
         function = getattr(cls, f"on_{kind}")
         handlers[kind] = Handler(function, None)
-        records = [it for it in _values.names if snake_case(it.__name__) == kind]
+        records = [it for it in _records() if snake_case(it.__name__) == kind]
         for name in dict.fromkeys(it.__name__ for it in records):
             handlers[name] = Handler(function, _nearest(cls, function, [it for it in records if it.__name__ == name]))
     return handlers
@@ -303,7 +343,7 @@ def _find_arguments(classes: Sequence[type[Node]], method: str, position: int) -
     It is a string literal with `False`, the name of a record class with `True`, or `None` for any other expression.
     """
     bases = {base for cls in classes for base in cls.__mro__}
-    records = {it.__name__ for it in _values.names}
+    records = {it.__name__ for it in _records()}
     for module in (it for it in user_modules() if f".{method}(".encode() in _read(it)):
         others = [name for name, it in vars(module).items() if _is_node_class(it) and it not in bases]
         statements = [it for it in _parse(module).body if getattr(it, "name", None) not in others]
@@ -341,7 +381,7 @@ def _find_outputs(classes: Sequence[type[Node]]) -> set[str]:
     """Returns the kinds that some classes can output. A variable can hold any record that is not a message."""
     arguments = list(_find_arguments(classes, "output", 0))
     messages = {kind for cls in classes for kind in _handled_kinds(cls)}
-    candidates = [it for it in _values.names if None in arguments and it is not Request]
+    candidates = _records() if None in arguments else []
     records = {it.__name__ for it in candidates if snake_case(it.__name__) not in messages}
     return {it for it in _listed_names(classes, "output") | records | {it[0] for it in arguments if it} if it}
 

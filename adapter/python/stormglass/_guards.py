@@ -15,7 +15,7 @@ from types import CellType, FunctionType, ModuleType
 from typing import Any, ClassVar, NoReturn
 
 from . import _step
-from ._state import attributes, slots
+from ._values import attributes, slots
 from ._virtual import NondeterminismError
 
 _STANDARD_LIBRARY = os.path.join(os.path.dirname(os.__file__), "")

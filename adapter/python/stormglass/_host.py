@@ -5,6 +5,7 @@ from __future__ import annotations
 import gc
 import io
 import json
+import linecache
 import os
 import sys
 import traceback
@@ -18,8 +19,9 @@ from . import _guards, _state, _step, _virtual
 from ._describe import LoadError, Program
 from ._runtime import Runtime
 from ._step import Step, printable
-from ._values import decode
-from .node import Node, boot
+from ._tasks import SLEEP
+from ._values import PACKED, encode
+from .node import Node
 from .properties import _Cluster
 
 # The numbers of printed lines in one step, and in the report of its exception.
@@ -48,7 +50,7 @@ class Host:
         """`ask` passes a question to the simulator during a request, and returns the answer."""
         self.ask: Callable[[Any], Any] = lambda question: loads(ask(dumps(question, 2)))
         self.instances: dict[int, Any] = {}
-        self.is_loaded = self.is_attended = self.is_replaying = False
+        self.is_loaded = self.is_attended = self.is_replaying = self.is_packed = False
         self.partial_line = ""
         self.import_output = ""
         self.debugger: Any = None
@@ -64,7 +66,8 @@ class Host:
     def call(self, request: bytes) -> bytes:
         """Returns the reply to a request, which describes any failure."""
         try:
-            key, event, wall, monotonic, extras = decode(request)
+            key, event, wall, monotonic, extras = loads(request)
+            self.is_packed = PACKED in request
             if extras is not None:
                 return dumps(self.execute(key, event and (event, wall, monotonic), *extras), 2)
             step = self.step(key, event, wall, monotonic)
@@ -131,11 +134,13 @@ class Host:
         try:
             instance = self.instances.get(key) or self.create(key, *event)
             if type(instance) is not Runtime:
-                instance._handle(*event)
+                instance._handle(*(self.program.namespace.unpack(event) if self.is_packed else event))
             else:
                 step.runtime = instance
+                if self.is_packed and event[0] != "boot":
+                    event = instance.namespace.unpack(event)
                 _EVENTS[event[0]](instance, *event[1:])
-                if instance.ready or instance.conditions:
+                if instance.ready or instance.conditions or instance.copies or instance.unawaited:
                     instance.finish_step()
         finally:
             if not self.shared_state.is_unchanged():
@@ -168,14 +173,17 @@ class Host:
 
     def answer(self, instance: Any, query: str) -> str:
         """Describes the state of an instance."""
-        root = instance.components[""] if type(instance) is Runtime else instance
+        root = instance.root if type(instance) is Runtime else instance
         if query == "identity":
             return printable(_state.identity(root, self.shared_state.constants))
         if query == "fields":
             return printable(_state.fields(root))
+        if query == "attributes":
+            return encode(_state.as_value(root)).hex()
+        if query == "tasks":
+            return json.dumps(_describe_tasks(instance))
         # A node without a summary shows that of a component.
-        parts = reversed(instance.components.values())
-        instance = next((it for it in parts if type(it).summary is not Node.summary), root)
+        instance = next((it for it in instance.top_down() if type(it).summary is not Node.summary), root)
         try:
             summary = type(instance).summary(instance)
             phase, detail, items = (summary, "", ()) if isinstance(summary, str) else (*summary, ())[:3]
@@ -246,8 +254,22 @@ _EVENTS: dict[str, Callable[..., None]] = {
     "request": Runtime.on_request,
     "port_request": Runtime.on_port_request,
     "leave": Runtime.on_leave,
-    "boot": lambda runtime, *details: boot(runtime, *details[-2:]),
+    "boot": lambda runtime, *details: runtime.on_boot(*details[-2:]),
 }
+
+
+def _describe_tasks(runtime: Runtime) -> list[str]:
+    """Returns the line at which each task waits. The tasks that sleep come last, because they continue anyway."""
+    waits = {it.future: it for it in runtime.waits.values()}
+    found = []
+    for task in runtime.tasks.values():
+        frame, wait = task.calls()[-1].cr_frame, task.awaited and waits.get(task.awaited)
+        path, line = frame.f_code.co_filename, frame.f_lineno
+        text = f"{_relative(path)}:{line} in {frame.f_code.co_name}: `{linecache.getline(path, line).strip()}`"
+        if wait and wait.missing:
+            text += f" (no reply from {', '.join(f'n{it}' for it in wait.missing)})"
+        found.append((bool(wait and SLEEP in wait.timers), printable(text)))
+    return [text for _, text in sorted(found, key=lambda it: it[0])]
 
 
 def _repeating(picks: Sequence[int]) -> Callable[[int], int]:

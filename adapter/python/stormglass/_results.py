@@ -17,7 +17,7 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, ClassVar, TypeVar
 
-from ._values import build_named
+from ._values import Namespace
 
 _Result = TypeVar("_Result", bound="Result")
 _COLLECTIONS: dict[str, Any] = {"List": list, "Tuple": tuple, "Set": set, "FrozenSet": frozenset}
@@ -165,8 +165,14 @@ class SweepResult(Result):
         super().__init__(report, data)
         self._directory = Path(data["saved"]).absolute()
         lines = (self._directory / "runs.jsonl").read_text(encoding="utf-8").splitlines()
-        self.rows: list[dict[str, Any]] = [json.loads(it) for it in lines]
-        """The parameters, the verdict and the metrics of each run, for `pandas.DataFrame(result.rows)`."""
+        labels = {it["name"]: it["label"] for it in data["columns"]}
+        self.rows: list[dict[str, Any]] = [
+            {labels.get(name, name): it for name, it in json.loads(line).items()} for line in lines
+        ]
+        """The parameters, the verdict and the metrics of each run, for `pandas.DataFrame(result.rows)`.
+
+        A metric has the name that an assertion uses, such as "mean(hops)". Times are in nanoseconds.
+        """
 
     def plot(self, y: str | None = None, *, x: str | None = None, by: str | None = None, fit: bool = False) -> Chart:
         """Plots a metric against a parameter, like `stormglass plot`, whose defaults it has.
@@ -187,11 +193,11 @@ def execute(cls: type[_Result], arguments: list[str]) -> _Result:
     """Runs a command, and returns its result if it has passed."""
     __tracebackhide__ = True
     flags = ["--json"] if cls._has_json else []
-    with start([*arguments, *flags], stdin=subprocess.DEVNULL, stderr=subprocess.PIPE) as process:
+    with start([*arguments, *flags, "--for-test"], stdin=subprocess.DEVNULL, stderr=subprocess.PIPE) as process:
         output, notes = (it.decode(errors="replace") for it in process.communicate())
     result = cls._parse(output)
     if process.returncode != 0 or result is None:
-        failure = SimulationFailure((notes + (result.report if result else "")).rstrip())
+        failure = SimulationFailure("\n".join([*([result.report] if result else []), notes]).strip())
         failure.result = result
         raise failure
     # These are warnings, and the prints of the nodes.
@@ -217,30 +223,34 @@ def start(arguments: list[str], **streams: Any) -> Iterator[subprocess.Popen[byt
             process.kill()
 
 
-def from_json(value: Any) -> Any:
-    """Converts the JSON representation of a `Value` in `value.rs`."""
-    if value == "None":
-        return None
-    ((tag, contents),) = value.items()
-    if tag in _COLLECTIONS:
-        return _COLLECTIONS[tag](map(from_json, contents))
-    if tag == "Dict":
-        return {from_json(key): from_json(item) for key, item in contents}
-    if tag == "Long":
-        return int.from_bytes(contents["magnitude"], "little") * (-1 if contents["is_negative"] else 1)
-    if tag == "Float":
-        return struct.unpack("<d", struct.pack("<Q", contents))[0]
-    if tag == "Record":
-        name, fields = contents[0], {name: from_json(item) for name, item in contents[1]}
-        try:
-            return build_named(name, fields)
-        except KeyError:
-            return _UnknownRecord(**fields) if fields else name
-    return bytes(contents) if tag == "Bytes" else contents
+class LenientNamespace(Namespace):
+    """The classes of a test, which need not import those of the nodes."""
+
+    def build_unknown(self, name: str, fields: dict[str, Any]) -> Any:
+        """Returns the contents of a collection, the fields of an object, or the name of a member of an enum."""
+        return fields[""] if "" in fields else _UnknownRecord(**fields) if fields else name
+
+    def from_json(self, value: Any) -> Any:
+        """Converts the JSON representation of a `Value` in `value.rs`."""
+        if value == "None":
+            return None
+        ((tag, contents),) = value.items()
+        if tag in _COLLECTIONS:
+            return _COLLECTIONS[tag](map(self.from_json, contents))
+        if tag == "Dict":
+            return {self.from_json(key): self.from_json(item) for key, item in contents}
+        if tag == "Long":
+            return int.from_bytes(contents["magnitude"], "little") * (-1 if contents["is_negative"] else 1)
+        if tag == "Float":
+            return struct.unpack("<d", struct.pack("<Q", contents))[0]
+        if tag == "Record":
+            return self.build(contents[0], {name: self.from_json(item) for name, item in contents[1]})
+        return bytes(contents) if tag == "Bytes" else contents
 
 
 class _UnknownRecord(SimpleNamespace):
     """The fields of a record whose class the test has not imported."""
 
     def __hash__(self) -> int:  # type: ignore[override]
-        return hash(tuple(vars(self).items()))
+        # A field can be a list.
+        return hash(tuple(sorted(vars(self))))

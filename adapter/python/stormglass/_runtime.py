@@ -1,27 +1,30 @@
-"""One incarnation of a node: its tree of components, and the tasks of its `async` handlers."""
+"""One incarnation of a node: its tree of components, and the dispatch of its events."""
 
 from __future__ import annotations
 
-import contextlib
+import functools
 import random
 import traceback
-from collections import deque
-from collections.abc import Callable, Coroutine, Generator, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from types import CoroutineType, FunctionType, GeneratorType
-from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
+from marshal import dumps
+from types import FunctionType
+from typing import TYPE_CHECKING, Any, NamedTuple
 
+from ._components import Instances
+from ._disk import Copy, Disk, check_copies, split_key
 from ._step import emit
-from ._values import build, encode
-from ._virtual import ASYNCIO_ADVICE
+from ._tasks import RETRY, SLEEP, TIMEOUT, Future, Scheduler
+from ._values import Namespace, Peers, build, encode
 
 if TYPE_CHECKING:
     from .node import Node
 
-_T = TypeVar("_T")
+Address = tuple[str, tuple[Any, ...]]
+"""The path of a component, and the key of each keyed component on that path."""
 
-# The coroutines that went on waiting when they were closed. Freeing one would run it again.
-_unclosable: list[Coroutine[Any, Any, Any]] = []
+CALL, REPLY, KEYS = "#call", "#reply", "#keys"
+"""The fields that the runtime appends to a message. `message.rs` knows their form."""
 
 
 class Handler(NamedTuple):
@@ -57,8 +60,17 @@ class Part:
     prefix: str
     """The start of the kinds of its messages, such as "log_beb_"."""
     setting_names: set[str]
+    is_keyed: bool
+    key_count: int
+    """The number of keyed components on its path, including itself."""
+    children: dict[str, str]
+    """The path of each component that it contains, by the name of the attribute."""
+    shared: dict[str, str]
+    """The same, for the components that it gets from its parent."""
     kinds: set[str] = field(default_factory=set)
     """The kinds that some class of nodes handles at this place, without the prefix."""
+    has_late_users: bool = False
+    """Whether keyed components share it, which can be created after its first outputs."""
 
 
 @dataclass
@@ -66,73 +78,69 @@ class Blueprint:
     """A class of nodes. A component's path is like ".log.beb", and that of the root is empty."""
 
     parts: dict[str, Part] = field(default_factory=dict)
-    """The components by path, each after those that it uses."""
+    """The components by path."""
     routes: dict[str, tuple[str, Handler]] = field(default_factory=dict)
     """The path and the handler for each kind of message."""
     operations: dict[str, Operation] = field(default_factory=dict)
+    namespace: Namespace = field(default_factory=Namespace)
 
 
-class Future(Generic[_T]):
-    """A result that an `async` handler can await. The work proceeds whether or not it is awaited."""
+class User(NamedTuple):
+    """A component that receives the outputs of another one."""
 
-    def __init__(self) -> None:
-        self._outcome: tuple[Any, Exception | None] | None = None
-        self._waiting: list[Callable[[], object]] = []
-
-    def __await__(self) -> Generator[Any, None, _T]:
-        if self._outcome is None:
-            yield self
-        assert self._outcome is not None
-        value, error = self._outcome
-        if error is not None:
-            raise error
-        return value  # type: ignore[no-any-return]
+    node: Node
+    name: str
+    """Its attribute for the other component."""
+    key: tuple[Any, ...]
+    """The key of the other component, if that has one."""
 
 
-@dataclass
-class Wait:
-    """The reason why a future has no result yet: a time, a condition, or the replies to a call."""
+class Context:
+    """The place of one component in a running node."""
 
-    future: Future[Any]
-    subject: str
-    """The kind of the call, or the method such as `until`, with the prefix of the component. Its timers show it."""
-    timers: list[str] = field(default_factory=list)
-    condition: Callable[[], object] | None = None
-    message: tuple[str, bytes] | None = None
-    """The kind and the fields of a call."""
-    missing: list[int] = field(default_factory=list)
-    """The receivers that have not replied."""
-    replies: dict[int, Any] = field(default_factory=dict)
-    """The accepted replies."""
-    count: int | None = None
-    """The size of the quorum, or `None` if the result is a single reply."""
-    accept: Callable[[Any], object] | None = None
+    def __init__(self, runtime: Runtime, path: str, keys: tuple[Any, ...]) -> None:
+        self.runtime, self.path, self.keys = runtime, path, keys
+        self.disk = Disk(runtime, (path, keys))
+        self.part = runtime.blueprint.parts[path]
+        is_everywhere = not path or len(runtime.groups) == 1
+        self.nodes = range(runtime.count) if is_everywhere else runtime.nodes_where(lambda it: path in it.parts)
+        self.is_everywhere = len(self.nodes) == runtime.count
+        self.peers = Peers(self.nodes, runtime.id)
+        self.users: list[User] = []
+        self.instances: dict[str, dict[Any, Node]] = {}
 
 
-class Runtime:
+class Runtime(Scheduler):
     """The state that the simulator keeps for one incarnation of a node."""
 
     def __init__(self, node: int, incarnation: int, groups: list[tuple[Blueprint, range]]) -> None:
+        super().__init__()
         self.id, self.incarnation, self.groups = node, incarnation, groups
         self.blueprint = next(blueprint for blueprint, nodes in groups if node in nodes)
+        self.namespace = self.blueprint.namespace
         self.count = groups[-1][1].stop
         self.neighbors: Sequence[int] | None = None
-        self.components: dict[str, Node] = {}
+        self.settings: dict[str, Any] = {}
+        self.components: dict[Address, Node] = {}
+        # The kinds and the encoded arguments of the outputs that a later user of a component must receive.
+        self.histories: dict[Address, list[tuple[str, bytes]]] = {}
+        # The encoded keys and values on the disk, by component and key.
+        self.stored: dict[Address, dict[Any, tuple[bytes, bytes]]] = {}
+        self.copies: dict[tuple[Address, Any], list[Copy]] = {}
         self.request_count = 0
         # The operation and the fields of each request without a response, or the future of a component's parent.
         self.open_requests: dict[int, tuple[str, bytes] | Future[Any]] = {}
-        # The upcalls and the tasks that run when the current handler has returned.
-        self.ready: deque[Callable[[], object]] = deque()
-        self.tasks: dict[Future[Any], Coroutine[Any, Any, Any]] = {}
-        self.waits: dict[int, Wait] = {}
-        self.serial = 0
-        self.conditions: list[int] = []
         self.generator: random.Random | None = None
         self.entropy: tuple[int, int] | None = None
 
+    @property
+    def root(self) -> Node:
+        """The instance of the node's own class."""
+        return self.components["", ()]
+
     def volatile_state(self) -> tuple[Any, ...]:
         """Returns everything that can change during the incarnation, apart from the components."""
-        state = (self.tasks, self.waits, self.serial, self.generator, self.entropy)
+        state = (self.tasks, self.waits, self.serial, self.generator, self.entropy, self.unawaited, self.histories)
         return (self.id, self.incarnation, self.request_count, self.open_requests, state if any(state) else None)
 
     def nodes_where(self, is_selected: Callable[[Blueprint], bool]) -> Sequence[int]:
@@ -142,35 +150,50 @@ class Runtime:
             return range(ranges[0].start, ranges[-1].stop)
         return tuple(node for nodes in ranges for node in nodes)
 
+    def top_down(self) -> list[Node]:
+        """Returns the components, each before those that it contains."""
+        newest_first = reversed(self.components.values())
+        return sorted(newest_first, key=lambda it: it._context.path.count("."))
+
     # Events
 
+    def on_boot(self, disk: Sequence[tuple[Any, Any]], settings: dict[str, Any]) -> None:
+        """Creates the components. The arguments are still packed, and a value is rebuilt only when it is read."""
+        self.settings = self.namespace.unpack(settings)
+        for stored, value in disk:
+            address, key = split_key(self.namespace.unpack(stored))
+            self.stored.setdefault(address, {})[key] = (dumps(stored, 2), dumps(value, 2))
+        self._instantiate("", ())
+
     def on_message(self, sender: int, kind: str, fields: dict[str, Any]) -> None:
+        if REPLY in fields:
+            incarnation, number = fields[REPLY]
+            if incarnation == self.incarnation:
+                self.on_reply(sender, number, fields["value"])
+            return
         route = self.blueprint.routes.get(kind)
-        if "_reply" in fields:
-            return self._on_reply(sender, fields["_reply"], fields["value"])
         if route is None:
             name = self.blueprint.parts[""].cls.__name__
             raise TypeError(
                 f"node {sender} has sent {kind!r} to node {self.id}, whose class `{name}` has no handler for it"
             )
-        call = fields.pop("_call", None)
-        result = route[1].call(self.components[route[0]], (sender,), fields)
+        call, component = fields.pop(CALL, None), self.find(route[0], fields.pop(KEYS, ()))
+        result = route[1].call(component, (sender,), fields)
         if call is not None:
-            self.run(
-                result, lambda it: emit(("send", [sender], f"{kind}_reply", encode({"_reply": call, "value": it})))
-            )
+            self.run(result, lambda it: emit(("send", [sender], f"{kind}_reply", encode({"value": it, REPLY: call}))))
         elif result is not None:
             self.run(result)
 
-    def on_timer(self, name: str, arguments: Sequence[Any]) -> None:
-        if name in ("_sleep", "_timeout", "_retry"):
-            return self._on_wait_timer(name, *arguments)
-        path, _, method = name.rpartition(".")
-        component = self.components[f".{path}" if path else ""]
-        self.run(call_handler(getattr(type(component), method), component, *arguments))
+    def on_timer(self, name: str, arguments: tuple[Any, ...]) -> None:
+        if name in (SLEEP, TIMEOUT, RETRY):
+            return self.on_wait_timer(name, *arguments)
+        path, _, method = f".{name}".rpartition(".")
+        count = self.blueprint.parts[path].key_count
+        component = self.components[path, arguments[:count]]
+        self.run(call_handler(getattr(type(component), method), component, *arguments[count:]))
 
     def on_request(self, name: str, fields: dict[str, Any]) -> None:
-        root = self.components[""]
+        root = self.root
         if name not in self.blueprint.operations:
             raise TypeError(f"node {self.id} has the class `{type(root).__name__}`, which lacks the operation `{name}`")
         function, is_deferred, convert, _ = self.blueprint.operations[name]
@@ -192,131 +215,105 @@ class Runtime:
 
     def on_port_request(self, request: Any) -> None:
         self.request_count += 1
-        self.components[""]._handle_request(request)
+        self.root._handle_request(request)
 
     def on_leave(self) -> None:
-        for component in reversed(self.components.values()):
+        for component in self.top_down():
             self.run(type(component).leave(component))
 
     def finish_step(self) -> None:
-        """Runs the upcalls and the tasks until all of them wait."""
-        while self.ready or any(map(self._check_condition, list(self.conditions))):
-            while self.ready:
-                self.run(self.ready.popleft()())
+        """Runs the upcalls and the tasks until all of them wait, and checks the values that were read from the disk."""
+        super().finish_step()
+        check_copies(self.copies)
 
     def close(self) -> None:
         """Ends the tasks and the generators. The garbage collector would finalize them in the step of another node."""
-        while self.tasks:
-            calls: list[Any] = [self.tasks.popitem()[1]]
-            while type(calls[-1].cr_await) is CoroutineType:
-                calls.append(calls[-1].cr_await)
-            with contextlib.suppress(Exception):
-                calls[0].close()
-            _unclosable.extend(it for it in calls if it.cr_frame is not None)
+        self.close_tasks()
         for component in self.components.values():
             vars(component).clear()
 
-    # Tasks
+    # Components
 
-    def run(self, result: Any, then: Callable[[Any], object] | None = None) -> None:
-        """Completes a handler that has returned `result`, which is a coroutine if it is `async`."""
-        if type(result) is CoroutineType:
-            future: Future[Any] = Future()
-            self.tasks[future] = result
-            self._resume(future, then or _discard)
-        elif type(result) is GeneratorType:
-            raise TypeError(f"`{result.__name__}` must not use `yield`; to wait, make it `async`")
-        elif then is not None:
-            then(result)
+    def find(self, path: str, keys: tuple[Any, ...]) -> Node:
+        """Returns a component. It first creates the keyed components on the path that do not exist yet."""
+        if (path, keys) not in self.components:
+            self._parent(path, keys)
+            if (path, keys) not in self.components:
+                self._instantiate(path, keys)
+        return self.components[path, keys]
 
-    def spawn(self, coroutine: Coroutine[Any, Any, _T]) -> Future[_T]:
-        future: Future[_T] = Future()
-        self.tasks[future] = coroutine
-        self.ready.append(lambda: self._resume(future, None))
-        return future
+    def _parent(self, path: str, keys: tuple[Any, ...]) -> Node:
+        parent = path.rpartition(".")[0]
+        return self.find(parent, keys[: self.blueprint.parts[parent].key_count])
 
-    def _resume(self, future: Future[Any], then: Callable[[Any], object] | None) -> None:
-        """Continues a task. `then` receives the result of a handler, and is `None` for a spawned task."""
-        coroutine = self.tasks[future]
-        try:
-            awaited = coroutine.send(None)
-            if not isinstance(awaited, Future):
-                awaited = coroutine.throw(TypeError(ASYNCIO_ADVICE))
-        except StopIteration as stop:
-            del self.tasks[future]
-            self.resolve(future, stop.value)
-            if then is not None:
-                then(stop.value)
-        except Exception as error:
-            # A spawned task may time out before it is awaited, as a call may.
-            if not future._waiting and not (then is None and isinstance(error, TimeoutError)):
-                raise
-            del self.tasks[future]
-            self.resolve(future, error=error)
-        else:
-            awaited._waiting.append(lambda: self._resume(future, then))
+    def _instantiate(self, path: str, keys: tuple[Any, ...]) -> None:
+        """Creates a component with those that it contains, and starts each one after those that it uses."""
+        created = self._create(path, keys)
+        if path:
+            parent, name = self._parent(path, keys), path.rpartition(".")[2]
+            parent._context.instances[name][keys[-1]] = created[-1]
+            created[-1]._context.users.append(User(parent, name, keys[-1:]))
+        for node in created:
+            self._connect(node)
+        for node in created:
+            self._restore_instances(node._context)
+            self._start(node)
 
-    def resolve(self, future: Future[Any], value: Any = None, error: Exception | None = None) -> None:
-        future._outcome = (value, error)
-        self.ready.extend(future._waiting)
-        future._waiting.clear()
+    def _start(self, node: Node) -> None:
+        # The `__init__` of a dataclass would assign the defaults.
+        parameters = [it.name for it in getattr(node, "__dataclass_fields__", {}).values() if it.init]
+        settings = {name: it for name, it in self._settings_of(node._context.part).items() if name in parameters}
+        call_handler(type(node).__init__, node, **settings)
+        self.run(call_handler(type(node).start, node))
 
-    # Waits
+    def _create(self, path: str, keys: tuple[Any, ...]) -> list[Node]:
+        parts = self.blueprint.parts
+        children = [it for it in parts[path].children.values() if not parts[it].is_keyed]
+        created = [node for child in children for node in self._create(child, keys)]
+        node = self.components[path, keys] = object.__new__(parts[path].cls)
+        node._context = Context(self, path, keys)
+        vars(node).update(self._settings_of(parts[path]))
+        return [*created, node]
 
-    def begin_wait(self, wait: Wait, timers: dict[str, int | None]) -> int:
-        """Registers a wait and starts its timers, whose delays are in nanoseconds. Returns its number."""
-        self.serial += 1
-        self.waits[self.serial] = wait
-        for name, delay in timers.items():
-            if delay is not None:
-                wait.timers.append(name)
-                emit(("arm", name, encode((wait.subject, self.serial)), delay, 0, name == "_retry"))
-        return self.serial
+    def _settings_of(self, part: Part) -> dict[str, Any]:
+        own = {name.removeprefix(part.prefix): it for name, it in self.settings.items() if name.startswith(part.prefix)}
+        return {**part.settings, **{name: it for name, it in own.items() if name in part.setting_names}}
 
-    def transmit(self, wait: Wait) -> None:
-        """Sends a call to the receivers that have not replied."""
-        assert wait.message is not None
-        emit(("send", list(wait.missing), *wait.message))
+    def _connect(self, node: Node) -> None:
+        """Assigns the attributes for the components that a new one uses, and subscribes it to their outputs."""
+        context = node._context
+        for name, path in {**context.part.children, **context.part.shared}.items():
+            part = self.blueprint.parts[path]
+            if part.is_keyed:
+                vars(node)[name] = Instances(self, (path, context.keys), context.instances.setdefault(name, {}))
+                continue
+            address, user = (path, context.keys[: part.key_count]), User(node, name, ())
+            vars(node)[name] = self.components[address]
+            self.components[address]._context.users.append(user)
+            for kind, data in self.histories.get(address, ()):
+                self._schedule_upcall(user, kind, data)
 
-    def _end_wait(self, number: int, value: Any = None, error: Exception | None = None) -> None:
-        wait = self.waits.pop(number)
-        if wait.condition is not None:
-            self.conditions.remove(number)
-        for name in wait.timers:
-            emit(("cancel", name, encode((wait.subject, number))))
-        self.resolve(wait.future, value, error)
+    def _restore_instances(self, context: Context) -> None:
+        """Creates the keyed components of a new one that have something on the disk."""
+        for name in context.instances:
+            child = context.part.children[name]
+            for path, keys in list(self.stored):
+                is_inside = f"{path}.".startswith(f"{child}.") and keys[: len(context.keys)] == context.keys
+                if is_inside and len(keys) > len(context.keys):
+                    self.find(child, keys[: len(context.keys) + 1])
 
-    def _on_wait_timer(self, name: str, subject: str, number: int) -> None:
-        wait = self.waits[number]
-        if name == "_retry":
-            self.transmit(wait)
-        else:
-            error = TimeoutError(f"the wait for {subject!r} timed out") if name == "_timeout" else None
-            self._end_wait(number, error=error)
+    def notify_users(self, context: Context, kind: str, arguments: tuple[Any, ...], fields: dict[str, Any]) -> None:
+        """Schedules the handlers for an output of a component."""
+        data = encode((arguments, fields))
+        if context.part.has_late_users:
+            self.histories.setdefault((context.path, context.keys), []).append((kind, data))
+        for user in context.users:
+            self._schedule_upcall(user, kind, data)
 
-    def _on_reply(self, sender: int, call: tuple[int, int], value: Any) -> None:
-        incarnation, number = call
-        wait = self.waits.get(number)
-        if incarnation != self.incarnation or wait is None or sender not in wait.missing:
-            return
-        wait.missing.remove(sender)
-        if wait.count is None:
-            self._end_wait(number, value)
-        elif wait.accept is None or wait.accept(value):
-            wait.replies[sender] = value
-            if len(wait.replies) == wait.count:
-                self._end_wait(number, wait.replies)
-
-    def _check_condition(self, number: int) -> bool:
-        condition = self.waits[number].condition
-        assert condition is not None
-        if value := condition():
-            self._end_wait(number, value)
-        return bool(value)
-
-
-def _discard(_: Any) -> None:
-    """Ignores the result of a handler."""
+    def _schedule_upcall(self, user: User, kind: str, data: bytes) -> None:
+        if handler := getattr(type(user.node), f"on_{user.name}_{kind}", None):
+            arguments, fields = self.namespace.decode(data)
+            self.ready.append(functools.partial(call_handler, handler, user.node, *user.key, *arguments, **fields))
 
 
 def call_handler(method: Any, /, *arguments: Any, **fields: Any) -> Any:

@@ -133,6 +133,8 @@ def literal(value: Any, name: str = "", *, is_json: bool = False) -> str:
     is_json = is_json or name == "do"
     if isinstance(value, Enum):
         return literal(value.name)
+    if type(value).__module__ == "numpy":
+        return literal(value.tolist(), name, is_json=is_json)
     if isinstance(value, str) and name == "do":
         return value
     if isinstance(value, str):

@@ -16,7 +16,7 @@ from collections.abc import Iterator
 from types import FunctionType
 from typing import Any, NamedTuple
 
-from ._state import attributes
+from ._values import attributes
 from .node import Node
 from .properties import Property
 

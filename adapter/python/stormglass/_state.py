@@ -1,9 +1,7 @@
-"""Views of the state of an object: its identity for `explore`, and its fields for the viewer."""
+"""Views of the state of an object: its identity for `explore`, its fields for the viewer, and its copy for a test."""
 
 from __future__ import annotations
 
-import contextlib
-import functools
 import gc
 import json
 import zlib
@@ -16,16 +14,19 @@ from types import (
     FrameType,
     FunctionType,
     GeneratorType,
-    MemberDescriptorType,
     MethodType,
     ModuleType,
+    SimpleNamespace,
 )
 from typing import Any
 
-from ._runtime import Future, Runtime
-from ._values import Peers, fields_of
+from ._components import Instances
+from ._disk import Disk
+from ._runtime import Runtime
+from ._tasks import Future
+from ._values import Peers, attributes, encode, fields_of, names
 from ._virtual import SeededRandom
-from .node import Disk, Node
+from .node import Node
 
 _SCALARS = frozenset({type(None), bool, int, float, complex, str, bytes, range})
 _BRACKETS: dict[type, str] = {list: "[", tuple: "(", set: "{", frozenset: "f{", dict: "d{"}
@@ -74,25 +75,11 @@ def identity(root: Any, constants: dict[int, int]) -> str:
     return prefix + " ".join(parts)
 
 
-def attributes(value: Any) -> dict[str, Any]:
-    """Returns the attributes of an instance, including those in slots."""
-    found = dict(getattr(value, "__dict__", {}))
-    for name, slot in slots(value.__class__):
-        with contextlib.suppress(AttributeError):
-            found[name] = slot.__get__(value)
-    return found
-
-
-@functools.cache
-def slots(kind: Any) -> list[tuple[str, Any]]:
-    """Returns the names and the descriptors of the slots that a class and its bases declare."""
-    classes = [it for it in kind.__mro__ if "__slots__" in vars(it) and not it.__module__.startswith("stormglass.")]
-    return [(name, it) for cls in classes for name, it in vars(cls).items() if isinstance(it, MemberDescriptorType)]
-
-
 def _contents(value: Any) -> Any:
     if isinstance(value, Node):
         return (value._context.path, attributes(value))
+    if isinstance(value, Instances):
+        return dict(value)
     if isinstance(value, (CoroutineType, GeneratorType)):
         frame = value.cr_frame if isinstance(value, CoroutineType) else value.gi_frame
         return frame and (value.__qualname__, frame.f_lasti, list(frame.f_locals), _operands(value, frame))
@@ -137,7 +124,7 @@ def fields(value: Any, enclosing: tuple[int, ...] = ()) -> str:
     def show(item: Any) -> str:
         return fields(item, (*enclosing, id(value)))
 
-    if isinstance(value, dict):
+    if isinstance(value, (dict, Instances)):
         brackets, items = ("{", "}"), [f"{show(key)}: {show(item)}" for key, item in value.items()]
     elif isinstance(value, (set, frozenset)):
         brackets, items = ("{", "}"), sorted(map(show, value), key=lambda text: (len(text), text))
@@ -149,6 +136,8 @@ def fields(value: Any, enclosing: tuple[int, ...] = ()) -> str:
             return f"({', '.join(items)})"
     else:
         shown = fields_of(value) if isinstance(value, tuple) else attributes(value)
+        if isinstance(value, Node):
+            shown = {name: it for name, it in shown.items() if name not in value._context.part.shared}
         if isinstance(value, (Disk, SeededRandom, Future)):
             shown = {}
         if not shown:
@@ -156,3 +145,36 @@ def fields(value: Any, enclosing: tuple[int, ...] = ()) -> str:
         brackets, items = (f"{type(value).__name__} {{", "}"), [f"{k}: {show(v)}" for k, v in shown.items()]
     lines = "".join(f"\n{item},".replace("\n", "\n    ") for item in items)
     return f"{brackets[0]}{lines}\n{brackets[1]}" if items else "".join(brackets)
+
+
+def as_value(value: Any, enclosing: tuple[int, ...] = ()) -> Any:
+    """Returns a value that is as much like an object as possible. A component becomes a namespace with its disk.
+
+    A part that cannot leave a node becomes a text such as "<Future>", and a collection with such a part a plain one.
+    """
+    try:
+        encode(value)
+        return value
+    except (TypeError, ValueError):
+        pass
+    if id(value) in enclosing or len(enclosing) > _SHOWN_DEPTH_MAX // 2:
+        return f"<{type(value).__name__}>"
+
+    def convert(item: Any) -> Any:
+        return as_value(item, (*enclosing, id(value)))
+
+    if isinstance(value, (dict, Instances, Disk)):
+        return {key if convert(key) is key else fields(key): convert(item) for key, item in value.items()}
+    if isinstance(value, (list, tuple, set, frozenset, deque)):
+        return list(map(convert, value))
+    own = attributes(value) if isinstance(value, Node) or type(value) in names else {}
+    if isinstance(value, Node):
+        own = {**_class_defaults(type(value)), **own, "disk": value.disk}
+    return SimpleNamespace(**{name: convert(it) for name, it in own.items()}) if own else f"<{type(value).__name__}>"
+
+
+def _class_defaults(cls: type) -> dict[str, Any]:
+    """Returns the public attributes that the user's classes give an instance, apart from methods and properties."""
+    classes = [it for it in reversed(cls.__mro__) if not it.__module__.startswith("stormglass.")]
+    public = {name: it for base in classes for name, it in vars(base).items() if not name.startswith("_")}
+    return {name: it for name, it in public.items() if not hasattr(it, "__get__") and not callable(it)}

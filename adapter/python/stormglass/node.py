@@ -2,26 +2,30 @@
 
 from __future__ import annotations
 
-import dataclasses
 import functools
 import math
 import random
 import re
-from collections.abc import Callable, Coroutine, Iterable, Iterator, MutableMapping, Sequence
+import sys
+from collections.abc import Awaitable, Callable, Coroutine, Iterable, Sequence
 from types import CoroutineType
-from typing import TYPE_CHECKING, Any, ClassVar, Generic, NoReturn, TypeVar, overload
+from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, Optional, TypeVar, overload
 
 from . import _step
-from ._runtime import Future, Runtime, Wait, call_handler
+from ._disk import Disk
+from ._runtime import CALL, KEYS, Context
 from ._step import emit, running
-from ._values import Peers, decode, encode, fields_of, is_record_class
+from ._tasks import RETRY, SLEEP, TIMEOUT, Future, Wait
+from ._values import encode, fields_of, is_record_class
 from ._virtual import RANDOM
+
+Handled = Optional[Awaitable[None]]
+"""The result of a handler that can be `async`."""
 
 RequestId = tuple[int, int, int]
 """The node, its incarnation and a serial number. The tuple is unique in a run, can be compared and can be sent."""
 
 _Method = TypeVar("_Method", bound=Callable[..., Any])
-_Node = TypeVar("_Node", bound="Node")
 _T = TypeVar("_T")
 
 
@@ -59,113 +63,6 @@ else:
         return property(getter, reject)
 
 
-class Disk(MutableMapping[Any, Any]):
-    """A dictionary that survives crashes. The effects after a write wait until that write is durable.
-
-    Reading returns a copy, so changing a list on the disk takes an assignment.
-    """
-
-    def __init__(self, path: str, entries: Iterable[tuple[Any, Any]]) -> None:
-        """Selects the keys of one component. Unless it is the root, they are stored in pairs with its path."""
-        self._path = path
-        self._entries: dict[Any, tuple[bytes, bytes]] = {}
-        for stored, value in entries:
-            is_pair = type(stored) is tuple and len(stored) == 2 and type(stored[0]) is str
-            owner, key = stored if is_pair and stored[0].startswith(".") and len(stored[0]) > 1 else ("", stored)
-            if owner == path:
-                self._entries[key] = (encode(stored), encode(value))
-
-    def _encode_key(self, key: Any) -> bytes:
-        # Equal keys, such as 1 and 1.0, must have one representation.
-        if key in self._entries:
-            return self._entries[key][0]
-        return encode((self._path, key) if self._path else key)
-
-    def __getitem__(self, key: Any) -> Any:
-        """Returns a copy of a value."""
-        return decode(self._entries[key][1])
-
-    def __setitem__(self, key: Any, value: Any) -> None:
-        """Writes one key."""
-        self.update({key: value})
-
-    def __delitem__(self, key: Any) -> None:
-        """Deletes one key."""
-        emit(("persist", [(self._entries.pop(key)[0], None)]))
-
-    def __iter__(self) -> Iterator[Any]:
-        """Iterates over the keys, in an order that depends only on the keys."""
-        try:
-            return iter(sorted(self._entries))
-        except TypeError:
-            return iter(sorted(self._entries, key=repr))
-
-    def __len__(self) -> int:
-        """Returns the number of keys."""
-        return len(self._entries)
-
-    def __repr__(self) -> str:
-        """Formats the contents like a dictionary."""
-        return repr(dict(self))
-
-    def update(self, *mappings: Any, **values: Any) -> None:
-        """Writes several keys atomically."""
-        entries = {key: (self._encode_key(key), encode(value)) for key, value in dict(*mappings, **values).items()}
-        self._entries.update(entries)
-        emit(("persist", list(entries.values())))
-
-
-class Component(Generic[_Node]):
-    """Runs another class inside a node, with its own messages, timers and disk.
-
-    With `beb = Component(BestEffort)` in a class body, `self.beb.multicast(..)` calls the component, and the method
-    `on_beb_deliver` receives its deliveries. It runs when the component's handler has returned.
-    """
-
-    def __init__(self, cls: type[_Node], /, **settings: Any) -> None:
-        """Declares a component. `settings` replace attributes of its class."""
-        self.cls, self.settings = cls, settings
-
-    if TYPE_CHECKING:
-
-        def __get__(self, instance: object, owner: type) -> _Node:
-            """Returns the instance, which is an attribute of the node at run time."""
-
-
-class _Context:
-    """The place of one component in a running node."""
-
-    def __init__(self, runtime: Runtime, path: str, disk: Disk) -> None:
-        self.runtime, self.path, self.disk = runtime, path, disk
-        self.part = runtime.blueprint.parts[path]
-        is_everywhere = not path or len(runtime.groups) == 1
-        self.nodes = range(runtime.count) if is_everywhere else runtime.nodes_where(lambda it: path in it.parts)
-        self.is_everywhere = len(self.nodes) == runtime.count
-        self.peers = Peers(self.nodes, runtime.id)
-
-
-def boot(runtime: Runtime, disk: Sequence[tuple[Any, Any]], settings: dict[str, Any]) -> None:
-    """Creates the components of a node, and starts each one after those that it uses."""
-    values = {}
-    for path, part in runtime.blueprint.parts.items():
-        node = runtime.components[path] = object.__new__(part.cls)
-        node._context = _Context(runtime, path, Disk(path, disk))
-        own = {name.removeprefix(part.prefix): it for name, it in settings.items() if name.startswith(part.prefix)}
-        values[path] = {**part.settings, **{name: it for name, it in own.items() if name in part.setting_names}}
-        vars(node).update(values[path])
-    for path, node in runtime.components.items():
-        if path:
-            parent, _, name = path.rpartition(".")
-            vars(runtime.components[parent])[name] = node
-    for path, node in runtime.components.items():
-        # The `__init__` of a dataclass would assign the defaults.
-        parameters: list[str] = (
-            [it.name for it in dataclasses.fields(node) if it.init] if dataclasses.is_dataclass(node) else []
-        )
-        call_handler(type(node).__init__, node, **{name: it for name, it in values[path].items() if name in parameters})
-        runtime.run(call_handler(type(node).start, node))
-
-
 class Node:
     """One incarnation of a node. All of its state is in its attributes, and a crash loses them.
 
@@ -194,12 +91,12 @@ class Node:
 
     _port: ClassVar[str] = "Open"
     _indications: ClassVar[Sequence[str]] = ()
-    _context: _Context
+    _context: Context
 
-    def start(self) -> None:
+    def start(self) -> Handled:
         """Initializes the attributes. It is called at the start of the run, and after each restart."""
 
-    def leave(self) -> None:
+    def leave(self) -> Handled:
         """Handles a graceful departure from the group. A crash calls nothing."""
 
     def summary(self) -> str | tuple[str, str] | tuple[str, str, list[Any]]:
@@ -275,6 +172,8 @@ class Node:
         if type(message) is not str or message not in context.part.kinds:
             message, fields = self._check_message(message, fields)
         kind = context.part.prefix + message
+        if context.keys:
+            fields = {**fields, KEYS: context.keys}
         if context.is_everywhere and (to is context.peers or to is context.nodes):
             emit(("send_to_all" if to is context.nodes else "send_to_others", kind, encode(fields)))
         else:
@@ -308,7 +207,8 @@ class Node:
     ) -> Future[dict[int, Any]]:
         """Like `call`, for several nodes. The result maps the first `count` nodes that reply to their replies.
 
-        `count` defaults to a majority of `to`. With an `accept` function, only the replies that satisfy it count.
+        `count` defaults to a majority of `to`. With an `accept` function, only the replies that satisfy it count,
+        and awaiting the future raises `QuorumError` once too few nodes are left.
         """
         receivers = list(dict.fromkeys(self._check_receivers(to)))
         count = len(receivers) // 2 + 1 if count is None else count
@@ -322,8 +222,8 @@ class Node:
 
     def sleep(self, duration: float) -> Future[None]:
         """Returns a future that completes after some time."""
-        wait = Wait(Future(), f"{self._context.part.prefix}sleep")
-        self._context.runtime.begin_wait(wait, {"_sleep": _nanoseconds(duration)})
+        wait = Wait(Future(), sys._getframe(1).f_code.co_name)
+        self._context.runtime.begin_wait(wait, {SLEEP: _nanoseconds(duration)})
         return wait.future
 
     def until(self, condition: Callable[[], _T], *, timeout: float | None = None) -> Future[_T]:
@@ -336,11 +236,15 @@ class Node:
         if value := condition():
             runtime.resolve(wait.future, value)
         else:
-            runtime.conditions.append(runtime.begin_wait(wait, {"_timeout": _optional_nanoseconds(timeout)}))
+            runtime.conditions.append(runtime.begin_wait(wait, {TIMEOUT: _optional_nanoseconds(timeout)}))
         return wait.future
 
     def spawn(self, coroutine: Coroutine[Any, Any, _T]) -> Future[_T]:
-        """Runs the call of an `async` method in the background, and returns a future for its result."""
+        """Runs the call of an `async` method in the background, and returns a future for its result.
+
+        An exception in the task ends the run, unless another task awaits the future. A `TimeoutError` or a
+        `QuorumError` can also wait for that, for as long as a local variable of another task holds the future.
+        """
         if type(coroutine) is not CoroutineType:
             raise TypeError("`spawn` needs the call of an `async` method, as in `self.spawn(self.replicate(peer))`")
         return self._context.runtime.spawn(coroutine)
@@ -368,7 +272,7 @@ class Node:
 
     def cancel(self, method: Callable[..., object], /, *arguments: Any) -> None:
         """Stops the timer with this method and these arguments, if it is pending."""
-        emit(("cancel", self._timer_name(method), encode(arguments)))
+        emit(("cancel", *self._identify_timer(method, arguments)))
 
     def output(self, event: Any, /, **fields: Any) -> None:
         """Reports an event to tests and properties, or to the parent of a component. It has the form of a message."""
@@ -430,16 +334,11 @@ class Node:
         self._context.runtime.run(method(*arguments))
 
     def _notify_parent(self, kind: str, /, *arguments: Any, **fields: Any) -> bool:
-        """Schedules the parent's handler for an indication, if it has one. Returns whether this is a component."""
+        """Schedules the handlers of the component's users for an indication. Returns whether this is a component."""
         context = self._context
-        if not context.path:
-            return False
-        path, _, name = context.path.rpartition(".")
-        parent = context.runtime.components[path]
-        if handler := getattr(type(parent), f"on_{name}_{kind}", None):
-            arguments, fields = decode(encode((arguments, fields)))
-            context.runtime.ready.append(functools.partial(call_handler, handler, parent, *arguments, **fields))
-        return True
+        if context.path:
+            context.runtime.notify_users(context, kind, arguments, fields)
+        return bool(context.path)
 
     def _check_node(self, node: Any) -> int:
         nodes = self._context.nodes
@@ -469,27 +368,26 @@ class Node:
         runtime, (kind, fields) = self._context.runtime, self._check_message(message, fields)
         if _optional_nanoseconds(retry) == 0:
             raise ValueError("the period of `retry` must be positive")
-        timers = {"_timeout": _optional_nanoseconds(timeout), "_retry": _optional_nanoseconds(retry)}
+        timers = {TIMEOUT: _optional_nanoseconds(timeout), RETRY: _optional_nanoseconds(retry)}
         wait.subject = self._context.part.prefix + kind
         call = (runtime.incarnation, runtime.begin_wait(wait, timers))
-        wait.message = (wait.subject, encode({**fields, "_call": call}))
+        keys = {KEYS: self._context.keys} if self._context.keys else {}
+        wait.message = (wait.subject, encode({**fields, CALL: call, **keys}))
         runtime.transmit(wait)
         return wait.future
 
-    def _timer_name(self, method: Any) -> str:
+    def _identify_timer(self, method: Any, arguments: tuple[Any, ...]) -> tuple[str, bytes]:
         name: str = getattr(method, "__name__", "")
-        is_own = getattr(method, "__self__", None) is self and getattr(self, name, None) == method
-        if not is_own or name in ("_sleep", "_timeout", "_retry"):
+        if getattr(method, "__self__", None) is not self or getattr(self, name, None) != method:
             raise TypeError(
                 "a timer needs a public method of this node and its arguments, as in "
                 "`self.after(1, self.resend, number)`, and not a call, a string or a lambda"
             )
-        return f"{self._context.path}.{name}"[1:]
+        return f"{self._context.path}.{name}"[1:], encode(self._context.keys + arguments)
 
     def _arm(self, delay: float, method: Any, arguments: Any, jitter: float, *, is_periodic: bool) -> None:
-        emit(
-            ("arm", self._timer_name(method), encode(arguments), _nanoseconds(delay), _nanoseconds(jitter), is_periodic)
-        )
+        timer = self._identify_timer(method, arguments)
+        emit(("arm", *timer, _nanoseconds(delay), _nanoseconds(jitter), is_periodic))
 
 
 def _nanoseconds(seconds: float) -> int:

@@ -11,7 +11,7 @@ from abc import ABC, abstractmethod
 from typing import Any
 
 from ._step import emit
-from .node import Node, _check_count
+from .node import Handled, Node, _check_count
 
 
 class Link(Node, ABC):
@@ -21,7 +21,7 @@ class Link(Node, ABC):
     _indications = ("deliver",)
 
     @abstractmethod
-    def transmit(self, to: int, payload: Any) -> None:
+    def transmit(self, to: int, payload: Any) -> Handled:
         """Handles a request to send a payload to a node, which may be this one."""
 
     def deliver(self, sender: int, payload: Any) -> None:
@@ -44,7 +44,7 @@ class Multicast(Node, ABC):
     _indications = ("deliver",)
 
     @abstractmethod
-    def multicast(self, payload: Any) -> None:
+    def multicast(self, payload: Any) -> Handled:
         """Handles a request to multicast a payload. The payloads of one node are distinct."""
 
     def deliver(self, origin: int, payload: Any) -> None:
@@ -80,7 +80,7 @@ class Consensus(Node, ABC):
     _indications = ("decide",)
 
     @abstractmethod
-    def propose(self, value: Any) -> None:
+    def propose(self, value: Any) -> Handled:
         """Handles a proposal."""
 
     def decide(self, value: Any) -> None:
@@ -103,7 +103,7 @@ class ReplicatedLog(Node, ABC):
     _indications = ("commit", "leader", "snapshot")
 
     @abstractmethod
-    def append(self, command: Any) -> None:
+    def append(self, command: Any) -> Handled:
         """Handles a command at any node. The node retries until the command is committed."""
 
     def report_commit(self, index: int, command: Any) -> None:
@@ -135,11 +135,11 @@ class Register(Node, ABC):
     _indications = ("write_return", "read_return")
 
     @abstractmethod
-    def write(self, value: Any) -> None:
+    def write(self, value: Any) -> Handled:
         """Handles a write. Values are distinct, and the operations of one node can overlap."""
 
     @abstractmethod
-    def read(self, request: str) -> None:
+    def read(self, request: str) -> Handled:
         """Handles a read, which `request` identifies."""
 
     def write_return(self, value: Any) -> None:
@@ -168,11 +168,11 @@ class MutualExclusion(Node, ABC):
     """The time in the critical section, unless the workload exits earlier."""
 
     @abstractmethod
-    def acquire(self) -> None:
+    def acquire(self) -> Handled:
         """Handles a request to enter. It is not called while the node waits or is in the critical section."""
 
     @abstractmethod
-    def release(self) -> None:
+    def release(self) -> Handled:
         """Handles the exit from the critical section."""
 
     def enter(self) -> None:

@@ -21,6 +21,7 @@ from ._guards import user_modules
 from ._results import (
     Chart,
     CheckResult,
+    LenientNamespace,
     Result,
     RunResult,
     SimulationFailure,
@@ -28,7 +29,6 @@ from ._results import (
     SimulationWarning,
     SweepResult,
     execute,
-    from_json,
     issue_notes,
     start,
 )
@@ -44,6 +44,7 @@ else:
         from typing_extensions import Unpack
 
 __all__ = [
+    "Bounds",
     "Chart",
     "CheckResult",
     "Output",
@@ -84,6 +85,24 @@ class Overrides(TypedDict, total=False):
     """Values of fields by path, as in `{"network.loss": 0.2, "stop.at": "5s"}`. A string is as for `--set`."""
     expect: Sequence[str]
     """Further assertions, such as "max(memory) <= 2KiB"."""
+
+
+class Bounds(TypedDict, total=False):
+    """The maximum numbers of events in one explored execution, and the budget of the exploration."""
+
+    crashes: int
+    restarts: int
+    losses: int
+    duplicates: int
+    timers: int
+    states: int
+    """The number of states after which the exploration ends."""
+    prove: bool
+    """Whether only a proof passes."""
+
+
+class _ExploreOptions(Bounds, Overrides):
+    pass
 
 
 @dataclass
@@ -142,13 +161,14 @@ class Simulation:
         timeout: The default of `within`.
     """
 
-    def __init__(self, server: _Server, begin: dict[str, Any]) -> None:
+    def __init__(self, server: _Server, begin: dict[str, Any], namespace: LenientNamespace) -> None:
         """Connects to a run whose nodes have started."""
         self.seed: int = begin["begin"]
         self.nodes = range(begin["nodes"])
         self.outputs: list[Output] = []
         self.timeout = 10.0
         self._server, self._is_python = server, begin["protocol"] == "Python"
+        self._namespace = namespace
         self._unselected: list[Output] = []
         self._responses: dict[int, Output] = {}
         # Whether a condition has read a value that can change without an output.
@@ -169,6 +189,33 @@ class Simulation:
     def summary(self, node: int) -> Summary:
         """Returns the summary of a node. Both fields are empty if the node is down or has no summary."""
         return Summary(**self._statuses[self.nodes.index(node)][1] or {"phase": "", "detail": ""})
+
+    def state(self, node: int) -> Any:
+        """Returns a copy of the attributes of a Python node, as in `state(0).log.term` or `state(0).disk["term"]`.
+
+        An object that cannot leave a node is replaced by a text, such as "<Future>".
+
+        Raises:
+            ValueError: The node is down, or is not a Python node.
+        """
+        self._needs_polling = True
+        encoded = self._act("export", self.nodes.index(node))
+        if encoded is None:
+            raise ValueError(f"node {node} is down, or is not a Python node")
+        return self._namespace.decode(bytes.fromhex(encoded))
+
+    def explore(self, **bounds: Unpack[Bounds]) -> Result:
+        """Checks every continuation of the present state within bounds, like `stormglass explore --from`.
+
+        The messages in flight and the pending timers can occur in any order. Partitions end, and crashed nodes stay
+        down unless `restarts` allows otherwise. Each bound except `timers` defaults to 0. The test then continues from
+        the present state.
+
+        Raises:
+            SimulationFailure: An execution violates a property, or the result is inconclusive.
+        """
+        __tracebackhide__ = True
+        return _explore(["explore", f"--from={self._act('checkpoint', None)}", "--allow-programs"], bounds)
 
     def messages_from(self, node: int) -> int:
         """Returns the number of messages that a node has sent to other nodes, including those of its links."""
@@ -290,7 +337,7 @@ class Simulation:
     def _deadline(self, duration: float) -> int:
         if not 0 <= duration < 1e9:
             raise ValueError(f"{duration!r} is not a number of seconds")
-        return self._now + round(duration * 1e9)
+        return self._now + round(float(duration) * 1e9)
 
     def _poll(self, select: Callable[[], _T | None], within: float | None, problem: Callable[[], str]) -> _T:
         __tracebackhide__ = True
@@ -316,10 +363,11 @@ class Simulation:
         for raw in reply["outputs"]:
             kind, value, text = (raw["indication"][name] for name in ("kind", "value", "text"))
             if self._is_python and kind == "Output":
-                kind, value = value[0], {name: from_json(it) for name, it in value[1]}
-                value = _values.build_named(kind, value) if kind in _values.classes else value
+                kind, value = value[0], {name: self._namespace.from_json(it) for name, it in value[1]}
+                if _values.is_record_class(cls := self._namespace.find(kind)):
+                    value = _values.build(cls, value)
             elif self._is_python and kind == "Response":
-                kind, value = "response", from_json(value[2])
+                kind, value = "response", self._namespace.from_json(value[2])
             output = Output(raw["time"] / 1e9, raw["node"], kind, value, text)
             self.outputs.append(output)
             self._unselected.append(output)
@@ -369,15 +417,16 @@ def simulate(
 ) -> Callable[[Callable[..., object]], Callable[..., None]]:
     """Returns a decorator that runs a test once for each seed. The test has a parameter `sim`, a `Simulation`.
 
-    The test's requests and faults are recorded as entries of the scenario. When the test returns, the run continues to
-    `stop.at`, and the scenario's assertions are checked. The first failure ends the test and saves its recording.
+    The test's requests and faults are recorded as entries of the scenario. When the test returns, the run continues
+    until no request or obligation is open, and the scenario's assertions are checked. The first failure ends the test
+    and saves its recording.
 
     Args:
         scenario: A scenario file relative to the test, a `Scenario`, or a class of nodes.
         seeds: The seeds, or their number.
         overrides: Changes of the scenario.
     """
-    listed = list(range(1, seeds + 1) if isinstance(seeds, int) else seeds)
+    listed = list(map(int, seeds if isinstance(seeds, Iterable) else range(1, seeds + 1)))
 
     def decorate(test: Callable[..., object]) -> Callable[..., None]:
         signature = inspect.signature(test)
@@ -390,11 +439,12 @@ def simulate(
             command = _command("script", scenario, inspect.getfile(inspect.unwrap(test)), overrides)
             if _options.test_id:
                 command.append(f"--rerun=pytest {_options.test_id} --stormglass-seed")
-            _values.register([*user_modules(), sys.modules["__main__"]])
+            modules = [*user_modules(), sys.modules["__main__"]]
+            namespace = LenientNamespace([sys.modules.get(test.__module__, modules[-1]), *modules], modules)
             with start(command, stdin=subprocess.PIPE) as process:
                 server = _Server(process)
                 server.send(listed if _options.seed is None else [_options.seed])
-                _serve(server, lambda sim: test(*arguments, sim=sim, **fixtures))
+                _serve(server, namespace, lambda sim: test(*arguments, sim=sim, **fixtures))
 
         # pytest would otherwise look for a fixture named `sim`.
         others = [it for it in signature.parameters.values() if it.name != "sim"]
@@ -404,13 +454,13 @@ def simulate(
     return decorate
 
 
-def _serve(server: _Server, test: Callable[[Simulation], object]) -> None:
+def _serve(server: _Server, namespace: LenientNamespace, test: Callable[[Simulation], object]) -> None:
     __tracebackhide__ = True
     failure: BaseException | None = None
     while "begin" in (reply := server.receive()):
         failure = None
         try:
-            test(Simulation(server, reply))
+            test(Simulation(server, reply, namespace))
         except (Exception, _Interrupted) as error:
             failure = error
         except BaseException as error:
@@ -474,18 +524,7 @@ def check(
     return execute(CheckResult, [*command, f"--output={_failures_directory(command)}"])
 
 
-def explore(
-    scenario: Source,
-    *,
-    crashes: int | None = None,
-    restarts: int | None = None,
-    losses: int | None = None,
-    duplicates: int | None = None,
-    timers: int | None = None,
-    states: int | None = None,
-    prove: bool = False,
-    **overrides: Unpack[Overrides],
-) -> Result:
+def explore(scenario: Source, **options: Unpack[_ExploreOptions]) -> Result:
     """Checks every execution within bounds, like `stormglass explore`, whose defaults it has.
 
     It passes if it reaches its budget of `states` without a violation, unless `prove` is set.
@@ -494,9 +533,17 @@ def explore(
         SimulationFailure: An execution violates a property, or the result is inconclusive.
     """
     __tracebackhide__ = True
-    command = _command("explore", scenario, sys._getframe(1).f_code.co_filename, overrides)
-    command += _flags(crashes=crashes, restarts=restarts, losses=losses, duplicates=duplicates, timers=timers)
-    command += [*_flags(states=states), *(["--prove"] if prove else [])]
+    bounds: Any = {name: it for name, it in options.items() if name in Bounds.__annotations__}
+    overrides: Any = {name: it for name, it in options.items() if name not in bounds}
+    return _explore(_command("explore", scenario, sys._getframe(1).f_code.co_filename, overrides), bounds)
+
+
+def _explore(command: list[str], bounds: Bounds) -> Result:
+    __tracebackhide__ = True
+    if unknown := bounds.keys() - Bounds.__annotations__.keys():
+        raise TypeError(f"unknown argument `{min(unknown)}`; the bounds are {', '.join(Bounds.__annotations__)}")
+    command += _flags(**{name: it for name, it in bounds.items() if name != "prove"})
+    command += ["--prove"] if bounds.get("prove") else []
     return execute(Result, [*command, f"--output={_failures_directory(command)}"])
 
 

@@ -60,7 +60,7 @@ def test_samples_can_be_negative_and_fractional(project):
     ("statement", "advice"),
     [
         ("{}['text']", "KeyError: 'text'"),
-        ("self.send(1, 'data', text=[Slotted()])", "type Slotted cannot leave a node"),
+        ("self.send(1, 'data', text=[object()])", "type object cannot leave a node"),
         ("self.send(1, 'dat', text=1)", "define `def on_dat("),
         ("self.send(2, 'data', text=1)", "2 is not a node"),
         ("self.send('n1', 'data', text=1)", "'n1' is not a node"),

@@ -1,110 +1,17 @@
-"""Checks the rules of values, histories and linearizability on generated inputs."""
+"""Checks the rules of histories, identities and linearizability on generated inputs."""
 
-import datetime
-import enum
 import itertools
 import random
-import uuid
-from dataclasses import dataclass, is_dataclass
-from typing import Any, NamedTuple
 
 import pytest
+from values import canonical, generate_value
 
 from stormglass import Linearizability, Node, _state, _step, operation
 from stormglass._describe import _plan
 from stormglass._runtime import Operation, Runtime
 from stormglass._values import Peers
-from stormglass.node import boot
 from stormglass.properties import _Cluster, _Routes
 from stormglass.testing import simulate
-
-
-@dataclass(frozen=True)
-class Box:
-    contents: Any
-
-
-class Pair(NamedTuple):
-    first: Any
-    second: Any = 0
-
-
-class Color(enum.IntEnum):
-    RED = 1
-
-
-class Access(enum.Flag):
-    READ = 1
-    WRITE = 2
-
-
-def generate_value(rng, depth=3, is_hashable=False):
-    scalars = [None, True, False, 0, -1, 2**63, -(2**63), 3**90, -(3**90), 0.1, -0.0, float("inf"), 1e-320]
-    scalars += ["", "None", 'a"\\\n\0', "é🦀", b"", b"\xff\0", "padded\0\0", ".", 2**31, -(2**31) - 1, 2**64]
-    scalars += [Color.RED, Access.READ | Access.WRITE, uuid.UUID(int=7), datetime.timedelta(days=-1, microseconds=1)]
-    if depth > 0 and rng.random() < 0.25:
-        return rng.choice([Box, Pair])(generate_value(rng, depth - 1, is_hashable))
-    kind = rng.choice([None, tuple, frozenset] if is_hashable else [None, list, tuple, set, frozenset, dict])
-    if depth == 0 or kind is None:
-        return rng.choice(scalars)
-    has_keys = is_hashable or kind in (set, frozenset, dict)
-    items = [generate_value(rng, depth - 1, has_keys) for _ in range(rng.randrange(4))]
-    return {key: generate_value(rng, depth - 1) for key in items} if kind is dict else kind(items)
-
-
-def canonical(value):
-    if is_dataclass(value):
-        return type(value), canonical(value.contents)
-    if isinstance(value, (set, frozenset)):
-        return type(value), sorted(repr(canonical(it)) for it in value)
-    if isinstance(value, (list, tuple, dict)):
-        return type(value), [canonical(it) for it in (value.items() if isinstance(value, dict) else value)]
-    return repr(value)
-
-
-class Courier(Node):
-    """Passes a value through a message, a timer, the disk and a restart."""
-
-    def start(self):
-        if "value" in self.disk:
-            self.output("recovered", value=self.disk["value"])
-
-    @operation
-    def ship(self, seed):
-        self.send(1, "parcel", value=generate_value(random.Random(seed)))
-
-    @operation
-    def echo(self, value):
-        return value
-
-    @operation
-    def describe(self, pair: Pair, color: Color, boxes: list[Box]):
-        return pair, color, boxes
-
-    def on_parcel(self, sender, value):
-        self.after(0.001, self.store, value)
-
-    def store(self, value):
-        self.disk["value"] = value
-
-
-def test_values_keep_their_types(project):
-    project.scenario("")
-
-    @simulate(project.path / "s.ron", node=Courier, seeds=10)
-    def test(sim):
-        for seed in range(20 * sim.seed, 20 * sim.seed + 20):
-            sim.call(0, "Ship", seed)
-            sim.run_for(0.1)
-            sim.end(sim.crash(1))
-            output = sim.wait_for_output(lambda it: it.kind == "recovered")
-            assert canonical(output["value"]) == canonical(generate_value(random.Random(seed)))
-        value = {"a": [None, True, -3, 2**63, 0.5, 1e300, 'é"\\\n\0'], "b": {}}
-        assert sim.call(0, "Echo", value=value) == value
-        records = (Pair("a", 2), Color.RED, [Box(1)])
-        assert canonical(sim.call(0, "Describe", *records)) == canonical(records)
-
-    test()
 
 
 class Wanderer(Node):
@@ -163,8 +70,8 @@ def test_peers_behave_like_a_tuple():
 
 def create(cls):
     runtime = Runtime(0, 0, [(_plan(cls), range(2))])
-    boot(runtime, [], {})
-    return runtime.components[""]
+    runtime.on_boot([], {})
+    return runtime.root
 
 
 def identity(**attributes):

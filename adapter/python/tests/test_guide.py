@@ -1,12 +1,23 @@
-"""Saves the files of the guide, and runs its commands."""
+"""Saves the files of the guide, runs its commands, and checks its types."""
 
 import re
 
 import pytest
 
+LATE = """
+    from stormglass import Multicast
+
+    class Late(Multicast):
+        async def start(self) -> None:
+            await self.sleep(1)
+
+        async def multicast(self, payload: str) -> None:
+            await self.sleep(1)
+"""
+
 
 @pytest.mark.parametrize("page", ["python.md", "python-layers.md", "python-tests.md"])
-def test_commands(project, repository, page):
+def test_commands(project, repository, monkeypatch, page):
     text, count = (repository / "docs" / page).read_text(encoding="utf-8"), 0
     for before, language, block in re.findall(r"([^\n]*)\n\n```(\w+)\n(.*?)```", text, re.DOTALL):
         if language == "sh":
@@ -14,11 +25,17 @@ def test_commands(project, repository, page):
                 command, fails, _ = line.partition("# fails")
                 project.run(command, 1 if fails else 0)
                 count += 1
+        elif language == "text":
+            continue
         elif (project.path / (name := re.findall("`([^`]+)`:$", before)[0])).exists():
             assert block in (project.path / name).read_text()
         else:
             project.write(name, block)
     assert count > 0
+    project.write("late.py", LATE)
+    monkeypatch.setenv("MYPYPATH", str(repository / "adapter/python"))
+    files = " ".join(it.name for it in project.path.glob("*.py"))
+    project.run(f"python -m mypy --cache-dir=.cache {files}")
 
 
 def test_the_readme_shows_the_template_whose_tests_pass(project, repository):

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from stormglass import Component, FailureDetector, Linearizability, Multicast, Node, Safety, operation
+from stormglass import Component, FailureDetector, Linearizability, Multicast, Node, QuorumError, Safety, operation
 from stormglass.testing import Scenario, SimulationFailure, check, explore, run, simulate, sweep, term
 
 pytestmark = pytest.mark.usefixtures("project")
@@ -87,7 +87,7 @@ class Caller(Node):
         accept = (lambda it: it % 2) if odd else None
         try:
             return await self.quorum(self.nodes, Ask(1), count=count, accept=accept, timeout=timeout, retry=0.05)
-        except TimeoutError:
+        except (TimeoutError, QuorumError):
             return "timeout"
 
     @operation
@@ -265,7 +265,7 @@ class Client(Node):
     @operation
     async def add(self):
         value, replicas = await self.call(self.nodes_of(Server)[0], "add")
-        assert replicas == tuple(self.nodes_of(Server))
+        assert replicas == self.nodes_of(Server)
         return value
 
     @operation
@@ -316,6 +316,118 @@ def test_a_sweep_has_rows_and_a_chart():
     assert Path("chart.png").read_bytes().startswith(b"\x89PNG")
 
 
+class Hops(Node):
+    def start(self):
+        self.sample("hops", 1)
+
+
+def test_a_sweep_accepts_numpy_numbers_and_names_its_metrics():
+    numpy = pytest.importorskip("numpy")
+    axes = {"network.loss": numpy.linspace(0, 0.5, 2), "nodes": numpy.arange(2, 3)}
+    rows = sweep(Scenario(Hops, seed=numpy.int64(1)), axes, seeds=numpy.int64(1), measure=["mean(hops)"]).rows
+    assert [(it["network.loss"], it["nodes"], it["mean(hops)"]) for it in rows] == [(0, 2, 1), (0.5, 2, 1)]
+
+
+class Echo(Multicast):
+    """Delivers after a second, and outputs a heartbeat every 100 ms."""
+
+    limit = 0.0
+
+    def start(self):
+        self.every(0.1, self.beat)
+
+    def beat(self):
+        self.output("beat", is_late=self.now > self.limit)
+
+    def multicast(self, payload):
+        self.send(self.nodes, "data", payload=payload)
+
+    def on_data(self, sender, payload):
+        self.after(1, self.deliver, sender, payload)
+
+    @operation
+    async def slow(self):
+        await self.sleep(2)
+
+
+class InTime(Safety):
+    def on_beat(self, node, is_late):
+        assert not is_late
+
+
+@pytest.mark.parametrize(
+    ("request_", "expect", "fields", "end"),
+    [
+        ('Multicast("a")', ["eventually validity within 5s"], {}, 1.2),
+        ("Slow", [], {}, 2),
+        ("Slow", [], {"workload": [{"at": "3s", "node": 0, "do": term.Multicast("b")}]}, 3),
+        ("Slow", [], {"faults": [term.Pause(node=1, at="1s", for_="3s")]}, 4),
+        ('Multicast("a")', ["always no_duplication"], {}, 9),
+        ("Slow", ["messages <= 100"], {}, 9),
+    ],
+)
+def test_a_test_ends_when_nothing_is_open(request_, expect, fields, end):
+    def run_until(limit):
+        stop, assertions = {"at": "9s", "when": term.Never}, ["always in_time", *expect]
+        scenario = Scenario(Echo, settings={"limit": limit}, expect=assertions, stop=stop, **fields)
+
+        @simulate(scenario, seeds=1)
+        def test(sim):
+            sim.request(0, request_)
+            sim.run_for(0.2)
+
+        test()
+
+    run_until(end + 0.5)
+    with pytest.raises(SimulationFailure, match="✘ always in_time"):
+        run_until(end - 0.5)
+
+
+class Cached(Node):
+    """Stores a value at node 0, which responds to a write before it has invalidated the caches."""
+
+    value = None
+
+    @operation
+    def put(self, value):
+        self.value = value
+        self.send(self.peers, "update", value=value)
+
+    def on_update(self, sender, value):
+        self.value = value
+
+    @operation
+    async def get(self):
+        return await self.call(1, "get")
+
+    def on_get(self, sender):
+        return self.value
+
+
+class ReadsTheWrite(Safety):
+    def on_response(self, request, value):
+        assert request.operation != "Get" or value == "v"
+
+
+@pytest.mark.parametrize("waits", [True, False])
+def test_a_test_explores_from_its_state(waits):
+    @simulate(Scenario(Cached, expect=["always reads_the_write"]), seeds=1)
+    def test(sim):
+        sim.call(0, "Put", "v")
+        assert (sim.state(0).value, sim.state(1).value) == ("v", None)
+        if waits:
+            sim.wait_until(lambda: sim.state(1).value == "v")
+        get = sim.request(2, "Get")
+        assert "SEARCHED" in sim.explore().report
+        assert sim.response(get) == "v"
+
+    if waits:
+        test()
+    else:
+        with pytest.raises(SimulationFailure, match=r"(?s)^✘ always reads_the_write.*the simulator confirmed it"):
+            test()
+
+
 def test_a_script_can_define_its_nodes(project):
     project.write(
         "script.py",
@@ -352,9 +464,9 @@ def test_a_violation_in_a_test_is_minimized():
             sim.request(node, "Multicast", "b")
             sim.end(sim.partition([1]))
 
-    with pytest.raises(SimulationFailure, match="Minimized scenario") as failure:
+    with pytest.raises(SimulationFailure, match=r"^✘ always only_from_zero"):
         test()
-    minimized = str(failure.value).partition("✘")[0]
+    minimized = next(Path("runs").glob("*/*-minimized.ron")).read_text()
     assert (minimized.count("do: Multicast"), minimized.count("Partition")) == (1, 0)
 
 

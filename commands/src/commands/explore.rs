@@ -173,10 +173,14 @@ fn explore_one(
             return Ok(Exit::Usage);
         }
     };
-    out.print(report);
+    let (before, after) = match explored.counterexample {
+        None => (report, String::new()),
+        Some(_) if out.is_for_test() => (String::new(), format!("\n{report}")),
+        Some(_) => (format!("{report}\n"), String::new()),
+    };
+    out.print(before);
     let mut exit = Exit::from(explored.verdict);
     if let Some(counterexample) = &explored.counterexample {
-        out.print("\n");
         // The counterexample of a saved run belongs in the current directory, not in the run
         // directory.
         let default = scenario_dir(if args.from.is_some() { "" } else { file });
@@ -187,5 +191,6 @@ fn explore_one(
         let runner = RunnerArgs::with_runs_dir(&args.runs_dir);
         exit = exit.worst(save_and_run(out, loader, &dir, counterexample, &runner)?.0);
     }
+    out.print(after);
     Ok(exit)
 }

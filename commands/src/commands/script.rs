@@ -9,10 +9,11 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::num::NonZeroUsize;
 use std::panic::resume_unwind;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use clap::Args;
+use kernel::canonical::digest;
 use kernel::id::NodeId;
 use kernel::port_spec::Correlation;
 use kernel::protocol::StateSummary;
@@ -20,6 +21,8 @@ use kernel::protocol_spec::{ForeignPanic, Terminal};
 use kernel::time::SimTime;
 use registry::{PortEvent, Registry};
 use run::report::NoteCounts;
+use run::storage::OutputPath;
+use run::storage::run_directory::RESOLVED;
 use run::{EncodedObservation, RecordedObservation};
 use search::script::{FaultHandle, ScriptError, Session};
 use serde::Deserialize;
@@ -67,6 +70,10 @@ enum Action {
     Choose(NonZeroUsize),
     /// Returns the traffic of a node, and the size of its state.
     Measure(NodeId),
+    /// Returns a copy of the state of a node, if it has one.
+    Export(NodeId),
+    /// Saves the recording so far, and returns it with its last event, in the syntax of `--from`.
+    Checkpoint(()),
     /// Ends the test for this seed, with its failure if it has one.
     Finish(Option<TestFailure>),
 }
@@ -90,7 +97,7 @@ pub fn serve(registry: &Registry, args: &ScriptArgs) -> Result<Exit, Error> {
         rerun: args.rerun.clone(),
         terminal: Some(Arc::new(ClientTerminal)),
     };
-    let mut script = |session: &mut Session| Server::default().serve(session);
+    let mut script = |session: &mut Session| Server::new(&args.runs_dir).serve(session);
     match run_script(registry, &source, &mut seeds.into_iter(), &mut script) {
         Ok(report) => {
             let mut notes = NoteCounts::default();
@@ -134,6 +141,7 @@ impl Terminal for ClientTerminal {
 /// The state of the test for one seed.
 #[derive(Default)]
 struct Server {
+    runs_dir: PathBuf,
     faults: Vec<FaultHandle>,
     /// The outputs that the client has not received.
     outputs: Vec<Value>,
@@ -141,6 +149,10 @@ struct Server {
 }
 
 impl Server {
+    fn new(runs_dir: &Path) -> Server {
+        Server { runs_dir: runs_dir.to_owned(), ..Server::default() }
+    }
+
     fn serve(mut self, session: &mut Session) {
         let scenario = session.scenario();
         send(&json!({
@@ -151,6 +163,28 @@ impl Server {
         if let Some(TestFailure { message, location }) = self.serve_actions(session) {
             resume_unwind(Box::new(ForeignPanic { message, location }));
         }
+        // The properties must see the responses to the last requests. An interruption here also ends
+        // the recording's own run.
+        let limit = SimTime::ZERO.after(session.scenario().stop.at);
+        while session.now() < limit
+            && self.requests.is_waiting(session)
+            && session.step(limit).is_ok()
+        {
+            self.collect_outputs(session);
+        }
+        session.allow_early_end();
+    }
+
+    /// Saves the recording so far as a run directory that `explore --from` can read.
+    fn save_checkpoint(&self, session: &Session) -> Result<String, ScriptError> {
+        let (scenario, event) = session.checkpoint()?;
+        let hash = digest(scenario.resolved_text().as_str()).hash >> 40;
+        let name = format!("test-s{}-{hash:06x}", scenario.seed);
+        let directory = OutputPath::named(&self.runs_dir).join(&scenario.name).join(name);
+        let write = || directory.join(RESOLVED).write(scenario.resolved_text_in(&directory));
+        let saved = directory.create_dir().and_then(|()| write());
+        saved.map_err(|error| ScriptError::Invalid(error.to_string()))?;
+        Ok(format!("{}#{event}", directory.display()))
     }
 
     /// Executes the client's actions until the test ends, and returns its failure if it has one.
@@ -204,6 +238,8 @@ impl Server {
             Action::Measure(node) => {
                 return Ok(json!([session.traffic(node), session.state_size(node)]));
             }
+            Action::Export(node) => return Ok(json!(session.export_state(node))),
+            Action::Checkpoint(()) => return Ok(json!(self.save_checkpoint(session)?)),
             Action::Finish(_) => (),
         }
         Ok(Value::Null)
@@ -292,6 +328,12 @@ struct OutstandingRequest {
 }
 
 impl RequestTracker {
+    /// Returns whether a node that is up has a request without a response.
+    fn is_waiting(&self, session: &Session) -> bool {
+        let issued = self.issued.iter().map(|it| it.node);
+        issued.chain(self.outstanding.iter().map(|it| it.node)).any(|it| session.is_up(it))
+    }
+
     /// Records a request of the client, and returns its number.
     fn issue(&mut self, node: NodeId, at: SimTime, encoding: Vec<u8>) -> usize {
         let number = self.next_number;

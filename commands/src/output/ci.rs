@@ -54,13 +54,14 @@ impl TestCase {
             Annotation { location: if file == "-" { None } else { location }, message }
         };
         let is_passed = report.verdict == Verdict::Pass;
+        let options = run::report::TextOptions { starts_with_failure: true, ..Default::default() };
         let footer = (!is_passed).then(|| ("reproduce", report.reproduce.clone()));
         TestCase {
             name: report.title(),
             file: file.to_owned(),
             exit: report.verdict.into(),
             annotations: report.problems().into_iter().map(annotation).collect(),
-            report: report.to_string() + &render_footer(footer.as_slice()),
+            report: report.render(options) + &render_footer(footer.as_slice()),
             warnings: report.notes.iter().map(|it| format!("{}: {it}", it.level())).collect(),
         }
     }

@@ -36,6 +36,7 @@ pub struct Console {
     transcript: Option<&'static Mutex<String>>,
     /// Whether results go only to the transcript.
     hides_results: bool,
+    is_for_test: bool,
 }
 
 static HAS_PRINTED: AtomicBool = AtomicBool::new(false);
@@ -63,6 +64,7 @@ impl Console {
             exits_on_closed_pipe: false,
             transcript: None,
             hides_results: false,
+            is_for_test: false,
         }
     }
 
@@ -85,6 +87,16 @@ impl Console {
     /// commands whose exit code is not a verdict.
     pub const fn exiting_on_closed_pipe(self) -> Console {
         Console { exits_on_closed_pipe: true, ..self }
+    }
+
+    /// Returns a copy whose results become the message of a failed test, if `is_for_test` is set.
+    pub const fn for_test(self, is_for_test: bool) -> Console {
+        Console { is_for_test, ..self }
+    }
+
+    /// Returns whether a failure must come first, and without the scenario that repeats its steps.
+    pub const fn is_for_test(self) -> bool {
+        self.is_for_test
     }
 
     /// Returns a copy that writes results without colors.

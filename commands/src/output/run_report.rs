@@ -42,6 +42,7 @@ pub fn render(
         emphasize: &|emphasis, text| out.emphasize(emphasis, text),
         explain_command: explain_command.as_deref(),
         wall_time,
+        starts_with_failure: out.is_for_test(),
         ..TextOptions::default()
     })
 }

@@ -221,7 +221,9 @@ pub fn save_and_run(
 ) -> Result<(Exit, String), Error> {
     let SavedScenario { path, footer, text, write_result, sources, planned } =
         save(loader, dir, minimized);
-    out.print(format_args!("{text}\n"));
+    if !out.is_for_test() {
+        out.print(format_args!("{text}\n"));
+    }
     let mut exit = Exit::Success;
     match planned {
         // The report of a saved run refers to the file, so the file must exist.

@@ -160,12 +160,14 @@ impl Observer for SearchObserver<'_> {
         let Some(dir) = self.dir else { return };
         *self.stage() = Stage::Idle;
         self.remove_unshrunk();
-        self.out.print(format_failed(self.out, &self.scenario.name, run, failed));
+        // A test shows its message only when the search has ended.
+        let print = |text: String| (!self.out.is_for_test()).then(|| self.out.print(text));
+        print(format_failed(self.out, &self.scenario.name, run, failed));
         // If the directory is not writable, saving the minimized scenario reports that.
         if let Ok(file) = save_unshrunk(dir, run, failed) {
-            self.out.print(format_args!("  saved while it is shrunk: {}\n", file.display()));
+            print(format!("  saved while it is shrunk: {}\n", file.display()));
             *self.unshrunk() = Some(file);
         }
-        self.out.print("\n");
+        print("\n".to_owned());
     }
 }

@@ -5,11 +5,12 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use format::{Scenario, Trust};
+use format::{Scenario, Sources, Trust};
 use kernel::port_spec::PortSpec;
 use kernel::protocol_spec::{ProtocolSpec, Terminal};
 use kernel::time::format_instant;
 use registry::{LinkRequirement, Registry};
+use run::report::TextOptions;
 use run::storage::OutputPath;
 use run::{Run, Verdict};
 use search::script::{self, ScriptFailure, ScriptResult, Session, ShownRun};
@@ -128,7 +129,9 @@ pub(crate) fn run_script(
             script::search(&plan, &mut seeds, source.terminal.as_ref(), script)
                 .map_err(Error::usage)?;
         if let Some(shown) = &shown {
+            let warnings = std::mem::take(&mut report.text);
             describe_run(&mut report.text, loader, source, &result, shown)?;
+            report.text += &warnings;
         }
         report.text += &result.render(&Seeds);
         report.text += &format_nondeterminism(&result, &base.scenario);
@@ -169,7 +172,7 @@ fn describe_run(
     let groups = result.failures();
     let failures = groups.iter().flat_map(|it| it.failures());
     let kinds = Vec::from_iter(failures.map(|(failure, _)| &failure.kind));
-    *text += &match &recording.result {
+    let outcome = match &recording.result {
         Err(ScriptFailure { at, message, location }) => {
             let location = location.as_ref().map(|it| format!(" ({it})")).unwrap_or_default();
             let at = format_instant(*at);
@@ -184,6 +187,16 @@ fn describe_run(
         ),
         Ok(_) if kinds.is_empty() => format!("the run with seed {seed} is inconclusive\n\n"),
         Ok(_) => format!("the run failed with seed {seed}\n\n"),
+    };
+    // The failure comes first: that of the test's own code, or else the violation.
+    let (own_failure, outcome) = match recording.result {
+        Ok(_) => (String::new(), outcome),
+        Err(_) => (outcome, String::new()),
+    };
+    *text += &own_failure;
+    let render = |sources: &Sources, saved: PlannedRun| {
+        let options = TextOptions { starts_with_failure: true, ..TextOptions::default() };
+        run_without_saving(sources, &saved.scenario).render(options) + "\n"
     };
     // A recording that a failed test has cut short is often inconclusive, which explains nothing.
     let shows_run = kinds.is_empty()
@@ -209,20 +222,15 @@ fn describe_run(
             loader.trust,
             loader.registry,
         );
-        if let Some(saved) = saved {
-            *text += &format!(
-                "{}\n{}\n",
-                minimized.text(),
-                run_without_saving(&sources, &saved.scenario)
-            );
+        text.extend(saved.map(|it| render(&sources, it)));
+        *text += &format!("{outcome}minimized  {reproduced}\n");
+    } else {
+        if shows_run {
+            let saved =
+                PlannedRun::from_text(&mut sources, &name, content, loader.trust, loader.registry);
+            text.extend(saved.map(|it| render(&sources, it)));
         }
-        *text += &format!("minimized  {reproduced}\n");
-    } else if shows_run
-        && let Some(saved) =
-            PlannedRun::from_text(&mut sources, &name, content, loader.trust, loader.registry)
-    {
-        *text += &run_without_saving(&sources, &saved.scenario).to_string();
-        text.push('\n');
+        *text += &outcome;
     }
     *text += &format!("recording  {name}\n");
     // A Rust test's protocol is not in the `stormglass` command.

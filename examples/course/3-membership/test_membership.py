@@ -29,9 +29,9 @@ def assert_stable_views(sim, groups):
             assert set(it["members"]) == expected[it.node], f"the view of node {it.node} changed again"
 
 
-@simulate(SCENARIO, set={"network.loss": 0, "stop.at": "25s"}, seeds=1)
+@simulate(SCENARIO, set={"network.loss": 0, "stop.at": "30s"}, seeds=1)
 def test_group_forms(sim):
-    wait_for_convergence(sim)
+    assert_stable_views(sim, [sim.nodes])
 
 
 @simulate(SCENARIO, set={"stop.at": "50s"}, seeds=2)

@@ -1,6 +1,7 @@
 """Tests of the log and of the store. Each test also checks the assertions of its scenario."""
 
-from stormglass.testing import check, simulate, term
+import pytest
+from stormglass.testing import check, explore, simulate, term
 
 LOG = {"scenario": "raft.ron", "node": "node.py:Raft"}
 STORE = {"scenario": "store.ron", "node": "node.py:Server"}
@@ -8,14 +9,14 @@ SERVERS = [0, 1, 2]
 ANN, BOB = 3, 4
 
 
-def leader(sim, nodes):
+def leader(sim, nodes, within=5):
     """Waits until exactly one of some nodes is a leader."""
 
     def find():
         leaders = [it for it in nodes if sim.summary(it).phase == "leader"]
         return leaders[0] if len(leaders) == 1 else None
 
-    return sim.wait_for(find, within=5)
+    return sim.wait_for(find, within=within)
 
 
 @simulate(**LOG, seeds=2, set={"stop.at": "12s"})
@@ -50,6 +51,92 @@ def test_log_of_a_deposed_leader_is_longer_but_older(sim):
     sim.end(isolation)
     sim.call(old, "Append", "h")
     sim.end(crash)
+
+
+def test_log_elections_with_a_restart():
+    explore(**LOG, variant="election", timers=3, crashes=1, restarts=1, losses=0, states=100_000)
+
+
+def test_log_elections_with_five_nodes():
+    check(**LOG, variant="election", seeds=100, set={"nodes": 5, "network.duplicate": 0.3})
+
+
+@simulate(**LOG, seeds=3, set={"network.loss": 0, "stop.at": "40s"})
+def test_log_entry_of_an_earlier_term_is_on_a_majority(sim):
+    """Figure 8 of the paper, with three nodes."""
+    first = leader(sim, sim.nodes)
+    sim.call(first, "Append", "a")
+    sim.run_for(1)
+    isolations = {first: sim.partition([first])}
+    sim.request(first, "Append", "b")
+    second = leader(sim, set(sim.nodes) - {first})
+    isolations[second] = sim.inject(term.Isolate(node=second))
+    sim.request(second, "Append", "c")
+    sim.end(isolations[first])
+    sim.run_for(4)
+    crash = sim.crash(first)
+    sim.end(isolations[second])
+    sim.run_for(4)
+    sim.end(crash)
+
+
+@simulate(**LOG, seeds=2, set={"nodes": 5, "network.loss": 0, "stop.at": "60s"})
+def test_log_ignores_replies_from_an_earlier_term(sim):
+    """A follower acknowledges entries that are then overwritten. Its replies arrive in a later term of the leader."""
+    old = leader(sim, sim.nodes)
+    sim.call(old, "Append", "a")
+    follower, *others = [it for it in sim.nodes if it != old]
+    partition = sim.partition([old, follower])
+    sim.inject(term.Degrade(from_=follower, to=old, delay="20s", for_="200ms"))
+    arrival = sim.now + 20
+    for command in "bcdefghijklmnopq":
+        sim.request(old, "Append", command)
+    sim.run_for(0.2)
+    sim.end(sim.crash(old))
+    sim.call(leader(sim, others), "Append", "r")
+    sim.end(partition)
+    sim.call(old, "Append", "s")
+
+    # Only the old leader can now reach a majority. It then loses all followers but one.
+    star = sim.inject(term.OneWay(from_=[follower, *others], to=[follower, *others]))
+    sim.run_for(max(0, arrival - 0.1 - sim.now))
+    crashes = [sim.crash(it) for it in [follower, *others[1:]]]
+    request = sim.request(old, "Append", "t")
+    sim.run_for(2)
+    assert not sim.has_response(request), "two of five nodes have committed a command"
+    for fault in [star, *crashes]:
+        sim.end(fault)
+
+
+def test_log_is_not_overwritten():
+    check(**LOG, variant="conflicts", seeds=120)
+
+
+@pytest.mark.parametrize("nodes", [3, 5])
+def test_log_with_short_terms(nodes):
+    """Each leader gets commands, and is soon isolated. Some nodes restart, and some messages are very late."""
+
+    @simulate(**LOG, variant="stale", seeds=4, set={"nodes": nodes})
+    def depose_leaders(sim):
+        isolations = {}
+        for _ in range(15):
+            slow = term.Degrade(from_=sim.choose(sim.nodes), delay=term.Uniform("0s", "1s"), for_="500ms")
+            sim.inject(slow)
+            elected = leader(sim, set(sim.nodes) - set(isolations), within=10)
+            for _ in range(sim.choose(range(3))):
+                sim.request(elected, "Append", "x")
+                sim.run_for(sim.choose([0, 0.005, 0.02, 0.2]))
+            isolations[elected] = sim.inject(term.Isolate(node=elected))
+            if sim.choose([False, True]):
+                sim.end(sim.crash(sim.choose(sim.nodes)))
+            if len(isolations) > nodes // 2:
+                sim.end(isolations.pop(next(iter(isolations))))
+            sim.run_for(sim.choose([0.02, 0.2]))
+        for isolation in isolations.values():
+            sim.end(isolation)
+        sim.call(0, "Append", "last")
+
+    depose_leaders()
 
 
 def test_log_under_random_faults():

@@ -34,6 +34,7 @@ class AppliedOnce(Safety):
         self.keys = set()
 
     def on_applied(self, node, key, amount):
+        assert node == 0, f"node {node} is not the bank"
         assert key not in self.keys, f"{key} was applied twice"
         self.keys.add(key)
 

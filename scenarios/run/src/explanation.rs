@@ -125,6 +125,11 @@ pub enum ExplanationNote {
     NotRepeatable,
     #[display("no message was ever sent to {nodes}")]
     NeverSentTo { nodes: String },
+    /// `task` describes a task that each of the `nodes` has at the deadline.
+    #[display("a task of {nodes} waits at {task}")]
+    WaitingTask { nodes: String, task: String },
+    #[display("{count} more tasks wait")]
+    MoreWaitingTasks { count: usize },
     #[display("{node} marked {mark} at {}: {description}", instant(*at_ns))]
     WarningMark { mark: String, node: String, at_ns: u64, description: String },
     #[display("the gauge had been above 0 since {} when it reached this peak", instant(*since_ns))]

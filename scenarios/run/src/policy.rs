@@ -18,6 +18,8 @@ pub(super) struct Policy {
     pub(super) caches_states: bool,
     /// Whether the states are in an interpreter, which enforces the memory limit by itself.
     pub(super) has_remote_states: bool,
+    /// Whether the nodes can describe their waiting tasks.
+    pub(super) has_tasks: bool,
     /// Whether explanations show messages and timers. If not, they show operations and new log lines, and a
     /// crash is a power loss.
     pub(super) shows_messages: bool,
@@ -31,13 +33,16 @@ impl Policy {
             has_state_machines: false,
             caches_states: false,
             has_remote_states: false,
+            has_tasks: false,
             shows_messages: true,
         };
         const STATE_MACHINE: Policy =
             Policy { reruns_max: 200, has_state_machines: true, ..PROGRAM };
         match scenario.protocol.nodes {
             NodeKind::Native => Policy { caches_states: true, ..STATE_MACHINE },
-            NodeKind::Interpreted => Policy { has_remote_states: true, ..STATE_MACHINE },
+            NodeKind::Interpreted => {
+                Policy { has_remote_states: true, has_tasks: true, ..STATE_MACHINE }
+            }
             NodeKind::Hosted => STATE_MACHINE,
             NodeKind::Program => PROGRAM,
             NodeKind::BlackBox => Policy { shows_messages: false, ..PROGRAM },

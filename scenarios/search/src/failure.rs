@@ -68,7 +68,8 @@ impl Failure {
             return vec![Failure::nondeterminism()];
         }
         if let Some(panicked) = run.panicked.as_ref().filter(|it| !it.is_hosting_error) {
-            return vec![Failure::new("panic", FailureKind::Panic(panicked.location.clone()))];
+            let name = if panicked.is_exception { "exception" } else { "panic" };
+            return vec![Failure::new(name, FailureKind::Panic(panicked.location.clone()))];
         }
         let mut violated: Vec<_> =
             results.filter(|it| it.is_violation() && !it.expects_violation).collect();

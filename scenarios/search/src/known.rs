@@ -37,7 +37,7 @@ pub enum KnownStatus {
     #[display("still fails")]
     Fails,
     /// The protocol panics.
-    #[display("still fails: the protocol panics")]
+    #[display("still fails: a handler fails")]
     Panics,
     /// The run does not decide the assertion.
     #[display("is inconclusive now: its run does not decide the assertion")]

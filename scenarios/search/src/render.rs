@@ -394,7 +394,8 @@ impl SearchResult {
 
     fn conclusion(&self, front_end: &dyn FrontEnd) -> String {
         let verdict = self.verdict();
-        let label = verdict.label();
+        let is_error = verdict == SearchVerdict::Panicked && self.has_programs;
+        let label = if is_error { "ERROR" } else { verdict.label() };
         let indent = " ".repeat(width(label) + 3);
         let reason = wrap(&indent, &self.reason(), &indent);
         let mut text = front_end.emphasize(verdict.emphasis(), label) + &reason[label.len()..];

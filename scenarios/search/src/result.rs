@@ -21,6 +21,9 @@ pub struct SearchResult {
     pub name: String,
     /// The seed that selected the set of runs, if any.
     pub seed: Option<u64>,
+    /// Whether the nodes are programs, whose errors are not called panics.
+    #[serde(default)]
+    pub has_programs: bool,
     /// The inputs that differ between the runs.
     pub varied: Varied,
     /// The selected fault families that do not apply to the scenario.
@@ -198,6 +201,7 @@ impl SearchResult {
         SearchResult {
             name: scenario.name.clone(),
             seed: plan.seed,
+            has_programs: scenario.protocol.hosting.program.is_some(),
             varied: match runs.chaos {
                 None => Varied::Seed,
                 Some(chaos) if chaos.varies_settings => Varied::FaultsAndSettings,

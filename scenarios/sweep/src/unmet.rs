@@ -18,7 +18,7 @@ pub struct VerdictCounts {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnmetAssertion<'r> {
     /// The property name or the assertion text. If no assertion explains the outcome, this is the
-    /// run verdict, such as `panicked`.
+    /// outcome of the run, such as `nondeterministic`.
     pub subject: String,
     /// Whether the assertion was violated rather than inconclusive.
     pub is_violation: bool,
@@ -89,7 +89,9 @@ impl RunRow {
         }
         if unmet_assertions.is_empty() {
             let verdict = self.get(VERDICT).unwrap_or_default();
-            unmet_assertions.push((verdict, is_failure));
+            let is_error = verdict == run::Verdict::Panicked.as_str();
+            let subject = if is_error { "a handler failed".to_owned() } else { verdict };
+            unmet_assertions.push((subject, is_failure));
         }
         unmet_assertions
     }
@@ -130,7 +132,7 @@ mod tests {
         let expected = [
             ("validity", true, &["3", "4"][..]),
             ("messages <= 3", true, &["3"]),
-            ("panicked", true, &["5"]),
+            ("a handler failed", true, &["5"]),
             ("agreement", false, &["2", "3"]),
             ("inconclusive", false, &["6"]),
         ];

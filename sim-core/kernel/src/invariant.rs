@@ -109,38 +109,65 @@ enum Predicate {
     Step(Rc<Projection>, Rc<BinaryPredicate>),
 }
 
+/// The methods of a [`Protocol`] that describe its state.
+trait Describe: core::fmt::Debug {
+    fn summary(&self) -> Option<StateSummary>;
+    fn tasks(&self) -> Vec<String>;
+    fn export(&self) -> Option<String>;
+}
+
+impl<P: Protocol> Describe for P {
+    fn summary(&self) -> Option<StateSummary> {
+        self.state_summary()
+    }
+
+    fn tasks(&self) -> Vec<String> {
+        self.waiting_tasks()
+    }
+
+    fn export(&self) -> Option<String> {
+        self.export_state()
+    }
+}
+
 /// A type-erased reference to a layer and its stable storage.
 #[derive(Clone, Copy)]
 pub struct LayerRef<'a> {
     type_id: TypeId,
     state: &'a dyn Any,
-    debug: &'a dyn core::fmt::Debug,
+    described: &'a dyn Describe,
     disk: &'a dyn Any,
-    summarize: fn(&dyn Any) -> Option<StateSummary>,
 }
 
 impl<'a> LayerRef<'a> {
     /// Creates a reference to the layer `P`.
     pub fn of<P: Protocol>(state: &'a P, disk: &'a P::Disk) -> LayerRef<'a> {
-        LayerRef {
-            type_id: TypeId::of::<P>(),
-            state,
-            debug: state,
-            disk,
-            summarize: |state| state.downcast_ref::<P>()?.state_summary(),
-        }
+        LayerRef { type_id: TypeId::of::<P>(), state, described: state, disk }
     }
 
     /// Returns the layer's state, without its stable storage.
     #[must_use]
     pub const fn state(&self) -> &'a dyn core::fmt::Debug {
-        self.debug
+        self.described
     }
 
     /// Returns the layer's [`Protocol::state_summary`].
     #[must_use]
     pub fn state_summary(&self) -> Option<StateSummary> {
-        (self.summarize)(self.state)
+        self.described.summary()
+    }
+
+    /// Returns the layer's [`Protocol::waiting_tasks`].
+    #[must_use]
+    pub fn waiting_tasks(&self) -> Vec<String> {
+        self.described.tasks()
+    }
+
+    /// Returns the layer's [`Protocol::export_state`].
+    #[must_use]
+    #[doc(hidden)] // For the adapters.
+    pub fn export_state(&self) -> Option<String> {
+        self.described.export()
     }
 }
 

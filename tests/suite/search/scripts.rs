@@ -201,8 +201,8 @@ fn a_violation_is_explained_and_is_in_the_recording() {
         sim.end(crash);
         sim.request(NodeId(1), r#"Append("b")"#);
     });
-    assert!(message.starts_with("the run failed with seed 3"), "{message}");
-    for part in ["Minimized scenario", "✘ always single_leader", "also log_agreement"] {
+    assert!(message.starts_with("✘ always single_leader"), "{message}");
+    for part in ["the run failed with seed 3", "minimized", "also log_agreement"] {
         assert!(message.contains(part), "{message}");
     }
     assert_eq!(

@@ -277,7 +277,9 @@ impl ScenarioCheck<'_> {
         run: u64,
         minimized: &MinimizedScenario,
     ) -> (Exit, Option<String>) {
-        out.print(format_found(out, &self.planned_run.scenario.name, run, minimized));
+        if !out.is_for_test() {
+            out.print(format_found(out, &self.planned_run.scenario.name, run, minimized));
+        }
         let args = RunnerArgs {
             has_more_runs: self.remaining > 1 || !self.args.first,
             ..RunnerArgs::with_runs_dir(&self.args.runs)

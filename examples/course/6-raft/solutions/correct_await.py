@@ -3,7 +3,7 @@
 import random
 from contextlib import suppress
 
-from stormglass import Component, Node, ReplicatedLog, operation
+from stormglass import Component, Node, QuorumError, ReplicatedLog, operation
 
 
 class Raft(ReplicatedLog):
@@ -33,7 +33,7 @@ class Raft(ReplicatedLog):
 
     async def campaign(self):
         self.set_vote(term := self.term + 1, self.id)
-        with suppress(TimeoutError):
+        with suppress(TimeoutError, QuorumError):
             await self.quorum(self.nodes, "vote", accept=bool, timeout=0.3, term=term, position=self.position())
             if self.term == term:
                 self.leader, self.match_index = self.id, dict.fromkeys(self.peers, 0)

@@ -26,7 +26,7 @@ pub enum Interruption {
     #[error("the run has reached `stop.events` or `stop.memory`")]
     Resources,
     /// The protocol has panicked.
-    #[error("the protocol has panicked")]
+    #[error("a handler has failed")]
     Panicked,
 }
 
@@ -117,6 +117,35 @@ impl LiveRun {
     /// Returns the size of a node's state in bytes, if it can be measured.
     pub fn state_size(&self, node: NodeId) -> Option<u64> {
         self.engine.state_size(node)
+    }
+
+    /// Returns a copy of a node's state, if its protocol exports one.
+    pub fn export_state(&self, node: NodeId) -> Option<String> {
+        self.engine.export_state(node)
+    }
+
+    /// Returns the number of the last event.
+    pub fn last_event(&self) -> u64 {
+        self.engine.position().event
+    }
+
+    /// Runs until the workload and the timed faults of `scenario` have ended, or to `stop.at`.
+    /// Returns the fingerprint of the events up to then.
+    pub fn finish_timetable(&mut self, scenario: &Scenario) -> Result<u64, Interruption> {
+        let faults = plan::plan_faults(scenario).list;
+        let change = |fault: &Fault| match fault.schedule.is_endless() {
+            true => Some(self.limit),
+            false => plan::last_change(fault, self.limit),
+        };
+        let last_change = faults.iter().filter_map(change).max().unwrap_or(SimTime::ZERO);
+        // A run cannot stop at time zero.
+        let earliest = self.now.max(last_change).max(SimTime::from_nanos(1));
+        self.run_until(earliest.min(self.limit))?;
+        while self.now < self.limit && self.engine.has_future_requests(self.now) {
+            let next = self.engine.next_at().map_or(self.limit, |it| it.min(self.limit));
+            self.run_until(next)?;
+        }
+        Ok(self.engine.fingerprint())
     }
 
     /// Returns the observations since the last call.

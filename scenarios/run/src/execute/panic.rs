@@ -60,6 +60,8 @@ pub struct ProtocolPanic {
     pub location: Option<String>,
     /// Whether the payload was a [`HostingError`], so that the run has no verdict.
     pub is_hosting_error: bool,
+    /// Whether the payload was a [`ForeignPanic`], such as an exception in Python.
+    pub is_exception: bool,
     /// The value of [`HostingError::is_failure_after_fault`].
     pub(crate) is_failure_after_fault: bool,
 }
@@ -73,6 +75,7 @@ impl ProtocolPanic {
             message,
             location: None,
             is_hosting_error: false,
+            is_exception: false,
             is_failure_after_fault: false,
         }
     }
@@ -93,6 +96,7 @@ impl ProtocolPanic {
         if let Some(ForeignPanic { message, location }) = payload.downcast_ref() {
             return ProtocolPanic {
                 location: location.clone(),
+                is_exception: true,
                 ..ProtocolPanic::new(at, message.clone())
             };
         }

@@ -62,6 +62,8 @@ pub struct TextOptions<'a> {
     pub explain_command: Option<&'a str>,
     /// The wall-clock time of the run, if it is shown.
     pub wall_time: Option<Duration>,
+    /// Whether the text starts with the failure, as the message of a failed test does.
+    pub starts_with_failure: bool,
 }
 
 impl Default for TextOptions<'_> {
@@ -71,6 +73,7 @@ impl Default for TextOptions<'_> {
             emphasize: &|_, text| text.to_owned(),
             explain_command: None,
             wall_time: None,
+            starts_with_failure: false,
         }
     }
 }
@@ -127,12 +130,13 @@ impl RunReport {
         violated.sort_by_key(|(index, _)| Some(*index) != explained);
         let mut failures = Vec::from_iter(text.panic());
         failures.extend(violated.into_iter().map(|(_, assertion)| text.violation(assertion)));
-        let mut sections = vec![text.header(), text.other_assertions()];
         let mut failures = failures.into_iter();
-        sections.extend(failures.next());
+        let mut sections = Vec::from_iter(failures.next());
         sections.extend(self.explanation.iter().flat_map(|it| text.explanation(it)));
         sections.push(failures.collect());
         sections.extend(self.assertions.iter().map(|it| text.open_obligations(it)));
+        let position = if options.starts_with_failure { sections.len() } else { 0 };
+        sections.splice(position..position, [text.header(), text.other_assertions()]);
         sections.push(text.snapshot_mismatch());
         sections.push(text.divergence());
         sections.extend(self.udp.iter().map(|udp| text.comparison(udp)));
@@ -165,11 +169,11 @@ impl RunReport {
     /// Returns the word that states the verdict, such as `PASS`.
     #[must_use]
     pub fn label(&self) -> (&'static str, Emphasis) {
-        let has_no_verdict = self.panic.as_ref().is_some_and(|it| it.origin == PanicOrigin::Host);
+        let is_error = self.panic.as_ref().is_some_and(|it| it.origin != PanicOrigin::Protocol);
         match self.verdict {
             Verdict::Pass if self.assertions.is_empty() => ("DONE", Emphasis::Warning),
             Verdict::Pass => ("PASS", Emphasis::Success),
-            Verdict::Inconclusive if has_no_verdict => ("ERROR", Emphasis::Failure),
+            Verdict::Inconclusive | Verdict::Panicked if is_error => ("ERROR", Emphasis::Failure),
             Verdict::Inconclusive => ("INCONCLUSIVE", Emphasis::Warning),
             Verdict::Fail => ("FAIL", Emphasis::Failure),
             Verdict::Nondeterministic => ("NONDETERMINISM", Emphasis::Failure),

@@ -47,15 +47,18 @@ pub fn search(
             result.report.skip(seed);
             continue;
         };
-        let recording = record(&scenario, terminal.cloned(), &mut *script)?;
+        let mut recording = record(&scenario, terminal.cloned(), &mut *script)?;
         let run = evaluate(&recording.scenario, plan.options.clone());
+        // Only the plain run has checkers, which use memory and can end the run.
+        let was_cut_short = run.panicked.is_some()
+            || matches!(run.stop_reason, StopReason::Memory | StopReason::Violation);
+        let is_consistent =
+            was_cut_short || recording.result.is_err() || recording.is_repeated_by(&run);
+        let run = recording.postpone_end(run, &plan.options);
         let mut trial = Trial::new(&runs, &recording.scenario, &run, &plan.options, Checks::All);
         match recording.result {
             Err(_) => trial.failures.insert(0, Failure::new("test", FailureKind::Test)),
-            // Only the plain run has checkers, which use memory and can end the run.
-            Ok(_) if matches!(run.stop_reason, StopReason::Memory | StopReason::Violation) => (),
-            Ok(_) if run.panicked.is_some() => (),
-            Ok(_) if recording.is_repeated_by(&run) => (),
+            Ok(_) if is_consistent => (),
             Ok(_) => trial.failures = vec![Failure::nondeterminism()],
         }
         let is_last = !trial.failures.is_empty() || trial.has_hosting_error;

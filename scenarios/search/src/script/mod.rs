@@ -7,23 +7,26 @@
 //! 2. Entries are only appended, so that no earlier entry changes its number or its draws.
 //! 3. The verdicts come from the plain run. The scripted run has no checkers, which would take an
 //!    open fault to be permanent.
-//! 4. `stop.at` is the script's time limit. The run continues to it after the script, so that
-//!    deadlines can expire.
+//! 4. `stop.at` is the script's time limit. The run continues to it after the script, unless the
+//!    script [allows an early end](Session::allow_early_end).
 
 use std::sync::Arc;
 
 use engine::sim::Traffic;
 use format::editor::{Change, edit, source_of};
 use format::{
-    BYTES_MAX, DiskAfterCrash, FaultDuration, FaultEnd, FaultKind, FaultSpec, InvalidScenario,
-    ResumeOrder, Scenario, StopWhen, WorkloadEntry,
+    Assertion, AssertionKind, BYTES_MAX, DiskAfterCrash, FaultDuration, FaultEnd, FaultKind,
+    FaultSpec, InvalidScenario, ResumeOrder, Scenario, StopWhen, WorkloadEntry,
 };
 use kernel::id::NodeId;
 use kernel::protocol::StateSummary;
 use kernel::protocol_spec::Terminal;
 use kernel::random::{DrawKey, Purpose};
 use kernel::time::{SimDuration, SimTime};
-use run::{Interruption, LiveRun, RecordedObservation, Run};
+use run::{
+    AssertionResult, AssertionStatus, Interruption, LiveRun, RecordedObservation, Run, RunOptions,
+    Verdict, evaluate,
+};
 
 mod driver;
 
@@ -71,6 +74,7 @@ pub struct Session {
     faults: Vec<(usize, Vec<engine::sim::FaultIndex>)>,
     run: LiveRun,
     choices: u64,
+    may_end_early: bool,
 }
 
 /// A panic of a script, such as that of a failed `assert!`.
@@ -93,9 +97,23 @@ pub struct Recording {
     pub scenario: Scenario,
     /// The fingerprint of the scripted run, or the failure of the script.
     pub result: Result<u64, ScriptFailure>,
+    /// The recording up to the original `stop.at`, if `scenario` ends early.
+    full: Option<Scenario>,
 }
 
 impl Recording {
+    /// Undoes an early end unless the plain `run` of the recording has decided every assertion. That
+    /// run continues by itself while obligations are open. Returns the run of the final recording.
+    fn postpone_end(&mut self, run: Run, options: &RunOptions) -> Run {
+        let holds = |it: &AssertionResult| {
+            matches!(it.status, AssertionStatus::Held | AssertionStatus::DoesNotApply)
+        };
+        let is_decided = run.verdict == Verdict::Pass && run.assertions.iter().all(holds);
+        let Some(full) = self.full.take().filter(|_| !is_decided) else { return run };
+        self.scenario = full;
+        evaluate(&self.scenario, options.clone())
+    }
+
     /// Returns whether a plain run of the recording has the events of the scripted run, as it does
     /// if the protocol is deterministic.
     #[must_use]
@@ -135,6 +153,7 @@ pub fn record(
             faults: Vec::new(),
             run,
             choices: 0,
+            may_end_early: false,
         };
         let panic = LiveRun::catch_failure(|| script(&mut session));
         // After a panic of the protocol, the script has only been interrupted.
@@ -179,6 +198,26 @@ impl Session {
     #[must_use]
     pub fn state_size(&self, node: NodeId) -> Option<u64> {
         self.is_up(node).then(|| self.run.state_size(node)).flatten()
+    }
+
+    /// Returns a copy of a node's state, if the node is up and its protocol exports one.
+    #[must_use]
+    pub fn export_state(&self, node: NodeId) -> Option<String> {
+        self.is_up(node).then(|| self.run.export_state(node)).flatten()
+    }
+
+    /// Returns the recording so far, and the number of the event at which it has the present state.
+    ///
+    /// # Errors
+    /// Fails if the recording is too large.
+    pub fn checkpoint(&self) -> Result<(Scenario, u64), ScriptError> {
+        Ok((self.recorded(self.scenario.stop.at)?, self.run.last_event()))
+    }
+
+    /// Lets the run end before `stop.at`, as soon as the script has returned, the scenario's own
+    /// workload and faults have ended, and no obligation is open.
+    pub const fn allow_early_end(&mut self) {
+        self.may_end_early = true;
     }
 
     /// Returns an index below `count`, which must be positive. It depends only on the seed and on
@@ -313,42 +352,59 @@ impl Session {
         })
     }
 
+    /// Returns the scenario with the script's actions, which stops at the time `stop`.
+    fn recorded(&self, stop: SimDuration) -> Result<Scenario, InvalidScenario> {
+        self.scenario.edited(|environment| {
+            environment.workload.extend_from_slice(&self.requests);
+            for (index, _) in &self.faults {
+                let fault = &mut environment.faults[*index].definition;
+                // The disk of a node that never restarts makes no difference.
+                if let (FaultKind::Crash { disk, .. }, FaultDuration::Forever) =
+                    (&mut fault.kind, fault.end)
+                {
+                    *disk = DiskAfterCrash::Durable;
+                }
+            }
+            if stop != environment.stop.at {
+                environment.stop.at = stop;
+                environment.stop.when = StopWhen::Never;
+            }
+        })
+    }
+
+    /// Returns the recording that stops at the present time, if that is valid.
+    fn recorded_until_now(&self) -> Option<Scenario> {
+        self.recorded(self.now().since(SimTime::ZERO).max(SimDuration::from_nanos(1))).ok()
+    }
+
     fn finish(
         mut self,
         failure: Option<(String, Option<String>)>,
     ) -> Result<Recording, ScriptError> {
-        let at = self.now();
-        let limit = self.scenario.stop.at;
-        for (index, _) in &self.faults {
-            let fault = &mut self.scenario.environment.faults[*index].definition;
-            // The disk of a node that never restarts makes no difference.
-            if let (FaultKind::Crash { disk, .. }, FaultDuration::Forever) =
-                (&mut fault.kind, fault.end)
-            {
-                *disk = DiskAfterCrash::Durable;
-            }
+        let full = self.recorded(self.scenario.stop.at)?;
+        if let Some((message, location)) = failure {
+            let result = Err(ScriptFailure { at: self.now(), message, location });
+            // A script that has failed leaves its faults open, which would violate liveness
+            // properties in the remaining time.
+            let scenario = self.recorded_until_now().unwrap_or(full);
+            return Ok(Recording { scenario, result, full: None });
         }
-        // A script that has failed leaves its faults open, which would violate liveness properties
-        // in the remaining time.
-        let shortened =
-            failure.as_ref().map(|_| at.since(SimTime::ZERO).max(SimDuration::from_nanos(1)));
-
-        let recorded = |stop| {
-            self.scenario.edited(|environment| {
-                environment.workload.extend_from_slice(&self.requests);
-                environment.stop.at = stop;
-                if stop != limit {
-                    environment.stop.when = StopWhen::Never;
-                }
-            })
+        // A metric or a pattern of outputs describes the whole run.
+        let is_about_events = |it: &Assertion| {
+            use AssertionKind::{Always, Eventually, Sometimes};
+            !it.is_enabled()
+                || matches!(it.kind, Always { .. } | Eventually { .. } | Sometimes { .. })
         };
-        let scenario =
-            shortened.and_then(|it| recorded(it).ok()).map_or_else(|| recorded(limit), Ok)?;
-        let result = match failure {
-            Some((message, location)) => Err(ScriptFailure { at, message, location }),
-            None => Ok(self.run.finish()),
-        };
-        Ok(Recording { scenario, result })
+        if self.may_end_early
+            && full.expect.iter().all(is_about_events)
+            && !full.has_final_phase()
+            && let Ok(fingerprint) = self.run.finish_timetable(&full)
+            && self.now() < SimTime::ZERO.after(full.stop.at)
+            && let Some(scenario) = self.recorded_until_now()
+        {
+            return Ok(Recording { scenario, result: Ok(fingerprint), full: Some(full) });
+        }
+        Ok(Recording { scenario: full, result: Ok(self.run.finish()), full: None })
     }
 }
 

@@ -123,7 +123,7 @@ impl Display for Line<'_> {
             | TraceEventKind::FaultEnd(fault)
             | TraceEventKind::Absent(fault)
             | TraceEventKind::Join(fault) => f.write_str(&trace.fault_description(fault)),
-            TraceEventKind::Panic => f.write_str("the protocol panicked"),
+            TraceEventKind::Panic => f.write_str("the handler failed"),
         }
     }
 }

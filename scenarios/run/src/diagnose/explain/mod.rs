@@ -11,6 +11,7 @@ mod port;
 mod rows;
 mod select;
 mod state;
+mod tasks;
 
 pub use state::most_varied_field;
 
@@ -118,6 +119,7 @@ impl Explainer<'_> {
             self.add_steps(trace, causes.as_ref().map(|it| &it.faults), &mut explanation);
         }
         let notes = &mut explanation.notes;
+        notes.extend(self.waiting_tasks());
         notes.extend(self.warning_marks(traced));
         let peak = self.result().and_then(|it| it.peak);
         notes.extend(

@@ -24,6 +24,9 @@ const EFFECTS_MAX: usize = 3;
 const SUBJECT_EFFECTS_MAX: usize = 8;
 /// The number of characters that a clipped value keeps of its end.
 const TAIL_CHARS: usize = 15;
+/// Maximum length of a received message of a user's protocol, in characters. The messages of a
+/// built-in protocol have short texts, but these can differ in any field.
+const RECEIPT_CHARS_MAX: usize = 300;
 /// Maximum length of a fault or of a logged line, in characters.
 const LINE_CHARS_MAX: usize = 200;
 
@@ -147,7 +150,9 @@ impl Describer<'_> {
         let message = receipt.message.map(|it| &self.steps.messages[it]);
         let sender = message.map_or(receipt.from, |it| self.steps.all[it.step].node);
         let name = if sender == receiver { "itself".to_owned() } else { node(sender) };
-        let mut text = format!("{} from {name}", value(receipt.text));
+        let is_own = !self.scenario.protocol.entry.is_builtin;
+        let shown = clip(receipt.text, if is_own { RECEIPT_CHARS_MAX } else { MAX_SUMMARY_CHARS });
+        let mut text = format!("{shown} from {name}");
         if let Some(twin) = receipt.message.and_then(|it| self.steps.sending_twin(it)) {
             text += &format!(" ({twin})");
         }

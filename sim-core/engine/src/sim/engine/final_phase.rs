@@ -69,7 +69,8 @@ impl AnyEngine<'_> {
     }
 
     /// Returns whether the workload will issue another request.
-    pub(super) fn has_future_requests(&self, now: SimTime) -> bool {
+    #[must_use]
+    pub fn has_future_requests(&self, now: SimTime) -> bool {
         self.scheduler.has_requests()
             || self.closed_loops.can_continue(&self.workload, now, |it| self.is_gone(it))
     }

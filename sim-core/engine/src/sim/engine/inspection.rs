@@ -133,7 +133,19 @@ impl AnyEngine<'_> {
     /// Returns the summary of the topmost layer of a node that has one.
     #[must_use]
     pub fn state_summary(&self, node: NodeId) -> Option<StateSummary> {
-        self.cluster.state_summary(node)
+        self.cluster.layers(node).iter().find_map(|it| it.layer.state_summary())
+    }
+
+    /// Returns the [waiting tasks](kernel::protocol::Protocol::waiting_tasks) of a node's layers.
+    #[must_use]
+    pub fn waiting_tasks(&self, node: NodeId) -> Vec<String> {
+        self.cluster.layers(node).iter().flat_map(|it| it.layer.waiting_tasks()).collect()
+    }
+
+    /// Returns the exported state of the topmost layer of a node that has one.
+    #[must_use]
+    pub fn export_state(&self, node: NodeId) -> Option<String> {
+        self.cluster.layers(node).iter().find_map(|it| it.layer.export_state())
     }
 
     /// Returns the verdicts that the checkers would give if the run were stopped now. The checkers
