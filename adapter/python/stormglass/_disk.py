@@ -21,6 +21,9 @@ _UNSAVED_CHANGE = (
     "`copy.deepcopy(self.disk[{key!r}])`."
 )
 
+# The path of a root's key that could be taken for that of a component.
+_ROOT = "."
+
 
 class Disk(MutableMapping[Any, Any]):
     """A dictionary that survives crashes. The effects after a write wait until that write is durable.
@@ -38,20 +41,25 @@ class Disk(MutableMapping[Any, Any]):
         if key in self._entries:
             return self._entries[key][0]
         path, keys = self._address
-        return encode((path, keys, key) if keys else (path, key) if path else key)
+        if keys:
+            return encode((path, keys, key))
+        return encode((path or _ROOT, key) if path or _has_path(key) else key)
 
     def __getitem__(self, key: Any) -> Any:
         """Returns a copy of a value."""
         copy = Copy(key, self._runtime.namespace.decode(self._entries[key][1]))
         if copy.parts:
-            copy.watch()
-            copies = self._runtime.copies.setdefault((self._address, key), [])
-            # A handler may still be about to write a copy that it holds.
-            for dropped in [it for it in copies if not it.is_held()]:
-                dropped.check()
-                copies.remove(dropped)
-            copies.append(copy)
+            copy.locate()
+            self._runtime.copies[self._address, key] = [*self._take_copies(key), copy]
         return copy.value
+
+    def _take_copies(self, key: Any) -> list[Copy]:
+        """Removes the copies of a key, and returns those that the handler holds and may still write."""
+        copies = self._runtime.copies.pop((self._address, key), [])
+        for dropped in [it for it in copies if not it.is_held()]:
+            dropped.check()
+            copies.remove(dropped)
+        return copies
 
     def __contains__(self, key: object) -> bool:
         """Returns whether a key exists."""
@@ -93,40 +101,54 @@ class Disk(MutableMapping[Any, Any]):
         entries = {key: (self._encode_key(key), encode(value)) for key, value in written.items()}
         self._entries.update(entries)
         emit(("persist", list(entries.values())))
-        for key in written:
-            self._runtime.copies.pop((self._address, key), None)
+        for key, value in written.items():
+            if copies := self._take_copies(key):
+                # A node that has written the copy itself usually keeps it, and must write its next change too.
+                parts = set(map(id, _mutable_parts(value)))
+                kept = [it for it in copies if not parts.isdisjoint(map(id, it.parts))]
+                self._runtime.copies[self._address, key] = kept
+                for copy in kept:
+                    copy.record()
+
+
+def _has_path(stored: Any) -> bool:
+    return type(stored) is tuple and len(stored) in (2, 3) and type(stored[0]) is str and stored[0].startswith(".")
 
 
 def split_key(stored: Any) -> tuple[Address, Any]:
     """Returns the component to which a key on the disk belongs, and that component's key."""
-    if type(stored) is tuple and len(stored) in (2, 3) and type(stored[0]) is str:
-        path, *keys, key = stored
-        if path.startswith(".") and len(path) > 1 and all(type(it) is tuple for it in keys):
-            return (path, keys[0] if keys else ()), key
-    return ("", ()), stored
+    if not _has_path(stored):
+        return ("", ()), stored
+    path, *keys, key = stored
+    return ("" if path == _ROOT else path, keys[0] if keys else ()), key
 
 
 class Copy:
-    """A value that a node has read, and whose key it has not written since."""
+    """A value that a node has read from its disk."""
 
     def __init__(self, key: Any, value: Any) -> None:
         self.key, self.value = key, value
-        self.parts = _mutable_parts(value)
+        self.record()
 
-    def watch(self) -> None:
-        """Records the present state, and the line of the user's code that reads the value."""
-        self.data, self.references = encode(self.value), self._count_references()
+    def record(self) -> None:
+        """Takes the present state as the one on the disk."""
+        self.parts = _mutable_parts(self.value)
+        self.data = encode(self.value) if self.parts else b""
+
+    def locate(self) -> None:
+        """Records the line of the user's code that reads the value."""
         frame = sys._getframe(1)
         while frame.f_back and frame.f_globals["__name__"] in (__name__, "collections.abc"):
             frame = frame.f_back
         self.location = (frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_name)
 
-    def _count_references(self) -> int:
-        return sum(map(sys.getrefcount, self.parts))
+    def count_references(self) -> int:
+        """Returns the highest reference count of any part."""
+        return max(map(sys.getrefcount, self.parts), default=0)
 
     def is_held(self) -> bool:
         """Returns whether the node may still refer to a part of the value, and so could change it."""
-        return self._count_references() != self.references
+        return self.count_references() > _OWN_REFERENCES
 
     def check(self) -> None:
         """Raises `RuntimeError` if the value has changed."""
@@ -169,3 +191,7 @@ def _mutable_parts(value: Any) -> list[Any]:
 
 def _is_frozen(value: Any) -> bool:
     return hasattr(value, "__dataclass_params__") and value.__dataclass_params__.frozen
+
+
+# Each part has a reference from its container and one from the list of parts. The interpreter may add its own.
+_OWN_REFERENCES = Copy(None, []).count_references()

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import contextlib
-import gc
 from collections import deque
-from collections.abc import Callable, Coroutine, Generator, Iterator
+from collections.abc import Callable, Coroutine, Generator
 from dataclasses import dataclass, field
-from types import CellType, CoroutineType, FrameType, GeneratorType
+from types import CoroutineType, GeneratorType
 from typing import Any, Generic, TypeVar
 
 from ._step import emit, running
@@ -18,9 +17,6 @@ _T = TypeVar("_T")
 
 SLEEP, TIMEOUT, RETRY = "#sleep", "#timeout", "#retry"
 """The names of the timers of a wait. No method has such a name."""
-
-# The objects through which a local variable can hold a future.
-_HOLDERS = (CoroutineType, FrameType, CellType, Iterator, list, tuple, set, dict, deque)
 
 # The coroutines that went on waiting when they were closed. Freeing one would run it again.
 _unclosable: list[Coroutine[Any, Any, Any]] = []
@@ -41,6 +37,9 @@ class QuorumError(Exception):
 
     __module__ = "stormglass"
     replies: dict[int, Any]
+
+
+_MISSING_REPLIES = (TimeoutError, QuorumError)
 
 
 class Future(Generic[_T]):
@@ -87,6 +86,7 @@ class Task:
     future: Future[Any]
     then: Callable[[Any], object] | None
     """The receiver of a handler's result, or `None` for a spawned task."""
+    spawner: Task | None = None
     awaited: Future[Any] | None = None
     is_canceled: bool = False
     must_interrupt: bool = False
@@ -130,17 +130,17 @@ class Scheduler:
         self.waits: dict[int, Wait] = {}
         self.serial = 0
         self.conditions: list[int] = []
-        # The errors of the spawned tasks that another task may still await.
-        self.unawaited: dict[Future[Any], BaseException] = {}
+        self.current: Task | None = None
+        # The exceptions of the tasks that no other task has received yet, each with the task's spawner.
+        self.unawaited: dict[Future[Any], tuple[BaseException, Task | None]] = {}
 
     def finish_step(self) -> None:
         """Runs the upcalls and the tasks until all of them wait."""
         while self.ready or any(map(self._check_condition, list(self.conditions))):
             while self.ready:
                 self.run(self.ready.popleft()())
-        held = self._local_futures() if self.unawaited else ()
-        for future, error in self.unawaited.items():
-            if future not in held:
+        for error, spawner in self.unawaited.values():
+            if not isinstance(error, _MISSING_REPLIES) or not self._is_collecting(spawner):
                 raise error
 
     def close_tasks(self) -> None:
@@ -165,7 +165,7 @@ class Scheduler:
             then(result)
 
     def spawn(self, coroutine: Coroutine[Any, Any, _T]) -> Future[_T]:
-        task = Task(coroutine, Future(), None)
+        task = Task(coroutine, Future(), None, self.current)
         self.tasks[task.future] = task
         self._wake(task)
         return task.future
@@ -175,6 +175,16 @@ class Scheduler:
         self.ready.append(lambda: self._resume(task))
 
     def _resume(self, task: Task) -> None:
+        caller, self.current = self.current, task
+        try:
+            self._advance(task)
+        finally:
+            self.current = caller
+            # A chain of tasks that each spawn the next would otherwise never be freed.
+            if task.future.done():
+                task.spawner = None
+
+    def _advance(self, task: Task) -> None:
         coroutine, future = task.coroutine, task.future
         is_interrupted, task.must_interrupt = task.must_interrupt, False
         try:
@@ -187,12 +197,10 @@ class Scheduler:
             if task.then is not None:
                 task.then(stop.value)
         except (Exception, CancelledError) as error:
-            is_expected = task.is_canceled and isinstance(error, CancelledError)
-            if not is_expected and not future._waiting:
-                # A spawned task may fail before it is awaited, as a call may.
-                if task.then is not None or not isinstance(error, (TimeoutError, QuorumError)):
+            if not (task.is_canceled and isinstance(error, CancelledError)):
+                if task.then is not None or not (future._waiting or isinstance(error, _MISSING_REPLIES)):
                     raise
-                self.unawaited[future] = error
+                self.unawaited[future] = (error, task.spawner)
             del self.tasks[future]
             self.resolve(future, error=error)
         else:
@@ -211,7 +219,9 @@ class Scheduler:
 
     def cancel(self, future: Future[Any]) -> bool:
         if future.done():
-            self.unawaited.pop(future, None)
+            # The caller has no interest in a late reply, but a bug must still be reported.
+            if future in self.unawaited and isinstance(self.unawaited[future][0], _MISSING_REPLIES):
+                del self.unawaited[future]
             return False
         if task := self.tasks.get(future):
             task.is_canceled = task.must_interrupt = True
@@ -231,18 +241,10 @@ class Scheduler:
             if not awaited._waiting:
                 self.cancel(awaited)
 
-    def _local_futures(self) -> set[Future[Any]]:
-        """Returns the futures that the tasks hold in their local variables."""
-        stack: list[Any] = [it.coroutine for it in self.tasks.values()]
-        futures, seen = set(), set()
-        while stack:
-            value = stack.pop()
-            if isinstance(value, Future):
-                futures.add(value)
-            elif isinstance(value, _HOLDERS) and id(value) not in seen:
-                seen.add(id(value))
-                stack += gc.get_referents(value)
-        return futures
+    def _is_collecting(self, task: Task | None) -> bool:
+        """Returns whether a task waits for another task or for a call, after which it may await further results."""
+        awaited = task and task.awaited
+        return awaited in self.tasks or any(it.future is awaited and it.message for it in self.waits.values())
 
     # Waits
 

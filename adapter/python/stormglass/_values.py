@@ -50,7 +50,10 @@ _BASE_MODULES = ("abc", "collections.abc", "enum", "typing")
 # The other values of the standard library, each with its constructor and a function for its fields.
 _STANDARD: dict[type, tuple[Callable[..., Any], Callable[[Any], dict[str, Any]]]] = {
     uuid.UUID: (uuid.UUID, lambda it: {"hex": str(it)}),
-    datetime.datetime: (lambda at: datetime.datetime.fromisoformat(at), lambda it: {"at": it.isoformat()}),
+    datetime.datetime: (
+        lambda at, fold=0: datetime.datetime.fromisoformat(at).replace(fold=fold),
+        lambda it: _datetime_fields(it),
+    ),
     datetime.date: (lambda at: datetime.date.fromisoformat(at), lambda it: {"at": it.isoformat()}),
     datetime.timedelta: (datetime.timedelta, lambda it: {"microseconds": it // datetime.timedelta.resolution}),
     range: (
@@ -135,7 +138,7 @@ def _classes_in(module: ModuleType, own_modules: Collection[str]) -> list[type]:
 
 
 def _full_name(cls: type) -> str:
-    return f"{cls.__module__}.{cls.__qualname__}"
+    return f"{cls.__module__}:{cls.__qualname__}"
 
 
 def register(modules: Sequence[ModuleType]) -> None:
@@ -235,6 +238,7 @@ def build(cls: Any, fields: dict[str, Any]) -> Any:
     else:
         value = (SimpleNamespace if issubclass(cls, SimpleNamespace) else object).__new__(cls)
     descriptors = dict(slots(cls))
+    fields = {**fields, **{it.name: _default(cls, it) for it in _initialized(cls) if it.name not in fields}}
     for name, item in fields.items():
         if name in descriptors:
             descriptors[name].__set__(value, item)
@@ -243,6 +247,21 @@ def build(cls: Any, fields: dict[str, Any]) -> Any:
         else:
             raise TypeError(f"the received `{cls.__name__}` has the field `{name}`, which this node's class lacks")
     return value
+
+
+@functools.cache
+def _initialized(cls: Any) -> list[dataclasses.Field[Any]]:
+    """Returns the fields that the constructor of a class assigns, if it is a dataclass."""
+    return [it for it in dataclasses.fields(cls) if it.init] if dataclasses.is_dataclass(cls) else []
+
+
+def _default(cls: Any, field: dataclasses.Field[Any]) -> Any:
+    """Returns the value of a field that the sender's version of a dataclass lacks."""
+    if field.default_factory is not dataclasses.MISSING:
+        return field.default_factory()
+    if field.default is dataclasses.MISSING:
+        raise TypeError(f"the received `{cls.__name__}` lacks the field `{field.name}`")
+    return field.default
 
 
 def _build_contents(cls: Any, base: Any, fields: dict[str, Any]) -> Any:
@@ -261,6 +280,12 @@ def _build_contents(cls: Any, base: Any, fields: dict[str, Any]) -> Any:
     if isinstance(value, defaultdict) and type(fields.get("default_factory")) in _FACTORIES:
         value.default_factory = type(fields.pop("default_factory"))
     return value
+
+
+def _datetime_fields(value: datetime.datetime) -> dict[str, Any]:
+    if value.tzinfo is not None and type(value.tzinfo) is not datetime.timezone:
+        raise TypeError("a datetime can leave a node only with a fixed offset; pass `astimezone(timezone.utc)`")
+    return {"at": value.isoformat(), **({"fold": 1} if value.fold else {})}
 
 
 def encode(value: Any) -> bytes:
@@ -363,21 +388,24 @@ class Namespace:
                 imported = dict.fromkeys(name for it in tier for name in _imports(it))
                 tier = [sys.modules[it] for it in imported if it in own_modules and it not in visited]
         self._builders: dict[str, Callable[[dict[str, Any]], Any]] = {}
-        # The classes whose instances can adopt the dictionary of their fields.
-        self._plain_classes: dict[str, type] = {}
+        # The classes whose instances can adopt the dictionary of their fields, each with its required fields.
+        self._plain_classes: dict[str, tuple[type, frozenset[str]]] = {}
 
     def _add(self, classes: list[type], replaceable: set[str]) -> None:
         """Adds classes that are equally near. A name that two of them share selects neither."""
         nearer = dict(self._classes)
         for cls in dict.fromkeys(classes):
-            replacement = nearer.get(cls.__name__) if cls.__module__ in replaceable else None
+            in_any_module = f":{cls.__qualname__}"
+            replacement = nearer.get(in_any_module) if cls.__module__ in replaceable else None
             self._classes.setdefault(_full_name(cls), replacement or cls)
-            if cls.__name__ not in nearer:
-                self._classes[cls.__name__] = None if cls.__name__ in self._classes else cls
+            for name in (cls.__name__, in_any_module):
+                if name not in nearer:
+                    self._classes[name] = None if name in self._classes else cls
 
     def find(self, name: str) -> type | None:
         """Returns the user's class for a name, which may have the module of another version."""
-        return self._classes.get(name) or self._classes.get(name.rpartition(".")[2])
+        _, colon, qualified = name.partition(":")
+        return self._classes.get(name) or self._classes.get(colon + qualified)
 
     def build(self, name: str, fields: dict[str, Any]) -> Any:
         """Returns the value with this name and these fields.
@@ -407,7 +435,7 @@ class Namespace:
         if cls is None:
             return None
         if _has_only_a_dict(cls):
-            self._plain_classes[name] = cls
+            self._plain_classes[name] = (cls, frozenset(it.name for it in _initialized(cls)))
         return functools.partial(build, cls)
 
     def decode(self, data: bytes) -> Any:
@@ -434,19 +462,18 @@ class Namespace:
 
     def _unpack_all(self, items: Iterable[Any]) -> list[Any]:
         """Unpacks some values. A table of dataclasses is common, so their case calls no Python function."""
-        values, classes = [], self._plain_classes
+        values: list[Any] = []
+        classes = self._plain_classes
         new, set_attribute = object.__new__, object.__setattr__
         for item in items:
-            if type(item) in _SCALARS:
-                value = item
-            elif type(item) is tuple and item and item[0] is ... and type(item[1]) is str and item[1] in classes:
-                _, name, fields = item
-                value = new(classes[name])
-                is_flat = _are_scalar(map(type, fields.values()))
-                set_attribute(value, "__dict__", fields if is_flat else self.unpack(fields))
-            else:
-                value = self.unpack(item)
-            values.append(value)
+            is_record = type(item) is tuple and item and item[0] is ... and type(item[1]) is str
+            if is_record and item[1] in classes:
+                (cls, required), fields = classes[item[1]], item[2]
+                if fields.keys() >= required and _are_scalar(map(type, fields.values())):
+                    values.append(new(cls))
+                    set_attribute(values[-1], "__dict__", fields)
+                    continue
+            values.append(item if type(item) in _SCALARS else self.unpack(item))
         return values
 
 

@@ -243,7 +243,7 @@ class Node:
         """Runs the call of an `async` method in the background, and returns a future for its result.
 
         An exception in the task ends the run, unless another task awaits the future. A `TimeoutError` or a
-        `QuorumError` can also wait for that, for as long as a local variable of another task holds the future.
+        `QuorumError` can also wait for that, for as long as the spawning task awaits other tasks or calls.
         """
         if type(coroutine) is not CoroutineType:
             raise TypeError("`spawn` needs the call of an `async` method, as in `self.spawn(self.replicate(peer))`")

@@ -350,6 +350,9 @@ class Echo(Multicast):
         await self.sleep(2)
 
 
+SLOW = {"latency": "900ms"}
+
+
 class InTime(Safety):
     def on_beat(self, node, is_late):
         assert not is_late
@@ -360,7 +363,8 @@ class InTime(Safety):
     [
         ('Multicast("a")', ["eventually validity within 5s"], {}, 1.2),
         ("Slow", [], {}, 2),
-        ("Slow", [], {"workload": [{"at": "3s", "node": 0, "do": term.Multicast("b")}]}, 3),
+        ("Slow", [], {"workload": [{"at": "3s", "node": 0, "do": term.Slow}]}, 5),
+        ("Slow", [], {"workload": [{"at": "3s", "node": 0, "do": term.Multicast("b")}], "network": SLOW}, 3.9),
         ("Slow", [], {"faults": [term.Pause(node=1, at="1s", for_="3s")]}, 4),
         ('Multicast("a")', ["always no_duplication"], {}, 9),
         ("Slow", ["messages <= 100"], {}, 9),

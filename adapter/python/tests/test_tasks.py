@@ -1,5 +1,6 @@
 """Exceptions, quorums and cancellation in tasks, and the reports that name them."""
 
+import contextlib
 import itertools
 
 import pytest
@@ -37,7 +38,7 @@ def test_a_quorum_fails_as_soon_as_it_is_impossible(sim):
 
 class Worker(Node):
     def start(self):
-        self.events = []
+        self.events, self.waiter = [], None
 
     async def work(self, wait):
         try:
@@ -76,15 +77,30 @@ class Worker(Node):
         self.task = self.spawn(lead())
 
     async def fail(self, how):
-        await self.until(lambda: False, timeout=1) if how == "timeout" else {}[how]
+        await self.sleep(0.1)
+        try:
+            await self.until(lambda: False, timeout=1) if how == "timeout" else {}[how]
+        finally:
+            # This task runs before the waiter receives the exception.
+            self.spawn(self.cancel_waiter())
+
+    async def cancel_waiter(self):
+        if self.waiter:
+            self.waiter.cancel()
 
     @operation
-    async def neglect(self, how, place):
+    async def neglect(self, how, then):
         task = self.spawn(self.fail(how))
-        self.task = task if place == "attribute" else None
-        if place != "local":
-            del task
-        await self.sleep(2 if place == "local" else 1000)
+        if then == "sleep":
+            await self.sleep(1000)
+        elif then == "call":
+            with contextlib.suppress(TimeoutError):
+                await self.call(1, "ignore", timeout=2)
+        elif then == "cancel":
+            self.waiter = self.spawn(self.join(task))
+
+    async def join(self, task):
+        await task
 
     @operation
     async def await_canceled(self):
@@ -108,11 +124,11 @@ def test_canceling_a_task_ends_its_wait(sim):
     assert (sim.state(1).events, sim.state(1).task) == (["started", "ended"], "<Future>")
 
 
-@pytest.mark.parametrize("place", ["nowhere", "attribute", "local"])
+@pytest.mark.parametrize("then", ["return", "sleep", "call", "cancel"])
 @pytest.mark.parametrize(("how", "error"), [("timeout", "TimeoutError"), ("key", "KeyError")])
-def test_an_uncaught_exception_in_a_task_is_reported_with_its_line(how, error, place):
+def test_an_uncaught_exception_in_a_task_is_reported_with_its_line(how, error, then):
     with pytest.raises(SimulationFailure, match=rf"(?s)^✘.*{error}.*line \d+, in fail") as failure:
-        check(requesting(Worker, term.Neglect(how, place)), seeds=1, chaos=False)
+        check(requesting(Worker, term.Neglect(how, then)), seeds=1, chaos=False)
     assert "panic" not in str(failure.value).lower()
 
 

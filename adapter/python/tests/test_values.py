@@ -27,7 +27,7 @@ def test_generated_values_reach_a_test(project):
         for _ in range(50):
             output = sim.wait_for_output(lambda it: it.kind == "recovered")
             assert is_faithful(output["seed"], output["value"])
-        assert all(is_faithful(*it) for it in sim.state(1).disk.items())
+        assert all(is_faithful(seed, it) for (_, seed), it in sim.state(1).disk.items())
         value = {"a": [None, True, -3, 2**63, 0.5, 1e300, 'é"\\\n\0'], "b": {}}
         assert sim.call(0, "Echo", value=value) == value
         records = (Pair("a", 2), Color.RED, [Box(1)])
@@ -54,6 +54,8 @@ VERSION = """
         ADD = {number}
     class Add:
         def version(self): return {number}
+        class Kind(enum.Enum):
+            NESTED = {number}
     class Entry(NamedTuple):
         commands: list
         def version(self): return {number}
@@ -61,10 +63,11 @@ VERSION = """
     class Replica{number}(Node):
         @operation
         def go(self, name):
-            self.send(self.nodes, "log", log={{Kind.ADD: Entry([globals()[name]()])}})
+            self.send(self.nodes, "log", log={{Kind.ADD: Entry([globals()[name](), Add.Kind.NESTED])}})
         def on_log(self, sender, log):
             entry = log[Kind.ADD]
             assert (entry.version(), entry.commands[0].version()) == ({number}, {number})
+            assert entry.commands[1] is Add.Kind.NESTED
             self.mark("rebuilt")
 """
 
@@ -123,7 +126,7 @@ def test_hostile_data_constructs_only_the_classes_of_the_protocol(monkeypatch):
     constructed = set()
     for name in names:
         for _ in range(100):
-            keys = rng.sample(["", "__class__", "__dict__", "default_factory", "args", "name", "first", "items"], 2)
+            keys = rng.sample(["", "__class__", "__dict__", "default_factory", "args", "name", "first", "contents"], 2)
             fields = {it: rng.choice([{}, [], (1,), "ls", "RED", b"", 10**12, (..., "Plain", {})]) for it in keys}
             try:
                 value = namespace.decode(marshal.dumps((..., name, fields), 2))
@@ -134,6 +137,14 @@ def test_hostile_data_constructs_only_the_classes_of_the_protocol(monkeypatch):
             assert not isinstance(value, defaultdict) or value.default_factory is not values.Plain
             constructed.add(type(value).__name__)
     assert {"Box", "Counter", "OwnList"} <= constructed
+
+
+def test_a_field_that_the_sender_lacks_gets_its_default():
+    namespace = Namespace([values], [values])
+    received = namespace.unpack([(..., "Defaults", {"name": it}) for it in "ab"])
+    assert received == [values.Defaults("a"), values.Defaults("b")]
+    with pytest.raises(TypeError, match="lacks the field `name`"):
+        namespace.unpack([(..., "Defaults", {})])
 
 
 CHANGES = ["{}.append(1)", "{}[0]['a'] = 2", "{}[0]['b'].add(2)", "{}[1].term = 2", "{}[2][0].clear()"]
@@ -167,6 +178,9 @@ def test_a_change_of_a_value_from_the_disk_is_written_or_an_error(project, chang
     run(READS[0], change.format("self.kept"), 5, "the change was not written", "at node.py:10")
     run(READS[0], change.format("self.kept") + "; self.disk['k'] != self.kept; self.disk['k'] = self.kept", 0)
     run(f"copy.deepcopy({READS[0]})", change.format("self.kept"), 0)
+    write = "self.disk['k'] = self.kept"
+    run(READS[0], f"{write}; {change.format('self.kept')}", 5, "the change was not written")
+    run(READS[0], f"{change.format(READS[0])}; {write}", 5, "the change was not written")
     # The node holds only a part of the value.
     if change.startswith("{}[0]"):
         run(f"{READS[0]}[0]", change.replace("{}[0]", "self.kept"), 5, "the change was not written")

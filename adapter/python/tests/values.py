@@ -5,7 +5,7 @@ import enum
 import random
 import uuid
 from collections import Counter, OrderedDict, UserDict, defaultdict, deque
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from types import SimpleNamespace
 from typing import Any, NamedTuple
 
@@ -15,6 +15,12 @@ from stormglass import Node, Safety, operation
 @dataclass(frozen=True)
 class Box:
     contents: Any
+
+
+@dataclass
+class Defaults:
+    name: str
+    tags: list = field(default_factory=list)
 
 
 class Pair(NamedTuple):
@@ -77,6 +83,7 @@ def generate_value(rng, depth=3, is_hashable=False):
     scalars += ["", "None", 'a"\\\n\0', "é🦀", b"", b"\xff\0", "padded\0\0", ".", 2**31, -(2**31) - 1, 2**64]
     scalars += [Color.RED, Access.READ | Access.WRITE, uuid.UUID(int=7), datetime.timedelta(days=-1, microseconds=1)]
     scalars += [range(0), range(9, 2, -3), *(OWN[type(it)](it) for it in (5, 0.5, "s", b"b"))]
+    scalars += [datetime.datetime(2020, 10, 25, 2, 30, fold=1, tzinfo=datetime.timezone.utc), (".git", 1)]
     scalars += [] if is_hashable else [bytearray(b"a")]
     if depth > 0 and rng.random() < 0.3:
         cls = rng.choice([Box, Pair, Plain, Slotted, *([] if is_hashable else [lambda it: SimpleNamespace(a=it)])])
@@ -98,6 +105,8 @@ def generate_value(rng, depth=3, is_hashable=False):
 
 def canonical(value):
     """Returns a structure that is equal only for values with the same types and contents at every depth."""
+    if isinstance(value, datetime.datetime):
+        return value.isoformat(), value.fold
     if isinstance(value, (enum.Enum, uuid.UUID)):
         return repr(value)
     own = {**getattr(value, "__dict__", {})}
@@ -123,7 +132,7 @@ class Courier(Node):
     links = "Reliable"
 
     def start(self):
-        for seed, value in self.disk.items():
+        for (_, seed), value in self.disk.items():
             self.output("recovered", seed=seed, value=value)
 
     @operation
@@ -144,7 +153,8 @@ class Courier(Node):
         self.after(0.001, self.store, seed, value)
 
     def store(self, seed, value):
-        self.disk[seed] = value
+        # The key resembles that of a component.
+        self.disk["./values", seed] = value
 
 
 class Faithful(Safety):

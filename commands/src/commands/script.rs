@@ -163,16 +163,21 @@ impl Server {
         if let Some(TestFailure { message, location }) = self.serve_actions(session) {
             resume_unwind(Box::new(ForeignPanic { message, location }));
         }
-        // The properties must see the responses to the last requests. An interruption here also ends
-        // the recording's own run.
+        // An interruption also ends the recording's own run, which reports it.
+        let _ = self.await_responses(session);
+        session.allow_early_end();
+    }
+
+    /// Runs until the properties have seen the responses to the last requests, or to `stop.at`.
+    fn await_responses(&mut self, session: &mut Session) -> Result<(), ScriptError> {
         let limit = SimTime::ZERO.after(session.scenario().stop.at);
-        while session.now() < limit
-            && self.requests.is_waiting(session)
-            && session.step(limit).is_ok()
-        {
+        session.finish_timetable()?;
+        self.collect_outputs(session);
+        while session.now() < limit && self.requests.is_waiting(session) {
+            session.step(limit)?;
             self.collect_outputs(session);
         }
-        session.allow_early_end();
+        Ok(())
     }
 
     /// Saves the recording so far as a run directory that `explore --from` can read.

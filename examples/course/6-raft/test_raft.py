@@ -68,13 +68,14 @@ def test_log_entry_of_an_earlier_term_is_on_a_majority(sim):
     sim.call(first, "Append", "a")
     sim.run_for(1)
     isolations = {first: sim.partition([first])}
-    sim.request(first, "Append", "b")
+    request = sim.request(first, "Append", "b")
     second = leader(sim, set(sim.nodes) - {first})
     isolations[second] = sim.inject(term.Isolate(node=second))
     sim.request(second, "Append", "c")
     sim.end(isolations[first])
-    sim.run_for(4)
-    crash = sim.crash(first)
+    limit = sim.now + 4
+    sim.wait_until(lambda: sim.has_response(request) or sim.now >= limit)
+    crash = sim.inject(term.Crash(node=first, loses=term.All))
     sim.end(isolations[second])
     sim.run_for(4)
     sim.end(crash)

@@ -16,6 +16,10 @@ use super::panic::simulating;
 use super::{ProtocolPanic, Variation, build_engine, catch_panic, isolated};
 use crate::plan::{self, Payloads};
 
+/// Maximum time for which the end of a script waits for the messages in flight. A busy system always
+/// has some.
+const DRAIN_MAX: SimDuration = SimDuration::from_secs(1);
+
 /// The reason why a paused run cannot continue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Interruption {
@@ -129,8 +133,8 @@ impl LiveRun {
         self.engine.position().event
     }
 
-    /// Runs until the workload and the timed faults of `scenario` have ended, or to `stop.at`.
-    /// Returns the fingerprint of the events up to then.
+    /// Runs until the workload and the timed faults of `scenario` have ended and no message is in
+    /// flight, or to `stop.at`. Returns the fingerprint of the events up to then.
     pub fn finish_timetable(&mut self, scenario: &Scenario) -> Result<u64, Interruption> {
         let faults = plan::plan_faults(scenario).list;
         let change = |fault: &Fault| match fault.schedule.is_endless() {
@@ -142,10 +146,19 @@ impl LiveRun {
         let earliest = self.now.max(last_change).max(SimTime::from_nanos(1));
         self.run_until(earliest.min(self.limit))?;
         while self.now < self.limit && self.engine.has_future_requests(self.now) {
-            let next = self.engine.next_at().map_or(self.limit, |it| it.min(self.limit));
-            self.run_until(next)?;
+            self.step_towards(self.limit)?;
+        }
+        let end = self.now.after(DRAIN_MAX).min(self.limit);
+        while self.now < end && self.engine.snapshot(self.now).in_flight > 0 {
+            self.step_towards(end)?;
         }
         Ok(self.engine.fingerprint())
+    }
+
+    /// Processes the events of the next instant, or advances to `end` if that is earlier.
+    fn step_towards(&mut self, end: SimTime) -> Result<(), Interruption> {
+        let next = self.engine.next_at().map_or(end, |it| it.min(end));
+        self.run_until(next)
     }
 
     /// Returns the observations since the last call.

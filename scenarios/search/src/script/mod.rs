@@ -214,6 +214,14 @@ impl Session {
         Ok((self.recorded(self.scenario.stop.at)?, self.run.last_event()))
     }
 
+    /// Runs until the scenario's own workload and faults have ended, or to `stop.at`.
+    ///
+    /// # Errors
+    /// Fails if the run ends earlier.
+    pub fn finish_timetable(&mut self) -> Result<(), ScriptError> {
+        Ok(self.run.finish_timetable(&self.scenario).map(drop)?)
+    }
+
     /// Lets the run end before `stop.at`, as soon as the script has returned, the scenario's own
     /// workload and faults have ended, and no obligation is open.
     pub const fn allow_early_end(&mut self) {
