@@ -349,7 +349,7 @@ def _standard_fields(value: Any) -> tuple[str, dict[str, Any]]:
             return standard.__name__, fields(value)
     raise TypeError(
         f"a value of type {kind.__name__} cannot leave a node; use the built-in scalars and collections, or a class "
-        "that is defined at the top of a file of your own, and derives from no other class of a library"
+        "that you define at the top of a file, and that derives from no other class of a library"
     )
 
 

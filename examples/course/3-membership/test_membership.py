@@ -61,6 +61,16 @@ def test_joins_and_leaves(sim):
     assert_stable_views(sim, [sim.up])
 
 
+@simulate(SCENARIO, variant="joins", set={"network.loss": 0, "stop.at": "50s"}, seeds=10)
+def test_departure_overtakes_the_first_messages(sim):
+    """Node 0 joins at 5 s, and leaves while its first messages are in flight."""
+    sim.run_for(4.9)
+    sim.wait_until(lambda: sim.messages_from(0) > 0)
+    sim.inject("Leave(node: 0)")
+    sim.run_for(1)
+    assert not any(0 in views(sim).get(node, ()) for node in sim.up), "a view includes node 0, which has left"
+
+
 @simulate(SCENARIO, variant="unstable", set={"stop.at": "75s"}, seeds=1)
 def test_partition_heals(sim):
     wait_for_convergence(sim)

@@ -72,6 +72,8 @@ def test_log_entry_of_an_earlier_term_is_on_a_majority(sim):
     second = leader(sim, set(sim.nodes) - {first})
     isolations[second] = sim.inject(term.Isolate(node=second))
     sim.request(second, "Append", "c")
+    sim.run_for(0.0005)
+    sim.end(sim.inject(term.Crash(node=second, loses=term.All)))
     sim.end(isolations[first])
     limit = sim.now + 4
     sim.wait_until(lambda: sim.has_response(request) or sim.now >= limit)
