@@ -31,7 +31,8 @@ fn check_workloads(count: usize, law: impl Fn(&mut Project) -> Result<(), String
     }
     // A version manager's script would take longer than the run.
     let query = Command::new("python3").args(["-c", "import sys; print(sys.executable)"]).output();
-    let python = String::from_utf8(query.unwrap().stdout).unwrap();
+    let query = query.expect("python3 should start");
+    let python = String::from_utf8_lossy(&query.stdout);
     let limit = WORKLOAD_SECONDS.to_string();
     for workload in &WORKLOADS[..count] {
         let mut project = Project::new();
