@@ -9,16 +9,13 @@ use kernel::property::{Moment, Observation};
 use kernel::protocol_spec::{FinalPhase, FinalStep, RecoverySchedule};
 use kernel::time::{SimDuration, SimTime};
 
-use super::check::History;
+use super::check::{EMPTY_POLLS, History};
 use super::generator::Generator;
 use super::port::{ATTEMPTS, Attempt};
 use super::{MaelstromPort, MicroOp, Operation, Outcome, Reply, Request, Workload};
 
 /// The number of logs in one poll.
 const LOGS_PER_POLL: u64 = 5;
-/// The number of polls without progress that ends a log. A node may fetch messages only after they
-/// were requested.
-pub const EMPTY_POLLS: usize = 3;
 /// Minimum time from a failed attempt or an empty poll to the next one.
 const RETRY_INTERVAL: SimDuration = SimDuration::from_secs(1);
 /// The time without any request after which the phase ends, although some operation is pending.

@@ -8,8 +8,11 @@ use kernel::property::{CheckResult, Ledger, Moment};
 use kernel::summary::node_list;
 
 use super::history::{Call, History};
-use crate::maelstrom::final_operations::EMPTY_POLLS;
 use crate::maelstrom::{Operation, Reply};
+
+/// The number of polls without progress that ends a log. A node may fetch messages only after they
+/// were requested.
+pub const EMPTY_POLLS: usize = 3;
 
 /// A way in which a reader can lack an update. Each number is the index of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
