@@ -318,10 +318,12 @@ pub fn require_program(scenario: &Scenario) -> Result<(), Error> {
     if scenario.protocol.forbidden_program().is_some() {
         let mut error = consent_required(&scenario.name);
         error.message += &format!("\n  protocol: {}", scenario.protocol_text);
+        for fault in scenario.faults.iter().filter(|it| it.kind.is_upgrade()) {
+            error.message += &format!("\n  faults[{}]: {}", fault.index, fault.definition);
+        }
         return Err(error);
     }
-    let program = scenario.protocol.hosting.program.as_ref();
-    program.map_or(Ok(()), |it| check_executable(&it.path, &it.directory))
+    scenario.protocol.programs().try_for_each(|it| check_executable(&it.path, &it.directory))
 }
 
 /// Reads the one scenario or variant that a UDP node runs.

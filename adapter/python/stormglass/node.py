@@ -155,8 +155,16 @@ class Node:
         return running().read_clock(0) / 1e9
 
     def nodes_of(self, cls: type[Node]) -> Sequence[int]:
-        """Returns the nodes of a class or its subclasses, in a scenario with `groups`."""
-        return self._context.runtime.nodes_where(lambda it: issubclass(it.parts[""].cls, cls))
+        """Returns the nodes of a class or its subclasses, in a scenario with `groups`.
+
+        A class of the same name in another file is another version of that class, so its nodes are included.
+        """
+
+        def is_version(base: type) -> bool:
+            is_builtin = base.__module__.partition(".")[0] == "stormglass"
+            return base is cls or (base.__qualname__ == cls.__qualname__ and not is_builtin)
+
+        return self._context.runtime.nodes_where(lambda it: any(map(is_version, it.parts[""].cls.__mro__)))
 
     def send(self, to: int | Iterable[int], message: Any, /, **fields: Any) -> None:
         """Sends a copy of a message to one node or to several.

@@ -16,14 +16,14 @@ LATE = """
 """
 
 
-@pytest.mark.parametrize("page", ["python.md", "python-layers.md", "python-tests.md"])
+@pytest.mark.parametrize("page", ["python.md", "python-layers.md", "python-tests.md", "upgrades.md"])
 def test_commands(project, repository, monkeypatch, page):
     text, count = (repository / "docs" / page).read_text(encoding="utf-8"), 0
     for before, language, block in re.findall(r"([^\n]*)\n\n```(\w+)\n(.*?)```", text, re.DOTALL):
         if language == "sh":
             for line in block.splitlines():
-                command, fails, _ = line.partition("# fails")
-                project.run(command, 1 if fails else 0)
+                command, _, remark = line.partition("   # ")
+                project.run(command, {"fails": 1, "raises an exception": 5}.get(remark, 0))
                 count += 1
         elif language == "text":
             continue

@@ -130,6 +130,25 @@ fn uses_only_the_files_and_programs_of_the_named_scenario() {
     }
 }
 
+#[cfg(unix)]
+#[test]
+fn uses_only_the_versions_of_the_named_scenario() {
+    let directory = temp_dir();
+    let scenario = |name: &str, at: &str| {
+        let script = format!(r#"touch {name}; while read l; do echo '{{"wake": null}}'; done"#);
+        format!(
+            r#"(name: "m", nodes: 2, protocol: Maelstrom(workload: Echo, program: "sh", args: ["-c", "exit"], mode: Library),
+            faults: [Upgrade(0, {{"protocol.args.1": {script:?}}}, at: {at})], stop: (at: 50ms, when: Never))"#
+        )
+    };
+    let server = Server::start(directory.path(), &scenario("OWN", "10ms"));
+    server.call("run", &scenario("OWN", "0s"), json!({}));
+    assert!(directory.path().join("OWN").exists());
+    let reply = server.call("run", &scenario("FOREIGN", "0s"), json!({}));
+    assert!(reply["error"].to_string().contains("cannot choose a program"), "{reply}");
+    assert!(!directory.path().join("FOREIGN").exists());
+}
+
 #[test]
 fn the_command_reproduces_each_action() {
     let directory = temp_dir();

@@ -294,6 +294,43 @@ fn a_saved_failure_never_supplies_the_protocol() {
     }
 }
 
+/// Returns a scenario with the program `OWN`, and an upgrade to the program `name`.
+fn upgrade_to(project: &Project, name: &str) -> String {
+    let upgrade = format!(r#"Upgrade(0, {{"protocol": {}}}, at: 0s)"#, project.program(name));
+    scenario(&project.program("OWN")).replace("expect:", &format!("faults: [{upgrade}], expect:"))
+}
+
+#[test]
+fn a_received_upgrade_starts_no_program() {
+    let project = Project::new();
+    let own = upgrade_to(&project, "NEW");
+    let hostile = upgrade_to(&project, "FOREIGN");
+    project.write("s.ron", &own);
+    project.run("run s.ron");
+    assert!(project.has_started("NEW"));
+    project.receive("run");
+    project.write("run/scenario.resolved.ron", &hostile);
+    project.run("export run --to bundle -o run.zip");
+    // The first file states its settings by position, and the second as the search writes them.
+    project.write("s.failures/first.ron", &hostile);
+    project.write("s.failures/second.ron", &hostile.replace("(0, {", "(node: 0, set: {"));
+    for source in ["run", "run.zip", "s.failures"] {
+        for command in READERS.map(|it| it.replace('@', source)) {
+            let (output, code) = project.run(&command);
+            assert!(!project.has_started("FOREIGN"), "{command}");
+            assert!(!matches!(code, None | Some(5 | 70)), "{command}\n{output}");
+        }
+    }
+    for own in [own, scenario(&project.program("OWN"))] {
+        project.write("s.ron", &own);
+        for consent in ["", " --allow-programs"] {
+            let (output, _) = project.run(&format!("check s.ron --seeds 1{consent}"));
+            assert!(output.contains("first.ron") && output.contains("second.ron"), "{output}");
+            assert!(!project.has_started("FOREIGN"), "{own}");
+        }
+    }
+}
+
 #[test]
 fn a_saved_failure_keeps_the_settings_that_a_search_sampled() {
     let project = Project::new();

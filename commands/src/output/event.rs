@@ -18,6 +18,7 @@ pub fn format_event(out: Console, trace: &Trace, trace_event: &TraceEvent) -> St
         | TraceEventKind::FaultEnd(_)
         | TraceEventKind::Absent(_)
         | TraceEventKind::Join(_)
+        | TraceEventKind::Upgrade { .. }
         | TraceEventKind::Panic => Style::Failure,
         TraceEventKind::Drop { .. }
         | TraceEventKind::Duplicate { .. }

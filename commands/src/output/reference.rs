@@ -300,6 +300,7 @@ impl Reference {
             };
             let end_condition = match info.end {
                 FaultEnd::Never => "never",
+                FaultEnd::Downtime => "for",
                 FaultEnd::Instant => "immediately; can repeat",
                 FaultEnd::Window => "never, until, for",
                 FaultEnd::Required => "until, for; can repeat",

@@ -3,9 +3,11 @@
 import base64
 import http.client
 import json
+import os
 import sys
 import time
 
+API = os.environ.get("API", "v3")  # etcd 3.3 has only "v3beta".
 connection = http.client.HTTPConnection(sys.argv[1], 2379, timeout=1)
 
 
@@ -14,7 +16,7 @@ def encode(number):
 
 
 def call(method, **body):
-    connection.request("POST", f"/v3/kv/{method}", json.dumps(body))
+    connection.request("POST", f"/{API}/kv/{method}", json.dumps(body))
     response = connection.getresponse()
     if response.status != 200:
         raise http.client.HTTPException(response.read())

@@ -13,7 +13,7 @@ use crate::{Backend, Outcome};
 /// The largest cluster that the page can draw without becoming unresponsive.
 const NODES_MAX: u32 = 5_000;
 
-const NEEDS_PERMIT: &str = "the page cannot choose a program or its settings; change `protocol` in \
+const NEEDS_PERMIT: &str = "the page cannot choose a program or its settings; change `protocol` or `Upgrade` in \
     the file of `view --live`";
 
 /// The contents of the editor.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use engine::sim::{AnyEngine, PropertyVerdict};
 use kernel::id::NodeId;
+use kernel::id::VersionId;
 use kernel::port::Req;
 use kernel::port_spec::{Boundary, Correlation, PortSpec};
 use kernel::property::Measurement;
@@ -13,7 +14,7 @@ use kernel::property::{Observation, RunEnd};
 use kernel::protocol_spec::{
     ExternalProgram, FaultAssumptions, Hosting, Instrumentation, Permit, ProtocolSpec, Roles,
 };
-use kernel::settings::metadata::{Kind, ParameterType, Value};
+use kernel::settings::metadata::{Choices, Kind, ParameterType, Value};
 use kernel::settings::{Reader, Variation};
 use kernel::text::Text;
 use kernel::time::SimTime;
@@ -25,6 +26,7 @@ use crate::engine_builder::{
     Experiment, MonitorConfig, RecordedObservation, ScheduledJob, assemble_engine,
 };
 use crate::protocol_spec::RunnableSpec;
+use crate::versions::Versions;
 
 /// The kind of code in the nodes. Each tool converts it into its own policy, in one table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,6 +70,17 @@ impl NodeKind {
     }
 }
 
+/// The facts in which the versions of a protocol can differ.
+#[derive(Clone, Debug)]
+pub struct VersionInfo {
+    /// The program that the nodes run, if any.
+    pub program: Option<ExternalProgram>,
+    /// The workload operations.
+    pub operations: &'static Choices,
+    /// Whether a node reaches this version if the upgrades occur as they are declared.
+    pub is_declared: bool,
+}
+
 /// A protocol with parsed settings. It also stores the requests of the workload.
 #[derive(Clone)]
 pub struct ConfiguredProtocol {
@@ -83,6 +96,11 @@ pub struct ConfiguredProtocol {
     pub instrumentation: Arc<Instrumentation>,
     /// The settings and the requests, without their types.
     pub spec: Box<dyn AnySpec>,
+    /// All versions, indexed by [`VersionId`]. It is empty if there is only
+    /// one. `entry` has the names that any of them declares.
+    pub versions: Vec<VersionInfo>,
+    /// Whether some declared version does not accept a request of the workload.
+    pub has_version_specific_requests: bool,
     permit: Option<Permit>,
 }
 
@@ -109,9 +127,54 @@ impl ConfiguredProtocol {
             roles: spec.roles(),
             hosting,
             instrumentation: Arc::new(spec.instrumentation()),
-            spec: Box::new(TypedSpec { spec, requests: Vec::new() }),
+            spec: Box::new(TypedSpec {
+                versions: Versions { all: vec![spec], declared: 1 },
+                requests: Vec::new(),
+            }),
+            versions: Vec::new(),
+            has_version_specific_requests: false,
             permit: None,
         }
+    }
+
+    /// Returns the part that differs, if `other` cannot be a version of this protocol.
+    #[must_use]
+    pub fn incompatibility(&self, other: &ConfiguredProtocol) -> Option<&'static str> {
+        let type_of = |it: &ConfiguredProtocol| (&*it.spec as &dyn Any).type_id();
+        let differences = [
+            ("the protocol", self.entry.info.name != other.entry.info.name),
+            ("the port", type_of(self) != type_of(other)),
+            ("the required links", self.entry.required_links != other.entry.required_links),
+            ("the roles of the nodes", self.roles != other.roles),
+            ("the way in which the nodes are executed", self.nodes != other.nodes),
+        ];
+        differences.into_iter().find(|(_, differs)| *differs).map(|(part, _)| part)
+    }
+
+    /// Adds the versions that upgrades lead to. The first `declared` of them occur if all upgrades
+    /// fire as they are declared. Conflicts between the versions are reported to `reader`.
+    ///
+    /// # Panics
+    /// Panics if one has an [incompatibility](ConfiguredProtocol::incompatibility).
+    pub fn add_versions(&mut self, others: &[&Self], declared: usize, reader: &dyn Reader) {
+        let info = |(position, version): (usize, &ConfiguredProtocol)| VersionInfo {
+            program: version.hosting.program.clone(),
+            operations: version.entry.operations,
+            is_declared: position <= declared,
+        };
+        let all = [&*self].into_iter().chain(others.iter().copied());
+        self.versions = all.enumerate().map(info).collect();
+        for other in &others[..declared] {
+            self.entry.add_version(&other.entry);
+        }
+        let specs = Vec::from_iter(others.iter().map(|it| &*it.spec));
+        self.instrumentation = Arc::new(self.spec.add_versions(&specs, declared, reader));
+    }
+
+    /// Returns the programs of all versions.
+    pub fn programs(&self) -> impl Iterator<Item = &ExternalProgram> {
+        let later = self.versions.iter().skip(1).filter_map(|it| it.program.as_ref());
+        self.hosting.program.iter().chain(later)
     }
 
     /// Returns the program that the nodes would need, if they may not start it. A run then has no
@@ -159,7 +222,7 @@ impl ConfiguredProtocol {
     #[must_use]
     pub fn settings<R: ProtocolSpec>(&self) -> Option<&R> {
         let spec: &dyn Any = &*self.spec;
-        spec.downcast_ref::<TypedSpec<R>>().map(|it| &it.spec)
+        spec.downcast_ref::<TypedSpec<R>>().map(|it| it.versions.initial())
     }
 }
 
@@ -173,7 +236,9 @@ impl fmt::Debug for ConfiguredProtocol {
 pub trait AnySpec: Any + fmt::Debug + Send + Sync {
     /// Parses a workload operation and appends its request. `index` is its position in
     /// `RegistryEntry::operations`.
-    fn read_operation(&mut self, index: usize, operation: &mut dyn Reader);
+    fn read_operation(&mut self, index: usize, version: VersionId, operation: &mut dyn Reader);
+    /// Reports the errors that [`AnySpec::read_operation`] would, without storing the request.
+    fn check_operation(&self, index: usize, version: VersionId, operation: &mut dyn Reader);
     /// Returns the payload of the last parsed operation, if it has one.
     fn last_payload(&mut self) -> Option<&mut Text>;
     /// Returns whether a client can wait for the response to the last parsed operation.
@@ -188,6 +253,13 @@ pub trait AnySpec: Any + fmt::Debug + Send + Sync {
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions;
     /// Passes the permit to start a program to the settings.
     fn grant(&mut self, permit: Permit);
+    /// See [`ConfiguredProtocol::add_versions`]. Returns the instrumentation of all versions.
+    fn add_versions(
+        &mut self,
+        others: &[&dyn AnySpec],
+        declared: usize,
+        reader: &dyn Reader,
+    ) -> Instrumentation;
     /// Describes the capacities that [`Experiment::doubled_capacity`] can select.
     fn capacities(&self) -> Vec<String>;
     /// Builds the simulation of an experiment.
@@ -219,13 +291,19 @@ impl Clone for Box<dyn AnySpec> {
 
 #[derive(Debug)]
 struct TypedSpec<R: ProtocolSpec> {
-    spec: R,
+    versions: Versions<R>,
     requests: Vec<Req<R::Port>>,
 }
 
-impl<R: RunnableSpec> AnySpec for TypedSpec<R> {
-    fn read_operation(&mut self, index: usize, operation: &mut dyn Reader) {
-        let request = self.spec.read_request(operation).unwrap_or_else(|| {
+impl<R: RunnableSpec> TypedSpec<R> {
+    fn read_request(
+        &self,
+        index: usize,
+        version: VersionId,
+        operation: &mut dyn Reader,
+    ) -> Req<R::Port> {
+        let spec = &self.versions.all[version.0];
+        let request = spec.read_request(operation).unwrap_or_else(|| {
             let value = match <R::Port as PortSpec>::Operation::KIND {
                 Kind::Variants(_, read) => read(operation),
                 _ => Value::new(index),
@@ -233,9 +311,19 @@ impl<R: RunnableSpec> AnySpec for TypedSpec<R> {
             R::Port::request(ParameterType::from_value(value))
         });
         if !operation.is_describing() {
-            self.spec.check(operation, &request);
+            spec.check(operation, &request);
         }
-        self.requests.push(request);
+        request
+    }
+}
+
+impl<R: RunnableSpec> AnySpec for TypedSpec<R> {
+    fn read_operation(&mut self, index: usize, version: VersionId, operation: &mut dyn Reader) {
+        self.requests.push(self.read_request(index, version, operation));
+    }
+
+    fn check_operation(&self, index: usize, version: VersionId, operation: &mut dyn Reader) {
+        self.read_request(index, version, operation);
     }
 
     fn last_payload(&mut self) -> Option<&mut Text> {
@@ -261,22 +349,42 @@ impl<R: RunnableSpec> AnySpec for TypedSpec<R> {
     }
 
     fn sample_operations(&self) -> &'static [Variation] {
-        let operations = self.spec.sample_operations(&self.requests);
+        let operations = self.versions.initial().sample_operations(&self.requests);
         operations.unwrap_or(R::Port::SAMPLE_OPERATIONS)
     }
 
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
-        self.spec.fault_assumptions(nodes)
+        self.versions.initial().fault_assumptions(nodes)
     }
 
     fn grant(&mut self, permit: Permit) {
-        self.spec.grant(permit);
+        for spec in &mut self.versions.all {
+            spec.grant(permit);
+        }
+    }
+
+    fn add_versions(
+        &mut self,
+        others: &[&dyn AnySpec],
+        declared: usize,
+        reader: &dyn Reader,
+    ) -> Instrumentation {
+        for other in others {
+            let other = (*other as &dyn Any).downcast_ref::<Self>();
+            let other = other.expect("the versions should have the same type");
+            self.versions.all.push(other.versions.initial().clone());
+        }
+        self.versions.declared += declared;
+        R::link_versions(&mut self.versions.all, reader);
+        self.versions.initial().instrumentation()
     }
 
     fn build_engine<'s>(&self, experiment: Experiment) -> Box<AnyEngine<'s>> {
-        let doubled =
-            experiment.doubled_capacity.map(|it| self.spec.doubled_capacities().swap_remove(it).1);
-        assemble_engine(doubled.as_ref().unwrap_or(&self.spec), &self.requests, experiment)
+        let mut versions = self.versions.clone();
+        if let Some(position) = experiment.doubled_capacity {
+            versions.all[0] = versions.initial().doubled_capacities().swap_remove(position).1;
+        }
+        assemble_engine(versions, &self.requests, experiment)
     }
 
     fn check_history(
@@ -285,7 +393,7 @@ impl<R: RunnableSpec> AnySpec for TypedSpec<R> {
         history: &[RecordedObservation],
         end: &RunEnd,
     ) -> Vec<PropertyVerdict> {
-        monitors.check_history(self.spec.properties(), history, end)
+        monitors.check_history(self.versions.properties(), history, end)
     }
 
     fn measure_history(
@@ -298,13 +406,16 @@ impl<R: RunnableSpec> AnySpec for TypedSpec<R> {
     }
 
     fn clone_box(&self) -> Box<dyn AnySpec> {
-        Box::new(TypedSpec { spec: self.spec.clone(), requests: self.requests.clone() })
+        Box::new(TypedSpec { versions: self.versions.clone(), requests: self.requests.clone() })
     }
 
     fn capacities(&self) -> Vec<String> {
         let mut all = Vec::new();
-        for (description, _) in self.spec.doubled_capacities() {
-            all.push(description);
+        // An upgrade would undo the change.
+        if let [only] = &self.versions.all[..] {
+            for (description, _) in only.doubled_capacities() {
+                all.push(description);
+            }
         }
         all
     }

@@ -172,6 +172,24 @@ impl RegistryEntry {
         self.operations = declared.operations.unwrap_or(self.operations);
     }
 
+    /// Adds the names that a later version of the protocol declares.
+    pub(super) fn add_version(&mut self, later: &RegistryEntry) {
+        for property in &later.properties {
+            match self.properties.iter_mut().find(|it| it.name == property.name) {
+                Some(earlier) => *earlier = *property,
+                None => self.properties.push(*property),
+            }
+        }
+        self.metrics = union(&self.metrics, &later.metrics, |it| it.name);
+        self.marks = static_union(self.marks, later.marks, |it| it.name);
+        let kinds = self.declared_message_kinds.zip(later.declared_message_kinds);
+        self.declared_message_kinds = kinds.map(|(own, later)| static_union(own, later, |it| it));
+        let options = static_union(self.operations.options, later.operations.options, |it| it.0);
+        if options.len() > self.operations.options.len() {
+            self.operations = Box::leak(Box::new(Choices { options, ..*self.operations }));
+        }
+    }
+
     /// Panics if a name is ambiguous or unknown.
     fn validate(&self) {
         let info = self.info;
@@ -334,4 +352,16 @@ fn append_missing(mut all: Vec<&'static str>, others: Vec<&'static str>) -> Vec<
         }
     }
     all
+}
+
+/// Returns the items of `first`, followed by those of `second` that have other names.
+fn union<T: Copy>(first: &[T], second: &[T], name: fn(&T) -> &str) -> Vec<T> {
+    let is_new = |item: &&T| first.iter().all(|it| name(it) != name(item));
+    first.iter().chain(second.iter().filter(is_new)).copied().collect()
+}
+
+/// Like [`union`], for declarations. It allocates only if `second` adds a name.
+fn static_union<T: Copy>(first: &'static [T], second: &[T], name: fn(&T) -> &str) -> &'static [T] {
+    let all = union(first, second, name);
+    if all.len() == first.len() { first } else { all.leak() }
 }

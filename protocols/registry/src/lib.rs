@@ -10,6 +10,7 @@ pub mod outputs;
 mod port_event;
 mod protocol_spec;
 pub mod value;
+mod versions;
 
 use kernel::port_spec::PortSpec;
 use kernel::property::Metric;
@@ -17,7 +18,7 @@ use kernel::protocol_spec::ProtocolSpec;
 
 use crate::metrics::MetricInfo;
 
-pub use configured::{AnySpec, ConfiguredProtocol, NodeKind};
+pub use configured::{AnySpec, ConfiguredProtocol, NodeKind, VersionInfo};
 pub use entry::is_frame_kind;
 pub use entry::{RegistryEntry, Selector};
 pub use library::LibraryFile;

@@ -10,16 +10,20 @@ use core::fmt;
 use core::hash::{Hash, Hasher};
 use core::ops::{Deref, Range};
 
+use kernel::id::VersionId;
 use kernel::prelude::*;
+use kernel::settings::SpannedText;
 use kernel::text::Text;
 use rpc::caller::{Hosts, Policy, PoolMode, consistent_hash, hash_key};
 use rpc::worker_pool::ServerModel;
 
 use super::program::Program;
-use super::rollout::elapsed;
 use super::settings::{ServiceSettings, Sharding, Store};
 
 pub(super) use builder::Builder;
+
+/// The services of one version, by name.
+pub(super) type ServiceList = [(SpannedText, ServiceSettings)];
 
 /// A valid service graph.
 #[derive(Clone, Debug, Default)]
@@ -27,7 +31,10 @@ pub(super) struct Graph {
     /// The services in the order of their nodes. At least one is a client.
     pub services: Vec<ServiceInfo>,
     pub endpoints: Vec<Endpoint>,
+    /// The programs of all versions.
     pub programs: Vec<Program>,
+    /// The version whose settings and handlers the services have.
+    pub version: VersionId,
 }
 
 /// A service with its nodes and its outgoing edges.
@@ -53,9 +60,8 @@ pub(super) struct Endpoint {
     /// The full name, as in `db.read`.
     pub name: Text,
     pub service: usize,
-    /// The program before and after the service's upgrade. `None` if that version lacks the
-    /// endpoint.
-    pub programs: [Option<usize>; 2],
+    /// The program in each version. `None` if that version lacks the endpoint.
+    pub programs: Vec<Option<usize>>,
     pub needs_primary: bool,
 }
 
@@ -63,7 +69,17 @@ pub(super) struct Endpoint {
 #[derive(Clone, Default)]
 pub(super) struct SharedGraph(pub Arc<Graph>);
 
+/// Returns the time since the start of the run, according to a wall clock.
+pub(super) const fn elapsed(now: LocalTime) -> SimDuration {
+    now.since(LocalTime::from_nanos(0))
+}
+
 impl Graph {
+    /// Returns the program of an endpoint, unless this version lacks it.
+    pub(super) fn program_of(&self, endpoint: &Endpoint) -> Option<usize> {
+        endpoint.programs[self.version.0]
+    }
+
     /// Returns the index of a node's service. Nodes beyond the graph are further nodes of the last
     /// client.
     pub(super) fn service_of(&self, node: NodeId) -> usize {
@@ -155,9 +171,7 @@ impl Graph {
                 Some(Store::Database { .. }) if replicas > 1 => first + 1..first + replicas,
                 _ => first..first + replicas,
             },
-            draining: (settings.upgrade.as_ref())
-                .and_then(|upgrade| upgrade.draining(elapsed(fx.now())))
-                .map(|index| NodeId(nodes.start.saturating_add(index))),
+            draining: fx.env().draining.clone(),
             key,
         };
         let edge = self.services[caller].edge(endpoint.service);

@@ -6,8 +6,7 @@
 //! ```
 //!
 //! Threads, retries and all other RPC mechanisms are those of the [`rpc`] crate. This crate adds
-//! the data plane (`cache.rs`, `instance/replication.rs`) and the operations (`rollout.rs`,
-//! `autoscaler.rs`).
+//! the data plane (`cache.rs`, `instance/replication.rs`) and `autoscaler.rs`.
 //!
 //! Fault model: crash-recovery. Only the table of a database is durable.
 
@@ -33,7 +32,6 @@ mod program;
 pub mod property;
 mod protocol_spec;
 mod queue;
-mod rollout;
 mod server_model;
 mod settings;
 mod step;

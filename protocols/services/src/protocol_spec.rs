@@ -1,7 +1,6 @@
 //! `Services` as a protocol in scenarios.
 
 use alloc::boxed::Box;
-use alloc::format;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -16,7 +15,7 @@ use rpc::RetryRpcSettings;
 use rpc::layer::MessageOf;
 
 use super::framing::Framing;
-use super::graph::{Builder, SharedGraph};
+use super::graph::{Builder, ServiceList, SharedGraph};
 use super::instance::Instance;
 use super::message::Datagram;
 use super::program::BODY_MAX;
@@ -52,16 +51,24 @@ const DEFAULT_CLIENT: &str = "client";
 pub struct ServicesSettings {
     /// The services by name. A service without handlers is a client. If there is none, one called
     /// `client` is added.
-    #[setting(name = "services", from = Named<ServiceSettings>, map = build(graph, reader))]
+    #[setting(name = "services", from = Named<ServiceSettings>, map = with_client(services, reader))]
+    services: Arc<ServiceList>,
+    #[setting(value = build(&services, reader))]
     graph: SharedGraph,
+    /// The graph of each version, if there are several.
+    #[setting(value = Arc::default())]
+    versions: Arc<[SharedGraph]>,
     #[setting(value = false)]
     links_duplicate: bool,
 }
 
-fn build(Named(mut services): Named<ServiceSettings>, reader: &dyn Reader) -> SharedGraph {
-    let is_client = |it: &ServiceSettings| {
-        it.on.0.is_empty() && it.store.is_none() && it.poll.is_none() && it.upgrade.is_none()
-    };
+/// Adds the default client unless there is a client.
+fn with_client(
+    Named(mut services): Named<ServiceSettings>,
+    reader: &dyn Reader,
+) -> Arc<ServiceList> {
+    let is_client =
+        |it: &ServiceSettings| it.on.0.is_empty() && it.store.is_none() && it.poll.is_none();
     let taken = services.iter().find(|(name, _)| name.as_str() == DEFAULT_CLIENT);
     match (services.last(), taken) {
         (None, _) => {
@@ -84,7 +91,15 @@ fn build(Named(mut services): Named<ServiceSettings>, reader: &dyn Reader) -> Sh
             services.push((name, client));
         }
     }
-    let graph = Builder::build(&services, reader);
+    services.into()
+}
+
+fn build(services: &ServiceList, reader: &dyn Reader) -> SharedGraph {
+    // The handlers of a later version can call the endpoints of any version.
+    if reader.is_upgrade() {
+        return SharedGraph(Arc::new(Builder::assign_nodes(services, reader)));
+    }
+    let graph = Builder::build(&[services], reader).swap_remove(0);
     let nodes = graph.node_groups().last().map_or(0, |(_, nodes)| nodes.end);
     reader.has_nodes("services", nodes.into());
     SharedGraph(Arc::new(graph))
@@ -104,6 +119,18 @@ impl ProtocolSpec for ServicesSettings {
         }),
         fault_model: FaultModel::CrashRecovery,
         not_guaranteed: &["at_most_once_effect", "read_your_writes", "monotonic_reads"],
+        unsupported_faults: &[("CorruptFile", "use `TornWrite` or `LostWrites`")],
+        // A process cannot change its host's connections or the placement of its data.
+        fixed_settings: &[
+            "replicas",
+            "shards",
+            "sharding",
+            "reshard",
+            "autoscale",
+            "store",
+            "tcp",
+            "discovery_delay",
+        ],
         has_own_transport: true,
         warning_marks: &["process_stopped"],
         limit_marks: &["body_in_datagram", "http2_window_full", "stream_ended", "stream_unread"],
@@ -131,6 +158,11 @@ impl ProtocolSpec for ServicesSettings {
             name.as_str(),
             &self.graph.callable_endpoints(),
         );
+        let is_missing = |it: usize| self.graph.program_of(&self.graph.endpoints[it]).is_none();
+        if !self.versions.is_empty() && endpoint.is_some_and(is_missing) {
+            let title = "this version lacks the endpoint";
+            operation.error(ErrorKind::Unsupported, "endpoint", title, "has no handler");
+        }
         let mut clients =
             (0..self.graph.services.len()).filter(|it| self.graph.services[*it].is_client());
         if request.messages > 0
@@ -163,24 +195,23 @@ impl ProtocolSpec for ServicesSettings {
             .collect()
     }
 
+    fn link_versions(versions: &mut [Self], reader: &dyn Reader) {
+        let lists = Vec::from_iter(versions.iter().map(|it| &*it.services));
+        let graphs = Builder::build(&lists, reader).into_iter();
+        let graphs: Arc<[SharedGraph]> = graphs.map(|it| SharedGraph(Arc::new(it))).collect();
+        for (version, graph) in versions.iter_mut().zip(graphs.iter()) {
+            version.graph = graph.clone();
+            version.versions = Arc::clone(&graphs);
+        }
+    }
+
     fn expect_duplicates(&mut self) {
         self.links_duplicate = true;
     }
 
     fn instrumentation(&self) -> Instrumentation {
-        let faults = self.graph.services.iter().flat_map(|it| {
-            let fields = [
-                (!it.settings.kill.is_empty()).then_some("kill"),
-                it.settings.upgrade.as_ref().map(|_| "upgrade"),
-            ];
-            fields
-                .into_iter()
-                .flatten()
-                .map(|field| format!("services.{}.{field}", it.name.as_str()))
-        });
         Instrumentation {
             has_tls: self.graph.services.iter().any(|it| it.settings.tcp.tls != Tls::Off),
-            fault_settings: faults.collect(),
             labels: Some(Box::new(self.graph.clone())),
             ..Instrumentation::default()
         }
@@ -192,6 +223,10 @@ impl ProtocolSpec for ServicesSettings {
             roles.with("server", it.nodes.clone()).with_node("server", it.autoscaler)
         });
         roles.groups = self.graph.node_groups();
+        roles.kill_crashes_requesters = true;
+        let services = self.graph.services.iter();
+        roles.discovery_delays =
+            services.map(|it| (it.nodes.clone(), it.settings.discovery_delay)).collect();
         roles
     }
 
@@ -200,6 +235,6 @@ impl ProtocolSpec for ServicesSettings {
         let ServiceSettings { tcp, store, .. } = &self.graph.services[service].settings;
         let transport = QueueLayer::new(store.as_ref(), node)
             .beside(Framing::new(self.graph.clone(), tcp.window).over(Tcp::new(*tcp)));
-        Instance::new(self.graph, node, self.links_duplicate).over(transport)
+        Instance::new(self.graph, self.versions, node, self.links_duplicate).over(transport)
     }
 }

@@ -45,11 +45,10 @@ pub(super) struct ServiceSettings {
     pub reshard: Option<Reshard>,
     /// Horizontal autoscaling, with `replicas` as the minimum. Default: none.
     pub autoscale: Option<AutoscaleSettings>,
-    /// A rolling upgrade to a version with other handlers. Default: none.
-    pub upgrade: Option<Upgrade>,
-    /// Processes that are killed while their hosts stay up. Unlike after a `Crash`, connections are
-    /// reset and refused.
-    pub kill: Vec<Kill>,
+    /// Time until the callers notice that an `Upgrade` has begun to drain a node, or that the node
+    /// has returned.
+    #[setting(default = "0s")]
+    pub discovery_delay: SimDuration,
 }
 
 impl ServiceSettings {
@@ -67,8 +66,7 @@ impl ServiceSettings {
             poll: None,
             reshard: None,
             autoscale: None,
-            upgrade: None,
-            kill: Vec::new(),
+            discovery_delay: SimDuration::ZERO,
         }
     }
 }
@@ -152,30 +150,4 @@ pub(super) struct AutoscaleSettings {
     /// Time for which fewer replicas must suffice before some are removed.
     #[setting(default = "5min")]
     pub stabilization: SimDuration,
-}
-
-/// A rolling upgrade. One node at a time leaves the rotation, drains for one second, stops, and
-/// restarts with the new version.
-#[derive(Clone, Debug, macros::Settings)]
-pub(super) struct Upgrade {
-    /// Start time.
-    pub at: SimDuration,
-    /// Handlers that the new version adds or replaces.
-    pub on: Named<Vec<Step>>,
-    /// Time for which a node is down.
-    #[setting(default = "5s", positive)]
-    pub downtime: SimDuration,
-}
-
-/// An outage of one process. Callers are not notified.
-#[derive(Clone, Copy, Debug, macros::Settings)]
-pub(super) struct Kill {
-    /// Index of the node within the service.
-    #[setting(default = 0, range = 0..=NODES_MAX)]
-    pub replica: u32,
-    /// Time at which the process is killed.
-    pub at: SimDuration,
-    /// Time until the process restarts. Default: never.
-    #[setting(name = "for", positive)]
-    pub downtime: Option<SimDuration>,
 }

@@ -57,7 +57,10 @@ fn invalid_graphs_are_reported_at_their_location() {
         services: {"a": (on: {"get": []}), "c": (calls: {«"a"»: [Retry(1), Retry(1)]})} => appears twice
         services: {"a": (on: {"get": []}), "c": (calls: {«"a"»: [Balance(First), Hedge("1ms")]})} => another host
         services: {"a": (server: Prefork(2), cores: 2, on: {«"get"»: [Parallel([Cpu("1s"), Cpu("1s")])]})} => in parallel
-        services: {"a": (store: Database, replicas: 2, on: {"get": [Read]}, upgrade: (at: "1s", on: {«"get"»: [Write]}))} => primary"#;
+        services: {"a": (store: Database, replicas: 2, on: {«"get"»: [Read]})}, faults: [Upgrade(0, {"services.a.on.get": [Write]}, at: 1s)] => primary
+        services: {"a": (on: {"get": []})}, faults: [Upgrade(0, {"services.a.on.get": [Call(«"a.b"»)]}, at: 1s)] => endpoint
+        services: {"a": (on: {"get": []}), «"c"»: ()}, faults: [Upgrade(1, {"services.c.calls.a": [Pool(1, mode: Multiplexed)]}, at: 1s)] => `mode`
+        services: {"a": (on: {"get": []})}, faults: [Upgrade(0, «set: {"services.a.store": Database}», at: 1s)] => `store`"#;
     for (fields, title) in rows(table) {
         let marked = scenario_text(fields);
         let mut text = marked.replace(['«', '»'], "");
@@ -100,7 +103,7 @@ fn order_of_policies_matters() {
 }
 
 /// Five concurrent calls pass through `api` to `db`. Each row has the settings of `db` and the
-/// policies of `api`.
+/// policies of `api`. If `db` has replicas, the first one is dead.
 #[test]
 fn explanation_attributes_latency_to_its_largest_part() {
     let table = r#"
@@ -109,12 +112,14 @@ fn explanation_attributes_latency_to_its_largest_part() {
         (on: {"get": [Cpu("10ms")]}) | Retry(1) => 40ms in the queue of db
         (on: {"get": [Io("10ms")]}) | Pool(1) => 50ms waiting for the pool of api → db.get
         (on: {"get": []}, tcp: (tls: Tls12)) | Pool(5) => 6ms in the handshakes of api → db.get
-        (on: {"get": []}, replicas: 2, kill: [(replica: 0, at: "0s")]) | Retry(retries: 1, backoff: Constant(wait: "20ms")) => 22ms in the earlier attempts and the backoff of api → db.get"#;
+        (on: {"get": []}, replicas: 2) | Retry(retries: 1, backoff: Constant(wait: "20ms")) => 22ms in the earlier attempts and the backoff of api → db.get"#;
     for (settings, largest) in rows(table) {
         let (db, policies) = settings.split_once(" | ").expect("the row should have policies");
+        let faults = if db.contains("replicas") { r#"Kill(node: "db.0", at: "0s")"# } else { "" };
         let run = run(&format!(
             r#"services: {{"api": (on: {{"get": [Call("db")]}}, calls: {{"db": [{policies}]}}), "db": {db}, "client": (replicas: 5)}},
-            workload: [(at: "1ms", node: "client", do: Call("api"))], expect: ["max(call_latency) < 1ms"]"#
+            workload: [(at: "1ms", node: "client", do: Call("api"))], faults: [{faults}],
+            expect: ["max(call_latency) < 1ms"]"#
         ));
         let explanation = &run.explanation.as_ref().unwrap().critical_path;
         let last = explanation.iter().map(String::as_str).find(|it| it.starts_with("the largest"));

@@ -14,6 +14,8 @@ use crate::resolved_settings::ResolvedSettings;
 use crate::stop::StopConditions;
 use crate::syntax::file::FileReference;
 use crate::syntax::node_names::NodeNames;
+use crate::syntax::resolved::RonValue;
+use crate::upgrade::SettingChanges;
 use crate::workload::{RequestInterval, RequestSchedule, WorkloadEntry};
 
 /// The conditions under which a protocol runs. A tool edits a copy, and passes it to
@@ -82,6 +84,11 @@ impl Environment {
         if *nodes == 1 || is_grouped || !settings.remove_node(removed) {
             return None;
         }
+        for value in upgraded_settings(faults) {
+            if !value.nodes_mut().into_iter().all(|node| renumber(node, removed)) {
+                return None;
+            }
+        }
         names.remove_node(removed);
         network.remove_node(removed, *nodes);
         workload.retain_mut(|entry| entry.remove_node(removed));
@@ -145,6 +152,7 @@ impl Environment {
     pub(crate) fn files_mut(&mut self) -> Vec<&mut FileReference> {
         let mut files = self.settings.files_mut();
         files.extend(self.network.regions.as_mut().map(|it| &mut it.matrix));
+        files.extend(upgraded_settings(&mut self.faults).flat_map(RonValue::files_mut));
         for entry in &mut self.workload {
             files.extend(entry.operation.arguments_mut().files_mut());
         }
@@ -159,6 +167,12 @@ impl Environment {
         }
         moved
     }
+}
+
+/// Returns the values that upgrades give to the settings of the protocol.
+fn upgraded_settings(faults: &mut [FaultSpec]) -> impl Iterator<Item = &mut RonValue> {
+    let changes = faults.iter_mut().filter_map(|it| it.definition.kind.setting_changes_mut());
+    changes.flat_map(SettingChanges::values_mut)
 }
 
 impl Reduce for Environment {

@@ -3,7 +3,7 @@
 use super::read::describe;
 use crate::syntax::vocabulary::Word;
 
-/// The options that only real servers accept.
+/// The options that only servers accept.
 pub(super) const SERVER_OPTIONS: [&str; 4] = ["Kill", "CorruptFile", "FlipBit", "Truncate"];
 
 /// Returns the examples as pairs of an option path and a complete scenario. Each scenario runs
@@ -73,6 +73,6 @@ mod tests {
                 assert!(example.contains(option), "{example}");
             }
         }
-        assert_eq!(examples().count(), 111);
+        assert_eq!(examples().count(), 112);
     }
 }

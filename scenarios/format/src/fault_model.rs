@@ -60,6 +60,16 @@ impl Scenario {
             FaultModel::CrashStop if self.protocol.nodes == NodeKind::Native && entry.has_disk => {
                 FaultModel::CrashRecovery
             }
+            // Interpreted code makes no claim, and an upgrade shows that it is meant to restart.
+            FaultModel::CrashStop
+                if self.protocol.nodes == NodeKind::Interpreted
+                    && self
+                        .faults
+                        .iter()
+                        .any(|it| it.kind.is_upgrade() && !it.is_initial_upgrade()) =>
+            {
+                FaultModel::CrashRecovery
+            }
             model => model,
         }
     }

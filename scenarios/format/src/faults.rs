@@ -25,6 +25,7 @@ use super::triggers::{
     FaultEnd, FaultInfo, FaultStart, TriggerEvent, TriggerSpec, check_mark_exists, parse_end,
     parse_trigger,
 };
+use super::upgrade::{Downtime, Rollout, SettingChanges, check_rollout};
 use crate::reduce::{Reduce, Selector, irreducible};
 use crate::syntax::choices::{OptionParser, options};
 use crate::syntax::diagnostic::{Code, Diagnostic};
@@ -32,7 +33,7 @@ use crate::syntax::fields::Fields;
 use crate::syntax::forms::{list, optional};
 use crate::syntax::message_text::{join_names, sanitize_input};
 use crate::syntax::node_names::NodeNames;
-use crate::syntax::scalars::{integer, number, probability, signed_time, size};
+use crate::syntax::scalars::{integer, number, probability, signed_time, size, time};
 use crate::syntax::serialize::to_line;
 use crate::syntax::source_span::SourceSpan;
 use crate::syntax::units::{Offset, format_size};
@@ -78,6 +79,12 @@ impl FaultDefinition {
     pub fn has_no_steps(&self) -> bool {
         let traits = self.kind.traits();
         traits.has_no_steps || traits.is_partition && self.end == FaultDuration::Forever
+    }
+
+    /// Returns whether the fault is an upgrade whose targets have their new version from the start.
+    #[must_use]
+    pub const fn is_initial_upgrade(&self) -> bool {
+        self.kind.is_upgrade() && matches!(self.trigger, Some(TriggerSpec::At(SimDuration::ZERO)))
     }
 
     /// Creates a fault that is active for the whole run.
@@ -168,6 +175,14 @@ impl Serialize for NamedFault<'_> {
 
 impl Reduce for FaultSpec {
     fn reduce(&mut self, selector: &mut Selector) {
+        if self.is_initial_upgrade()
+            && let FaultKind::Upgrade { node, downtime, drain, .. } = &mut self.definition.kind
+        {
+            // Neither has an effect.
+            selector.reset(downtime, Downtime::DEFAULT);
+            selector.reset(drain, SimDuration::ZERO);
+            return node.reduce(selector);
+        }
         let FaultDefinition { kind, repetition, trigger, end } = &mut self.definition;
         repetition.reduce(selector);
         kind.reduce(selector);
@@ -193,11 +208,23 @@ declare_keywords! {
         /// Receivers that get none of the node's undelivered messages. Default: none.
         loses: LostReceivers => |_| LostReceivers(None),
     }
-    /// The processes of a real server are killed, but its machine keeps their writes and refuses
-    /// connections
+    /// A server or a service is killed, but its machine keeps its writes and refuses connections
     Kill("Kill(node: 0, at: \"5s\", for: \"1s\")", timing(OnTrigger, Restart)) {
         /// Nodes whose processes are killed
         node: NodeSet = fault_targets(),
+    }
+    // Each target stops as in a `Kill`, or as in a `Crash` if the protocol has no `Kill`.
+    /// Nodes restart from their disks in another version, one at a time, or boot in it at time zero
+    Upgrade("Upgrade(node: All, set: {\"protocol.relay\": false}, at: \"1s\", for: \"100ms\")", timing(OnTrigger, FaultEnd::Downtime)) {
+        /// Nodes to upgrade
+        node: Rollout => Rollout::parse,
+        /// Settings of the new version
+        set: SettingChanges => SettingChanges::declare,
+        /// Downtime of each node
+        downtime: Downtime => Downtime::parse,
+        /// Time for which each node keeps running before it stops. Meanwhile, the callers of a
+        /// service take it out of rotation.
+        drain: SimDuration = time(); or SimDuration::ZERO,
     }
     /// A file of a real server is damaged, as by a faulty disk
     CorruptFile("CorruptFile(node: 0, at: \"5s\", path: \"wal\", damage: Truncate)", timing(OnTrigger, Instant)) {
@@ -425,6 +452,7 @@ impl FaultKind {
             | FaultKind::Crash { disk: DiskAfterCrash::Lost, .. }
             | FaultKind::CorruptFile { .. }
             | FaultKind::Kill { .. }
+            | FaultKind::Upgrade { .. }
             | FaultKind::Step { .. }
             | FaultKind::Skew { .. } => traits.has_no_steps = true,
             FaultKind::Partition { .. }
@@ -504,9 +532,24 @@ impl FaultKind {
             | FaultKind::Isolate { .. } => FaultFamily::Partitions,
             FaultKind::Leave { .. }
             | FaultKind::Join { .. }
+            | FaultKind::Upgrade { .. }
             | FaultKind::Eavesdrop { .. }
             | FaultKind::Chaos { .. } => return None,
         })
+    }
+
+    /// Returns whether this fault is `Upgrade(..)`.
+    #[must_use]
+    pub const fn is_upgrade(&self) -> bool {
+        matches!(self, FaultKind::Upgrade { .. })
+    }
+
+    /// Returns the changes to the protocol's settings, if this fault has any.
+    pub(crate) const fn setting_changes_mut(&mut self) -> Option<&mut SettingChanges> {
+        match self {
+            FaultKind::Upgrade { set, .. } => Some(set),
+            _ => None,
+        }
     }
 
     /// Returns the settings if this fault is `Chaos(..)`.
@@ -669,10 +712,11 @@ pub fn fault_kinds() -> impl Iterator<Item = (&'static str, FaultInfo)> {
     FAULTS.names().zip(FAULTS.values.iter().map(|(info, _)| *info))
 }
 
-/// Parses the `faults` list.
+/// Parses the `faults` list. `changes` has the settings of its upgrades.
 pub(super) fn parse_faults(
     f: &mut Fields<'_>,
     protocol: Option<&ConfiguredProtocol>,
+    changes: Vec<SettingChanges>,
 ) -> Vec<FaultSpec> {
     let marks = protocol.map(|protocol| protocol.entry.mark_names());
     let messages = protocol.and_then(|protocol| protocol.entry.message_kinds());
@@ -681,6 +725,10 @@ pub(super) fn parse_faults(
     let mut faults = f.field("faults", list(kinds), doc);
     for (fault, index) in faults.iter_mut().zip(f.retained_indices("faults")) {
         fault.index = index;
+    }
+    let upgrades = faults.iter_mut().filter_map(|it| it.definition.kind.setting_changes_mut());
+    for (placeholder, changes) in upgrades.zip(changes) {
+        *placeholder = changes;
     }
     check_behavior_limits(f, &faults);
     check_chaos_is_last(f, &faults);
@@ -781,6 +829,11 @@ fn parse_fault(
         f.report(
             diagnostic.note(format!("the protocol and its links send: {}", join_names(messages))),
         );
+    }
+    if let FaultKind::Upgrade { node, drain, .. } = &kind
+        && f.cx.diagnostic_count() == errors_before
+    {
+        check_rollout(f, node, *drain, trigger.as_ref());
     }
     let (end, repetition) = parse_end(f, &info, trigger.as_ref());
     if let FaultKind::Crash { disk, loses, .. } = &mut kind {

@@ -58,6 +58,9 @@ mod sweep_assertions;
 mod syntax;
 mod topology;
 mod triggers;
+mod upgrade;
+mod upgrade_plan;
+mod versions;
 mod workload;
 mod write;
 
@@ -120,6 +123,8 @@ pub use sweep_assertions::{
     SweepAssertion, SweepAssertionKind, evaluate_expression, evaluate_threshold,
 };
 pub use triggers::{FaultEnd, FaultInfo, FaultStart, TriggerEvent, TriggerSpec};
+pub use upgrade::{Downtime, Rollout, SettingChanges};
+pub use versions::Versions;
 pub use workload::{Operation, RequestInterval, RequestSchedule, WorkloadEntry};
 
 #[cfg(test)]

@@ -87,7 +87,8 @@ impl Scenario {
     }
 
     /// Reads an operation in scenario syntax, such as `Append("x")`. Returns this scenario with
-    /// that request in place of its workload, its faults and its assertions.
+    /// that request in place of its workload and its assertions. Of the faults, only the upgrades
+    /// remain, because they can add operations and marks.
     ///
     /// # Errors
     /// Fails if the node or the operation is invalid.
@@ -97,18 +98,20 @@ impl Scenario {
         node: NodeId,
         operation: &str,
     ) -> Result<Scenario, InvalidScenario> {
-        self.with_only("workload", &format!("(at: \"{at}\", node: {}, do: {operation})", node.0))
+        let entry = format!("(at: \"{at}\", node: {}, do: {operation})", node.0);
+        self.with_only(&entry, "")
     }
 
-    /// Like [`Scenario::with_only_request`], for a fault in scenario syntax.
+    /// Like [`Scenario::with_only_request`], for a fault in scenario syntax. It follows the
+    /// upgrades.
     ///
     /// # Errors
     /// Fails if the fault is invalid.
     pub fn with_only_fault(&self, fault: &str) -> Result<Scenario, InvalidScenario> {
-        self.with_only("faults", fault)
+        self.with_only("", fault)
     }
 
-    fn with_only(&self, list: &str, entry: &str) -> Result<Scenario, InvalidScenario> {
+    fn with_only(&self, request: &str, fault: &str) -> Result<Scenario, InvalidScenario> {
         let empty = Environment {
             workload: Vec::new(),
             faults: Vec::new(),
@@ -118,7 +121,13 @@ impl Scenario {
             ..self.environment.clone()
         };
         let mut file = self.write(&empty, Detail::Changed);
-        file.verbatim(list, &format!("[{entry}]"));
+        let upgrades = self.faults.iter().filter(|it| it.kind.is_upgrade());
+        let upgrades = String::from_iter(upgrades.map(|it| format!("{}, ", it.definition)));
+        for (list, items) in [("workload", request), ("faults", &(upgrades + fault))] {
+            if !items.is_empty() {
+                file.verbatim(list, &format!("[{items}]"));
+            }
+        }
         let origin = &self.origin;
         let mut sources = origin.sources.clone();
         let file = sources.add_with_trust(&origin.path, within_limit(file.finish())?, origin.trust);

@@ -24,6 +24,7 @@ use super::shorthand::{implied_node_count, parse_shorthand, reject_protocol};
 use super::stop::parse_stop_conditions;
 use super::sweep::parse_sweep;
 use super::topology::{build_overlay, graph_node_count, parse_routing, parse_topology};
+use super::versions::parse_versions;
 use super::workload::{parse_operation, parse_workload};
 use crate::is_portable_file_name;
 use crate::syntax::choices::options;
@@ -102,9 +103,14 @@ pub(super) fn parse_scenario(
     };
     spans.links = f.span_if_present("links");
     let links = parse_links(f, protocol.as_ref(), &network, &spans);
+    let parse_version = |f: &mut Fields<'_>| match shorthand {
+        Some(_) => parse_shorthand(f, registry).map(|(_, protocol)| protocol),
+        None => parse_protocol(f, registry),
+    };
+    let (versions, changes) = parse_versions(f, protocol_field, protocol.as_mut(), &parse_version);
     let workload = parse_workload(f, protocol.as_mut(), shorthand.is_some());
     let stated_fault_model = parse_fault_model(f);
-    let faults = parse_faults(f, protocol.as_ref());
+    let faults = parse_faults(f, protocol.as_ref(), changes);
     check_lossy_faults(f, links, &faults);
     spans.interleaving = f.span_if_present("interleaving");
     let interleaving = parse_interleaving(f);
@@ -182,6 +188,7 @@ pub(super) fn parse_scenario(
         edge_delays,
         routing,
         protocol,
+        versions,
         protocol_name,
         protocol_text,
         protocol_brief,

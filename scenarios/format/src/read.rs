@@ -8,19 +8,20 @@ use std::path::PathBuf;
 
 use registry::RegistryEntry;
 
+use super::faults::FaultKind;
 use super::scenario::Scenario;
 use crate::syntax::context::Context;
 use crate::syntax::diagnostic::{Code, Diagnostic, Severity};
 use crate::syntax::expr::Value;
 use crate::syntax::fields::Fields;
 use crate::syntax::message_text::sanitize_input;
-use crate::syntax::overrides::{Node, RelativeOverride, Segment};
+use crate::syntax::overrides::{Node, RelativeOverride, Segment, path_segments};
 use crate::syntax::raw::{Entry as Field, Origin, RawRon, ShallowValue};
 use crate::syntax::source_span::{SourceId, SourceSpan, Sources};
 use crate::syntax::tokens::{Token, Tokens, trimmed_range};
 use crate::syntax::vocabulary::FieldDoc;
 use crate::syntax::{parse_errors, recovery};
-use overrides::{parse_assignment, parse_axis, path_segments};
+use overrides::{parse_assignment, parse_axis};
 use variants::{parse_variants, unknown_variant_error};
 
 pub use overrides::Overrides;
@@ -223,6 +224,14 @@ fn reject_inapplicable_faults(cx: &Context<'_>, scenario: &Scenario) {
         );
     }
     for fault in &scenario.faults {
+        if matches!(fault.kind, FaultKind::Kill { .. } | FaultKind::Upgrade { .. })
+            && scenario.protocol.roles.kill_crashes_requesters
+            && fault.kind.target_mark().is_some()
+        {
+            let title = format!("`{}` cannot have a `Marked` target here", fault.kind.name());
+            let diagnostic = Diagnostic::error(Code::S106, fault.span, title);
+            cx.report(diagnostic.help("specify the nodes by name or ID", Vec::new()));
+        }
         let mut unsupported = info.unsupported_faults.iter();
         let Some(&(name, help)) = unsupported.find(|(name, _)| *name == fault.kind.name()) else {
             continue;
@@ -291,7 +300,7 @@ fn read_scenario<'s>(
         registry,
     );
     fields.finish();
-    let mut scenario = parsed?;
+    let mut scenario = parsed.filter(|_| cx.unloaded_files.borrow().is_empty())?;
     reject_inapplicable_faults(cx, &scenario);
     cx.sources.permitted_programs.iter().for_each(|it| scenario.use_permit(it));
     if let Some(permit) = cx.trust().permit() {

@@ -8,11 +8,17 @@ use std::path::Path;
 
 use kernel::protocol_spec::Trust;
 
-use crate::editor::{Change, edit};
+use crate::editor::{Change, descend, edit, source_of};
 use crate::expect::{Assertion, AssertionKind};
+use crate::faults::{FaultKind, NamedFault};
 use crate::links::LinkSpec;
+use crate::read::file_value;
 use crate::resolved_settings::ResolvedSettings;
 use crate::scenario::Scenario;
+use crate::syntax::node_names::NodeNames;
+use crate::syntax::raw::{RawRon, ShallowValue};
+use crate::syntax::serialize::to_line;
+use crate::syntax::source_span::Sources;
 
 impl Scenario {
     /// Returns the run that decides whether `current` still has this saved failure, or `None` if
@@ -36,7 +42,11 @@ impl Scenario {
             environment.nodes = current.nodes;
             current.rebuild(&environment, Trust::Received, None)
         });
-        result.ok().filter(|it| it.protocol.hosting.program == current.protocol.hosting.program)
+        let is_own_code = |it: &Scenario| {
+            it.protocol.hosting.program == current.protocol.hosting.program
+                && it.protocol.forbidden_program() == current.protocol.forbidden_program()
+        };
+        result.ok().filter(is_own_code)
     }
 
     /// Returns the settings of `current`, with the changes that the search and the shrinker made.
@@ -84,6 +94,59 @@ impl Scenario {
         let protocol = moved.settings.field("protocol")?.to_line();
         edit(text, None, &["protocol"], &Change::Set(protocol))
     }
+
+    /// Returns the `text` of a saved failure in `directory`, in which each upgrade has the settings
+    /// and the drain of this scenario's upgrade at the same position.
+    pub fn replace_versions_in(&self, text: &str, directory: &Path) -> Option<String> {
+        let moved = self.with_paths(|file| file.path_from(directory));
+        let mut upgrades = moved.faults.iter().filter(|it| it.kind.is_upgrade());
+        let mut text = text.to_owned();
+        for (index, _) in listed_faults(&text).iter().enumerate().filter(|(_, it)| it.is_upgrade) {
+            let FaultKind::Upgrade { set, drain, .. } = &upgrades.next()?.kind else { continue };
+            for (field, value) in [("set", set.to_string()), ("drain", format!("\"{drain}\""))] {
+                let path = ["faults", &index.to_string(), field];
+                text = edit(&text, None, &path, &Change::Set(value))?;
+            }
+        }
+        Some(text)
+    }
+
+    /// Returns the `text` of a saved failure in `directory`, with this scenario's upgrades instead
+    /// of its own, and with the nodes that they need.
+    pub fn replace_upgrades_in(&self, text: &str, directory: &Path) -> Option<String> {
+        let moved = self.with_paths(|file| file.path_from(directory));
+        let upgrades = moved.faults.iter().filter(|it| it.kind.is_upgrade());
+        let upgrades =
+            upgrades.map(|fault| to_line(&NamedFault { fault, names: &NodeNames::default() }));
+        let others = listed_faults(text).into_iter().filter(|it| !it.is_upgrade).map(|it| it.text);
+        let faults = Vec::from_iter(upgrades.chain(others)).join(", ");
+        let text = edit(text, None, &["faults"], &Change::Set(format!("[{faults}]")))?;
+        match source_of(&text, None, &["nodes"]) {
+            Some(_) => edit(&text, None, &["nodes"], &Change::Set(self.nodes.to_string())),
+            None => Some(text),
+        }
+    }
+}
+
+/// An entry of `faults` as it is written.
+struct ListedFault {
+    text: String,
+    is_upgrade: bool,
+}
+
+/// Returns the faults of a file, without loading any code.
+fn listed_faults(text: &str) -> Vec<ListedFault> {
+    let mut sources = Sources::new();
+    let file = sources.add("", text);
+    let faults = file_value(&sources, file).ok().and_then(|it| descend(it, &["faults"]));
+    let Some(ShallowValue::List(faults)) = faults.map(RawRon::parse_shallow) else {
+        return Vec::new();
+    };
+    let listed = |fault: RawRon<'_>| ListedFault {
+        text: fault.text.to_owned(),
+        is_upgrade: fault.text.starts_with("Upgrade"),
+    };
+    faults.into_iter().map(listed).collect()
 }
 
 fn differs_only_in_limit(first: &Assertion, second: &Assertion) -> bool {

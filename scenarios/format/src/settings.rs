@@ -104,6 +104,9 @@ impl Reader for Fields<'_> {
     }
 
     fn request_permit(&self, files: &[PathBuf]) -> Option<Permit> {
+        if self.cx.is_undeclared.get() {
+            return None;
+        }
         let permit = self.cx.trust().permit();
         if permit.is_none() {
             self.cx.unloaded_files.borrow_mut().extend_from_slice(files);
@@ -121,6 +124,10 @@ impl Reader for Fields<'_> {
 
     fn is_describing(&self) -> bool {
         Fields::is_describing(self)
+    }
+
+    fn is_upgrade(&self) -> bool {
+        self.cx.is_upgrade.get()
     }
 
     fn report_error(&self, error: SettingError) {

@@ -214,8 +214,9 @@ pub(super) fn parse_trigger(
         return None;
     }
     let simultaneous = info.start == FaultStart::Simultaneous;
+    let is_upgrade = info.end == FaultEnd::Downtime;
     let doc = match info.start {
-        FaultStart::Simultaneous => {
+        _ if simultaneous || is_upgrade => {
             "Start time, measured from the start of the run. A random time is sampled once."
         }
         FaultStart::OptionalTime => "Start time, measured from the start of the run",
@@ -246,7 +247,9 @@ pub(super) fn parse_trigger(
         return at;
     }
     let mut doc = "Event that triggers the fault, tracked separately for each node";
-    if simultaneous && f.is_describing() {
+    if is_upgrade {
+        doc = "Event that triggers the upgrade of a single node";
+    } else if simultaneous && f.is_describing() {
         events = events.only(&CLUSTER_WIDE_EVENTS);
         doc = "Event on any node that triggers the fault";
     }
@@ -347,7 +350,7 @@ pub(super) fn parse_end(
     trigger: Option<&TriggerSpec>,
 ) -> (FaultDuration, Option<Repetition>) {
     let (until_doc, duration_doc) = match info.end {
-        FaultEnd::Never => return (FaultDuration::Forever, None),
+        FaultEnd::Never | FaultEnd::Downtime => return (FaultDuration::Forever, None),
         FaultEnd::Instant => ("Time at which the fault stops repeating", ""),
         FaultEnd::Restart => (
             "Restart time, measured from the start of the run. With `every`, the time at which the \
@@ -516,6 +519,8 @@ pub enum FaultEnd {
     Window,
     /// Takes no time, and can repeat.
     Instant,
+    /// Ends after a downtime that is a parameter of its kind, and does not repeat.
+    Downtime,
     /// Neither ends nor repeats.
     Never,
 }

@@ -91,8 +91,8 @@ impl Scenario {
     #[must_use]
     pub fn identity(&self) -> String {
         let text = self.write(&self.with_paths(FileReference::content_hash), Detail::All).finish();
-        let code_hash = self.protocol.hosting.program.as_ref().and_then(|it| it.code_hash);
-        text + &code_hash.map(|it| format!("// code {it:016x}\n")).unwrap_or_default()
+        let code_hashes = self.protocol.programs().filter_map(|it| it.code_hash);
+        text + &String::from_iter(code_hashes.map(|it| format!("// code {it:016x}\n")))
     }
 
     /// Returns the text without the name and the parameters, whose values are already substituted.

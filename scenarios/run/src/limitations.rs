@@ -54,6 +54,15 @@ pub fn real_time_limitations(scenario: &Scenario, separate_processes: bool) -> V
             ));
         }
     }
+    for fault in &scenario.faults {
+        if fault.kind.is_upgrade() && matches!(fault.trigger, Some(format::TriggerSpec::When(_))) {
+            messages.push(format!(
+                "faults[{}]: a process that restarts applies this upgrade before those that have a \
+                 time, and only if `udp run` has started it",
+                fault.index
+            ));
+        }
+    }
     for fault in &faults {
         if has_remote_target(fault) && !reported.contains(&fault.number) {
             reported.push(fault.number);

@@ -164,7 +164,7 @@ pub fn explore(
     }
     environment.stop.when = StopWhen::Quiescent;
     if from == 0 {
-        environment.faults.clear();
+        environment.faults.retain(|it| it.is_initial_upgrade());
         environment.expect_violation.clear();
         // Protocols filter duplicates only if the network can produce them.
         if bounds.duplicates > 0 && !may_duplicate(scenario) {
@@ -336,12 +336,18 @@ fn check_support(
         for fault in scenario.faults.iter() {
             let is_covered = match &fault.kind {
                 FaultKind::Crash { disk, .. } => *disk == DiskAfterCrash::Durable,
+                FaultKind::Upgrade { .. } => fault.is_initial_upgrade(),
                 // Every order of steps is explored, which includes all delays.
                 kind => kind.traits().delays_receipt || kind.traits().is_partition,
             };
             if !is_covered {
                 let reason = match &fault.kind {
                     FaultKind::Crash { .. } => "the loss of a disk is not explored".to_owned(),
+                    FaultKind::Upgrade { .. } => {
+                        "only a fixed mix of versions is explored, which is an `Upgrade` with \
+                         `at: \"0s\"`"
+                            .to_owned()
+                    }
                     FaultKind::Chaos { .. } => {
                         "`Chaos` is for `check`; set the bounds with `--crashes` and `--losses`"
                             .to_owned()

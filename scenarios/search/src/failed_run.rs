@@ -156,7 +156,7 @@ impl FailedRun {
         let fired = test.with_edited_faults(|position, _| {
             !self.run.faults.iter().any(|it| it.number.index() == position && it.is_vacuous())
         });
-        if fired.faults.len() < test.faults.len() {
+        if fired.faults.len() < test.faults.len() && fired.follows_upgrades_of(&test) {
             test = test.with(fired).ok().filter(is_same).unwrap_or(test);
         }
         for position in (0..test.network.delayed_messages.len()).rev() {

@@ -87,6 +87,9 @@ pub enum Deviation {
     /// A fault had no effect, for example because its trigger never occurred.
     #[display("a fault no longer fires")]
     NeverFired,
+    /// The upgrades of the current scenario have replaced the saved ones.
+    #[display("its upgrades no longer match, and the scenario's have replaced them")]
+    OtherUpgrades,
 }
 
 impl KnownFailure {
@@ -99,8 +102,8 @@ impl KnownFailure {
         saved: &SavedFailure,
     ) -> KnownFailure {
         let file = saved.file.clone();
-        let mut scenario = match load(loader, current, saved) {
-            Ok(scenario) => scenario,
+        let (mut scenario, replacement) = match load(loader, current, saved) {
+            Ok(loaded) => loaded,
             Err(status) => return KnownFailure { file, status, deviation: None },
         };
         let mut run = run_without_explanations(&scenario, false);
@@ -115,8 +118,10 @@ impl KnownFailure {
             run = run_without_explanations(&scenario, false);
         }
         let status = status(&run);
-        let deviation =
-            if status == KnownStatus::Passes { deviation(&scenario, &run) } else { None };
+        let deviation = match status {
+            KnownStatus::Passes => replacement.or_else(|| deviation(&scenario, &run)),
+            _ => None,
+        };
         KnownFailure { file, status, deviation }
     }
 
@@ -128,22 +133,44 @@ impl KnownFailure {
 }
 
 /// Combines a saved failure with the `current` scenario. The file may come from someone else, so it
-/// never supplies the protocol.
+/// never supplies the protocol or a version. Also returns whether its upgrades were replaced.
 fn load(
     loader: ScenarioLoader<'_>,
     current: &Scenario,
     saved: &SavedFailure,
-) -> Result<Scenario, KnownStatus> {
+) -> Result<(Scenario, Option<Deviation>), KnownStatus> {
     let path = &saved.file;
     let text = saved.text.as_ref().ok_or(KnownStatus::Unreadable)?;
-    let received = ScenarioLoader { trust: Trust::Received, ..loader };
-    // A received file cannot load other code than the current scenario has loaded, and its
-    // protocol is replaced anyway.
-    let with_current_protocol = || {
-        current.protocol.hosting.program.as_ref()?;
-        received.parse(path, current.replace_protocol_in(text, Path::new(path).parent()?)?)
+    let directory = Path::new(path).parent().ok_or(KnownStatus::Unreadable)?;
+    let combined = |text: Option<String>| {
+        combine(loader, current, (path, directory), &text.ok_or(KnownStatus::Invalid)?)
     };
-    let parsed = received.parse(path, text.clone()).or_else(with_current_protocol);
+    if let Ok(scenario) = combined(current.replace_versions_in(text, directory))
+        && scenario.follows_upgrades_of(current)
+    {
+        return Ok((scenario, None));
+    }
+    let mut scenario = combined(current.replace_upgrades_in(text, directory))?;
+    scenario.environment.stop.at = scenario.stop.at.max(current.stop.at);
+    Ok((scenario, Some(Deviation::OtherUpgrades)))
+}
+
+fn combine(
+    loader: ScenarioLoader<'_>,
+    current: &Scenario,
+    (path, directory): (&str, &Path),
+    text: &str,
+) -> Result<Scenario, KnownStatus> {
+    let received = ScenarioLoader { trust: Trust::Received, ..loader };
+    // A received file cannot load other code than the current scenario has loaded, and the current
+    // upgrades may not fit its protocol, which is replaced anyway.
+    let with_current_protocol = || {
+        if current.protocol.hosting.program.is_none() && current.protocol.versions.is_empty() {
+            return None;
+        }
+        received.parse(path, current.replace_protocol_in(text, directory)?)
+    };
+    let parsed = received.parse(path, text.to_owned()).or_else(with_current_protocol);
     let parsed = parsed.ok_or(KnownStatus::Invalid)?;
     let mut current = current.clone();
     if is_relaxed(&parsed, &current) {

@@ -18,6 +18,8 @@ pub(super) enum Stream {
     Profile,
     /// The settings and the requests of `--vary-settings`.
     Settings,
+    /// The times and the orders of the scenario's upgrades.
+    Upgrades,
 }
 
 impl Stream {

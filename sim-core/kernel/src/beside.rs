@@ -84,6 +84,10 @@ where
         }
     }
 
+    fn lifecycle_timer() -> Option<Self::Timer> {
+        A::lifecycle_timer().map(Either::Left).or_else(|| B::lifecycle_timer().map(Either::Right))
+    }
+
     fn is_tick(timer: Self::Timer) -> bool {
         match timer {
             Either::Left(timer) => A::is_tick(timer),

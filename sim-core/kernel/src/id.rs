@@ -191,3 +191,25 @@ impl MsgIdGenerator {
         MsgId { origin, incarnation, seq }
     }
 }
+
+/// The position of a version among those of a scenario. The first has the scenario's own settings,
+/// and `Upgrade` faults lead to the others. Reports count from 1, as in `version 2`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct VersionId(pub usize);
+
+impl VersionId {
+    /// The version in which a node runs until it is upgraded.
+    pub const INITIAL: VersionId = VersionId(0);
+
+    /// Returns the number that reports show.
+    #[must_use]
+    pub const fn number(self) -> usize {
+        self.0 + 1
+    }
+}
+
+impl core::fmt::Display for VersionId {
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        write!(f, "version {}", self.number())
+    }
+}

@@ -37,6 +37,10 @@ where
         }
     }
 
+    fn lifecycle_timer() -> Option<Self::Timer> {
+        L::lifecycle_timer()
+    }
+
     fn is_tick(timer: Self::Timer) -> bool {
         L::is_tick(timer)
     }

@@ -86,6 +86,11 @@ pub trait Reader {
     /// placeholders.
     fn is_describing(&self) -> bool;
 
+    /// Returns whether these are the settings after an `Upgrade`. They may refer to the settings of
+    /// other versions, so that [`link_versions`](crate::protocol_spec::ProtocolSpec::link_versions)
+    /// must validate them.
+    fn is_upgrade(&self) -> bool;
+
     /// Reports an error.
     fn report_error(&self, error: SettingError);
 

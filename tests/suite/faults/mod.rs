@@ -5,6 +5,7 @@ mod membership;
 mod network;
 mod processes;
 mod schedules;
+mod upgrades;
 
 use std::fmt;
 

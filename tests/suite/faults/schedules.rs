@@ -58,8 +58,9 @@ fn events(run: &Run) -> Vec<(u64, u32, &'static str, u64)> {
 #[test]
 fn every_kind_that_can_repeat_is_generated() {
     for (name, info) in fault_kinds() {
-        let can_repeat = !matches!(info.end, FaultEnd::Never | FaultEnd::Window)
-            && info.start != FaultStart::AtStart;
+        let can_repeat =
+            !matches!(info.end, FaultEnd::Never | FaultEnd::Window | FaultEnd::Downtime)
+                && info.start != FaultStart::AtStart;
         let is_listed = KINDS.iter().any(|kind| kind.starts_with(&format!("{name}(")));
         assert_eq!(is_listed, can_repeat, "{name}");
     }

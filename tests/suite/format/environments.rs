@@ -61,6 +61,7 @@ const GRAMMAR: &[(&str, &[&str])] = &[
         &[
             "Crash(<set>, <start>, {<end>, disk: Lost,} {loses: <set>})",
             "Leave(<set>, <start>)",
+            "Upgrade([<set>, {<node>}], {for: <long>,} {drain: <time>,} <start>)",
             "Join(<set>, at: <time>)",
             "Churn(<set>, <delay>, <long>, {crashes: <p>,} {at: <time>,} {for: <long>})",
             "Pause(<set>, {TimersFirst,} <start>, <end>)",

@@ -87,7 +87,9 @@ fn faults_and_workload_entries_share_their_timing_fields() {
         // configures a search.
         let is_permanent = ["Drift", "Byzantine", "Chaos"].iter().any(|it| path.ends_with(it));
         assert!(has("at") || is_permanent, "{path} cannot start");
-        assert!(has("until") || !has("for"), "{path} has `for` without `until`");
+        // The `for` of an upgrade applies to each of its targets in turn.
+        let has_one_period = has("for") && !path.ends_with("Upgrade");
+        assert!(has("until") || !has_one_period, "{path} has `for` without `until`");
         assert!(has("until") && has("count") || !has("every"), "{path} cannot stop repeating");
         assert!(has("every") || !has("count"), "{path} has `count` without `every`");
     }

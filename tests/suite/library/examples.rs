@@ -143,8 +143,8 @@ fn library_covers_every_format_feature() {
             network_features.iter().filter(|(_, is_enabled)| *is_enabled).map(|(name, _)| *name),
         );
     }
-    // Only real servers can be killed, and the library starts no programs.
-    used.entry("scenario.faults").or_default().extend(["Kill", "CorruptFile"].map(str::to_owned));
+    // Only real servers have files, and the library starts no programs.
+    used.entry("scenario.faults").or_default().extend(["CorruptFile".to_owned()]);
     let docs = describe(builtin_registry().entries());
     let mut missing = Vec::new();
     for (path, keywords) in &used {

@@ -117,8 +117,8 @@ fn service_graph(calls: &[Operation], client_crash: Option<u64>) -> String {
     let crash = client_crash.map(|at| format!(r#"Crash(node: "client", at: {at}ms)"#));
     format!(
         r#"name: "a", services: {{"client": (), "api": (on: {{{}}}), "silent": (on: {{"get": []}}),
-        "down": (on: {{"get": []}}, kill: [(at: 0s)])}}, workload: [{}],
-        faults: [Crash(node: "silent", at: 1ms), {}], stop: (at: 2s, when: Never)"#,
+        "down": (on: {{"get": []}})}}, workload: [{}],
+        faults: [Kill(node: "down", at: 0s), Crash(node: "silent", at: 1ms), {}], stop: (at: 2s, when: Never)"#,
         Vec::from_iter(endpoints).join(", "),
         Vec::from_iter(workload).join(", "),
         crash.unwrap_or_default()

@@ -100,7 +100,8 @@ fn assert_all(status: AssertionStatus, fields: &str) {
 fn later_polls_do_not_dilute_a_ratio() {
     assert_all(
         AssertionStatus::Violated,
-        r#"services: {"db": (store: Database, on: {"w": [Io("900ms"), Call("down"), Write], "changes": [Changes]}), "down": (on: {"get": []}, kill: [(at: "0s")]), "p": (poll: (call: "db.changes", every: "10ms", each: [Cpu("1ms")]))},
+        r#"services: {"db": (store: Database, on: {"w": [Io("900ms"), Call("down"), Write], "changes": [Changes]}), "down": (on: {"get": []}), "p": (poll: (call: "db.changes", every: "10ms", each: [Cpu("1ms")]))},
+            faults: [Kill(node: "down", at: "0s")],
             workload: [(every: "10ms", at: "200ms", until: "990ms", do: Call("db.w"))],
             expect: ["success_ratio(db) before 1s >= 0.95", "success_ratio(db) before 2s >= 0.95"], stop: (at: "30s", when: Never)"#,
     );
@@ -165,7 +166,7 @@ fn later_faults_count_and_later_requests_do_not() {
     );
     assert_all(
         AssertionStatus::Held,
-        r#"services: {"api": (on: {"get": [Io("100ms")], "bad": [Call("down")]}), "down": (on: {"get": []}, kill: [(at: "0s")])},
+        r#"services: {"api": (on: {"get": [Io("100ms")], "bad": [Call("down")]}), "down": (on: {"get": []})}, faults: [Kill(node: "down", at: "0s")],
             workload: [(every: "10ms", until: "5s", do: Call("api.get")), (every: "10ms", at: "5s", until: "6s", do: Call("api.bad"))],
             expect: ["success_ratio before 5s == 1"]"#,
     );
@@ -204,7 +205,7 @@ fn calls_can_take_longer_than_the_run() {
 
 #[test]
 fn latency_bound_states_the_failed_operations_that_it_omits() {
-    let text = r#"Scenario(name: "t", services: {"api": (on: {"get": [Io("1ms")], "bad": [Call("down")]}), "down": (on: {"get": []}, kill: [(at: "0s")])},
+    let text = r#"Scenario(name: "t", services: {"api": (on: {"get": [Io("1ms")], "bad": [Call("down")]}), "down": (on: {"get": []})}, faults: [Kill(node: "down", at: "0s")],
         workload: [(every: "100ms", count: 30, do: Call("api.get")), (every: "100ms", at: "1050ms", count: 14, do: Call("api.bad"))],
         expect: ["max(call_latency) < 1s", "max(call_latency) after 2s < 1s", "max(call_latency) before 950ms < 1s"])"#;
     let run = run_unexplained(&parse(builtin_registry(), text));

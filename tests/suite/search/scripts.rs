@@ -30,6 +30,8 @@ const FAULTS: &[(&str, bool)] = &[
     ("Crash(node: Random(count: 1), loses: [M],)", true),
     (r#"Crash(node: N, for: "7ms")"#, false),
     ("Kill(node: N)", true),
+    (r#"Upgrade(node: [N, M], drain: "2ms", for: "7ms")"#, false),
+    (r#"Upgrade(node: N, set: {"protocol.timeout": "90ms"}, for: "7ms")"#, false),
     ("Leave(node: N)", false),
     (r#"Pause(node: N, for: "30ms")"#, false),
     (r#"Slow(node: N, processing: Exponential(mean: "2ms"))"#, true),

@@ -7,6 +7,7 @@ use builtin::builtin_registry;
 use format::editor::{Change, edit, source_of};
 use format::{FaultKind, FaultSpec, Scenario};
 use kernel::property::MetricUnit;
+use kernel::protocol_spec::FaultModel;
 use kernel::time::SimDuration;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
@@ -54,8 +55,10 @@ pub enum Edit {
     Crash,
     Outage,
     Bound,
+    Upgrade,
 }
 
+/// The edits that are combined in pairs.
 const EDITS: [Edit; 8] = [
     Edit::MoreNodes,
     Edit::SecondSender,
@@ -175,6 +178,14 @@ impl Input {
                 let length = [50, 700, 3_500].choose(rng)?;
                 append("faults", format!("{fault}(node: {node}, at: 0s, for: {length}ms)"))
             }
+            Edit::Upgrade => {
+                let at = [0, at, 50 * at].choose(rng).copied()?;
+                let changes = self.other_timeout(rng).unwrap_or_default();
+                append(
+                    "faults",
+                    format!("Upgrade(node: {node}, set: {{{changes}}}, at: {at}ms, for: 40ms)"),
+                )
+            }
             Edit::Bound => {
                 let mut latencies =
                     self.entry.metrics.iter().filter(|it| it.unit == MetricUnit::Time);
@@ -182,6 +193,16 @@ impl Input {
                 append("expect", format!("\"mean({}) <= 30s\"", latency.name))
             }
         }
+    }
+
+    /// Returns a timeout with a value that the protocol declares to keep its guarantees. Unlike
+    /// other settings, a timeout may differ between the nodes of a cluster.
+    fn other_timeout(&self, rng: &mut ChaCha8Rng) -> Option<String> {
+        let scenario = self.scenario()?;
+        let setting = scenario.free_settings.choose(rng)?;
+        let variation = setting.variation.filter(|it| it.forfeits.is_empty())?;
+        scenario.settings.duration(setting)?;
+        Some(format!("\"protocol.{}\": {}", setting.name, variation.values.choose(rng)?))
     }
 
     /// Returns whether the scenario is valid after an edit, and the protocol's guarantees still
@@ -210,6 +231,8 @@ impl Input {
             Edit::Crash => allows_faults && !scenario.faults.last().is_some_and(is_fatal),
             // A client that crashes does not retransmit what the outage has dropped.
             Edit::Outage => allows_faults && !scenario.faults.iter().any(is_fatal),
+            // A client that restarts forgets its requests.
+            Edit::Upgrade => allows_faults && !scenario.faults.iter().any(is_fatal),
             Edit::MoreNodes | Edit::SecondSender | Edit::MoreRequests | Edit::Bound => true,
         }
     }
@@ -226,8 +249,10 @@ fn has_short_timeout(scenario: &Scenario) -> bool {
 /// Returns whether a fault crashes the only node with some kind of request. The run may then
 /// have nothing to check, and is rightly inconclusive.
 fn crashes_only_client(scenario: &Scenario, fault: &FaultSpec) -> bool {
-    let FaultKind::Crash { node, .. } = &fault.kind else {
-        return false;
+    let node = match &fault.kind {
+        FaultKind::Crash { node, .. } => node,
+        FaultKind::Upgrade { node, .. } if !fault.is_initial_upgrade() => &node.0[0],
+        _ => return false,
     };
     scenario.workload.iter().any(|entry| {
         let mut similar =
@@ -253,6 +278,9 @@ fn generate(tier: Tier) -> Vec<Input> {
         }
         if tier == Tier::Slow {
             inputs.extend(EDITS.into_iter().filter_map(|it| template.edited(it, rng)));
+        }
+        if tier == Tier::Slow || rng.random_ratio(1, 3) {
+            inputs.extend(template.edited(Edit::Upgrade, rng));
         }
         inputs.push(template);
     }
@@ -316,6 +344,24 @@ pub fn planted_bugs(tier: Tier) -> Vec<Input> {
         }
     }
     inputs
+}
+
+/// Returns the inputs of [`planted_bugs`], in which only an upgrade brings the bug. The fix is to
+/// remove the bug from that upgrade.
+pub fn bugs_of_new_versions(tier: Tier) -> Vec<Input> {
+    let with_upgrade = |input: Input| {
+        let bug = input.bug.as_ref()?.rsplit('=').next()?;
+        let count = (0..).map_while(|it: u32| input.source(&["faults", &it.to_string()])).count();
+        let has_restarts = input.scenario()?.fault_model() == FaultModel::CrashRecovery;
+        let at = if has_restarts { "1ms" } else { "0s" };
+        let upgrade = format!("Upgrade(node: All, at: {at}, for: 10ms)");
+        Some(Input {
+            text: edit(&input.text, None, &["faults"], &Change::Append(upgrade))?,
+            bug: Some(format!(r#"--set=faults[{count}].set={{"protocol.bug": {bug}}}"#)),
+            ..input
+        })
+    };
+    planted_bugs(tier).into_iter().filter_map(with_upgrade).collect()
 }
 
 /// Returns failure detectors on random networks, whose bug is a timeout within the latencies.

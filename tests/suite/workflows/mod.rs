@@ -18,6 +18,7 @@ mod project;
 mod runs_replay;
 mod saved_failures_are_tests;
 mod udp_agrees;
+mod upgrades_are_restarts;
 
 use std::ops::ControlFlow;
 

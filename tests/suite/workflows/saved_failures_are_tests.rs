@@ -5,7 +5,7 @@
 
 use serde_json::Value;
 
-use super::inputs::{Input, planted_bugs, short_timeouts};
+use super::inputs::{Input, bugs_of_new_versions, planted_bugs, short_timeouts};
 use super::project::{FILE, Project};
 use super::{Outcome, Tier, check_inputs};
 
@@ -55,6 +55,15 @@ fn holds_for_planted_bugs(tier: Tier) {
 }
 
 in_both_tiers!(holds_for_planted_bugs, super::Tier::Regular, super::Tier::Slow);
+
+fn holds_for_bugs_of_new_versions(tier: Tier) {
+    let seeds = if tier == Tier::Regular { "--seeds=100" } else { "--seeds=1000" };
+    check_inputs(&bugs_of_new_versions(tier), |input, project| {
+        finds_and_fixes(input, project, &["--chaos", seeds])
+    });
+}
+
+in_both_tiers!(holds_for_bugs_of_new_versions, super::Tier::Regular, super::Tier::Slow);
 
 fn holds_for_short_timeouts(count: usize) {
     check_inputs(&short_timeouts(count), |input, project| {

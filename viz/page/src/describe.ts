@@ -157,6 +157,8 @@ export function describe(run: Run, event: number): Description {
       return nodeEvent("is no longer a member", run.faultOf(event), "");
     case "join":
       return nodeEvent("joins", run.faultOf(event), "");
+    case "upgrade":
+      return nodeEvent(`upgrade ${run.textOf(event)}`, run.faultOf(event), "");
     case "fault":
       if (partition) {
         const interval = run.intervalFrom(event);

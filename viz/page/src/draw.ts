@@ -332,6 +332,8 @@ function drawMarker(
     case "recover":
     case "join":
       return disc(size, palette.paper, color(palette.bad));
+    case "upgrade":
+      return disc(size, color(palette.unsure), color(palette.bad));
     case "drop":
     case "skip":
       return cross(0.9 * size, color(palette.unsure), size / 2);

@@ -87,6 +87,7 @@ impl ProtocolSpec for MaelstromSettings {
         fault_free_only: &["total_availability"],
         has_own_transport: true,
         has_final_phase: true,
+        fixed_settings: &["workload"],
         template: Template {
             parameters: r#"workload: Broadcast, program: "./node""#,
             comment: &[

@@ -33,8 +33,7 @@ use crate::process::{Process, require};
 const START_DELAY_MAX: u32 = 20_000_000;
 /// Maximum virtual duration of a `setup` command.
 const SETUP_TIME_MAX: SimDuration = SimDuration::from_secs(600);
-/// Maximum time between two ticks. A tick is always pending, because a `Kill` takes effect through
-/// it.
+/// Maximum time between two ticks.
 const TICK_MAX: SimDuration = SimDuration::from_secs(3_600);
 
 /// The results of the `setup` commands of this process. Each is identified by the scenario's
@@ -144,7 +143,7 @@ impl Host {
         });
         let position = groups.partition_point(|(_, nodes)| nodes.end <= me.0);
         let mut host = Host {
-            group: settings.servers.0.get(position).map(|(_, group)| group.clone()),
+            group: settings.group_of(me),
             name: options.hosts[me.index()].1.clone(),
             index: me.0 - groups[position].1.start,
             transport: Transport::new(hardware.machine.clone()),
@@ -360,6 +359,8 @@ impl Host {
             }
             Program::Starting(time) if time <= now => {
                 self.output = Output::default();
+                self.settings.switch_to(fx.env().version);
+                self.group = self.settings.group_of(fx.me());
                 let script = self.group.as_ref().map_or(&self.settings.client, |it| &it.command);
                 let node = fx.me();
                 Program::Running(

@@ -84,6 +84,10 @@ impl Protocol for Layer {
             .handle(event, fx);
     }
 
+    fn lifecycle_timer() -> Option<Self::Timer> {
+        Some(Timer::Tick)
+    }
+
     fn is_tick(timer: Timer) -> bool {
         timer == Timer::Tick
     }

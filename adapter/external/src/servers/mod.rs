@@ -12,7 +12,9 @@ mod transport;
 use std::net::Ipv4Addr;
 use std::ops::Range;
 use std::path::PathBuf;
+use std::sync::Arc;
 
+use kernel::id::VersionId;
 use kernel::port_spec::PropertySpec;
 use kernel::prelude::*;
 use kernel::protocol_spec::{
@@ -71,6 +73,9 @@ pub struct ServersSettings {
     nodes: u32,
     #[setting(value = None)]
     permit: Option<Permit>,
+    /// The settings of all versions, if there are several.
+    #[setting(value = Arc::default())]
+    versions: Arc<[ServersSettings]>,
 }
 
 #[derive(Clone, Debug, Settings)]
@@ -133,6 +138,23 @@ impl ServersSettings {
         reader.error(ErrorKind::OutOfRange, "servers", title, label);
     }
 
+    /// Replaces these settings with those of a version.
+    fn switch_to(&mut self, version: VersionId) {
+        if let Some(next) = self.versions.get(version.0).cloned() {
+            *self = ServersSettings {
+                permit: self.permit,
+                versions: Arc::clone(&self.versions),
+                ..next
+            };
+        }
+    }
+
+    /// Returns the group of a node, or `None` if it is a client.
+    fn group_of(&self, node: NodeId) -> Option<ServerGroup> {
+        let position = self.groups().partition_point(|(_, nodes)| nodes.end <= node.0);
+        self.servers.0.get(position).map(|(_, group)| group.clone())
+    }
+
     fn server_count(&self) -> u32 {
         self.servers.0.iter().map(|(_, group)| group.count).sum()
     }
@@ -184,6 +206,7 @@ impl ProtocolSpec for ServersSettings {
         implied_property: Some(assertions::NAME),
         has_own_transport: true,
         fault_free_only: &["total_availability"],
+        fixed_settings: &["workload", "directory"],
         limit_marks: &["mapped_file_kept"],
         sync_mark: Some("sync"),
         template: Template {
@@ -271,6 +294,13 @@ impl ProtocolSpec for ServersSettings {
 
     fn grant(&mut self, permit: Permit) {
         self.permit = Some(permit);
+    }
+
+    fn link_versions(versions: &mut [Self], _: &dyn Reader) {
+        let all: Arc<[ServersSettings]> = Arc::from(&*versions);
+        for version in versions {
+            version.versions = Arc::clone(&all);
+        }
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

@@ -1,5 +1,6 @@
 //! `stormglass export --to bundle`: packages a run as one file.
 
+use std::collections::BTreeSet;
 use std::path::{Display, Path};
 
 use engine::trace::MODEL_VERSION;
@@ -56,10 +57,10 @@ pub(super) fn export_bundle(
         let origin = origin.as_deref().map(|path| format!(" (from {})", display(path)));
         out.print(format_args!("included   {name}{}\n", origin.unwrap_or_default()));
     }
-    if let Some(program) = &scenario.protocol.hosting.program {
+    for directory in BTreeSet::from_iter(scenario.protocol.programs().map(|it| &it.directory)) {
         out.note(format_args!(
             "note: the bundle does not include the program; send its files in {} separately",
-            program.directory.display()
+            directory.display()
         ));
     }
     write_file(out, &output, &bundle.archive, args.force)

@@ -39,7 +39,7 @@ impl Edge {
             // If all hosts have been tried, prefer the one that was tried longest ago.
             let tried = call.attempts.iter().rposition(|it| it.host == host);
             let tried = if route.avoids_tried { tried } else { None };
-            (hosts.draining == Some(host), is_open, tried)
+            (hosts.draining.contains(&host), is_open, tried)
         };
         // A cached DNS record is used even if its host has left the rotation, but not if the host
         // is known to fail.

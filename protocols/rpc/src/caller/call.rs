@@ -34,8 +34,8 @@ pub struct NewCall<Q> {
 pub struct Hosts {
     /// The node IDs. The range is not empty.
     pub nodes: Range<u32>,
-    /// A host that is out of rotation. It is used only if there is no other host.
-    pub draining: Option<NodeId>,
+    /// The hosts that are out of rotation. One is used only if there is no other host.
+    pub draining: Vec<NodeId>,
     /// The key for `Balance(ByKey)`.
     pub key: u64,
 }
@@ -43,7 +43,7 @@ pub struct Hosts {
 impl From<Range<u32>> for Hosts {
     fn from(nodes: Range<u32>) -> Hosts {
         assert!(!nodes.is_empty(), "a call needs at least one host");
-        Hosts { nodes, draining: None, key: 0 }
+        Hosts { nodes, draining: Vec::new(), key: 0 }
     }
 }
 

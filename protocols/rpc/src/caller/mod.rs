@@ -144,6 +144,11 @@ impl<S: Service> Caller<S> {
         }
     }
 
+    /// Replaces the edges. No call may be in flight.
+    pub(crate) fn replace_edges(&mut self, edges: Vec<Edge>) {
+        self.edges = edges;
+    }
+
     /// Returns the sequence number that the next call will get.
     pub fn next_call_number(&self) -> u32 {
         self.calls.next_number()

@@ -171,6 +171,12 @@ impl<S: Service, T: Clone> Executor<S, T> {
         self.connections.clear();
     }
 
+    /// Replaces the server model and the edges. The executor must have been [reset](Self::reset).
+    pub fn reconfigure(&mut self, model: ServerModel, edges: Vec<Edge>) {
+        self.workers = WorkerPool::new(model);
+        self.caller.replace_edges(edges);
+    }
+
     /// Returns the number of queued and running jobs.
     pub(crate) fn in_flight(&self) -> usize {
         self.jobs.count()

@@ -9,13 +9,14 @@ use alloc::vec::Vec;
 use alloc::{format, vec};
 use core::mem::discriminant;
 
+use kernel::id::VersionId;
 use kernel::prelude::*;
 use kernel::settings::{Named, Span, SpannedText};
 use kernel::text::Text;
 use rpc::LoadBalancing;
 use rpc::caller::{OnTimeout, Policy};
 
-use super::{Endpoint, Graph, ServiceInfo};
+use super::{Endpoint, Graph, ServiceInfo, ServiceList};
 use crate::Operation;
 use crate::program::Op;
 use crate::settings::{ServiceSettings, Store};
@@ -30,6 +31,14 @@ const POLICIES_MAX: usize = 30;
 /// The maximum number of calls and writes that one request can cause, without retries.
 const SUBCALLS_MAX: u32 = 1_000_000;
 
+/// The identity of a cache prefix.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Prefix {
+    Named(String),
+    /// A handler and the position of the step in it. The versions of a handler share their entries.
+    Unnamed(usize, u32),
+}
+
 /// The state of the construction of a graph.
 pub(crate) struct Builder<'r> {
     graph: Graph,
@@ -39,8 +48,11 @@ pub(crate) struct Builder<'r> {
     cached_prefixes: Vec<String>,
     invalidations: Vec<SpannedText>,
     reader: &'r dyn Reader,
-    prefixes: BTreeMap<String, u32>,
+    prefixes: BTreeMap<Prefix, u32>,
     last_prefix: u32,
+    /// The endpoint that is being compiled, and the number of its unnamed prefixes so far. A poller
+    /// has an index after the endpoints.
+    handler: (usize, u32),
     /// The location of the first call from one service to another.
     calls: BTreeMap<(usize, usize), Span>,
     /// The location of each program's handler.
@@ -48,12 +60,8 @@ pub(crate) struct Builder<'r> {
 }
 
 impl<'r> Builder<'r> {
-    /// Builds the graph. If an error is reported, the graph is incomplete.
-    pub(crate) fn build(
-        services: &[(SpannedText, ServiceSettings)],
-        reader: &'r dyn Reader,
-    ) -> Graph {
-        let mut builder = Builder {
+    fn new(reader: &'r dyn Reader) -> Self {
+        Builder {
             graph: Graph::default(),
             work: 0,
             cached_prefixes: Vec::new(),
@@ -61,35 +69,77 @@ impl<'r> Builder<'r> {
             reader,
             prefixes: BTreeMap::new(),
             last_prefix: 0,
+            handler: (0, 0),
             calls: BTreeMap::new(),
             spans: Vec::new(),
-        };
-        if let Some((name, _)) = services.get(SERVICES_MAX) {
-            builder.error(
-                name.span,
-                format!("more than {SERVICES_MAX} services"),
-                "exceeds the limit",
-            );
-            return builder.graph;
         }
-        for (name, settings) in services {
-            builder.add_service(name, settings);
+    }
+
+    /// Returns a graph that has only the services, their nodes and the names of their endpoints.
+    pub(crate) fn assign_nodes(services: &ServiceList, reader: &'r dyn Reader) -> Graph {
+        let mut builder = Builder::new(reader);
+        builder.add_services(&[services]);
+        builder.graph
+    }
+
+    /// Builds the graph of each version. All versions must have the same services and nodes. If an
+    /// error is reported, the graphs are incomplete.
+    ///
+    /// The graphs share their endpoints, programs and edges, so that the indices in one version are
+    /// valid in the others.
+    pub(crate) fn build(versions: &[&ServiceList], reader: &'r dyn Reader) -> Vec<Graph> {
+        let mut builder = Builder::new(reader);
+        if !builder.add_services(versions) {
+            return vec![builder.graph];
         }
-        for (index, (name, settings)) in services.iter().enumerate() {
-            builder.compile_handlers(index, name.span, settings);
+        let mut services = Vec::new();
+        for version in versions {
+            // The limit applies to each version.
+            builder.work = 0;
+            for (index, (name, settings)) in version.iter().enumerate() {
+                builder.compile_handlers(index, name.span, settings);
+            }
+            services.push(builder.graph.services.clone());
         }
-        for (index, (_, settings)) in services.iter().enumerate() {
-            builder.add_edges(index, &settings.calls);
+        for (version, services) in versions.iter().zip(&mut services) {
+            for (index, (_, settings)) in version.iter().enumerate() {
+                services[index].edges = builder.edges(index, &settings.calls);
+            }
         }
         let known: Vec<&str> = builder.cached_prefixes.iter().map(String::as_str).collect();
         for prefix in &builder.invalidations {
             reader.check_name(prefix.span.into(), "cache prefix", prefix.as_str(), &known);
         }
-        builder.check_polls();
+        services.iter().for_each(|it| builder.check_polls(it));
         if let Some(order) = builder.callees_first() {
-            builder.number_subcalls(&order);
+            builder.number_subcalls(&order, &services);
         }
-        builder.graph
+        let Graph { endpoints, programs, .. } = builder.graph;
+        let graph = |(version, services)| Graph {
+            services,
+            endpoints: endpoints.clone(),
+            programs: programs.clone(),
+            version: VersionId(version),
+        };
+        let graphs = Vec::from_iter(services.into_iter().enumerate().map(graph));
+        for (graph, version) in graphs.iter().zip(versions).skip(1) {
+            check_pool_modes(graph, &graphs[0], version, reader);
+        }
+        graphs
+    }
+
+    /// Adds the services with the endpoints of all versions. Returns `false` if there are too many.
+    fn add_services(&mut self, versions: &[&ServiceList]) -> bool {
+        if let Some((name, _)) = versions[0].get(SERVICES_MAX) {
+            let title = format!("more than {SERVICES_MAX} services");
+            self.error(name.span, title, "exceeds the limit");
+            return false;
+        }
+        for (index, (name, settings)) in versions[0].iter().enumerate() {
+            let handlers = versions.iter().flat_map(|it| &it[index].1.on.0);
+            self.add_service(name, settings, &Vec::from_iter(handlers.map(|(name, _)| name)));
+        }
+        true
     }
 
     fn error(&self, span: Span, title: impl Into<String>, label: impl Into<String>) {
@@ -109,15 +159,19 @@ impl<'r> Builder<'r> {
     }
 
     /// Adds a service with its nodes and the names of its endpoints.
-    fn add_service(&mut self, name: &SpannedText, settings: &ServiceSettings) {
+    fn add_service(
+        &mut self,
+        name: &SpannedText,
+        settings: &ServiceSettings,
+        handlers: &[&SpannedText],
+    ) {
         self.check_identifier(name);
-        let added = settings.upgrade.iter().flat_map(|upgrade| &upgrade.on.0);
         let (kind, mut names) = match settings.store {
             Some(Store::Lru { .. }) => (Some("cache command"), vec!["get", "set"]),
             Some(Store::Queue { .. }) => (Some("queue command"), vec!["publish"]),
             _ => (None, Vec::new()),
         };
-        for (endpoint, _) in settings.on.0.iter().chain(added) {
+        for endpoint in handlers {
             self.check_identifier(endpoint);
             if let Some(kind) = kind {
                 self.reader.check_name(endpoint.span.into(), kind, endpoint.as_str(), &names);
@@ -130,7 +184,7 @@ impl<'r> Builder<'r> {
         endpoints.extend(names.iter().map(|endpoint| Endpoint {
             name: Text::from(format!("{}.{endpoint}", name.as_str()).as_str()),
             service: services.len(),
-            programs: [None; 2],
+            programs: Vec::new(),
             needs_primary: false,
         }));
 
@@ -151,7 +205,6 @@ impl<'r> Builder<'r> {
             poll: None,
         };
         let autoscales = settings.autoscale.is_some();
-        let has_operations = autoscales || settings.upgrade.is_some() || !settings.kill.is_empty();
         let problems = [
             (
                 service.nodes.end > NODES_MAX && first <= NODES_MAX,
@@ -169,7 +222,7 @@ impl<'r> Builder<'r> {
                 "for an event loop, `queue` limits all requests in progress",
             ),
             (
-                service.is_client() && (has_operations || shards > 1 || settings.store.is_some()),
+                service.is_client() && (autoscales || shards > 1 || settings.store.is_some()),
                 "has no handlers",
                 "add handlers with `on`",
             ),
@@ -183,11 +236,6 @@ impl<'r> Builder<'r> {
                 "has more replicas than `autoscale.max`",
                 "`replicas` is the minimum",
             ),
-            (
-                settings.kill.iter().any(|it| it.replica >= count),
-                "lacks a replica that `kill` names",
-                "replicas are numbered from 0",
-            ),
         ];
         services.push(service);
         for (_, title, label) in problems.into_iter().filter(|(is_present, ..)| *is_present) {
@@ -195,7 +243,12 @@ impl<'r> Builder<'r> {
         }
     }
 
+    /// Gives a service the settings of the next version, and compiles its handlers.
     fn compile_handlers(&mut self, service: usize, span: Span, settings: &ServiceSettings) {
+        let info = &mut self.graph.services[service];
+        info.settings = settings.clone();
+        info.model = settings.server.model().unwrap_or_default();
+        info.poll = None;
         let built_in = match &settings.store {
             Some(Store::Lru { .. }) => vec![Op::RunCacheCommand],
             Some(Store::Queue { to, .. }) => {
@@ -208,33 +261,33 @@ impl<'r> Builder<'r> {
         for index in self.graph.services[service].endpoints.clone() {
             let full_name = self.graph.endpoints[index].name.clone();
             let name = full_name.as_str().rsplit('.').next().unwrap_or_default();
-            let mut is_compiled = false;
-            let mut compile = |handlers: &Named<Vec<Step>>, is_required: bool| {
-                let handler = handlers.0.iter().find(|(it, _)| it.as_str() == name);
-                let (span, steps) = match handler {
-                    Some((name, steps)) => (name.span, steps.as_slice()),
-                    None => is_required.then_some((span, &[][..]))?,
-                };
-                let (program, needs_primary) =
-                    self.add_program((service, span), steps, built_in.clone());
-                let endpoint = &mut self.graph.endpoints[index];
-                let differs =
-                    core::mem::replace(&mut endpoint.needs_primary, needs_primary) != needs_primary;
-                if core::mem::replace(&mut is_compiled, true) && differs && settings.replicas > 1 {
-                    let title = "an upgrade cannot move an endpoint between the primary and the \
-                        read replicas";
-                    self.error(span, title, "add an endpoint with a new name");
+            let (span, steps) = match settings.on.0.iter().find(|(it, _)| it.as_str() == name) {
+                Some((name, steps)) => (name.span, steps.as_slice()),
+                None if !built_in.is_empty() => (span, &[][..]),
+                None => {
+                    self.graph.endpoints[index].programs.push(None);
+                    continue;
                 }
-                Some(program)
             };
-            let old = compile(&settings.on, !built_in.is_empty());
-            let new = settings.upgrade.as_ref().and_then(|it| compile(&it.on, false));
-            self.graph.endpoints[index].programs = [old, new.or(old)];
+            self.handler = (index, 0);
+            let (program, needs_primary) =
+                self.add_program((service, span), steps, built_in.clone());
+            let endpoint = &mut self.graph.endpoints[index];
+            let has_moved = endpoint.needs_primary != needs_primary
+                && endpoint.programs.iter().any(Option::is_some);
+            endpoint.needs_primary = needs_primary;
+            endpoint.programs.push(Some(program));
+            if has_moved && settings.replicas > 1 {
+                let title =
+                    "an upgrade cannot move an endpoint between the primary and the read replicas";
+                self.error(span, title, "add an endpoint with a new name");
+            }
         }
         if let Some(poll) = &settings.poll
             && let Some(endpoint) = self.resolve_call(service, &poll.call)
         {
             let location = (service, poll.call.span);
+            self.handler = (self.graph.endpoints.len() + service, 0);
             let (fetch, _) = self.add_program(location, &[], vec![Op::Poll { endpoint }]);
             let (each, writes) = self.add_program(location, &poll.each, Vec::new());
             self.graph.services[service].poll = Some((fetch, each));
@@ -315,16 +368,22 @@ impl<'r> Builder<'r> {
         Some(cache.endpoints.start + usize::from(!is_get))
     }
 
-    /// Returns the number of a named cache prefix, or a new number.
+    /// Returns the number of a cache prefix.
     fn prefix(&mut self, name: Option<&SpannedText>) -> u32 {
         self.last_prefix += 1;
-        let new = self.last_prefix;
-        name.map_or(new, |name| *self.prefixes.entry(name.as_str().to_owned()).or_insert(new))
+        let prefix = match name {
+            Some(name) => Prefix::Named(name.as_str().to_owned()),
+            None => {
+                self.handler.1 += 1;
+                Prefix::Unnamed(self.handler.0, self.handler.1)
+            }
+        };
+        *self.prefixes.entry(prefix).or_insert(self.last_prefix)
     }
 
-    /// Adds an edge for each service that `caller` calls. A client can call every service except
+    /// Returns an edge for each service that `caller` calls. A client can call every service except
     /// caches.
-    fn add_edges(&mut self, caller: usize, calls: &Named<Vec<Policy>>) {
+    fn edges(&self, caller: usize, calls: &Named<Vec<Policy>>) -> Vec<(usize, Vec<Policy>)> {
         let services = &self.graph.services;
         let is_called = |callee: &usize| match services[caller].is_client() {
             true => {
@@ -353,12 +412,12 @@ impl<'r> Builder<'r> {
             }
             (callee, policies)
         });
-        self.graph.services[caller].edges = edges.collect();
+        edges.collect()
     }
 
     /// Checks that each poller calls an endpoint that returns the changes of a whole database.
-    fn check_polls(&self) {
-        let Graph { services, endpoints, programs, .. } = &self.graph;
+    fn check_polls(&self, services: &[ServiceInfo]) {
+        let Graph { endpoints, programs, .. } = &self.graph;
         for poll in services.iter().filter_map(|it| it.settings.poll.as_ref()) {
             let Some(endpoint) = self.graph.find_endpoint(&poll.call.text).map(|it| &endpoints[it])
             else {
@@ -426,14 +485,16 @@ impl<'r> Builder<'r> {
     /// Numbers the calls and writes of each request in depth-first order. The n-th call to an
     /// endpoint has the same number before and after an upgrade, so a write keeps its identity if a
     /// retry reaches the other version.
-    fn number_subcalls(&mut self, callees_first: &[usize]) {
+    fn number_subcalls(&mut self, callees_first: &[usize], versions: &[Vec<ServiceInfo>]) {
         let mut totals = vec![0_u32; self.graph.endpoints.len()];
-        for service in callees_first {
-            let service = &self.graph.services[*service];
+        for &service in callees_first {
+            let endpoints = self.graph.services[service].endpoints.clone();
             let handlers =
-                service.endpoints.clone().map(|it| (Some(it), self.graph.endpoints[it].programs));
-            let pollers = service.poll.map(|(fetch, each)| (None, [Some(fetch), Some(each)]));
-            for (endpoint, versions) in handlers.chain(pollers).collect::<Vec<_>>() {
+                endpoints.map(|it| (Some(it), self.graph.endpoints[it].programs.clone()));
+            let polls = versions.iter().filter_map(|it| it[service].poll);
+            let pollers =
+                (None, polls.flat_map(|(fetch, each)| [Some(fetch), Some(each)]).collect());
+            for (endpoint, versions) in handlers.chain([pollers]).collect::<Vec<_>>() {
                 let mut numbers = BTreeMap::new();
                 let mut total = 0_u32;
                 for program in versions.into_iter().flatten() {
@@ -467,6 +528,22 @@ impl<'r> Builder<'r> {
                     totals[endpoint] = total;
                 }
             }
+        }
+    }
+}
+
+/// Checks that a version keeps the mode of each pool, which both ends of a connection must know.
+fn check_pool_modes(graph: &Graph, initial: &Graph, services: &ServiceList, reader: &dyn Reader) {
+    for (caller, (name, _)) in services.iter().enumerate() {
+        let mut callees = graph.services[caller].edges.iter().map(|(callee, _)| *callee);
+        if callees.any(|callee| graph.mode(caller, callee) != initial.mode(caller, callee)) {
+            let title = "an upgrade cannot change the `mode` of a pool";
+            reader.error(
+                ErrorKind::Conflict,
+                name.span,
+                title,
+                "has another mode in a later version",
+            );
         }
     }
 }

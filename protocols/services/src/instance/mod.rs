@@ -3,7 +3,12 @@
 mod replication;
 mod telemetry;
 
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use kernel::env::Kills;
 use kernel::prelude::*;
+use kernel::property::Ignored;
 use kernel::protocol::StateSummary;
 use links::tcp::{ConnectionId, MSS, SocketEvent, SocketRequest, Sockets};
 use rpc::caller::{CompletedCall, Edge, NewCall};
@@ -16,22 +21,30 @@ use rpc::{
 use self::replication::Replication;
 use self::telemetry::{UsageMeter, call_span};
 use super::autoscaler::Autoscaler;
-use super::graph::{ServiceInfo, SharedGraph};
+use super::graph::{ServiceInfo, SharedGraph, elapsed};
 use super::interpreter::{Interpreter, SharedState, Task};
 use super::keys;
 use super::message::{Control, Datagram, Timer};
 use super::program::BODY_MAX;
 use super::queue::{QueueEvent, QueuePort};
-use super::rollout::{DRAIN_TIME, Lifecycle, elapsed};
 use super::settings::Store;
 use crate::{Data, Indication, Invoke, Operation, Reply, Request, Rows, ServiceGraph};
+
+/// The time for which a replica finishes its requests after an autoscaler has removed it.
+const DRAIN_TIME: SimDuration = SimDuration::from_secs(1);
 
 /// The top layer of a node. It runs on datagrams and on connections.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Instance {
     executor: Executor<Rows, Task>,
     interpreter: Interpreter,
-    lifecycle: Lifecycle,
+    /// The graph of each version, if there are several.
+    versions: Ignored<Arc<[SharedGraph]>>,
+    links_duplicate: bool,
+    /// Whether the process has stopped while its host is up.
+    is_down: bool,
+    /// The kills that have been handled.
+    kills: Kills,
     replication: Replication,
     meter: UsageMeter,
     autoscaler: Autoscaler,
@@ -49,6 +62,10 @@ impl Protocol for Instance {
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         self.handle(event, fx);
+    }
+
+    fn lifecycle_timer() -> Option<Timer> {
+        Some(Timer::Lifecycle)
     }
 
     fn state_summary(&self) -> Option<StateSummary> {
@@ -99,23 +116,37 @@ pub(super) const fn body_size(msg: &MessageOf<Rows>) -> u32 {
     }
 }
 
+/// Returns the state of the calls from a node to each service.
+fn new_edges(service: &ServiceInfo, node: NodeId, links_duplicate: bool) -> Vec<Edge> {
+    let edges = service.edges.iter().map(|(_, policies)| {
+        Edge::new(policies.clone(), links_duplicate).starting_at(node.0 - service.nodes.start)
+    });
+    edges.collect()
+}
+
 impl Instance {
-    pub(super) fn new(graph: SharedGraph, node: NodeId, links_duplicate: bool) -> Instance {
+    pub(super) fn new(
+        graph: SharedGraph,
+        versions: Arc<[SharedGraph]>,
+        node: NodeId,
+        links_duplicate: bool,
+    ) -> Instance {
         let service = graph.service_of(node);
-        let ServiceInfo { model, edges, settings, nodes, .. } = &graph.services[service];
-        let edges = edges.iter().map(|(_, policies)| {
-            Edge::new(policies.clone(), links_duplicate).starting_at(node.0 - nodes.start)
-        });
+        let ServiceInfo { model, settings, .. } = &graph.services[service];
+        let edges = new_edges(&graph.services[service], node, links_duplicate);
         let mut executor =
-            Executor::new(*model, edges.collect(), None, Storage::Durable, ServerState::default());
-        executor.spans = Some(alloc::vec::Vec::new());
+            Executor::new(*model, edges, None, Storage::Durable, ServerState::default());
+        executor.spans = Some(Vec::new());
 
         let mut autoscaler = Autoscaler::default();
         autoscaler.ready = settings.replicas;
         Instance {
             executor,
             interpreter: Interpreter { graph, service, state: SharedState::default() },
-            lifecycle: Lifecycle::default(),
+            versions: Ignored(versions),
+            links_duplicate,
+            is_down: false,
+            kills: Kills::default(),
             replication: Replication::default(),
             meter: UsageMeter::default(),
             autoscaler,
@@ -137,8 +168,13 @@ impl Instance {
     fn handle(&mut self, event: Event<Self>, mut fx: &mut dyn Emit<Self>) {
         let fx = &mut fx;
         self.measure(fx.monotonic());
+        // A kill precedes the other events of its instant, which its timer does not.
+        if self.kills != fx.env().kills && !matches!(event, Event::Boot(_)) {
+            self.update_lifecycle(fx);
+        }
         match event {
             Event::Boot(boot) => {
+                self.kills = fx.env().kills;
                 let is_recovery = boot.is_recovery();
                 self.executor.boot(boot, fx);
                 self.start_process(fx);
@@ -181,7 +217,7 @@ impl Instance {
 
     fn on_queue_event(&mut self, event: QueueEvent, now: LocalTime) {
         match event {
-            _ if self.lifecycle.is_down => (),
+            _ if self.is_down => (),
             QueueEvent::Confirmed(job) => self.executor.wake(job),
             QueueEvent::Delivered(receipt, content) => {
                 let graph = &self.interpreter.graph;
@@ -192,7 +228,8 @@ impl Instance {
                     size: content.size,
                     operation: Operation::Invoke,
                 };
-                if let Some(task) = graph.endpoints[service.endpoints.start].programs[0]
+                if let Some(task) = graph
+                    .program_of(&graph.endpoints[service.endpoints.start])
                     .and_then(|it| Task::delivery(graph, it, receipt))
                 {
                     self.executor.spawn(task, content.call, request, now);
@@ -267,37 +304,57 @@ impl Instance {
         }
     }
 
-    /// Stops or restarts the process if its schedule or its autoscaler requires it.
+    /// Stops or restarts the process if a fault or its autoscaler requires it.
     fn update_lifecycle(&mut self, fx: &mut impl Effects<Self>) {
-        let service = self.service();
-        let me = fx.me();
-        if service.autoscaler != Some(me) {
-            let (lifecycle, next) =
-                service.settings.lifecycle(self.index(me), self.stops_at, elapsed(fx.now()));
-            let previous = core::mem::replace(&mut self.lifecycle, lifecycle);
-            if let Some(next) = next {
-                fx.arm(Timer::Lifecycle, next);
-            }
-            if lifecycle.is_down != previous.is_down {
-                fx.request(Either::Right(SocketRequest::Listen(!lifecycle.is_down)));
-            }
-            if lifecycle.is_down && !previous.is_down {
-                fx.mark("process_stopped");
-                self.executor.reset();
-                self.interpreter.state.clear();
-            } else if previous.is_down && !lifecycle.is_down {
-                fx.mark("process_started");
-                self.start_process(fx);
+        let kills = fx.env().kills;
+        let is_new_kill = core::mem::replace(&mut self.kills, kills).begun != kills.begun;
+        let mut must_be_down = kills.begun != kills.ended;
+        if self.service().autoscaler != Some(fx.me()) {
+            let now = elapsed(fx.now());
+            match self.stops_at {
+                Some(at) if now < at => {
+                    fx.arm(
+                        Timer::Lifecycle,
+                        SimDuration::from_nanos(at.as_nanos() - now.as_nanos()),
+                    );
+                }
+                Some(_) => must_be_down = true,
+                None => (),
             }
         }
+        if !self.is_down && (must_be_down || is_new_kill) {
+            self.is_down = true;
+            fx.request(Either::Right(SocketRequest::Listen(false)));
+            fx.mark("process_stopped");
+            self.executor.reset();
+            self.interpreter.state.clear();
+        }
+        if self.is_down && !must_be_down {
+            self.is_down = false;
+            fx.request(Either::Right(SocketRequest::Listen(true)));
+            fx.mark("process_started");
+            self.switch_version(fx);
+            self.start_process(fx);
+        }
         self.report_capacity(fx);
+    }
+
+    /// Takes the settings and the handlers of the version in which the process starts.
+    fn switch_version(&mut self, fx: &mut impl Effects<Self>) {
+        let version = fx.env().version;
+        if version != self.interpreter.graph.version {
+            self.interpreter.graph = self.versions[version.0].clone();
+            let service = self.service();
+            let edges = new_edges(service, fx.me(), self.links_duplicate);
+            self.executor.reconfigure(service.model, edges);
+        }
     }
 
     fn on_timer(&mut self, timer: Timer, fx: &mut impl Effects<Self>) {
         match timer {
             Timer::Lifecycle => self.update_lifecycle(fx),
             Timer::Usage => self.report_usage(fx),
-            _ if self.lifecycle.is_down => (),
+            _ if self.is_down => (),
             Timer::Rpc(timer) => self.executor.on_timer(timer, fx),
             Timer::Poll => self.poll(fx),
             Timer::Replication => {
@@ -316,13 +373,13 @@ impl Instance {
         fx: &mut impl Effects<Self>,
     ) {
         let Interpreter { graph, service, .. } = &self.interpreter;
-        let lifecycle = self.lifecycle;
+        let is_down = self.is_down;
         let endpoints = &graph.endpoints[graph.services[*service].endpoints.clone()];
         let route = |request: &Request| {
             let endpoint = endpoints.iter().find(|it| it.name == request.endpoint);
-            match endpoint.and_then(|it| it.programs[usize::from(lifecycle.is_upgraded)]) {
+            match endpoint.and_then(|it| graph.program_of(it)) {
                 // The host's operating system rejects a datagram for a closed port.
-                _ if lifecycle.is_down => Err(CallResult::Rejected),
+                _ if is_down => Err(CallResult::Rejected),
                 Some(program) => Ok(Task::new(program, request.body_size())),
                 None => Err(CallResult::Unimplemented),
             }
@@ -360,7 +417,7 @@ impl Instance {
                 let replicas = if is_autoscaler { self.autoscaler.ready } else { self.scale() };
                 send(arrival.from, Control::Scale(replicas), fx);
             }
-            _ if self.lifecycle.is_down => (),
+            _ if self.is_down => (),
             (_, Some(Store::Database { lag }), Some(shard)) => {
                 self.on_replication(arrival, NodeId(shard.start), lag, fx)
             }

@@ -8,8 +8,8 @@ use rpc::caller::CompletedCall;
 use rpc::executor::{ServerStatus, Span};
 
 use super::{Instance, send};
+use crate::graph::elapsed;
 use crate::message::{Control, Timer};
-use crate::rollout::elapsed;
 use crate::{
     CacheAction, CallSpan, CallStatus, Capacity, Indication, Operation, Peak, Reply, Request,
     ServerSpan, Usage,
@@ -140,14 +140,14 @@ impl Instance {
         let service = self.service();
         let index = self.index(fx.me());
         let primary = service.primary(fx.me());
-        let is_serving = self.is_needed(index) && !self.lifecycle.is_down && !service.is_client();
+        let is_serving = self.is_needed(index) && !self.is_down && !service.is_client();
         fx.indicate(Indication::Capacity(Capacity {
             service: service.name.clone(),
             index,
             cores: if is_serving { service.settings.server.cores } else { 0 },
             threads: service.model.threads.unwrap_or(0),
             primary,
-            is_down: self.lifecycle.is_down,
+            is_down: self.is_down,
         }));
     }
 }

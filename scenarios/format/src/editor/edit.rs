@@ -63,7 +63,8 @@ fn entries(value: RawRon<'_>) -> Vec<Entry<'_>> {
     }
 }
 
-fn descend<'s>(value: RawRon<'s>, path: &[&str]) -> Option<RawRon<'s>> {
+/// Returns the value at a path of field names, keys and list indices.
+pub(crate) fn descend<'s>(value: RawRon<'s>, path: &[&str]) -> Option<RawRon<'s>> {
     path.iter().try_fold(value, |value, key| match value.parse_shallow() {
         ShallowValue::List(items) => items.get(key.parse::<usize>().ok()?).copied(),
         _ => entries(value).iter().find(|it| it.key == *key).map(|it| it.value),

@@ -15,6 +15,7 @@ use registry::{Registry, RegistryEntry};
 use crate::syntax::tokens::{Token, Tokens};
 use crate::{FieldDoc, describe};
 
+pub(crate) use edit::descend;
 pub use edit::{Change, edit, source_of};
 
 /// The path of the top-level struct.

@@ -2,7 +2,7 @@
 
 use super::{OwnedOverride, trimmed_suffix};
 use crate::syntax::diagnostic::{Code, Diagnostic};
-use crate::syntax::overrides::Segment;
+use crate::syntax::overrides::{Segment, new_segment, path_segments};
 use crate::syntax::parse_errors;
 use crate::syntax::raw::{Origin, ShallowValue};
 use crate::syntax::source_span::{SourceId, SourceSpan, Sources};
@@ -98,23 +98,4 @@ pub(super) fn parse_assignment(
     }
     ron?;
     Ok((segments, raw))
-}
-
-/// Splits a path such as `faults[0].node` or `faults.0.node` into segments. It starts at byte
-/// `start` of its source.
-pub(super) fn path_segments(id: SourceId, path: &str, mut start: usize) -> Vec<Segment> {
-    let next_segment = |part: &str| {
-        let segment = new_segment(id, part, start);
-        start += part.len() + 1;
-        segment
-    };
-    path.split(['.', '[']).map(next_segment).collect()
-}
-
-/// Creates the path segment that starts at byte `start` of `source`.
-fn new_segment(source: SourceId, text: &str, start: usize) -> Segment {
-    let end = start + text.len();
-    let span = SourceSpan { source, start, end };
-    let name = text.trim().trim_end_matches(']').trim().to_owned();
-    Segment { name, span }
 }

@@ -1,12 +1,11 @@
 //! Scenario variants: named sets of overrides in a scenario file.
 
 use super::OwnedOverride;
-use super::overrides::path_segments;
 use crate::parse::{is_valid_directory_name, reserved_name_label};
 use crate::syntax::context::Context;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::message_text::{join_names_or_none, sanitize_input};
-use crate::syntax::overrides::Segment;
+use crate::syntax::overrides::{Segment, path_segments};
 use crate::syntax::parse_errors;
 use crate::syntax::raw::{Entry as Field, RawRon, ShallowValue};
 use crate::syntax::source_span::SourceSpan;

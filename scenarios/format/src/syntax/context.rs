@@ -49,6 +49,11 @@ pub(crate) struct Context<'s> {
     pub(crate) free_settings: RefCell<Vec<FreeSetting>>,
     /// The files of code that the protocol would load if it had a permit.
     pub(crate) unloaded_files: RefCell<Vec<PathBuf>>,
+    /// Whether the protocol is being read with the settings of an upgrade.
+    pub(crate) is_upgrade: Cell<bool>,
+    /// Whether those settings are a combination that the file does not declare. No code may be
+    /// loaded for them.
+    pub(crate) is_undeclared: Cell<bool>,
 }
 
 /// The number of nodes, and the location at which it is defined.
@@ -99,6 +104,8 @@ impl<'s> Context<'s> {
 
             free_settings: RefCell::default(),
             unloaded_files: RefCell::default(),
+            is_upgrade: Cell::new(false),
+            is_undeclared: Cell::new(false),
             diagnostics: RefCell::default(),
             examples: RefCell::default(),
             docs: is_describing.then(RefCell::default),
@@ -158,6 +165,40 @@ impl<'s> Context<'s> {
         {
             diagnostics.push(diagnostic);
         }
+    }
+
+    /// Calls `read`, and discards the diagnostics that it reports.
+    pub(crate) fn without_diagnostics<T>(&self, read: impl FnOnce() -> T) -> T {
+        let earlier = self.diagnostics.take();
+        let value = read();
+        self.diagnostics.replace(earlier);
+        value
+    }
+
+    /// Calls `read`, and edits each diagnostic that it reports.
+    pub(crate) fn annotating<T>(
+        &self,
+        annotate: impl Fn(Diagnostic) -> Diagnostic,
+        read: impl FnOnce() -> T,
+    ) -> T {
+        let count = self.diagnostics.borrow().len();
+        let value = read();
+        let mut all = self.diagnostics.borrow_mut();
+        let found = all.split_off(count);
+        all.extend(found.into_iter().map(annotate));
+        value
+    }
+
+    /// Calls `read`, and also returns whether it has found an error, even one that is known.
+    pub(crate) fn catching_errors<T>(&self, read: impl FnOnce() -> T) -> (T, bool) {
+        let mut all = self.diagnostics.take();
+        let value = read();
+        let mut found = self.diagnostics.take();
+        let has_errors = found.iter().any(|it| it.severity == Severity::Error);
+        found.retain(|it| !all.contains(it));
+        all.append(&mut found);
+        self.diagnostics.replace(all);
+        (value, has_errors)
     }
 
     /// Returns whether the diagnostic limit has been reached.

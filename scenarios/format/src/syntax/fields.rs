@@ -193,6 +193,18 @@ impl<'r> Fields<'r> {
         }
     }
 
+    /// Returns this struct with further overrides, and without any declared field.
+    pub(crate) fn with_overrides(&self, overrides: &[RelativeOverride<'r>]) -> Fields<'r> {
+        Fields {
+            name: self.name,
+            display_name: self.display_name.clone(),
+            span: self.span,
+            entries: self.entries.clone(),
+            overrides: [&self.overrides, overrides].concat(),
+            ..Fields::empty(self.cx, self.path.clone(), self.opening_span)
+        }
+    }
+
     /// Returns the placeholder that `read` builds for this struct without input. Nothing is
     /// documented or reported.
     pub(crate) fn placeholder<T>(&self, read: impl FnOnce(&mut Fields<'_>) -> T) -> T {

@@ -5,7 +5,7 @@
 //! removed. An override whose remaining path is empty replaces the value.
 
 use super::raw::{Origin, RawRon};
-use super::source_span::SourceSpan;
+use super::source_span::{SourceId, SourceSpan};
 
 /// A path segment: a field name, map key or list index.
 #[derive(Clone, Debug)]
@@ -84,4 +84,23 @@ impl<'r> Node<'r> {
             self.overrides.push(set);
         }
     }
+}
+
+/// Splits a path such as `faults[0].node` or `faults.0.node` into segments. It starts at byte
+/// `start` of its source.
+pub(crate) fn path_segments(id: SourceId, path: &str, mut start: usize) -> Vec<Segment> {
+    let next_segment = |part: &str| {
+        let segment = new_segment(id, part, start);
+        start += part.len() + 1;
+        segment
+    };
+    path.split(['.', '[']).map(next_segment).collect()
+}
+
+/// Creates the path segment that starts at byte `start` of `source`.
+pub(crate) fn new_segment(source: SourceId, text: &str, start: usize) -> Segment {
+    let end = start + text.len();
+    let span = SourceSpan { source, start, end };
+    let name = text.trim().trim_end_matches(']').trim().to_owned();
+    Segment { name, span }
 }

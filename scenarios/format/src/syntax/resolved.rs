@@ -190,6 +190,56 @@ impl RonValue {
         fields.iter().find(|(key, _)| *key == name).map(|(_, it)| it)
     }
 
+    /// Returns the part that one segment of a `--set` path selects.
+    pub(crate) fn child(&self, segment: &str) -> Option<&RonValue> {
+        let is_named = |item: &&RonValue| matches!(item, RonValue::Struct(name, _) | RonValue::Tuple(name, _) if *name == segment);
+        match (self.resolved(), segment.parse::<usize>()) {
+            (RonValue::Map(entries), _) => {
+                entries.iter().find(|(key, _)| key == segment).map(|(_, value)| value)
+            }
+            (RonValue::List(items), Ok(index)) => items.get(index),
+            (RonValue::List(items), Err(_)) => items.iter().find(is_named),
+            _ => self.field(segment),
+        }
+    }
+
+    /// Returns the text of each field with this name, at any depth.
+    pub(crate) fn find_all(&self, name: &str) -> Vec<String> {
+        let nested = self.children().into_iter().flat_map(|it| it.find_all(name));
+        self.field(name).map(RonValue::to_line).into_iter().chain(nested).collect()
+    }
+
+    /// Lists the parts that differ from those of `original`, each as `path: value`.
+    pub(crate) fn differences(&self, path: &str, original: &RonValue) -> Vec<String> {
+        if self.to_line() == original.to_line() {
+            return Vec::new();
+        }
+        let keys = |value: &RonValue| match value.resolved() {
+            RonValue::Struct(_, fields) => fields.iter().map(|it| it.0.to_owned()).collect(),
+            RonValue::Map(entries) => entries.iter().map(|it| it.0.clone()).collect(),
+            _ => Vec::new(),
+        };
+        let is_same_kind = match (self.resolved(), original.resolved()) {
+            (RonValue::Struct(own, _), RonValue::Struct(other, _)) => own == other,
+            (RonValue::Map(_), RonValue::Map(_)) => true,
+            _ => false,
+        };
+        if !is_same_kind && !path.is_empty() {
+            return vec![format!("{path}: {}", self.without_defaults().to_line())];
+        }
+        let mut all = keys(self);
+        all.extend(keys(original).into_iter().filter(|it| self.child(it).is_none()));
+        let compare = |key: String| {
+            let path = if path.is_empty() { key.clone() } else { format!("{path}.{key}") };
+            match (self.child(&key), original.child(&key)) {
+                (Some(own), Some(other)) => own.differences(&path, other),
+                (Some(own), None) => vec![format!("{path}: {}", own.without_defaults().to_line())],
+                (None, _) => vec![format!("no {path}")],
+            }
+        };
+        all.into_iter().flat_map(compare).collect()
+    }
+
     /// Returns the field `name`, even if it has its default value.
     pub(crate) fn field_mut(&mut self, name: &str) -> Option<&mut RonValue> {
         let RonValue::Struct(_, fields) = self.expand_default() else {

@@ -43,10 +43,18 @@ pub struct Sources {
 /// A program that the user has consented to start with certain settings.
 #[derive(Clone, Debug)]
 pub struct PermittedProgram {
-    /// The canonical text of the settings.
-    pub(crate) settings: Option<String>,
-    pub(crate) program: ExternalProgram,
+    /// The first version, followed by those that upgrades lead to.
+    pub(crate) versions: Vec<ProgramIdentity>,
     pub(crate) permit: Permit,
+}
+
+/// One version of a program.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct ProgramIdentity {
+    /// The canonical text of the settings. It does not identify a directory.
+    pub(crate) settings: String,
+    /// The program, with the absolute path of its directory.
+    pub(crate) program: ExternalProgram,
 }
 
 #[derive(Clone, Debug)]

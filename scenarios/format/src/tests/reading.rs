@@ -49,7 +49,8 @@ fn parses_first_example() {
     assert_eq!(scenario.expect[5].condition, Some(("0 < k and k < n - 1".to_owned(), true)));
     assert_eq!(
         format!("{:?}", scenario.protocol),
-        "TypedSpec { spec: Eager { relay: true }, requests: [\"hello\"] }"
+        "TypedSpec { versions: Versions { all: [Eager { relay: true }], declared: 1 }, \
+         requests: [\"hello\"] }"
     );
 }
 

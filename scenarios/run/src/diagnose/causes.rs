@@ -166,12 +166,8 @@ fn describe(scenario: &Scenario, removals: &[(CitedFault, Option<Rerun>)]) -> Ve
 
 /// Names the disturbances that no rerun removes.
 fn kept_disturbances(scenario: &Scenario) -> Vec<String> {
-    let settings = scenario.protocol.instrumentation.fault_settings.iter();
-    let mut kept = Vec::from_iter(settings.map(|path| format!("`{path}`")));
-    if matches!(scenario.timing, Timing::PartiallySynchronous { .. }) {
-        kept.push("the latencies before the network stabilizes".to_owned());
-    }
-    kept
+    let is_unstable = matches!(scenario.timing, Timing::PartiallySynchronous { .. });
+    Vec::from_iter(is_unstable.then(|| "the latencies before the network stabilizes".to_owned()))
 }
 
 /// Removes items while `fails` holds, the last ones first. Returns `None` as soon as `fails` does.

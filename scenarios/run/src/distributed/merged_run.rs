@@ -112,6 +112,7 @@ impl DistributedRun {
             faults: self.fault_counts(),
             verdicts: self.check(scenario, &monitors, &self.history, &end),
             crashed_nodes: crashed_at_end(&self.history),
+            version_changes: self.version_changes(),
             outages: Vec::new(),
             has_workload_ended: self.parts.iter().all(|it| it.has_workload_ended),
             has_stalled_links: self.parts.iter().any(|it| it.has_stalled_links),
@@ -173,6 +174,17 @@ impl DistributedRun {
             Timing::Asynchronous => None,
         };
         repair.map(|it| it.moment.at).max(stabilized)
+    }
+
+    /// Returns the upgrades of all nodes.
+    fn version_changes(&self) -> Vec<engine::sim::VersionChange> {
+        let mut changes =
+            Vec::from_iter(self.parts.iter().flat_map(|it| it.version_changes.clone()));
+        changes.sort_by_key(|it| it.at);
+        // A process that restarts reports the earlier upgrades of its node again.
+        let mut listed = std::collections::BTreeSet::new();
+        changes.retain(|it| listed.insert((it.node, it.fault)));
+        changes
     }
 
     fn fault_counts(&self) -> Vec<FaultCount> {

@@ -3,8 +3,10 @@
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use engine::sim::{AnyEngine, Fault, FaultEffect, FaultIndex, Traffic};
+use engine::sim::{AnyEngine, Fault, FaultEffect, Traffic};
+use engine::trace::FaultNumber;
 use format::{Scenario, WorkloadEntry};
 use kernel::id::NodeId;
 use kernel::protocol::StateSummary;
@@ -34,10 +36,44 @@ pub enum Interruption {
     Panicked,
 }
 
+/// A terminal that can be silenced while a run is repeated.
+#[derive(Debug)]
+struct SilenceableTerminal {
+    inner: Arc<dyn Terminal>,
+    is_muted: AtomicBool,
+}
+
+impl SilenceableTerminal {
+    const fn new(inner: Arc<dyn Terminal>) -> SilenceableTerminal {
+        SilenceableTerminal { inner, is_muted: AtomicBool::new(false) }
+    }
+
+    fn set_muted(&self, is_muted: bool) {
+        self.is_muted.store(is_muted, Ordering::Relaxed);
+    }
+}
+
+impl Terminal for SilenceableTerminal {
+    fn write(&self, text: &str) {
+        if !self.is_muted.load(Ordering::Relaxed) {
+            self.inner.write(text);
+        }
+    }
+
+    fn read_line(&self) -> String {
+        match self.is_muted.load(Ordering::Relaxed) {
+            // The user has already seen this breakpoint.
+            true => "continue\n".to_owned(),
+            false => self.inner.read_line(),
+        }
+    }
+}
+
 /// A simulation in progress, which a script advances and changes.
 pub struct LiveRun {
     engine: Box<AnyEngine<'static>>,
     history: SharedHistory,
+    terminal: Option<Arc<SilenceableTerminal>>,
     /// The time up to which all events have been processed.
     now: SimTime,
     limit: SimTime,
@@ -54,37 +90,51 @@ impl LiveRun {
         terminal: Option<Arc<dyn Terminal>>,
         driver: impl FnOnce(LiveRun) -> T + Send,
     ) -> T {
-        isolated(scenario, || {
-            let history = SharedHistory::default();
-            let mut engine =
-                build_engine(scenario, &Variation::default().unchecked(), |experiment| {
-                    experiment.history = Some(history.clone());
-                    experiment.host.terminal = terminal;
-                    experiment.setup.violation_limit = None;
-                    // The driver can still issue requests, and wake an idle system.
-                    experiment.final_phase = None;
-                    experiment.setup.limits.stop_when_quiescent = false;
-                });
-            engine.allow_injection();
-            engine.count_traffic();
-            let mut jobs =
-                Vec::from_iter(scenario.workload.iter().cloned().zip(plan::workload(scenario)));
-            jobs.sort_by_key(|(_, it)| it.job.at);
-            let now = SimTime::ZERO;
-            let limit = SimTime::ZERO.after(scenario.stop.at);
-            let mut run = LiveRun {
-                engine,
-                history,
-                now,
-                limit,
-                has_panicked: false,
-                payloads: Payloads::default(),
-                later_jobs: jobs.into(),
-            };
-            // The next call reports the interruption again.
-            let _ = run.run_until(now);
-            driver(run)
-        })
+        let terminal = terminal.map(|it| Arc::new(SilenceableTerminal::new(it)));
+        isolated(scenario, || driver(LiveRun::start(scenario, terminal)))
+    }
+
+    fn start(scenario: &Scenario, terminal: Option<Arc<SilenceableTerminal>>) -> LiveRun {
+        let history = SharedHistory::default();
+        let mut engine = build_engine(scenario, &Variation::default().unchecked(), |experiment| {
+            experiment.history = Some(history.clone());
+            experiment.host.terminal = terminal.clone().map(|it| it as Arc<dyn Terminal>);
+            experiment.setup.violation_limit = None;
+            // The driver can still issue requests, and wake an idle system.
+            experiment.final_phase = None;
+            experiment.setup.limits.stop_when_quiescent = false;
+        });
+        engine.allow_injection();
+        engine.count_traffic();
+        let mut jobs =
+            Vec::from_iter(scenario.workload.iter().cloned().zip(plan::workload(scenario)));
+        jobs.sort_by_key(|(_, it)| it.job.at);
+        let mut run = LiveRun {
+            engine,
+            history,
+            terminal,
+            now: SimTime::ZERO,
+            limit: SimTime::ZERO.after(scenario.stop.at),
+            has_panicked: false,
+            payloads: Payloads::default(),
+            later_jobs: jobs.into(),
+        };
+        // The next call reports the interruption again.
+        let _ = run.run_until(SimTime::ZERO);
+        run
+    }
+
+    /// Replaces the run with one of `scenario` that has reached the same time. That scenario must
+    /// have the same earlier events, but can have further versions.
+    pub fn repeat(&mut self, scenario: &Scenario) -> Result<(), Interruption> {
+        let now = self.now;
+        let unread = self.take_observations();
+        self.terminal.iter().for_each(|it| it.set_muted(true));
+        *self = LiveRun::start(scenario, self.terminal.take());
+        let result = self.run_until(now);
+        self.terminal.iter().for_each(|it| it.set_muted(false));
+        self.history.replace(unread);
+        result
     }
 
     /// Calls a test, and catches its panic without printing it.
@@ -252,13 +302,9 @@ impl LiveRun {
         Ok(request)
     }
 
-    /// Schedules the last fault of `scenario`, which starts at `at`. Returns its indices, of which
-    /// each target has one. Fails with the reason if the fault would have no effect.
-    pub fn add_fault(
-        &mut self,
-        scenario: &Scenario,
-        at: SimDuration,
-    ) -> Result<Vec<FaultIndex>, &'static str> {
+    /// Schedules the last fault of `scenario`, which starts at `at`. Fails with the reason if the
+    /// fault would have no effect.
+    pub fn add_fault(&mut self, scenario: &Scenario, at: SimDuration) -> Result<(), &'static str> {
         let mut faults = plan::plan_faults(scenario).list;
         faults.retain(|it| it.number.index() + 1 == scenario.faults.len());
         let is_void = |fault: &Fault| {
@@ -277,12 +323,14 @@ impl LiveRun {
                 "this fault would have no effect, because its nodes are down or exempt from faults",
             );
         }
-        Ok(faults.into_iter().map(|fault| self.engine.inject_fault(at, fault)).collect())
+        faults.into_iter().for_each(|fault| self.engine.inject_fault(at, fault));
+        Ok(())
     }
 
-    /// Ends an injected fault at the time `at`. `indices` identifies its parts in the engine.
-    pub fn end_fault(&mut self, indices: &[FaultIndex], at: SimDuration) {
-        indices.iter().for_each(|index| self.engine.end_injected_fault(at, *index));
+    /// Ends the fault at this position in the scenario at the time `at`.
+    pub fn end_fault(&mut self, position: usize, at: SimDuration) {
+        let number = u32::try_from(position).expect("there should be fewer than 2^32 faults");
+        self.engine.end_injected_fault(at, FaultNumber(number));
     }
 
     /// Runs to `stop.at`, even if the links are stalled, and returns the fingerprint.

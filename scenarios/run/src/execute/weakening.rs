@@ -50,6 +50,9 @@ pub enum FaultClass {
     /// A black box crashes and loses its unsynced writes.
     #[display("a power loss")]
     PowerLoss,
+    /// A node restarts in another version.
+    #[display("an upgrade")]
+    Upgrade,
 }
 
 impl FaultClass {
@@ -77,6 +80,7 @@ impl FaultClass {
                 FaultClass::Membership
             }
             FaultKind::Kill { .. } => FaultClass::Kill,
+            FaultKind::Upgrade { .. } => FaultClass::Upgrade,
             FaultKind::Crash { .. } if !Policy::of(scenario).shows_messages => {
                 FaultClass::PowerLoss
             }

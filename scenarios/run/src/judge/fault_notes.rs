@@ -64,6 +64,7 @@ const fn why_no_effect(kind: &FaultKind) -> &'static str {
     match kind {
         FaultKind::Crash { .. }
         | FaultKind::Kill { .. }
+        | FaultKind::Upgrade { .. }
         | FaultKind::CorruptFile { .. }
         | FaultKind::Pause { .. }
         | FaultKind::Leave { .. }
@@ -125,7 +126,11 @@ fn why_outside_model(
         .info
         .is_synchronous
         .then_some("it assumes a synchronous system, in which no node and no message is late");
-    let family = fault.kind.family(fault.end)?;
+    let family = match fault.kind {
+        FaultKind::Upgrade { .. } if fault.is_initial_upgrade() => return None,
+        FaultKind::Upgrade { .. } => FaultFamily::Restarts,
+        _ => fault.kind.family(fault.end)?,
+    };
     let reason = match &fault.kind {
         FaultKind::Kill { .. } => return None,
         // The run ended before the restart.
@@ -133,7 +138,7 @@ fn why_outside_model(
         FaultKind::Crash { disk, .. } if family == FaultFamily::Restarts => {
             restart(*disk == DiskAfterCrash::Lost)
         }
-        FaultKind::Churn { .. } => restart(false),
+        FaultKind::Churn { .. } | FaultKind::Upgrade { .. } => restart(false),
         FaultKind::CorruptFile { .. } | FaultKind::LostWrites { .. } => Some(STABLE_STORAGE),
         FaultKind::Byzantine { behavior, .. } => {
             let is_tolerated = behavior.iter().all(|behavior| match behavior {

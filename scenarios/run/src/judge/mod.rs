@@ -80,6 +80,8 @@ pub struct Run {
     pub marks: BTreeMap<&'static str, MarkCount>,
     /// The crashed nodes and the moment of each crash.
     pub crashed: BTreeMap<NodeId, Moment>,
+    /// The upgrades of single nodes, in the order of their times.
+    pub version_changes: Vec<engine::sim::VersionChange>,
     /// The longest wait of a closed-loop client, if it was long enough to distort the metrics.
     pub blocked_client: Option<engine::sim::BlockedClient>,
     /// The way in which the run followed its interleaving, if it has one.
@@ -221,6 +223,7 @@ pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
         time_series,
         marks: outcome.marks,
         crashed: outcome.crashed_nodes,
+        version_changes: outcome.version_changes,
         blocked_client: outcome.blocked_client,
         interleaving: outcome.interleaving,
         state_bytes: outcome.state_bytes,

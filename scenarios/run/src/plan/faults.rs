@@ -2,13 +2,14 @@
 //! random parameters.
 
 use std::cell::OnceCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use engine::sim::{self, DiskFault, FaultEffect, NetworkPartition, NodeBitSet, Schedule, Target};
 use engine::trace::FaultNumber;
 use format::{
     BehaviorSpec, DiskAfterCrash, Drift, FaultDuration, FaultKind, FaultSpec, FileDamage,
-    LostReceivers, NodeSet, Repetition, ResumeOrder, Scenario, Skew, TriggerEvent, TriggerSpec,
+    LostReceivers, NodeSet, Repetition, ResumeOrder, Rollout, Scenario, SettingChanges, Skew,
+    TriggerEvent, TriggerSpec,
 };
 use kernel::env::FileCorruption;
 use kernel::id::NodeId;
@@ -139,7 +140,10 @@ impl<'a> FaultPlanner<'a> {
                     &FaultEffect::Slow { processing: sampler(processing) },
                 );
             }
-            FaultKind::Kill { node } => self.add_to_nodes(node, list, &FaultEffect::Kill),
+            FaultKind::Kill { node } => self.add_per_node(node, list, |it| self.stop_effect(it)),
+            FaultKind::Upgrade { node, set, downtime, drain } => {
+                self.add_upgrade(node, set, (*drain, downtime.0), list);
+            }
             FaultKind::CorruptFile { node, path, damage } => {
                 let truncates = *damage == FileDamage::Truncate;
                 let corruption = FileCorruption { path: path.clone(), truncates };
@@ -296,6 +300,71 @@ impl<'a> FaultPlanner<'a> {
             repetition: self.fault.repetition,
         };
         sim::Fault { number: self.number, target, effect, schedule }
+    }
+
+    /// Returns the effect that stops the application on a node: a kill if there is one, and
+    /// otherwise a crash.
+    fn stop_effect(&self, node: NodeId) -> FaultEffect {
+        let protocol = &self.scenario.protocol;
+        let crashes =
+            protocol.roles.kill_crashes_requesters && protocol.roles.accepts_requests(node);
+        if protocol.entry.info.supports_fault("Kill") && !crashes {
+            FaultEffect::Kill
+        } else {
+            FaultEffect::crash(false)
+        }
+    }
+
+    /// Adds the drain, the change of version and the downtime of each target. A target starts when
+    /// its predecessor restarts.
+    fn add_upgrade(
+        &self,
+        rollout: &Rollout,
+        changes: &SettingChanges,
+        (drain, downtime): (SimDuration, SimDuration),
+        list: &mut Vec<sim::Fault>,
+    ) {
+        let upgrade =
+            FaultEffect::Upgrade { successors: self.scenario.versions.successors(changes) };
+        let mut add = |target: &Target, effect, start: &sim::Trigger, duration| {
+            let schedule = Schedule::once(start.clone(), duration);
+            list.push(sim::Fault { number: self.number, target: target.clone(), effect, schedule });
+        };
+        let period = drain.saturating_add(downtime);
+        for (position, target) in (0..).zip(self.upgrade_targets(rollout)) {
+            if self.fault.is_initial_upgrade() {
+                add(&target, upgrade.clone(), &sim::Trigger::Start, FaultDuration::Forever);
+                continue;
+            }
+            // The parser allows a `Marked` target only if all nodes stop in the same way.
+            let node = target.node().unwrap_or(NodeId(0));
+            let is_triggered = matches!(self.fault.trigger, Some(TriggerSpec::When(_)));
+            let mut stop = self.trigger(target.node().filter(|_| is_triggered));
+            if let sim::Trigger::At(first) = stop {
+                let start = first.saturating_add(period.saturating_mul(position));
+                let mut delays = self.scenario.protocol.roles.discovery_delays.iter();
+                if let Some((_, delay)) = delays.find(|(nodes, _)| nodes.contains(&node.0))
+                    && drain > SimDuration::ZERO
+                {
+                    let noticed = sim::Trigger::At(start.saturating_add(*delay));
+                    let duration = FaultDuration::For(period);
+                    add(&Target::Network, FaultEffect::Drain(node), &noticed, duration);
+                }
+                stop = sim::Trigger::At(start.saturating_add(drain));
+            }
+            add(&target, upgrade.clone(), &stop, FaultDuration::Forever);
+            add(&target, self.stop_effect(node), &stop, FaultDuration::For(downtime));
+        }
+    }
+
+    /// Returns the targets of an upgrade in their order, each only once.
+    fn upgrade_targets(&self, rollout: &Rollout) -> Vec<Target> {
+        if let [NodeSet::Marked(mark)] = &rollout.0[..] {
+            return vec![Target::LastToMark(mark.clone())];
+        }
+        let mut listed = BTreeSet::new();
+        let nodes = rollout.0.iter().flat_map(|it| self.resolve(it));
+        nodes.filter(|it| listed.insert(*it)).map(Target::Node).collect()
     }
 
     /// Adds the events in which one node leaves and rejoins under churn. Each node's draws are
@@ -469,6 +538,13 @@ impl FaultWording {
             FaultKind::Crash { .. } | FaultKind::Kill { .. } => {
                 (end, repair) = ("restarted at", Some("the last restart"))
             }
+            FaultKind::Upgrade { set, .. } => {
+                action += &match set.is_empty() {
+                    true => " with the same settings".to_owned(),
+                    false => format!(" to {set}"),
+                };
+                repair = Some("the last restart");
+            }
             FaultKind::Join { .. } => repair = Some("the last node joined"),
             FaultKind::Slow { .. } => repair = Some("the node returned to normal speed"),
             FaultKind::Byzantine { behavior, .. } => {
@@ -552,6 +628,14 @@ pub(super) fn describe(fault: &FaultSpec) -> String {
             }
             nodes => format!(", losing its undelivered messages to {}", nodes),
         });
+    }
+    if let FaultKind::Upgrade { downtime, drain, .. } = fault.kind
+        && !fault.is_initial_upgrade()
+    {
+        if drain > SimDuration::ZERO {
+            text.push_str(&format!(", draining each node for {drain}"));
+        }
+        text.push_str(&format!(", with a downtime of {}", downtime.0));
     }
     match fault.end {
         FaultDuration::Forever => (),

@@ -55,6 +55,7 @@ fn is_permanent(fault: &Fault) -> bool {
         // These take no time. The checkers observe whether a node that has left is absent.
         FaultEffect::ClockStep { .. }
         | FaultEffect::CorruptFile(_)
+        | FaultEffect::Upgrade { .. }
         | FaultEffect::Join
         | FaultEffect::Leave => false,
         _ => fault.schedule.duration == FaultDuration::Forever,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use engine::sim::{HeldMessage, LateTimer, StopReason};
+use engine::sim::{FaultEffect, HeldMessage, LateTimer, StopReason};
 use format::{FaultKind, MetricExpr, Scenario, StopWhen};
 use kernel::id::NodeId;
 use kernel::summary::node_list;
@@ -12,7 +12,8 @@ use registry::metrics::{IGNORED_REQUESTS, counts_retransmissions};
 
 use super::Note;
 use crate::judge::describe_delayers;
-use crate::{AssertionStatus, Run, TooManyFaulty, partition_layouts};
+use crate::plan::plan_faults;
+use crate::{AssertionStatus, Run, TooManyFaulty, Verdict, partition_layouts};
 
 impl Run {
     /// Returns the notes that apply to this run in any runtime.
@@ -25,6 +26,7 @@ impl Run {
 
 fn collect(scenario: &Scenario, run: &Run) -> Vec<Note> {
     let mut notes = fault_notes(scenario, run);
+    notes.extend(unfinished_upgrades(scenario, run));
     notes.extend(ungrouped_nodes(scenario, run));
     notes.extend(request_notes(run));
     notes.extend(extended_deadlines(scenario, run));
@@ -101,6 +103,25 @@ fn fault_notes(scenario: &Scenario, run: &Run) -> Vec<Note> {
             tolerated: tolerance.max_faulty,
             rule: tolerance.rule.to_string(),
         });
+    }
+    notes
+}
+
+/// Warns about the upgrades that a run without a failure has tested only in part.
+fn unfinished_upgrades(scenario: &Scenario, run: &Run) -> Vec<Note> {
+    let has_upgrades = scenario.faults.iter().any(|it| it.kind.is_upgrade());
+    if !has_upgrades || matches!(run.verdict, Verdict::Fail | Verdict::Panicked) {
+        return Vec::new();
+    }
+    let planned = plan_faults(scenario).list;
+    let upgrades = planned.iter().filter(|it| matches!(it.effect, FaultEffect::Upgrade { .. }));
+    let mut notes = Vec::new();
+    for report in run.faults.iter().filter(|it| it.has_fired()) {
+        let targets = upgrades.clone().filter(|it| it.number == report.number).count();
+        let started = run.version_changes.iter().filter(|it| it.fault == report.number).count();
+        if started < targets {
+            notes.push(Note::UnfinishedUpgrade { fault: report.id.clone(), started, targets });
+        }
     }
     notes
 }

@@ -8,6 +8,7 @@ mod note;
 mod note_counts;
 mod text;
 mod udp;
+mod versions;
 
 use std::collections::BTreeMap;
 
@@ -30,6 +31,7 @@ pub use note::{Level, Note, NoteCount};
 pub use note_counts::NoteCounts;
 pub use text::{Emphasis, Form, TextOptions, WIDTH, format_divergent_events, format_note, wrap};
 pub use udp::{DatagramCounts, Latencies, SimulatedRun, UdpReport};
+pub use versions::{NodeVersion, VersionReport, VersionSettings};
 
 /// The name and version of the schema.
 pub const SCHEMA: &str = "stormglass.run/1";
@@ -58,6 +60,9 @@ pub struct RunReport {
     pub protocol_brief: String,
     /// The links.
     pub links: String,
+    /// The versions of the nodes, if an upgrade has changed any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub versions: Option<VersionReport>,
     /// The overall result.
     pub verdict: Verdict,
     /// The reason for the verdict, such as `1 of 6 violated`.
@@ -258,6 +263,7 @@ impl RunReport {
             protocol: scenario.protocol_text.clone(),
             protocol_brief: scenario.protocol_brief.clone(),
             links: scenario.links_brief.clone(),
+            versions: VersionReport::new(scenario, &run.version_changes),
             verdict: run.verdict,
             summary: summarize(run),
             stop_reason: stop_reason_keyword(run.stop_reason).to_owned(),

@@ -20,6 +20,11 @@ use crate::{AssertionStatus, RepeatedStep, Verdict};
 pub enum Note {
     #[display("{fault} never fired ({description}), so the run does not test it: {reason}")]
     NeverFired { fault: String, description: String, reason: String },
+    #[display(
+        "only {started} of the {targets} targets of {fault} started in its version; the run ended \
+         first, or another fault kept them down"
+    )]
+    UnfinishedUpgrade { fault: String, started: usize, targets: usize },
     #[display("{fault} ({description}) fired only after `stop.at`, while the run continued")]
     FiredAfterStop { fault: String, description: String },
     #[display(
@@ -271,6 +276,7 @@ impl Note {
         matches!(
             self,
             Note::NeverFired { .. }
+                | Note::UnfinishedUpgrade { .. }
                 | Note::FiredAfterStop { .. }
                 | Note::OutsideModel { .. }
                 | Note::TooManyFaulty { .. }
@@ -308,6 +314,9 @@ impl Note {
     fn summary(&self) -> String {
         match self {
             Note::NeverFired { fault, .. } => format!("{fault} never fired, so it was not tested"),
+            Note::UnfinishedUpgrade { fault, .. } => {
+                format!("some targets of {fault} never started in its version")
+            }
             Note::FiredAfterStop { fault, .. } => format!("{fault} fired only after `stop.at`"),
             Note::LateFailure { .. } => "the failure came after `stop.at`".into(),
             Note::OutsideModel { protocol, fault, reason, .. } => {

@@ -273,6 +273,12 @@ impl Text<'_> {
         };
         text.extend(report.udp.iter().map(|udp| wrap("  udp: ", &udp.deployment, "       ")));
         text += &wrap("  ", &self.counts(), "    ");
+        if let Some(versions) = &report.versions {
+            text.extend(versions.definitions().map(|it| wrap("  ", &it, "    ")));
+            let timelines = versions.timelines(report.nodes).into_iter();
+            let timelines = Vec::from_iter(timelines.map(|it| it.replace(' ', FIXED_SPACE)));
+            text += &wrap("  versions of ", &timelines.join("; "), "    ");
+        }
         text + &self.notes()
     }
 

@@ -143,6 +143,17 @@ impl<'a> Builder<'a, '_> {
                     let waiting = self.steps.messages.iter_mut().filter(|it| it.to == event.node);
                     waiting.for_each(Message::forget_segments);
                 }
+                // A node stops in the step that selects its next version.
+                if let Kind::Crash(number) | Kind::Fault(number) = kind
+                    && self
+                        .scenario
+                        .faults
+                        .get(number.index())
+                        .is_some_and(|it| it.kind.is_upgrade())
+                    && let Some(upgrade) = self.latest.get(&event.node)
+                {
+                    return Some(*upgrade);
+                }
                 let mut step = self.new_step(Some(event), event);
                 step.cause = cause;
                 step.receipts = self.receive(event, &[]);

@@ -57,6 +57,15 @@ const AT_START_ONE_IN: u32 = 6;
 impl Chaos {
     /// Generates the faults of a run.
     pub(crate) fn generate(&self, run: u64) -> Perturbation {
+        let mut perturbation = self.generate_faults(run);
+        if !self.upgrades.is_empty() {
+            let rng = &mut Stream::Upgrades.rng(run);
+            perturbation.upgrades = self.upgrades.generate(&perturbation.faults, rng);
+        }
+        perturbation
+    }
+
+    fn generate_faults(&self, run: u64) -> Perturbation {
         let rng = &mut Stream::Faults.rng(run);
         if self.has_processes {
             let perturbation = match &self.timed_faults {

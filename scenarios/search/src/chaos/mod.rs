@@ -7,6 +7,7 @@ pub(crate) mod perturbation;
 mod rounds;
 mod storm;
 mod timed_faults;
+mod upgrades;
 pub(crate) mod walk;
 mod window;
 
@@ -28,6 +29,7 @@ use crate::policy::Policy;
 use baseline::{Activity, Baseline};
 use perturbation::{Perturbation, WorkloadSize};
 use timed_faults::TimedFaults;
+use upgrades::Upgrades;
 use walk::{allows_walks, walk_links, workload_sizes};
 use window::fault_window;
 
@@ -108,6 +110,8 @@ pub struct Chaos {
     pub(super) payloads: Vec<String>,
     /// The generator for a black box, which replaces the general one.
     pub(super) timed_faults: Option<TimedFaults>,
+    /// The scenario's own upgrades.
+    upgrades: Upgrades,
     /// The reason why the baseline run could not be simulated, if there is one.
     pub hosting_error: Option<String>,
 }
@@ -315,6 +319,7 @@ impl Chaos {
             timers,
             payloads: workload_payloads(scenario),
             timed_faults: is_black_box.then(|| TimedFaults::new(scenario, &baseline)),
+            upgrades: Upgrades::new(scenario, horizon),
             hosting_error: baseline.hosting_error().map(str::to_owned),
         };
         chaos.learn(scenario, &baseline);

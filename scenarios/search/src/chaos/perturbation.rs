@@ -12,6 +12,8 @@ use kernel::time::SimDuration;
 pub(crate) struct Perturbation {
     /// Additional faults.
     pub(crate) faults: Vec<FaultDefinition>,
+    /// The replacements for the scenario's own upgrades, each with its position among the faults.
+    pub(crate) upgrades: Vec<(usize, FaultDefinition)>,
     /// The replacement for `network.late`, unless it is empty.
     pub(crate) late: Vec<DelayedMessage>,
     /// The replacement for `network.latency`.
@@ -117,6 +119,9 @@ impl Perturbation {
         }
         if let Some(guarantee) = self.links_guarantee {
             scenario.environment.assume_links(guarantee);
+        }
+        for (position, upgrade) in self.upgrades {
+            scenario.environment.faults[position].definition = upgrade;
         }
         let first = base.fixed_fault_count();
         let faults = (first..).zip(self.faults);

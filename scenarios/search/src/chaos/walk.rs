@@ -54,9 +54,10 @@ pub(crate) fn has_relaxed_runs(scenario: &Scenario) -> bool {
 pub(crate) fn allows_walks(scenario: &Scenario, families: &[FaultFamily]) -> bool {
     // A walk has no time scale, so it cannot follow a schedule of faults.
     let has_schedule = scenario.faults.iter().any(|fault| {
-        !matches!(fault.kind, FaultKind::Chaos { .. } | FaultKind::Byzantine { .. })
-            || fault.trigger.is_some()
-            || fault.end != FaultDuration::Forever
+        let is_static = matches!(fault.kind, FaultKind::Chaos { .. } | FaultKind::Byzantine { .. })
+            && fault.trigger.is_none()
+            && fault.end == FaultDuration::Forever;
+        !is_static && !fault.is_initial_upgrade()
     });
     has_relaxed_runs(scenario)
         && !has_schedule

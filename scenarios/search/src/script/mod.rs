@@ -70,8 +70,8 @@ pub struct Session {
     /// The scenario with the injected faults, but without the requests.
     scenario: Scenario,
     requests: Vec<WorkloadEntry>,
-    /// The position of each injected fault in the scenario, and its indices in the engine.
-    faults: Vec<(usize, Vec<engine::sim::FaultIndex>)>,
+    /// The position of each injected fault in the scenario.
+    faults: Vec<usize>,
     run: LiveRun,
     choices: u64,
     may_end_early: bool,
@@ -267,14 +267,14 @@ impl Session {
     /// workload has the same payload, or if the run has ended.
     pub fn request(&mut self, node: NodeId, operation: &str) -> Result<Vec<u8>, ScriptError> {
         let at = self.run.reserve_instant()?;
-        let parsed = single_action(self.scenario.with_only_request(at, node, operation)?)?;
+        let parsed = self.single_action(self.scenario.with_only_request(at, node, operation)?)?;
         let request = self.run.add_request(&parsed).map_err(ScriptError::Unsupported)?;
         self.requests.extend(parsed.environment.workload);
         self.run_until(SimTime::ZERO.after(at)).map(|()| request)
     }
 
     /// Starts a fault in scenario syntax, such as `Crash(node: 1)`. Unless it has the field `for`,
-    /// it lasts until [`Session::end`].
+    /// it lasts until [`Session::end`]. An `Upgrade` always ends by itself.
     ///
     /// # Errors
     /// Fails if the fault is invalid, has its own start, would have no effect or must be known
@@ -296,14 +296,34 @@ impl Session {
             ));
         }
         let index = self.scenario.faults.len();
+        let is_upgrade = parsed.kind.is_upgrade();
         self.scenario.environment.faults.push(FaultSpec { index, ..parsed });
-        let indices = self
-            .run
-            .add_fault(&self.scenario, at)
-            .inspect_err(|_| self.scenario.environment.faults.truncate(index));
-        self.faults.push((index, indices.map_err(ScriptError::Unsupported)?));
+        let result = match is_upgrade {
+            true => self.load_versions(),
+            false => self.run.add_fault(&self.scenario, at).map_err(ScriptError::Unsupported),
+        };
+        result.inspect_err(|_| self.scenario.environment.faults.truncate(index))?;
+        self.faults.push(index);
         self.run_until(SimTime::ZERO.after(at))?;
         Ok(FaultHandle(self.faults.len() - 1))
+    }
+
+    /// Repeats the run so far with the versions of all upgrades, because a running engine cannot
+    /// get further ones.
+    fn load_versions(&mut self) -> Result<(), ScriptError> {
+        if self.scenario.protocol.hosting.interposer.is_some() {
+            return Err(ScriptError::Unsupported(
+                "the versions of hosted code must be known before the nodes boot; declare the \
+                 upgrade in the scenario's `faults`",
+            ));
+        }
+        let mut recorded = self.recorded(self.scenario.stop.at)?;
+        // A crash that is still open may lose its disk.
+        recorded.environment.faults.clone_from(&self.scenario.faults);
+        self.run.repeat(&recorded)?;
+        recorded.environment.workload.truncate(self.scenario.workload.len());
+        self.scenario = recorded;
+        Ok(())
     }
 
     /// Ends a fault. For example, a crashed node restarts and a partition heals.
@@ -311,11 +331,11 @@ impl Session {
     /// # Errors
     /// Fails if the fault cannot end or already has an end, or if the run has ended.
     pub fn end(&mut self, fault: FaultHandle) -> Result<(), ScriptError> {
-        let (index, indices) = self
+        let index = *self
             .faults
             .get(fault.0)
             .ok_or(ScriptError::Unsupported("this fault belongs to another run"))?;
-        let definition = &mut self.scenario.environment.faults[*index].definition;
+        let definition = &mut self.scenario.environment.faults[index].definition;
         if matches!(definition.kind.info().end, FaultEnd::Never | FaultEnd::Instant) {
             return Err(ScriptError::Unsupported("this kind of fault has no end"));
         }
@@ -324,15 +344,15 @@ impl Session {
         {
             let at = self.run.reserve_instant()?;
             repetition.until = Some(at);
-            self.run.end_fault(indices, at);
+            self.run.end_fault(index, at);
             return self.run_until(SimTime::ZERO.after(at));
         }
-        if definition.end != FaultDuration::Forever {
+        if definition.end != FaultDuration::Forever || definition.kind.is_upgrade() {
             return Err(ScriptError::Unsupported("this fault already has an end"));
         }
         let at = self.run.reserve_instant()?;
         definition.end = FaultDuration::Until(at);
-        self.run.end_fault(indices, at);
+        self.run.end_fault(index, at);
         self.run_until(SimTime::ZERO.after(at))
     }
 
@@ -342,8 +362,9 @@ impl Session {
             edit(text, None, &[field], &Change::Set(format!("\"{time}\"")))
                 .unwrap_or_else(|| text.to_owned())
         };
-        let parse = |text: String| {
-            single_action(self.scenario.with_only_fault(&text)?).map(|it| it.faults[0].clone())
+        let parse = |text: String| -> Result<FaultSpec, ScriptError> {
+            let parsed = self.single_action(self.scenario.with_only_fault(&text)?)?;
+            Ok(parsed.faults[parsed.faults.len() - 1].clone())
         };
         let timed = with(fault, "at", at);
         parse(timed.clone()).or_else(|error| {
@@ -360,11 +381,20 @@ impl Session {
         })
     }
 
+    /// Rejects an action whose text was a list of several entries.
+    fn single_action(&self, parsed: Scenario) -> Result<Scenario, ScriptError> {
+        let upgrades = self.scenario.faults.iter().filter(|it| it.kind.is_upgrade()).count();
+        match parsed.workload.len() + parsed.faults.len() == upgrades + 1 {
+            true => Ok(parsed),
+            false => Err(ScriptError::Unsupported("an action must be a single operation or fault")),
+        }
+    }
+
     /// Returns the scenario with the script's actions, which stops at the time `stop`.
     fn recorded(&self, stop: SimDuration) -> Result<Scenario, InvalidScenario> {
         self.scenario.edited(|environment| {
             environment.workload.extend_from_slice(&self.requests);
-            for (index, _) in &self.faults {
+            for index in &self.faults {
                 let fault = &mut environment.faults[*index].definition;
                 // The disk of a node that never restarts makes no difference.
                 if let (FaultKind::Crash { disk, .. }, FaultDuration::Forever) =
@@ -419,6 +449,8 @@ impl Session {
 /// Returns whether a fault has the same events if the engine learns of it only when it starts.
 fn can_inject(kind: &FaultKind) -> bool {
     let is_late_bound = match kind {
+        // The run is repeated with it.
+        FaultKind::Upgrade { .. } => true,
         FaultKind::Pause { resume_order, .. } => *resume_order == ResumeOrder::InOrder,
         FaultKind::Crash { .. }
         | FaultKind::Kill { .. }
@@ -448,12 +480,4 @@ fn can_inject(kind: &FaultKind) -> bool {
         | FaultKind::Chaos { .. } => false,
     };
     is_late_bound && kind.target_mark().is_none()
-}
-
-/// Rejects an action whose text was a list of several entries.
-fn single_action(scenario: Scenario) -> Result<Scenario, ScriptError> {
-    match scenario.workload.len() + scenario.faults.len() {
-        1 => Ok(scenario),
-        _ => Err(ScriptError::Unsupported("an action must be a single operation or fault")),
-    }
 }

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use format::Scenario;
+use format::{Environment, Scenario};
 use kernel::protocol_spec::FaultModel;
 use kernel::time::SimDuration;
 use run::Run;
@@ -37,6 +37,8 @@ pub(super) struct Constraints {
     marks: BTreeSet<&'static str>,
     /// Set if the failure is an obligation that was never met.
     stall: Option<Stall>,
+    /// The original environment, if it has upgrades.
+    upgrade_plan: Option<Environment>,
 }
 
 /// A liveness violation in which an obligation is never met.
@@ -84,7 +86,15 @@ impl Constraints {
                 property: failure.property.clone(),
                 latency_max: latency_max(scenario),
             }),
+            upgrade_plan: (scenario.faults.iter().any(|it| it.kind.is_upgrade()))
+                .then(|| scenario.environment.clone()),
         }
+    }
+
+    /// Returns whether a candidate may be run. One that skips an upgrade could even start a command
+    /// that the user has not declared.
+    pub(super) fn allow_upgrades(&self, candidate: &Environment) -> bool {
+        self.upgrade_plan.as_ref().is_none_or(|plan| candidate.follows_upgrades_of(plan))
     }
 
     /// Returns whether the run of a candidate meets the constraints.

@@ -390,6 +390,8 @@ impl Shrinker<'_> {
     /// Returns the current scenario in the `candidate` environment, if that is valid, has not been
     /// tested before and reproduces the failure.
     fn test(&mut self, current: &Scenario, candidate: Environment) -> Option<Scenario> {
+        // Reading a scenario can load its code.
+        let candidate = Some(candidate).filter(|it| self.constraints.allow_upgrades(it))?;
         let scenario = current.with(candidate).ok()?;
         let is_new = self.tested.insert(digest(&scenario.text()).hash);
         (is_new && self.reproduces(&scenario)).then_some(scenario)
@@ -430,7 +432,7 @@ impl Shrinker<'_> {
     fn run(&mut self, scenario: &Scenario, record: bool) -> Option<Run> {
         self.is_stopped =
             self.is_stopped || self.work >= self.work_max || (self.progress)().is_break();
-        if self.is_stopped {
+        if self.is_stopped || !self.constraints.allow_upgrades(scenario) {
             return None;
         }
         self.runs += 1;

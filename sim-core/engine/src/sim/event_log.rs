@@ -54,6 +54,8 @@ pub(crate) enum EventKind {
     Log = 31,
     SenderCrashed = 32,
     TooLarge = 33,
+    Upgrade = 34,
+    Drain = 35,
 }
 
 impl EventKind {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use kernel::id::NodeId;
+use kernel::id::{NodeId, VersionId};
 use kernel::port::Port;
 use kernel::property::{
     Caveat, CheckResult, Measurement, Moment, ObligationReport, Property, RunEnd, Violation,
@@ -410,6 +410,19 @@ pub struct BlockedClient {
     pub node: NodeId,
 }
 
+/// The upgrade of one node, which has then started in the new version.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct VersionChange {
+    /// The node.
+    pub node: NodeId,
+    /// The time at which the node stopped for the upgrade.
+    pub at: SimTime,
+    /// The new version.
+    pub version: VersionId,
+    /// The number of the upgrade.
+    pub fault: FaultNumber,
+}
+
 /// The results of a simulation run.
 #[derive(Clone, Debug)]
 pub struct SimOutcome {
@@ -448,6 +461,8 @@ pub struct SimOutcome {
     pub last_repair: Option<FaultRepair>,
     /// Nodes that crashed and did not recover, each with its crash event.
     pub crashed_nodes: BTreeMap<NodeId, Moment>,
+    /// The upgrades of single nodes, in the order of their restarts.
+    pub version_changes: Vec<VersionChange>,
     /// The outages in the order of their crashes, if the setup has a recovery mark.
     pub outages: Vec<Outage>,
     /// The longest wait of a closed-loop client, if it was long enough to distort the metrics.

@@ -25,7 +25,7 @@ use kernel::id::NodeId;
 use kernel::time::{SimDuration, SimTime};
 use serde::{Deserialize, Serialize};
 
-use super::faults::fault::Fault;
+use super::faults::fault::{Fault, FaultEffect};
 use super::ids::{EnvelopeSlot, EventCause, IndicationSlot};
 use super::outcome::MetricsSnapshot;
 use super::setup::Setup;
@@ -393,6 +393,7 @@ impl RealTime {
         loop {
             let start = fault.schedule.start_of(activation, first)?;
             let has_ended = fault.effect.changes_node_status()
+                || matches!(fault.effect, FaultEffect::Upgrade { .. })
                 || fault.schedule.end_of(start).is_some_and(|end| end <= instance.start_time);
             if start >= instance.start_time || !has_ended {
                 return Some(activation);

@@ -3,7 +3,7 @@
 use std::ops::{Deref, DerefMut};
 use std::rc::Rc;
 
-use kernel::id::NodeId;
+use kernel::id::{NodeId, VersionId};
 use kernel::port::Req;
 use kernel::port_spec::PortSpec;
 use kernel::property::Property;
@@ -36,7 +36,7 @@ impl<'p, P: Node> Sim<'p, P> {
     /// # Panics
     /// Panics if a fault in `setup` refers to an unknown node or fault number.
     pub fn new(setup: Setup, program: impl Fn(NodeId) -> P + 'p) -> Sim<'p, P> {
-        Sim::build(setup, RealTime::default(), program)
+        Sim::with_versions(setup, None, move |node, _| program(node))
     }
 
     /// Creates an engine instance that runs some of the cluster's nodes in real time. See
@@ -46,15 +46,23 @@ impl<'p, P: Node> Sim<'p, P> {
     /// Panics in the same cases as [`Sim::new`], and if the instance includes a node that is not in
     /// the cluster.
     pub fn real_time(
-        mut setup: Setup,
+        setup: Setup,
         instance: InstanceConfig,
         program: impl Fn(NodeId) -> P + 'p,
     ) -> Sim<'p, P> {
-        let real_time = RealTime::new(&mut setup, instance);
-        Sim::build(setup, real_time, program)
+        Sim::with_versions(setup, Some(instance), move |node, _| program(node))
     }
 
-    fn build(setup: Setup, real_time: RealTime, program: impl Fn(NodeId) -> P + 'p) -> Self {
+    /// Like [`Sim::new`], or like [`Sim::real_time`] with an `instance`, for a setup with upgrades.
+    ///
+    /// # Panics
+    /// Panics in the same cases as those.
+    pub fn with_versions(
+        mut setup: Setup,
+        instance: Option<InstanceConfig>,
+        program: impl Fn(NodeId, VersionId) -> P + 'p,
+    ) -> Sim<'p, P> {
+        let real_time = instance.map(|it| RealTime::new(&mut setup, it)).unwrap_or_default();
         let memory = if real_time.is_enabled() { u64::MAX } else { setup.limits.max_memory };
         let cluster = TypedCluster::new(setup.nodes, Rc::new(program), memory);
         let mut sim = Sim { engine: Engine::new(setup, real_time, cluster) };

@@ -114,6 +114,7 @@ pub const fn is_node_event(kind: &TraceEventKind) -> bool {
         | TraceEventKind::Recover(_)
         | TraceEventKind::Absent(_)
         | TraceEventKind::Join(_)
+        | TraceEventKind::Upgrade { .. }
         | TraceEventKind::Panic
         | TraceEventKind::Arm(..)
         | TraceEventKind::Disarm(_)

@@ -62,6 +62,9 @@ impl TraceEventKind {
             | TraceEventKind::Join(fault) => {
                 EventFields { fault: Some(fault), ..EventFields::default() }
             }
+            TraceEventKind::Upgrade { fault, text } => {
+                EventFields { fault: Some(fault), ..with_text(text) }
+            }
             TraceEventKind::Panic => EventFields::default(),
         }
     }

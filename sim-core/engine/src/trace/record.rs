@@ -137,6 +137,13 @@ pub enum TraceEventKind {
     Join(FaultNumber),
     /// The node logged a line, for example on the standard error of an external program.
     Log(StringId),
+    /// An upgrade of the node has begun to drain it, or has selected its next version.
+    Upgrade {
+        /// The number of the fault.
+        fault: FaultNumber,
+        /// The stage, such as `to version 2`.
+        text: StringId,
+    },
 }
 
 /// The reason that a message was dropped. The field is the number of the responsible fault.
@@ -239,11 +246,12 @@ impl TraceEventKind {
             TraceEventKind::Absent(_) => "absent",
             TraceEventKind::Join(_) => "join",
             TraceEventKind::Log(_) => "log",
+            TraceEventKind::Upgrade { .. } => "upgrade",
         }
     }
 
     /// All names that [`TraceEventKind::name`] can return.
-    pub const NAMES: [&'static str; 22] = [
+    pub const NAMES: [&'static str; 23] = [
         "request",
         "deliver",
         "send",
@@ -266,6 +274,7 @@ impl TraceEventKind {
         "absent",
         "join",
         "log",
+        "upgrade",
     ];
 
     /// Returns the ID of the event's summary string, if the event has a summary.
@@ -285,6 +294,7 @@ impl TraceEventKind {
             | TraceEventKind::Drop { text, .. }
             | TraceEventKind::Duplicate { text, .. }
             | TraceEventKind::Corrupt { text, .. }
+            | TraceEventKind::Upgrade { text, .. }
             | TraceEventKind::Hold { text, .. } => Some(text),
             TraceEventKind::Crash(_)
             | TraceEventKind::Recover(_)

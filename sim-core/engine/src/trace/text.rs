@@ -45,6 +45,7 @@ impl Display for Line<'_> {
             TraceEventKind::Join(_) => "JOIN",
             TraceEventKind::Fault(_) => "FAULT",
             TraceEventKind::FaultEnd(_) => "FAULT END",
+            TraceEventKind::Upgrade { .. } => "UPGRADE",
             TraceEventKind::Panic => "PANIC",
             ref other => other.name(),
         };
@@ -123,6 +124,9 @@ impl Display for Line<'_> {
             | TraceEventKind::FaultEnd(fault)
             | TraceEventKind::Absent(fault)
             | TraceEventKind::Join(fault) => f.write_str(&trace.fault_description(fault)),
+            TraceEventKind::Upgrade { fault, text } => {
+                write!(f, "{}   ({})", trace.string(text), trace.fault_id(fault))
+            }
             TraceEventKind::Panic => f.write_str("the handler failed"),
         }
     }

@@ -63,6 +63,8 @@ pub struct ProtocolInfo {
     /// The metrics that the protocol reports itself: [`Metric::gauge`] for a level, such as a queue
     /// length, and [`Metric::samples`] for one value per event, such as the hops of a lookup.
     pub metrics: &'static [Metric],
+    /// The names of the settings, at any depth, that an `Upgrade` cannot change.
+    pub fixed_settings: &'static [&'static str],
     /// The template for new scenarios that use this protocol.
     pub template: Template,
     /// The top-level field that selects this protocol, if there is one.
@@ -73,6 +75,12 @@ impl ProtocolInfo {
     /// The values of the optional fields: a crash-stop protocol that guarantees all properties of
     /// its port.
     pub const DEFAULT: ProtocolInfo = ProtocolInfo::new("", "");
+
+    /// Returns whether the protocol supports the fault with this name, such as `Kill`.
+    #[must_use]
+    pub fn supports_fault(&self, name: &str) -> bool {
+        self.unsupported_faults.iter().all(|(unsupported, _)| *unsupported != name)
+    }
 
     /// Creates metadata without a message complexity, a literature reference or a list of layers.
     #[must_use]
@@ -100,6 +108,7 @@ impl ProtocolInfo {
             sync_mark: None,
             warning_settings: &[],
             metrics: &[],
+            fixed_settings: &[],
             template: Template::DEFAULT,
             shorthand: None,
         }

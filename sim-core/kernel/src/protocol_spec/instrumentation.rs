@@ -16,8 +16,6 @@ pub struct Instrumentation {
     pub property_scopes: Vec<(&'static str, u32)>,
     /// The labels of the metrics, if the port has labeled metrics.
     pub labels: Option<Box<dyn MetricLabels>>,
-    /// The paths of the settings that inject faults. Explanations name them as possible causes.
-    pub fault_settings: Vec<String>,
     /// Whether the links are the protocol under test. Explanations then show their frames.
     pub tests_links: bool,
     /// Whether nodes start operations without a request, so that the end of the workload makes no

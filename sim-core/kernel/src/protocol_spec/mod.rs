@@ -110,6 +110,11 @@ pub trait ProtocolSpec: Settings + Clone + Debug + Send + Sync + 'static {
         Vec::new()
     }
 
+    /// Connects the versions of a scenario with upgrades, which are in the order of their
+    /// [IDs](crate::id::VersionId). A protocol that supports `Kill` changes its version without a
+    /// boot, so it must keep the settings of all versions.
+    fn link_versions(_versions: &mut [Self], _reader: &dyn Reader) {}
+
     /// Adapts the settings to links that can deliver a message more than once.
     fn expect_duplicates(&mut self) {}
 

@@ -3,6 +3,7 @@
 use core::ops::Range;
 
 use crate::id::NodeId;
+use crate::time::SimDuration;
 
 /// The roles of the nodes. One role accepts requests, and a workload skips the nodes that have
 /// another.
@@ -14,7 +15,7 @@ use crate::id::NodeId;
 /// assert_eq!(roles.of(NodeId(2)), "server");
 /// assert!(roles.accepts_requests(NodeId(3)));
 /// ```
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Roles {
     requester: &'static str,
     others: Vec<(&'static str, Range<u32>)>,
@@ -24,6 +25,12 @@ pub struct Roles {
     /// The node that models the protocol's environment. It must be the last node. The `faults` of a
     /// scenario never affect it or its links.
     pub fault_exempt: Option<NodeId>,
+    /// Whether a `Kill` of a node that accepts requests is a `Crash`, so that the checkers waive
+    /// its pending operations.
+    pub kill_crashes_requesters: bool,
+    /// The nodes that callers take [out of rotation](crate::env::Env::draining) during an upgrade,
+    /// with the time after which the callers notice each change.
+    pub discovery_delays: Vec<(Range<u32>, SimDuration)>,
 }
 
 impl Default for Roles {
@@ -36,7 +43,14 @@ impl Roles {
     /// Gives all nodes the role `requester`, which accepts requests.
     #[must_use]
     pub const fn new(requester: &'static str) -> Roles {
-        Roles { requester, others: Vec::new(), groups: Vec::new(), fault_exempt: None }
+        Roles {
+            requester,
+            others: Vec::new(),
+            groups: Vec::new(),
+            fault_exempt: None,
+            kill_crashes_requesters: false,
+            discovery_delays: Vec::new(),
+        }
     }
 
     /// Gives some nodes a role that accepts no requests. It replaces their earlier role.

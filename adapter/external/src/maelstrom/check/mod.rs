@@ -33,8 +33,8 @@ use kernel::property::{Column, Operations, Sample};
 use super::{MaelstromPort, Outcome, Reply};
 use availability::{Availability, Unfinished, find_unfinished};
 use convergence::Convergence;
-pub use unseen::EMPTY_POLLS;
 pub use history::History;
+pub use unseen::EMPTY_POLLS;
 
 /// A run is inconclusive if at least this many operations of one kind completed, and none
 /// succeeded.

@@ -94,6 +94,10 @@ where
         }
     }
 
+    fn lifecycle_timer() -> Option<Self::Timer> {
+        P::lifecycle_timer().map(TwinTimer::first)
+    }
+
     fn is_tick(timer: Self::Timer) -> bool {
         P::is_tick(timer.timer)
     }

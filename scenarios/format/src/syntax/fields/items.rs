@@ -119,13 +119,32 @@ impl<'r> Fields<'r> {
         nodes
     }
 
-    /// Returns the original indices of the list items that no override removed.
-    pub(crate) fn retained_indices(&self, name: &str) -> impl Iterator<Item = usize> {
+    /// Returns the input of a field without declaring it.
+    fn peek(&self, name: &str) -> Node<'r> {
         let raw = self.entry(name).map(|entry| entry.value);
         let mut node = raw.map_or_else(Node::default, Node::from_raw);
-        for list_override in self.overrides.iter().filter(|it| it.starts_with(name)) {
-            node.apply(list_override.strip_first_segment());
+        for field_override in self.overrides.iter().filter(|it| it.starts_with(name)) {
+            node.apply(field_override.strip_first_segment());
         }
+        node
+    }
+
+    /// Opens the items of the list `name` that have one constructor, without declaring the list.
+    pub(crate) fn peek_items(&self, name: &str, constructor: &'static str) -> Vec<Fields<'r>> {
+        let node = self.peek(name);
+        // A search reads many scenarios, so it is worth not parsing the list twice.
+        let mut values = node.raw.iter().chain(node.overrides.iter().map(|it| &it.raw));
+        if !values.any(|it| it.text.contains(constructor)) {
+            return Vec::new();
+        }
+        let mut items = self.cx.without_diagnostics(|| self.items(name, node));
+        items.retain(|it| constructor_name(it) == Some(constructor));
+        items.into_iter().filter_map(|it| self.open(name, it, &[constructor], None)).collect()
+    }
+
+    /// Returns the original indices of the list items that no override removed.
+    pub(crate) fn retained_indices(&self, name: &str) -> impl Iterator<Item = usize> {
+        let node = self.peek(name);
         let items = match node.is_removed() || node.overrides.is_empty() {
             true => Vec::new(),
             false => self.all_items(name, node),

@@ -405,7 +405,12 @@ impl Describer<'_> {
             (Kind::Recover(_), Some(FaultKind::Crash { disk: DiskAfterCrash::Lost, .. })) => {
                 return "restarts with an empty disk".to_owned();
             }
-            (Kind::Recover(_), _) => return "restarts".to_owned(),
+            (Kind::Recover(_), _) | (Kind::FaultEnd(_), Some(FaultKind::Upgrade { .. })) => {
+                return "restarts".to_owned();
+            }
+            (Kind::Upgrade { text, .. }, _) => {
+                return format!("upgrade {} ({id})", self.steps.trace.string(text));
+            }
             (Kind::FaultEnd(_), _) => return format!("{id} ends"),
             (Kind::Crash(_), Some(FaultKind::Crash { .. }))
             | (Kind::Absent(_), Some(FaultKind::Leave { .. }))

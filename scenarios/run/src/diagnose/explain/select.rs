@@ -248,7 +248,10 @@ impl<'a> Selection<'a> {
     fn fold_faults(&self, shown: impl Iterator<Item = usize>) -> Rows {
         let steps = &self.steps.all;
         let mut rows = Rows::from_iter(shown.map(|it| (it, Vec::new())));
-        let key = |index: usize| Some((steps[index].fault()?, steps[index].input?.kind.name()));
+        let key = |index: usize| {
+            let step = &steps[index];
+            Some((step.fault()?, step.input?.kind.name(), self.steps.input_text(index)))
+        };
         let mut counts: BTreeMap<_, usize> = BTreeMap::new();
         let mut latest = BTreeMap::new();
         for &index in rows.keys().filter(|it| steps[**it].is_fault()) {
@@ -281,7 +284,7 @@ impl<'a> Selection<'a> {
         for step in self.candidates.iter().map(|it| &steps.all[*it]) {
             if step
                 .input
-                .is_some_and(|it| matches!(it.kind, Kind::Crash(fault) if is_needed(fault)))
+                .is_some_and(|it| matches!(it.kind, Kind::Crash(fault) | Kind::Upgrade { fault, .. } if is_needed(fault)))
             {
                 relevant.extend(step.cause);
             }

@@ -32,6 +32,7 @@ impl AnyEngine<'_> {
 
     /// Begins the faults that precede the boot of the nodes.
     pub(super) fn begin_initial_faults(&mut self) {
+        self.restore_versions();
         for (node, number) in late_joiners(self.faults.definitions()) {
             if self.real_time.is_local(node) && self.real_time.start_time() == SimTime::ZERO {
                 self.start_absent(node, number);
@@ -84,7 +85,7 @@ impl AnyEngine<'_> {
     }
 
     /// Begins the next activation of a fault, and applies its effect.
-    fn begin_fault(&mut self, index: FaultIndex, cause: EventId) {
+    pub(super) fn begin_fault(&mut self, index: FaultIndex, cause: EventId) {
         if matches!(self.faults.definition(index).effect, FaultEffect::Join) {
             // A join that an event triggers can start a node that counted as gone.
             self.net.clear_futility();
@@ -123,6 +124,14 @@ impl AnyEngine<'_> {
                 self.begin_join(node, number, cause);
                 false
             }
+            FaultEffect::Upgrade { .. } => {
+                self.begin_upgrade(activation);
+                false
+            }
+            FaultEffect::Drain(drained) => {
+                self.begin_drain(drained, number);
+                true
+            }
             FaultEffect::Partition(links) => {
                 self.faults.begin_partition(activation, links);
                 let event = self.event(EventKind::Fault, NodeId::ALL, u64::from(number));
@@ -143,14 +152,14 @@ impl AnyEngine<'_> {
         let event = self.register_fault_event(EventKind::Fault, node, number, cause);
         match self.faults.definition(index).effect {
             FaultEffect::ClockStep { .. } => self.record_fault_effect(number, event),
-            // The host of the node's program applies these at its next tick. Even a fault without a
+            // The protocol applies these at its next event. Even a fault without a
             // duration ends the calm period, because the checkers see no crash.
             FaultEffect::Kill | FaultEffect::CorruptFile(_) => {
                 self.record_fault_effect(number, event);
                 if !self.faults.definition(index).schedule.is_endless() {
                     self.suspend_deadlines(event, self.scheduler.now(), Some(number));
                 }
-                self.advance_tick(node);
+                self.fire_lifecycle_timer(node);
             }
             _ => (),
         }
@@ -177,8 +186,10 @@ impl AnyEngine<'_> {
                 self.release_held();
                 self.record_repair(self.event_log.last_event(), number);
             }
+            FaultEffect::Drain(drained) => self.end_drain(drained),
             // A step is permanent, and a node that left is absent until it joins again.
             FaultEffect::ClockStep { .. }
+            | FaultEffect::Upgrade { .. }
             | FaultEffect::Leave
             | FaultEffect::CorruptFile(_)
             | FaultEffect::Join => (),
@@ -193,7 +204,8 @@ impl AnyEngine<'_> {
                     self.record_repair(event, number);
                 }
                 if matches!(effect, FaultEffect::Kill) {
-                    self.advance_tick(node);
+                    self.complete_upgrade(node);
+                    self.fire_lifecycle_timer(node);
                 }
             }
         }

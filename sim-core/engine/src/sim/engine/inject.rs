@@ -9,9 +9,9 @@ use kernel::time::{SimDuration, SimTime};
 
 use super::AnyEngine;
 use crate::sim::faults::fault::Fault;
-use crate::sim::ids::FaultIndex;
 use crate::sim::real_time::InputError;
 use crate::sim::workload::JobSchedule;
+use crate::trace::FaultNumber;
 
 impl AnyEngine<'_> {
     /// Disables the optimizations that depend on knowing all faults. Call it before the nodes boot.
@@ -54,23 +54,26 @@ impl AnyEngine<'_> {
         Ok(())
     }
 
-    /// Appends a fault whose trigger is the time `at`, and returns its index for
-    /// [`AnyEngine::end_injected_fault`].
+    /// Appends a fault whose trigger is the time `at`.
     ///
     /// The fault may share its counter with a network fault, so the counters of the outcome are not
     /// valid.
     ///
     /// # Panics
     /// Panics if the effect needs a target node and has none, or if the activations overlap.
-    pub fn inject_fault(&mut self, at: SimDuration, fault: Fault) -> FaultIndex {
+    pub fn inject_fault(&mut self, at: SimDuration, fault: Fault) {
         self.event_log.add_fault_counter(fault.number);
-        self.faults.inject(fault, at, &mut self.scheduler)
+        self.faults.inject(fault, at, &mut self.scheduler);
     }
 
-    /// Ends an injected fault and its repetition. The checkers have taken it to be permanent, so
+    /// Ends the faults with a number, and their repetitions. The checkers have taken them to be permanent, so
     /// their verdicts are not valid.
-    pub fn end_injected_fault(&mut self, at: SimDuration, index: FaultIndex) {
+    pub fn end_injected_fault(&mut self, at: SimDuration, number: FaultNumber) {
         self.net.clear_futility();
-        self.faults.end_at(index, at, &mut self.scheduler);
+        for index in self.faults.indices() {
+            if self.faults.definition(index).number == number {
+                self.faults.end_at(index, at, &mut self.scheduler);
+            }
+        }
     }
 }

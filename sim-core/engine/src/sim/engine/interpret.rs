@@ -22,7 +22,7 @@ use crate::sim::samples::RecordedSample;
 use crate::sim::schedule::ScheduledEvent;
 use crate::sim::timers::ArmedTimer;
 use crate::sim::value::ValueRef;
-use crate::trace::{EventId, TraceEventKind, ValueInfo};
+use crate::trace::{EventId, TraceEventKind};
 
 /// Maximum length of a logged line in a trace, in characters.
 const LOG_LINE_CHARS_MAX: usize = 500;
@@ -256,13 +256,13 @@ impl AnyEngine<'_> {
         self.scheduler.push(at, node, ScheduledEvent::Timer(slot));
     }
 
-    /// Makes the node's pending tick fire now, as a consequence of the latest event.
-    pub(super) fn advance_tick(&mut self, node: NodeId) {
-        let is_tick = |slot| self.cluster.describe(ValueRef::Timer(slot)) == ValueInfo::Tick;
-        if let Some((slot, hash)) = self.timers.find(node, is_tick) {
-            let copy = self.cluster.clone_value(ValueRef::Timer(slot)).timer();
+    /// Makes the node's lifecycle timer fire now, as a consequence of the latest event.
+    pub(super) fn fire_lifecycle_timer(&mut self, node: NodeId) {
+        if self.processes.is_up(node)
+            && let Some((slot, hash)) = self.cluster.create_lifecycle_timer()
+        {
             let cause = EventCause { event: self.event_log.last_event(), depth: 0 };
-            self.arm_timer(node, copy, hash, SimDuration::ZERO, cause);
+            self.arm_timer(node, slot, hash, SimDuration::ZERO, cause);
         }
     }
 

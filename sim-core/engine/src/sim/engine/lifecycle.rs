@@ -11,7 +11,7 @@
 //!
 //! Source: Cachin, Guerraoui and Rodrigues, §2.2.2 (crashes) and §2.2.4 (crashes with recoveries).
 
-use kernel::id::NodeId;
+use kernel::id::{NodeId, VersionId};
 use kernel::property::CrashKind;
 use kernel::time::SimTime;
 
@@ -60,7 +60,7 @@ impl AnyEngine<'_> {
         // The restart is the next event.
         self.capture_state(node, self.event_log.last_event() + 1);
         // Only the program is rebuilt. The node boots from its existing disk.
-        self.cluster.rebuild(node);
+        self.cluster.rebuild(node, self.processes.version(node));
         if disk_lost {
             self.lose_disk(node);
         }
@@ -71,6 +71,7 @@ impl AnyEngine<'_> {
 
     /// Boots a node from the contents of its disk.
     pub(super) fn boot(&mut self, node: NodeId, cause: EventCause) {
+        self.complete_upgrade(node);
         let incarnation = self.processes.incarnation(node);
         self.handle(node, ErasedEvent::Boot { incarnation }, cause);
     }
@@ -165,8 +166,11 @@ impl AnyEngine<'_> {
         let Some(incarnation) = self.processes.join(node) else {
             return;
         };
+        let version = self.processes.version(node);
+        if incarnation > 0 || version != VersionId::INITIAL {
+            self.cluster.rebuild(node, version);
+        }
         if incarnation > 0 {
-            self.cluster.rebuild(node);
             self.real_time.record_restart(self.scheduler.now());
             self.real_time.emit_output(|| Output::Restarted(node, incarnation));
         }

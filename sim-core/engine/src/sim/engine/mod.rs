@@ -35,6 +35,7 @@ mod run;
 mod send;
 mod state_text;
 mod transit;
+mod upgrade;
 mod workload;
 
 use std::collections::BTreeMap;

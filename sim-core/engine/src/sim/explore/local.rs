@@ -570,7 +570,7 @@ impl<'e, 's> Locals<'e, 's> {
         }
         if crashes {
             state.clients.on_crash();
-            self.engine.cluster.rebuild(node);
+            self.engine.cluster.rebuild(node, self.engine.processes.version(node));
             state.status = Status::Down;
             state.timers = Vec::new();
             state.loopback = Vec::new();
@@ -658,6 +658,8 @@ impl<'e, 's> Locals<'e, 's> {
         let cluster = &mut self.engine.cluster;
         let mut hasher = foldhash::fast::FixedState::default().build_hasher();
         cluster.hash_process(node, &mut hasher);
+        // Two versions can have equal states, because a protocol need not compare its settings.
+        hasher.write_usize(self.engine.processes.version(node).0);
         let candidates = self.processes.entry(hasher.finish()).or_default();
         if let Some(saved) =
             candidates.iter().find(|saved| cluster.equals_saved_process(node, **saved))

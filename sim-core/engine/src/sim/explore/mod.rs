@@ -371,6 +371,9 @@ impl AnyEngine<'_> {
         let has_booted =
             std::mem::replace(&mut self.run_state, RunState::Finished) != RunState::Ready;
         let event = self.event_log.last_event_number();
+        if !has_booted {
+            self.begin_initial_upgrades();
+        }
         let mut pending = self.take_over();
         pending.retain(|it| !matches!(it.kind, PendingKind::Request { is_closed_loop: true, .. }));
         let clients = self.requests_of_clients();
@@ -381,7 +384,7 @@ impl AnyEngine<'_> {
         }
         let processes = nodes.map(|node| {
             if crashed.contains_key(&node) {
-                self.cluster.rebuild(node);
+                self.cluster.rebuild(node, self.processes.version(node));
             }
             self.cluster.save_process(node)
         });

@@ -1,8 +1,9 @@
 //! Declarative fault definitions, each with a target, an effect and a schedule.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use kernel::id::NodeId;
+use kernel::id::{NodeId, VersionId};
 use kernel::random::{Probability, Sampler};
 use kernel::time::{SimDuration, SimTime};
 
@@ -40,8 +41,8 @@ impl Fault {
 
     /// Panics unless the engine can execute the fault.
     pub(super) fn validate(&self) {
-        let is_partition = matches!(self.effect, FaultEffect::Partition(_));
-        assert!(is_partition || self.target != Target::Network, "this fault needs a target node");
+        let is_global = matches!(self.effect, FaultEffect::Partition(_) | FaultEffect::Drain(_));
+        assert!(is_global || self.target != Target::Network, "this fault needs a target node");
         assert!(self.schedule.has_disjoint_activations(), "the activations of a fault overlap");
     }
 }
@@ -54,7 +55,7 @@ pub enum Target {
     /// The node that most recently emitted this mark. An activation does nothing if no node has
     /// emitted it.
     LastToMark(String),
-    /// The network. Only a partition can have this target.
+    /// The network. Only a partition or a drain can have this target.
     Network,
 }
 
@@ -100,6 +101,16 @@ pub enum FaultEffect {
     },
     /// Stops the node's application. See [`Kills`](kernel::env::Kills).
     Kill,
+    /// Selects the version in which the node next starts. With [`Trigger::Start`], that is its
+    /// first boot. Otherwise, a `Crash` or a `Kill` with the same number must follow.
+    Upgrade {
+        /// The new version, indexed by the present one. It is `None` if the settings are invalid,
+        /// which ends the run without a verdict.
+        successors: Arc<[Option<VersionId>]>,
+    },
+    /// Takes a node out of the rotation of all callers. See
+    /// [`Env::draining`](kernel::env::Env::draining).
+    Drain(NodeId),
     /// Damages a file of the node. The protocol implements this.
     CorruptFile(kernel::env::FileCorruption),
     /// Adds a processing time to every event, during which the node is busy. If several such faults

@@ -44,6 +44,7 @@ impl Processes {
             forged_sender: state.forged_senders.last().map(|(sender, _)| *sender),
         };
         env.kills = state.kills;
+        env.version = state.version;
         env.corruptions.clone_from(&state.corruptions);
         env.reads = Default::default();
         env.slowdown_permille = state.brownouts.last().map(|(permille, _)| *permille);
@@ -59,7 +60,7 @@ impl Processes {
     pub(crate) fn take_fired_faults(&mut self, node: NodeId, env: &mut Env) -> FiredFaults {
         let reads = env.reads;
         let adversary = std::mem::take(&mut env.adversary);
-        (env.slowdown_permille, env.sync_latency, env.kills) = Default::default();
+        (env.slowdown_permille, env.sync_latency, env.kills, env.version) = Default::default();
         env.corruptions.clear();
         let state = self.fault_state(node);
         state.adversary_choices = adversary.choice_count;

@@ -50,6 +50,7 @@ pub(super) struct FaultState {
     /// Additional loss and delay on the channels from this node.
     pub(super) degradations: ActiveFaults<Degradation>,
     pub(super) kills: kernel::env::Kills,
+    pub(super) version: kernel::id::VersionId,
     pub(super) corruptions: Vec<kernel::env::FileCorruption>,
     pub(super) clock: NodeClock,
     pub(super) disk: DiskFaults,
@@ -156,6 +157,8 @@ impl Processes {
             | FaultEffect::Pause { .. }
             | FaultEffect::Leave
             | FaultEffect::Join
+            | FaultEffect::Upgrade { .. }
+            | FaultEffect::Drain(_)
             | FaultEffect::Partition(_) => unreachable!("the engine should apply this fault"),
         };
         self.set_flag(node, flag, true);
@@ -240,6 +243,8 @@ impl Processes {
             | FaultEffect::Pause { .. }
             | FaultEffect::Leave
             | FaultEffect::Join
+            | FaultEffect::Upgrade { .. }
+            | FaultEffect::Drain(_)
             | FaultEffect::Partition(_) => unreachable!("the engine should revert this fault"),
         };
         if let Some(flag) = cleared_flag {

@@ -10,7 +10,7 @@ pub(crate) mod flags;
 
 use std::collections::BTreeMap;
 
-use kernel::id::NodeId;
+use kernel::id::{NodeId, VersionId};
 use kernel::property::Moment;
 use kernel::random::{LazyDrawKey, Purpose};
 
@@ -92,6 +92,22 @@ impl Processes {
     #[inline]
     pub(crate) fn len(&self) -> usize {
         self.flags.len()
+    }
+
+    /// Returns the version in which a node runs, or in which it restarts if it is down.
+    pub(crate) fn version(&self, node: NodeId) -> VersionId {
+        self.fault_state.get(&node).map_or(VersionId::INITIAL, |it| it.version)
+    }
+
+    /// Returns whether a kill keeps the application on a node from running.
+    pub(crate) fn is_killed(&self, node: NodeId) -> bool {
+        self.fault_state.get(&node).is_some_and(|it| it.kills.begun != it.kills.ended)
+    }
+
+    pub(crate) fn set_version(&mut self, node: NodeId, version: VersionId) {
+        self.fault_state(node).version = version;
+        // With this flag, handlers see the version.
+        self.set_flag(node, NodeFlags::KILLED, true);
     }
 
     /// Loads the flags for the given upcoming events into the CPU cache.
