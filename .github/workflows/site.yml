@@ -18,7 +18,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: rustup update stable --no-self-update
-      - run: cargo install mdbook --locked
+      - uses: mamba-org/setup-micromamba@v2
       - run: .ci/site
       - uses: actions/upload-pages-artifact@v4
         with:
