@@ -1,13 +1,16 @@
-"""Checks that the playground's search finds the bug of each exercise, and none in its solution."""
+"""Checks that the playground's search finds the bug of each exercise and starter, and none in a solution."""
 
+import json
 import os
 import subprocess
 from pathlib import Path
 
 import pytest
+from stormglass import Node, ports
 
 EXERCISES = sorted(it.parent for it in Path(__file__).parent.glob("*/solution.py"))
-each_exercise = pytest.mark.parametrize("exercise", EXERCISES, ids=lambda it: it.name)
+INDEX = json.loads(Path(__file__).with_name("index.json").read_text(encoding="utf-8"))
+STARTERS = {it["port"]: Path(__file__).with_name(it["name"]) for it in INDEX if "port" in it}
 
 
 def stormglass(directory, command, exercise, *options):
@@ -20,13 +23,18 @@ def search(directory, exercise, node):
     return stormglass(directory, "check", exercise, *options)
 
 
-@each_exercise
+def test_each_port_has_a_starter():
+    classes = [it for it in vars(ports).values() if isinstance(it, type) and issubclass(it, Node)]
+    assert STARTERS.keys() == {it.__name__ for it in classes}
+
+
+@pytest.mark.parametrize("exercise", [*EXERCISES, *STARTERS.values()], ids=lambda it: it.name)
 def test_only_a_search_finds_the_bug(tmp_path, exercise):
     assert stormglass(tmp_path, "run", exercise).returncode == 0
     assert "\nFAIL" in search(tmp_path, exercise, "node.py").stdout
 
 
-@each_exercise
+@pytest.mark.parametrize("exercise", EXERCISES, ids=lambda it: it.name)
 def test_solution_passes(tmp_path, exercise):
     result = search(tmp_path, exercise, "solution.py")
     assert result.returncode == 0, result.stdout
