@@ -34,11 +34,26 @@ export interface Result {
   } | null;
   explanation: Explanation | null;
   /** The warnings, and the known limits that affected the run. */
-  notes: { kind: string; level: "note" | "warning"; text: string; fault?: string }[];
+  notes: RunNote[];
   metrics: Record<string, unknown>;
   fingerprint: string;
   /** The command that reproduces the run. Empty if there is none. */
   reproduce: string;
+}
+
+/** A fact that qualifies a result. The optional fields depend on `kind`, as in the Rust type `Note`. */
+export interface RunNote {
+  kind: string;
+  level: "note" | "warning";
+  text: string;
+  fault?: string;
+  message?: string;
+  node?: string;
+  duration_ns?: number;
+  excluded?: string | null;
+  skipped?: number;
+  changed?: number;
+  steps?: number;
 }
 
 /** An assertion and its result. */
@@ -83,7 +98,14 @@ export interface Explanation {
   /** The lines in the logs of servers that a rerun without the causes lacks. */
   new_log_lines?: { at_ns: number; node: string; text: string }[];
   /** The causes, and other facts that no single step shows. */
-  notes: { text: string; faults?: { id: string }[] }[];
+  notes: ExplanationNote[];
+}
+
+/** A fact about a failure, with the faults that it cites. */
+export interface ExplanationNote {
+  kind: string;
+  text: string;
+  faults?: { id: string }[];
 }
 
 /** A step of the protocol, or a point in time that matters to the failure. */

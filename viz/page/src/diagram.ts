@@ -306,6 +306,7 @@ export class Diagram {
       left: TIME_COLUMN_WIDTH,
       lane: this.lane(),
       palette: this.palette,
+      late: this.content?.failure?.late ?? NONE,
       assertionText: this.content?.failure?.assertion?.expect ?? "",
     };
   }
@@ -443,8 +444,8 @@ export class Diagram {
           ),
         );
       states.set(run.node[event], state);
-      for (const { event: labeled, label } of failure?.steps ?? []) {
-        if (events.includes(labeled)) description.append(el("mark", { title: label }, label));
+      for (const { event: labeled, label, brief = label } of failure?.steps ?? []) {
+        if (events.includes(labeled)) description.append(el("mark", { title: label }, brief));
       }
       if (events.includes(divergence))
         description.append(

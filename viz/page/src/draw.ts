@@ -226,6 +226,7 @@ function drawArrow(
         ? palette.muted
         : palette.accent;
   ctx.lineWidth = highlights && scene.highlights !== null ? 1.75 : 1;
+  if (highlights && end === scene.late) [ctx.strokeStyle, ctx.lineWidth] = [palette.bad, 2.5];
   if (!arrives) ctx.setLineDash([4, 3]);
   if (Math.abs(a.x - b.x) < 1) {
     // The sender and receiver are the same node or share a lane.

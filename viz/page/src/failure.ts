@@ -1,8 +1,9 @@
 // The failure that the viewer shows: a violated assertion or a panic, with its labeled steps and its deadline.
 
 import type { AssertionResult, Explanation, Result } from "./data.ts";
-import { nodeName } from "./describe.ts";
+import { formatDuration, nodeName } from "./describe.ts";
 import { stepStart } from "./history.ts";
+import { lateReceipt } from "./late.ts";
 import { NONE, type Run } from "./run.ts";
 
 /** A step that has a role in a failure. */
@@ -13,6 +14,8 @@ export interface LabeledStep {
   at: number;
   node: string | null;
   label: string;
+  /** A shorter label for the diagram. Only the receipt of the late message has one. */
+  brief?: string;
 }
 
 /** A missed deadline. */
@@ -32,6 +35,8 @@ export interface Failure {
   /** The labeled steps, in order of time. */
   steps: LabeledStep[];
   deadline: Deadline | null;
+  /** The receipt of the message whose delay explains the failure, or `NONE`. It is one of the steps. */
+  late: number;
 }
 
 /** Returns the index of the assertion to show first, or `NONE` for a panic or a run without a violation. */
@@ -63,7 +68,27 @@ export function failureOf(run: Run, index: number): Failure | null {
     at === null
       ? null
       : { at, label: rows.find((row) => row.kind === "deadline")?.text ?? "deadline" };
-  return { assertion, explanation, steps: labeled.length > 0 ? labeled : named, deadline };
+  const steps = labeled.length > 0 ? labeled : named;
+  const violation = assertion?.kind === "always" ? assertion.violation : null;
+  const violating = violation ? run.indexOf(violation.since_event) : NONE;
+  const late = explanation ? lateReceipt(run, explanation, violating) : NONE;
+  if (late !== NONE) {
+    const before = steps.filter((it) => it.at <= run.at[late] && it.event < late);
+    steps.splice(before.length, 0, lateStep(run, late));
+  }
+  return { assertion, explanation, steps, deadline, late };
+}
+
+function lateStep(run: Run, event: number): LabeledStep {
+  const latency = formatDuration(run.at[event] - run.at[run.sendOf(event)]);
+  const label = `receives the late message from ${nodeName(run.peer[event])} after ${latency}`;
+  return {
+    event,
+    at: run.at[event],
+    node: nodeName(run.node[event]),
+    label,
+    brief: "late message",
+  };
 }
 
 /** Returns the recorded events that a violation or a panic refers to, in order. They stand in for the steps of an explanation. */

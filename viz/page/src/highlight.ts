@@ -11,7 +11,10 @@ export type HighlightMode = "direct" | "chain" | "past" | "future";
 export type Highlights = Uint8Array;
 
 /** Highlights the steps of a failure's explanation, the events that its violation refers to, and their causal chains. */
-export function highlightFailure(run: Run, { assertion, explanation }: Failure): Highlights | null {
+export function highlightFailure(
+  run: Run,
+  { assertion, explanation, late }: Failure,
+): Highlights | null {
   const highlights = new Uint8Array(run.count);
   const rows = (explanation?.short.rows ?? [])
     .map((row) => run.indexOf(row.event ?? 0))
@@ -26,6 +29,7 @@ export function highlightFailure(run: Run, { assertion, explanation }: Failure):
     for (const cause of run.chain(event)) highlights[cause] = Math.max(highlights[cause], 1);
   }
   for (const event of keyEvents) highlights[event] = 2;
+  if (late !== NONE) highlights[run.sendOf(late)] = highlights[late] = 2;
   // A message that a key step sent to an affected node and that was lost is part of the explanation.
   const [steps, drop] = [new Set(keyEvents), run.metadata.kinds.indexOf("drop")];
   for (let event = 0; event < run.count; event++) {

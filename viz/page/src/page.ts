@@ -228,12 +228,12 @@ export class Page {
     return run.metadata.diverges_at === null ? NONE : run.indexOf(run.metadata.diverges_at);
   }
 
-  /** The selected event, or else the last labeled step of the failure. */
+  /** The selected event, or else the last labeled step of the failure. A late message can arrive long after it. */
   private get focusedEvent(): number {
     const { selected, failure } = this.visible;
     return selected !== NONE
       ? selected
-      : (failure?.steps.findLast((step) => step.event !== NONE)?.event ?? NONE);
+      : (failure?.steps.findLast((step) => step.event !== NONE && !step.brief)?.event ?? NONE);
   }
 
   /** Restores the view from a link, and warns if the link does not match the run. */

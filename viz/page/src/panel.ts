@@ -2,11 +2,12 @@
 // details of the selected event.
 
 import { el, byId } from "./dom.ts";
-import type { AssertionResult, Result, Status } from "./data.ts";
+import type { AssertionResult, Result, RunNote, Status } from "./data.ts";
 import { type Failure, type LabeledStep, claims, failureOf } from "./failure.ts";
 import type { HighlightMode } from "./highlight.ts";
 import { NONE, type Run } from "./run.ts";
 import { endsSpan } from "./waterfall.ts";
+import { describeCause, describeNote } from "./wording.ts";
 import { outline } from "./outline.ts";
 import { type DiffLine, changedLines, diffLines, historyOf } from "./history.ts";
 import {
@@ -92,17 +93,15 @@ export function renderSummary(run: Run, explained: number, actions: Actions): vo
   toggle.className = result.verdict;
   toggle.replaceChildren(el("b", {}, verdict));
 
-  const parts = [renderHeader(run)];
+  const parts: HTMLElement[] = [];
   parts.push(el("p", { class: `verdict ${result.verdict}` }, el("b", {}, verdict), result.summary));
-  for (const { level, text } of result.notes) {
-    const label = el("b", {}, `${level}: `);
-    parts.push(el("p", { class: `run-note ${level}` }, label, ...withCode(text)));
-  }
+  parts.push(...renderNotes(result, "warning"));
   parts.push(...renderPanic(run, actions));
   const failure = failureOf(run, explained);
   if (failure?.assertion) {
-    parts.push(renderViolation(failure.assertion, renderEvidence(failure, actions)));
+    parts.push(renderViolation(failure.assertion, renderEvidence(run, failure, actions)));
   }
+  parts.push(renderHeader(run), ...renderNotes(result, "note"));
   // Faults help explain the result, so they precede the other assertions.
   parts.push(...renderFaults(run));
   parts.push(...renderAssertions(result, failure?.assertion ?? null, actions));
@@ -110,7 +109,21 @@ export function renderSummary(run: Run, explained: number, actions: Actions): vo
   byId("summary").replaceChildren(...parts);
 }
 
-function verdictLabel(result: Result): string {
+function renderNotes({ notes }: Result, level: RunNote["level"]): HTMLElement[] {
+  return notes
+    .filter((note) => note.level === level)
+    .map((note) =>
+      el(
+        "p",
+        { class: `run-note ${level}` },
+        el("b", {}, `${level}: `),
+        ...withCode(describeNote(note)),
+      ),
+    );
+}
+
+/** Returns the verdict of a run as one word. */
+export function verdictLabel(result: Result): string {
   if (result.panic?.origin === "program") return "Error";
   return VERDICTS[result.verdict] ?? result.verdict;
 }
@@ -154,7 +167,7 @@ function renderPanic(run: Run, actions: Actions): HTMLElement[] {
     el("p", { class: "message" }, headline),
     el("p", { class: "panic" }, stackTrace),
     el("p", { class: "facts" }, panic.location ?? ""),
-    ...renderEvidence(failure, actions),
+    ...renderEvidence(run, failure, actions),
   );
   return [section];
 }
@@ -162,23 +175,23 @@ function renderPanic(run: Run, actions: Actions): HTMLElement[] {
 /** Renders a violated assertion and its claim, followed by the evidence. */
 function renderViolation(assertion: AssertionResult, evidence: HTMLElement[]): HTMLElement {
   const facts: string[] = [];
-  if (assertion.number) facts.push(assertion.number);
   if (assertion.line) facts.push(`scenario line ${assertion.line}`);
   if (assertion.as_expected) facts.push("as expected");
-  const definition = el("p", { class: "definition" }, `${assertion.definition} `);
+  const title = assertion.number || undefined;
+  const definition = el("p", { class: "definition", title }, `${assertion.definition} `);
   definition.append(el("small", {}, facts.join(SEPARATOR)));
 
   const section = el("section", { class: "violation" });
   if (assertion.as_expected) section.classList.add("expected");
   section.append(el("h2", {}, el("span", { "aria-hidden": true }, "✘ "), assertion.expect));
-  section.append(definition);
   for (const claim of claims(assertion)) section.append(el("p", { class: "message" }, claim));
-  section.append(...assertion.breakdown.map(renderIndented), ...evidence);
+  section.append(...assertion.breakdown.map(renderIndented), definition, ...evidence);
   return section;
 }
 
 /** Renders the critical path of a failure, its cause, and links to its steps and its deadline. */
 function renderEvidence(
+  run: Run,
   { explanation, steps, deadline }: Failure,
   actions: Actions,
 ): HTMLElement[] {
@@ -188,7 +201,7 @@ function renderEvidence(
     parts.push(el("div", { class: "critical-path" }, ...lines));
   }
   for (const note of explanation?.notes ?? []) {
-    const text = note.text.replaceAll("(line ", "(scenario line ");
+    const text = describeCause(note, (id) => describeFault(run, id));
     parts.push(el("p", { class: "cause" }, ...withCode(text)));
   }
 
@@ -207,6 +220,19 @@ function renderEvidence(
     parts.push(el("h3", {}, "Log lines that the run without the needed faults lacks"), list);
   }
   return parts;
+}
+
+/** Describes a fault without its ID. */
+function describeFault(run: Run, id: string): string {
+  if (id === "interleaving") return "the order of events in this run";
+  if (id === "network.late") return "the messages that the scenario delays or drops";
+  const description = run.result.faults.find((it) => it.id === id)?.description ?? id;
+  if (id.startsWith("network")) return `the network ${description}`;
+  const targets = formatTargets(
+    run,
+    run.metadata.faults.findIndex((it) => it.id === id),
+  );
+  return targets ? `${description} (${targets})` : description;
 }
 
 function renderStep({ event, at, node, label }: LabeledStep, actions: Actions): HTMLElement {
@@ -240,9 +266,10 @@ function renderFaults(run: Run): HTMLElement[] {
 
 function renderFault(run: Run, { id, description, line, fired }: Fault): HTMLElement {
   const number = run.metadata.faults.findIndex((fault) => fault.id === id);
+  const targets = formatTargets(run, number);
   const item = el("li");
   if (id.startsWith("network")) item.append(el("b", {}, "The network"), " ");
-  else item.append(...renderTargets(run, number));
+  else if (targets) item.append(el("b", {}, targets), ": ");
   item.append(el("span", {}, description));
   const partition = run.partitionOf(number);
   if (partition) item.append(" ", el("code", {}, formatPartition(partition)));
@@ -250,23 +277,24 @@ function renderFault(run: Run, { id, description, line, fired }: Fault): HTMLEle
   const { notes } = run.result;
   const firedLate = notes.some((note) => note.kind === "fired_after_stop" && note.fault === id);
   const hadEffect = fired > 0 || firedLate;
-  const facts = [id];
+  const facts = id === "interleaving" ? [] : [id];
   if (line) facts.push(`scenario line ${line}`);
   if (!hadEffect) facts.push("had no effect");
   item.append(el("small", {}, ` ${facts.join(", ")}`));
   return item;
 }
 
-/** Renders the nodes that a fault affected, if any. */
-function renderTargets(run: Run, fault: number): Content {
+/** Names the nodes that a fault affected, if any. */
+function formatTargets(run: Run, fault: number): string {
   const nodes = new Set<number>();
   for (const interval of run.intervals) {
     if (interval.fault === fault && interval.node !== NONE) nodes.add(interval.node);
   }
-  if (nodes.size === 0) return [];
-  if (nodes.size > TARGETS_MAX) return [el("b", {}, `${formatCount(nodes.size)} nodes`), ": "];
-  const names = [...nodes].sort((a, b) => a - b).map(nodeName);
-  return [el("b", {}, names.join(", ")), ": "];
+  if (nodes.size > TARGETS_MAX) return `${formatCount(nodes.size)} nodes`;
+  return [...nodes]
+    .sort((a, b) => a - b)
+    .map(nodeName)
+    .join(", ");
 }
 
 /** Renders all assertions except `explained`, followed by the skipped ones. */

@@ -37,6 +37,8 @@ export interface Scene {
   selected: number;
   /** The assertion whose violation is explained. */
   assertionText: string;
+  /** The receipt of the failure's late message, or `NONE`. */
+  late: number;
   /** Base row height, followed by the viewport's offset and height, in pixels. */
   line: number;
   offset: number;

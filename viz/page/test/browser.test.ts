@@ -54,7 +54,13 @@ const RESULT: Partial<Result> = {
   explanation: {
     assertion: 0,
     critical_path: [],
-    notes: [{ text: "this run's failure needs faults[0] (line 9)" }],
+    notes: [
+      {
+        kind: "necessary_faults",
+        faults: [{ id: "faults[0]" }],
+        text: "this run's failure needs faults[0] (line 9)",
+      },
+    ],
     short: {
       rows: [
         row({ kind: "fault", event: 4, at_ns: MS, node: "n0", text: "faults[0] Crash" }),
@@ -155,9 +161,16 @@ test(
     ]);
     assert.match(
       await tab.innerText(".violation"),
-      /node 2 did not[^]*needs faults\[0\][^]*n1 the wait starts here[^]*deadline: 1s after/,
+      /node 2 did not[^]*Cause: crash\b[^]*n1 the wait starts here[^]*deadline: 1s after/,
     );
-    assert.doesNotMatch(await tab.innerText(".violation"), /gets Data|Crash/);
+    assert.doesNotMatch(
+      await tab.innerText(".violation"),
+      /gets Data|Crash|RB4|faults\[|late message/,
+    );
+    assert.match(
+      await tab.innerText("#summary"),
+      /^Failed[^]*warning:[^]*agreement[^]*seed[^]*note:/,
+    );
     assert.deepEqual(await tab.locator(".faults small").allTextContents(), [
       " faults[0], scenario line 9",
       " faults[1], scenario line 10, had no effect",

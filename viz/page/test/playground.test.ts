@@ -52,10 +52,10 @@ testBoth("breaks a multicast, fixes it and compares the costs, with a keyboard",
   await tab.keyboard.press("Enter");
   await tabTo("#crash-after");
   await rerun(tab, () => tab.keyboard.press("Enter"));
-  assert.match(await tab.innerText(".violation"), /agreement[^]*needs faults\[0\]/);
+  assert.match(await tab.innerText(".violation"), /agreement[^]*Cause: crash after .* \(n0\)/);
   await tabTo("[name=Protocol]");
   await rerun(tab, () => tab.keyboard.press("E"));
-  assert.match(await tab.innerText("#summary"), /EagerMulticast[^]*Passed/);
+  assert.match(await tab.innerText("#summary"), /^Passed[^]*EagerMulticast/);
   await tabTo("#charts-tab");
   await tab.keyboard.press("Enter");
   const chart = decodeURIComponent((await tab.getAttribute("#chart img", "src")) ?? "");
@@ -156,9 +156,11 @@ testBoth("the first screen is calm, and one of its messages can be dropped", asy
   await rerun(tab, () => tab.reload());
   assert.ok(await tab.isVisible("#write"));
   // A drop must replace assumed links, which lose nothing.
+  await tab.click("#toggle-source");
   await rerun(tab, () =>
     type(tab, STARTER.replace("workload:", "links: Assumed(Reliable), workload:")),
   );
+  await tab.click("#toggle-source");
   await tab.click(".line.send .description:has-text('n1')");
   await click(tab, "#drop");
   assert.match(await textOf(tab), /links: Reliable[^]*lost|lost[^]*links: Reliable/);
@@ -236,6 +238,63 @@ testBoth(
     await sees(tab, "#status", /Stopped/);
   },
 );
+
+testBoth("the verdict comes first, in plain words, with the late message", async (tab) => {
+  await visit(tab, "#scenario=causal-violation");
+  const summary = await tab.innerText("#summary");
+  assert.match(
+    summary,
+    /^Passed[^]*causal_order[^]*Cause: the order of events[^]*causal-violation/,
+  );
+  assert.doesNotMatch(summary, /CRB5|`?interleaving`? (holds|\()|needs/);
+  for (const [scenario, receipt] of [
+    ["causal-violation", /n2 receives from n0.*noodles/],
+    ["chat&variant=fifo", /n2 receives from n0.*lunch/],
+    ["read-inversion&variant=no-write-back", /n4 receives from n0.*Store.*new/],
+    ["shared-inbox&variant=separate-inboxes", /n0 receives from n1.*Ack/],
+    ["minimal-counterexamples&variant=stale-response", /n0 receives from n1.*match 1/],
+    ["stale-append-entries&variant=stale-rejection", /n1 receives from n2.*rejected 2/],
+  ] as const) {
+    await visit(tab, `#scenario=${scenario}`);
+    await tab.click(".steps button:has-text('the late message')");
+    await sees(tab, ".line.selected:has(mark:text-is('late message'))", receipt);
+  }
+  // Crashes and lost messages cause these failures.
+  for (const scenario of [
+    "minimal-counterexamples&variant=forgets-vote",
+    "limits&variant=total-failure",
+  ]) {
+    await visit(tab, `#scenario=${scenario}`);
+    assert.doesNotMatch(await tab.innerText(".violation"), /late message/);
+  }
+});
+
+testBoth("a phone shows one pane at a time", async (tab) => {
+  const assertShows = async (...expected: string[]) => {
+    for (const pane of ["#side", "main", "#source"])
+      assert.equal(await tab.isVisible(pane), expected.includes(pane), pane);
+    assert.ok(await tab.evaluate(() => document.documentElement.scrollWidth <= innerWidth));
+  };
+  await tab.setViewportSize({ width: 390, height: 844 });
+  await rerun(tab, () => tab.reload());
+  await assertShows("main");
+  await sees(tab, "#side-tab", /Passed/);
+  await click(tab, "#search");
+  await assertShows("#side");
+  await sees(tab, "#side-tab", /Failed/);
+  await tab.click(".steps button");
+  await assertShows("main");
+  await tab.click("#source-tab");
+  await rerun(tab, () => type(tab, STARTER));
+  await assertShows("#source");
+  await visit(tab, "#scenario=causal-violation");
+  await assertShows("#side");
+  await follow(tab, link("Scenario("));
+  await sees(tab, "#problems", /./);
+  await assertShows("#source");
+  await tab.setViewportSize({ width: 1366, height: 768 });
+  await assertShows("#side", "main", "#source");
+});
 
 testBoth("a long run opens at its problem, with metrics and waterfalls", async (tab) => {
   await visit(tab, link(readFileSync(`${root}viz/page/test/cache-outage.ron`, "utf8")));

@@ -41,9 +41,10 @@ const exercise = (name: string, file: string) => read(`playground/exercises/${na
 const [SCENARIO, CODE] = ["your-protocol.ron", "node.py"].map((it) =>
   exercise("your-protocol", it),
 );
-const EXERCISES: { name: string; title: string }[] = JSON.parse(
+const INDEX: { name: string; title: string; port?: string }[] = JSON.parse(
   read("playground/exercises/index.json"),
-).slice(1);
+);
+const EXERCISES = INDEX.filter((it) => !it.port);
 
 const linkTo = (text: string, code: string, rest = {}) =>
   `#${new URLSearchParams({ text, "file:node.py": code, ...rest })}`;
@@ -142,6 +143,22 @@ testOn(
     await other.goto(host.url);
     await click(other, "#approve");
     assert.equal(await fingerprintOf(other), fingerprint);
+  },
+);
+
+testOn(
+  serveSite,
+  "site: the starter of each port passes, with its native fingerprint",
+  async (tab) => {
+    await click(tab, "#write");
+    for (const { port } of INDEX.filter((it) => it.port).reverse()) {
+      await rerun(tab, () => tab.selectOption("#port", { label: port }));
+      await sees(tab, ".cm-content", new RegExp(`class \\w+\\(${port}\\)`));
+      await sees(tab, ".verdict", /Passed/);
+      await assertDownloadReproduces(tab);
+    }
+    await click(tab, "#next-exercise");
+    assert.ok(await tab.isHidden("#port"));
   },
 );
 
@@ -386,6 +403,33 @@ testOn(
     await tab.click("#search");
     await sees(tab, "#status.error", /only the Python files that you name/);
     assert.ok(!existsSync(marker) && !bodies.some((it) => it.includes("started")));
+  },
+);
+
+testOn(
+  serveLive,
+  "live: “Write your own” shows commands that create and watch a node",
+  async (tab, host) => {
+    await tab.click("#write");
+    assert.equal(await tab.innerText("#status"), "");
+    const [create, watch] = (await tab.innerText("#commands"))
+      .split("\n")
+      .map((it) => it.split(" "));
+    assert.equal(spawnSync(command, create.slice(1), { cwd: directory }).status, 0);
+    assert.deepEqual(watch.toSpliced(3, 1), ["stormglass", "view", "--live", "--open"]);
+    const second = await serveLive(join(directory, watch[3]));
+    try {
+      // From here on, the page may request only the second server.
+      await tab.goto("about:blank");
+      host.url = second.url;
+      await rerun(tab, () => tab.goto(second.url));
+      await sees(tab, ".verdict", /Passed/);
+      const node = join(directory, dirname(watch[3]), "node.py");
+      writeFileSync(node, readFileSync(node, "utf8").replace("relay = True", "relay = False"));
+      await sees(tab, ".verdict", /Failed/);
+    } finally {
+      second.stop();
+    }
   },
 );
 

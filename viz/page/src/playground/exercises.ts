@@ -1,31 +1,37 @@
-// The exercises of `playground/exercises`, and the task above the editor.
+// The starters and exercises of `playground/exercises`, and the task above the editor.
 
 import { byId, el } from "../dom.ts";
 import { withCode } from "../panel.ts";
 import { type Project, hasCode, newProject } from "./project.ts";
 
-/** The entries of `index.json` with their files. The first one is the template of “Write your own”. */
+/** The entries of `index.json` with their files. A starter has a `port`, and an exercise has a `summary`. */
 declare const EXERCISES: {
   name: string;
   title: string;
-  summary: string;
+  port?: string;
+  summary?: string;
   task: string;
   text: string;
   files: Record<string, string>;
 }[];
 
-/** The exercises. `start` returns the initial project. */
-export const exercises = EXERCISES.map(({ text, files, ...rest }) => ({
+/** All entries. `start` returns the initial project. */
+const entries = EXERCISES.map(({ text, files, ...rest }) => ({
   ...rest,
   start: () => newProject({ path: `${rest.name}.ron`, variant: null, text }, files),
 }));
 
-/** Returns the exercise whose scenario has this path. */
+/** The templates of “Write your own”, one for each Python port. */
+export const starters = entries.filter((it) => it.port);
+/** The exercises, in the order in which to solve them. */
+export const exercises = entries.filter((it) => !it.port);
+
+/** Returns the starter or exercise whose scenario has this path. */
 export function findExercise(path: string) {
-  return exercises.find((it) => `${it.name}.ron` === path);
+  return entries.find((it) => `${it.name}.ron` === path);
 }
 
-/** Shows the task of a project, if it is an exercise. `restart` receives its initial project, and `open` the name of the next one. */
+/** Shows the task of a project, if it is an exercise. `restart` receives its initial project, and `open` the name of another one. */
 export function showTask(
   project: Project,
   restart: (initial: Project) => void,
@@ -37,15 +43,18 @@ export function showTask(
   const next = exercises[exercises.indexOf(exercise) + 1];
   const button = (id: string, label: string, click: () => void) =>
     el("button", { id, type: "button", class: "copy", on: { click } }, label);
+  const port = byId<HTMLSelectElement>("port");
+  port.replaceChildren(...starters.map((it) => new Option(it.port, it.name)));
+  port.value = exercise.name;
+  port.onchange = () => open(port.value);
+  byId("starters").hidden = !exercise.port;
   byId("task-title").textContent = exercise.title;
   byId("task-text").replaceChildren(...withCode(exercise.task));
   byId("task-actions").replaceChildren(
     button("start-over", "Start over", () => restart(exercise.start())),
     next
-      ? button(
-          "next-exercise",
-          `${exercise === exercises[0] ? "Exercise" : "Next"}: ${next.title} ›`,
-          () => open(next.name),
+      ? button("next-exercise", `${exercise.port ? "Exercise" : "Next"}: ${next.title} ›`, () =>
+          open(next.name),
         )
       : "",
   );

@@ -15,7 +15,7 @@ interface Entry {
 }
 
 async function listEntries(): Promise<Entry[]> {
-  const tasks = exercises.slice(1).map(({ name, title, summary }) => ({
+  const tasks = exercises.map(({ name, title, summary = "" }) => ({
     topic: "exercises in Python",
     title,
     summary,

@@ -1,10 +1,10 @@
 // The playground's entry point. Every action changes the project in the editor, and every change starts a new run.
 
 import { decode } from "../data.ts";
-import { byId } from "../dom.ts";
+import { byId, el } from "../dom.ts";
 import { stepStart } from "../history.ts";
 import { Page, type PageHost } from "../page.ts";
-import { copyToClipboard } from "../panel.ts";
+import { copyToClipboard, verdictLabel } from "../panel.ts";
 import { Run } from "../run.ts";
 import { showPane } from "../stage.ts";
 import { hideActions, showActions } from "./actions.ts";
@@ -22,8 +22,9 @@ import { type Action, call, fetchJson, isLive } from "./backend.ts";
 import { clearCost, compared, showCost } from "./cost.ts";
 import { download } from "./download.ts";
 import { Editor } from "./editor.ts";
-import { exercises, showTask } from "./exercises.ts";
+import { showTask, starters } from "./exercises.ts";
 import { showGallery } from "./gallery.ts";
+import { revealPane, selectPane } from "./panes.ts";
 import { type Project, hasCode, mentionsPython, newProject } from "./project.ts";
 import type { Analysis, Result } from "./replies.ts";
 import { leaveSandbox } from "./sandbox.ts";
@@ -125,7 +126,7 @@ async function simulate(project: Project, at_ns: number | undefined, job: Job): 
   editor.showDiagnostics(analysis.diagnostics);
   showSettings(analysis, project.variant, settingChanges);
   if (!analysis.controls) {
-    showPane("source", true);
+    revealPane("source");
     const location = analysis.diagnostics.find((it) => it.code_location !== null)?.code_location;
     throw new Error(
       location
@@ -145,11 +146,14 @@ async function simulate(project: Project, at_ns: number | undefined, job: Job): 
 function show(run: Run, project: Project): void {
   const isEdit =
     !isOpening && shown?.project.path === project.path && shown.project.variant === project.variant;
+  if (isOpening && run.result.explanation && dataset.pane === "main") selectPane("side");
   isOpening = false;
   if (!isEdit) compared.clear();
   shown = { page: shown?.page ?? new Page([run], host), run, project };
   shown.page.replace(run, isEdit);
   document.title = `${run.result.scenario} – Stormglass`;
+  byId("side-tab").className = run.result.verdict;
+  byId("side-tab").replaceChildren(el("b", {}, verdictLabel(run.result)), "Verdict");
   dataset.fingerprint = run.result.fingerprint;
   delete dataset.stale;
   showSearchResult(
@@ -233,7 +237,7 @@ async function search(job: Job): Promise<void> {
   else if (editor.project.original?.isEdited === false) showFullScenario();
   searched = found;
   showSearchResult(found);
-  showPane("side", true);
+  revealPane("side");
 }
 
 function showFullScenario(): void {
@@ -244,7 +248,8 @@ function showFullScenario(): void {
 function open(source: Partial<Project>): void {
   isOpening = true;
   editor.update(source);
-  if (Object.keys(source.files ?? {}).length > 0) showPane("source", true);
+  if (Object.keys(source.files ?? {}).length > 0) revealPane("source");
+  else selectPane("main");
 }
 
 function openByName(name: string): void {
@@ -328,9 +333,13 @@ byId("stage").before(byId("minimized"));
 byId("hint").textContent = "Click a node or a message to inject a fault.";
 byId("python-help").hidden = isLive;
 showPane("source", false);
+selectPane("main");
 byId("browse").onclick = () =>
   showGallery((project) => project.then(open, showStatus)).catch(showStatus);
-byId("write").onclick = () => openByName(exercises[0].name);
+byId("write").onclick = () =>
+  isLive ? byId<HTMLDialogElement>("new-node").showModal() : openByName(starters[0].name);
+byId("copy-commands").onclick = () =>
+  copyToClipboard(byId("copy-commands"), byId("commands").innerText);
 byId("approve").onclick = approve;
 byId("full-scenario").onclick = showFullScenario;
 byId("plot").onclick = () => settle().then(plot);

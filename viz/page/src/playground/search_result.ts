@@ -13,7 +13,7 @@ const HEADLINES: Record<string, string> = {
 export function showSearchResult(result: Result<"search"> | null, isUntested = false): void {
   const section = byId("search-result");
   section.hidden = !result && !isUntested;
-  section.className = result?.verdict ?? "";
+  section.className = result?.verdict ?? "hint";
   if (!result)
     return section.replaceChildren(
       el(
