@@ -293,18 +293,22 @@ fn exit_with_error(mut error: clap::Error, registry: &Registry) -> ! {
             ));
         }
     }
-    let alternatives = match error.kind() {
-        ErrorKind::InvalidSubcommand => "Commands:\n{subcommands}",
-        ErrorKind::UnknownArgument => "{all-args}",
-        _ => error.exit(),
-    };
+    if !matches!(error.kind(), ErrorKind::InvalidSubcommand | ErrorKind::UnknownArgument) {
+        error.exit();
+    }
     // Clap suggests passing an unknown option as a value, which is rarely the intended fix.
     error.remove(ContextKind::Suggested);
     if !is_typo(&error) {
         error.remove(ContextKind::SuggestedArg);
         error.remove(ContextKind::SuggestedSubcommand);
-        let template = format!("{{usage-heading}} {{usage}}\n\n{alternatives}{{after-help}}");
+        let template = match error.kind() {
+            ErrorKind::InvalidSubcommand => {
+                "{usage-heading} {usage}\n\nCommands:\n{subcommands}{after-help}"
+            }
+            _ => "{usage-heading} {usage}",
+        };
         let help = invoked.help_template(template).render_help();
+        let help = help.ansi().to_string().trim_end().to_owned().into();
         error.insert(ContextKind::Usage, ContextValue::StyledStr(help));
     }
     error.exit()

@@ -181,6 +181,7 @@ pub fn read_runs(
     let overrides = register_overrides(&mut sources, override_args);
     let mut reported = Vec::new();
     let mut needs_consent = None;
+    let mut hint = None;
     for ScenarioFile { path, trust, .. } in files {
         let text = match files::read_scenario(registry, path) {
             Ok(text) => text,
@@ -191,6 +192,7 @@ pub fn read_runs(
             }
             Err(error) => return Err(error),
         };
+        hint = hint.or_else(|| protocol_crate_hint(registry, path, &text));
         let file = sources.add_with_trust(path.display().to_string(), text, *trust);
         let mut load = |sources: &mut Sources, variant: Option<String>| -> Vec<Variant> {
             let variant_source =
@@ -239,6 +241,7 @@ pub fn read_runs(
         return Err(consent_required(path.display()));
     }
     if !errors.is_empty() {
+        messages.diagnostics.extend(hint);
         messages.invalid = errors;
         return Err(nothing_was_run(messages.invalid.len()));
     }
@@ -263,6 +266,24 @@ pub fn read_runs(
         );
     }
     Ok((sources, planned))
+}
+
+/// Suggests `cargo run` if the installed command lacks the protocol of a scenario that is in a
+/// crate with protocols of its own.
+fn protocol_crate_hint(registry: &Registry, path: &Path, text: &str) -> Option<String> {
+    let protocol = format::editor::source_of(text, None, &["protocol"])?;
+    let name = protocol.split('(').next()?.trim();
+    if program_name() != "stormglass" || registry.entries().iter().any(|it| it.info.name == name) {
+        return None;
+    }
+    let path = dunce::canonicalize(path).ok()?;
+    let read = |directory: &Path| std::fs::read_to_string(directory.join("src/main.rs")).ok();
+    let main = path.ancestors().find_map(read)?;
+    main.contains("stormglass::main").then(|| {
+        "help: `stormglass` has only the built-in protocols; to use those of this crate, write \
+         `cargo run --` in its place\n"
+            .to_owned()
+    })
 }
 
 /// Fails unless `program` is an executable file relative to `directory`, or the name of one on the

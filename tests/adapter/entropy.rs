@@ -84,7 +84,7 @@ fn run_depends_on_the_seed_but_not_on_tracing() {
     assert_eq!(playback(&scenario, None).unwrap().fingerprint, traced.fingerprint);
     let reseeded = simulate::<Interposed>(&format!("{FIELDS}, seed: 1"));
     assert_ne!(lines(&reseeded, "send"), lines(&traced, "send"));
-    assert_eq!(lines(&traced, "30.000 n0 deliver"), [r#"30.000 n0 deliver Decide "30ms""#]);
+    assert_eq!(lines(&traced, "30.000 n0 output"), [r#"30.000 n0 output Decide "30ms""#]);
 }
 
 /// A replay does not run the event loop's own code, such as the database.

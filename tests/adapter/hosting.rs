@@ -141,7 +141,7 @@ fn reports(run: &Run) -> Vec<String> {
         let text = line.split('"').nth(1).unwrap();
         format!("{time} {text}")
     };
-    lines(run, "deliver").into_iter().map(shorten).collect()
+    lines(run, "output").into_iter().map(shorten).collect()
 }
 
 #[test]

@@ -163,7 +163,7 @@ def simulate(it, links):
         subprocess.run([STORMGLASS, "run", "queues.ron"], cwd=directory, check=True, stdout=subprocess.DEVNULL)
         trace = subprocess.check_output([STORMGLASS, "export", "latest", "--all", "--to", "jsonl", "-o", "-"], cwd=directory)
     events = map(json.loads, trace.splitlines())
-    return max(event["t"] for event in events if event.get("kind") == "deliver") / 1e9
+    return max(event["t"] for event in events if event.get("kind") == "output") / 1e9
 
 
 def main():

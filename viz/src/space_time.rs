@@ -150,13 +150,13 @@ impl Layout<'_> {
     }
 
     /// Returns the position of an event's marker. The marker is on the node's lane, except that a
-    /// message dropped in transit is marked halfway between the sender and the receiver.
+    /// message dropped in transit is marked between two lanes, about halfway to the receiver.
     fn position(&self, event: &TraceEvent) -> Coord {
         let (_, y) = self.positions[&event.id];
         let x = self.x(event.node);
         match event.kind {
             TraceEventKind::Drop { peer, reason, .. } if !reason.is_at_receiver() => {
-                ((x + self.x(peer)) / 2.0, y)
+                (x + LANE_WIDTH * lanes_until_loss((self.x(peer) - x) / LANE_WIDTH), y)
             }
             _ => (x, y),
         }
@@ -203,6 +203,12 @@ impl Layout<'_> {
     }
 }
 
+/// Returns the number of lanes after which a message is drawn as lost, if its receiver is `lanes`
+/// away. Both are negative to the left.
+fn lanes_until_loss(lanes: f64) -> f64 {
+    if lanes == 0.0 { 0.0 } else { ((lanes.abs() / 2.0).floor() + 0.5).copysign(lanes) }
+}
+
 fn draw_cross(painter: &mut impl Painter, (x, y): Coord, size: f64) {
     for side in [size, -size] {
         painter.line(&[(x - size, y - side), (x + size, y + side)], RED, 2.0, &[]);
@@ -224,4 +230,18 @@ fn draw_arrowhead(painter: &mut impl Painter, from: Coord, to: Coord) {
         BLUE,
         1.0,
     );
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lost_message_ends_between_two_lanes() {
+        for lanes in [-4.0, -3.0, -2.0, -1.0, 1.0, 2.0, 3.0, 4.0] {
+            let fraction = lanes_until_loss(lanes) / lanes;
+            assert_eq!(lanes_until_loss(lanes).abs().fract(), 0.5);
+            assert!((0.5..1.0).contains(&fraction));
+        }
+    }
 }

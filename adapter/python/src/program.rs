@@ -78,6 +78,8 @@ pub struct Description {
     pub settings: Vec<(Name, serde_json::Value)>,
     pub operations: Vec<Operation>,
     pub properties: Vec<PropertyClass>,
+    /// The name of the first class.
+    pub name: String,
     /// The name of the group of each class.
     pub groups: Vec<String>,
     pub has_summary: bool,

@@ -94,6 +94,11 @@ impl<P: PortSpec> ProtocolSpec for Python<P> {
         roles
     }
 
+    fn instrumentation(&self) -> Instrumentation {
+        let display_name = Some(self.settings.program.description.name.clone());
+        Instrumentation { display_name, ..Instrumentation::default() }
+    }
+
     fn hosting(&self) -> Hosting {
         let Program { interpreter, source, description, .. } = self.settings.program;
         Hosting::external(ExternalProgram {

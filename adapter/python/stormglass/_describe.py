@@ -126,6 +126,7 @@ class Program:
             "settings": sorted(_find_settings(self.blueprints).items()),
             "operations": [_describe_operation(name, it) for name, it in self.operations.items()],
             "properties": [_describe_property(name, *it) for name, it in self.properties.items()],
+            "name": self.roots[0].__name__,
             "groups": groups,
             "has_summary": any(it.summary is not Node.summary for it in classes),
             "has_own_outputs": bool(self.operations or self.outputs),

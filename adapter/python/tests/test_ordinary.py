@@ -309,7 +309,7 @@ def test_exploration_lets_each_client_wait_for_its_response():
 def test_a_sweep_has_rows_and_a_chart():
     result = sweep(multicasts(BestEffort, 0), {"nodes": [2, 4, 8]})
     assert [(it["nodes"], it["messages"]) for it in result.rows] == [(2, 1), (4, 3), (8, 7)]
-    assert "<svg" in result._repr_svg_()
+    assert "BestEffort" in result._repr_svg_()
     chart = result.plot("messages(data)")
     chart.save("chart.png")
     assert "data" in chart.svg

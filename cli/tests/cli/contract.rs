@@ -244,3 +244,29 @@ fn renamed_binary_suggests_cargo_only_under_cargo() {
     let report = to_text(&output_of(command.env_remove("CARGO_MANIFEST_DIR")).stdout);
     assert!(report.contains(renamed.to_str().unwrap()), "{report}");
 }
+
+#[test]
+fn a_wrong_flag_prints_a_few_lines() {
+    for command in ["run", "check", "sweep", "view", "udp run"] {
+        let output = output_of(stormglass().args(command.split(' ')).arg("--bogus"));
+        let text = String::from_utf8_lossy(&output.stderr);
+        assert!(text.contains("--help") && text.lines().count() <= 6, "{text}");
+    }
+}
+
+#[test]
+fn an_unknown_protocol_in_a_protocol_crate_suggests_cargo_run() {
+    let directory = temp_dir();
+    let run = |arguments: &str| {
+        let output =
+            output_of(stormglass().args(arguments.split(' ')).current_dir(directory.path()));
+        String::from_utf8_lossy(&output.stderr).into_owned()
+    };
+    run("new protocol relay");
+    assert!(run("run relay/scenarios/relay.ron").contains("`cargo run --`"));
+    let [inside, outside] =
+        ["relay/scenarios/relay.ron", "s.ron"].map(|it| directory.path().join(it));
+    fs::copy(inside, outside).unwrap();
+    let text = run("run s.ron");
+    assert!(text.contains("unknown protocol") && !text.contains("cargo run"), "{text}");
+}

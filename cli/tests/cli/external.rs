@@ -316,7 +316,7 @@ for step in map(json.loads, sys.stdin):
     project.expect(
         "trace",
         0,
-        &["2000.000  n0   log        generated 2", "2200.000  n0   deliver    ok 2"],
+        &["2000.000  n0   log        generated 2", "2200.000  n0   output     ok 2"],
     );
     project.expect("run s.ron --set faults.0.disk=Lost", 1, &["and so did"]);
 }

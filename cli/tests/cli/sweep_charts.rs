@@ -239,7 +239,7 @@ fn units_do_not_depend_on_names() {
             sweep: (vary: {{"r": [10, 20]}}, measure: ["success_ratio({service})", "calls({service})", "call_latency({service})"]))"#
         );
         let printed = sweep(directory.path(), &scenario, &[]);
-        assert_eq!(table_row(&printed, &["20"])[4..], ["1", "5", "3ms", "1/1"], "{printed}");
+        assert!(table_row(&printed, &["20"]).ends_with(&["1", "5", "3ms", "1/1"]), "{printed}");
         let results = [Results::read(&latest(&directory.path().join("runs")))
             .expect("the results should be readable")];
         for (metric, unit) in [
@@ -360,7 +360,7 @@ fn inspection_commands_run_a_scenario_first() {
     let scenario = r#"(name: "a", nodes: 3, protocol: LazyMulticast, workload: (at: 1ms, node: 0, do: Multicast("x")), stop: (at: 3s), trace: Off)"#;
     fs::write(dir.path().join("a.ron"), scenario).unwrap();
     let run = |command| run_combined(dir.path(), &[command, "a.ron"]).0;
-    assert!(run("trace").contains("deliver"));
+    assert!(run("trace").contains("output"));
     assert!(run("view").contains("view.html"));
     run("plot");
     let chart = read(dir.path().join("plot.svg"));
@@ -368,4 +368,23 @@ fn inspection_commands_run_a_scenario_first() {
         chart.contains("messages per request vs. nodes")
             && chart.contains("background sends vs. nodes")
     );
+}
+
+#[test]
+fn a_wide_table_fits_in_100_columns_and_rounds_to_its_intervals() {
+    let dir = temp_dir();
+    let scenario = r#"(name: "s", nodes: 4, network: (loss: 0.05), protocol: BestEffortMulticast,
+        workload: [(at: "1ms", node: 0, do: Multicast("x"))], stop: (at: "2s"),
+        variants: {"lazy": (protocol: LazyMulticast), "anti-entropy": (protocol: AntiEntropy)})"#;
+    let output = sweep(dir.path(), scenario, &["--all-variants", "-s", "nodes=4,6", "--seeds=3"]);
+    let table = Vec::from_iter(output.lines().skip_while(|it| !it.starts_with(" variant")));
+    assert!(table.len() > 6 && table.iter().all(|it| it.chars().count() <= 100), "{output}");
+    let places = |number: &str| number.split_once('.').map_or(0, |(_, digits)| digits.len());
+    let estimates = Vec::from_iter(table.iter().filter_map(|it| it.split_once("  [")));
+    assert!(!estimates.is_empty(), "{output}");
+    for (mean, interval) in estimates {
+        let mean = mean.split_whitespace().next_back().unwrap();
+        let mut ends = interval.split([',', ']']).take(2);
+        assert!(ends.all(|it| places(it) == places(mean)), "{output}");
+    }
 }

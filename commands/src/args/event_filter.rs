@@ -13,7 +13,7 @@ pub struct EventFilter {
     /// Only these nodes: `0,2`
     #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = parse_integer::<u32>)]
     pub nodes: Vec<u32>,
-    /// Only these kinds of events: `send,recv,deliver`
+    /// Only these kinds of events: `send,recv,output`
     #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = parse_kind)]
     pub kinds: Vec<&'static str>,
     /// Only events after this event number

@@ -77,7 +77,7 @@ pub enum TraceLevelArg {
     Off,
     /// Counters only
     Summary,
-    /// Requests, messages, deliveries, faults and marks
+    /// Requests, messages, outputs, faults and marks
     Messages,
     /// Everything in `messages`, plus timers and stable storage
     Full,

@@ -3,7 +3,7 @@
 use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
 use kernel::summary::pluralize;
 use registry::metrics::{BACKGROUND_SENDS, LINK_OVERHEAD};
-use run::report::{NoteCounts, format_note};
+use run::report::{NoteCounts, WIDTH, format_note};
 use stats::Mean;
 use sweep::{
     RunRow, SweepAssertionResult, SweepDescription, SweepPoint, SweepVerdict, UnmetAssertion,
@@ -27,15 +27,14 @@ pub fn format_table(description: &SweepDescription, rows: &[RunRow], out: Consol
     let points = group_by_point(rows);
     let mut table = PointTable { description, points: &points, columns: Vec::new() };
     table.add_variant_columns();
-    let text_columns = table.columns.len();
     table.add_axis_columns();
-    table.add_column("runs", |point| point.rows.len().to_string());
+    table.add_column("runs", |point| point.rows.len().to_string()).role = Role::Runs;
     for metric in table.metrics() {
         table.add_metric_columns(metric);
     }
     table.add_verdict_columns();
 
-    let mut text = table.render(text_columns);
+    let mut text = table.render_narrow();
     if points.len() > MAX_POINTS {
         let more = points.len() - MAX_POINTS;
         text.push_str(&out.style(Style::Dim, format!("  … {more} more points in runs.csv\n")));
@@ -55,28 +54,45 @@ struct PointTable<'a> {
     columns: Vec<TableColumn>,
 }
 
+#[derive(Clone)]
 struct TableColumn {
     header: String,
     cells: Vec<String>,
+    role: Role,
+}
+
+/// The content of a column, as far as the layout depends on it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Role {
+    Variant,
+    Protocol,
+    Runs,
+    Number,
 }
 
 impl<'a> PointTable<'a> {
-    fn add_column(&mut self, header: &str, cell: impl Fn(&SweepPoint<'a>) -> String) {
+    fn add_column(
+        &mut self,
+        header: &str,
+        cell: impl Fn(&SweepPoint<'a>) -> String,
+    ) -> &mut TableColumn {
         let cells = self.points.iter().take(MAX_POINTS).map(cell).collect();
-        self.columns.push(TableColumn { header: header.to_owned(), cells });
+        self.columns.push(TableColumn { header: header.to_owned(), cells, role: Role::Number });
+        self.columns.last_mut().expect("the column should have been added")
     }
 
     /// Adds the variant and the protocol, each only if the sweep has several.
     fn add_variant_columns(&mut self) {
         let SweepDescription { variants, protocols, .. } = self.description;
         if variants.len() > 1 {
-            self.add_column("variant", |point| {
+            let column = self.add_column("variant", |point| {
                 let variant = point.variant();
                 if variant.is_empty() { "-".to_owned() } else { variant }
             });
+            column.role = Role::Variant;
         }
         if protocols.iter().any(|name| *name != protocols[0]) {
-            self.add_column("protocol", |point| {
+            let column = self.add_column("protocol", |point| {
                 for (variant, protocol) in variants.iter().zip(protocols) {
                     if *variant == point.variant() {
                         return protocol.clone();
@@ -84,6 +100,7 @@ impl<'a> PointTable<'a> {
                 }
                 String::new()
             });
+            column.role = Role::Protocol;
         }
     }
 
@@ -125,14 +142,19 @@ impl<'a> PointTable<'a> {
             return;
         };
         let unit = Unit::from(column.unit);
+        let has_interval =
+            metric == self.description.cost && self.points.iter().any(|it| varies(it, metric));
         self.add_column(&column.label, |point| {
-            let mut cell = format_mean(point, metric, &unit);
+            let mut cell = match has_interval {
+                true => format_estimate(mean(point, metric), &unit),
+                false => format_mean(point, metric, &unit),
+            };
             if point.rows.iter().any(|row| row.is_cut_short()) {
                 cell.push('*');
             }
             cell
         });
-        if metric == self.description.cost && self.points.iter().any(|it| varies(it, metric)) {
+        if has_interval {
             self.add_column("95 % CI", |point| format_interval(mean(point, metric), &unit));
         }
         let theory = format!("theory_{metric}");
@@ -155,17 +177,47 @@ impl<'a> PointTable<'a> {
         }
     }
 
-    fn render(self, text_columns: usize) -> String {
-        let mut header = Vec::new();
-        let mut rows = vec![Vec::new(); self.points.len().min(MAX_POINTS)];
-        for column in self.columns {
-            header.push(column.header);
-            for (row, cell) in rows.iter_mut().zip(column.cells) {
-                row.push(cell);
-            }
-        }
-        render_table(header, rows, text_columns)
+    /// Formats the table. While it is wider than a report, it loses the number of runs, which
+    /// `passed` repeats, then its headers wrap, and then it loses the protocols of its variants.
+    fn render_narrow(self) -> String {
+        let without = |columns: &[TableColumn], role| {
+            Vec::from_iter(columns.iter().filter(|it| it.role != role).cloned())
+        };
+        let without_runs = without(&self.columns, Role::Runs);
+        let mut wrapped = without_runs.clone();
+        wrapped.iter_mut().for_each(TableColumn::wrap_header);
+        let without_protocol = without(&wrapped, Role::Protocol);
+        let fits = |text: &String| text.lines().all(|line| line.chars().count() <= WIDTH);
+        let layouts = [&self.columns, &without_runs, &wrapped, &without_protocol];
+        // A table that cannot fit keeps its plain form.
+        layouts
+            .into_iter()
+            .map(|it| render_columns(it))
+            .find(fits)
+            .unwrap_or_else(|| render_columns(&self.columns))
     }
+}
+
+impl TableColumn {
+    /// Breaks the header after the underscore that makes the column narrowest, if any does.
+    fn wrap_header(&mut self) {
+        let header = &self.header;
+        let longer_part = |position: &usize| (*position).max(header.len() - position);
+        let position = header.match_indices('_').map(|(it, _)| it + 1).min_by_key(longer_part);
+        if let Some(position) = position
+            && self.cells.iter().all(|cell| cell.len() < header.len())
+        {
+            self.header.insert(position, '\n');
+        }
+    }
+}
+
+fn render_columns(columns: &[TableColumn]) -> String {
+    let header = columns.iter().map(|it| it.header.clone()).collect();
+    let row = |index: usize| columns.iter().map(|it| it.cells[index].clone()).collect();
+    let rows = (0..columns.first().map_or(0, |it| it.cells.len())).map(row).collect();
+    let is_text = |column: &&TableColumn| matches!(column.role, Role::Variant | Role::Protocol);
+    render_table(header, rows, columns.iter().filter(is_text).count())
 }
 
 fn mean(point: &SweepPoint<'_>, metric: &str) -> Option<Mean> {
@@ -344,14 +396,33 @@ impl SeedSummary {
     }
 }
 
+/// Formats a mean in the precision of its confidence interval.
+pub fn format_estimate(mean: Option<Mean>, unit: &Unit) -> String {
+    match mean.and_then(|mean| mean.interval) {
+        Some((low, high)) if low < high => mean
+            .map_or_else(String::new, |it| format_with_margin(it.value, (high - low) / 2.0, unit)),
+        _ => format_value(mean.map(|it| it.value), unit),
+    }
+}
+
 /// Returns the 95% confidence interval of the mean, or a dash if the values do not vary.
 pub fn format_interval(mean: Option<Mean>, unit: &Unit) -> String {
     match mean.and_then(|mean| mean.interval) {
         Some((low, high)) if low < high => {
-            format!("[{}, {}]", format_value(Some(low), unit), format_value(Some(high), unit))
+            let [low, high] =
+                [low, high].map(|it| format_with_margin(it, (high - low) / 2.0, unit));
+            format!("[{low}, {high}]")
         }
         _ => "-".to_owned(),
     }
+}
+
+/// Formats a value with the decimal places that two significant digits of its `margin` need.
+fn format_with_margin(value: f64, margin: f64, unit: &Unit) -> String {
+    let (divisor, suffix) = if *unit == Unit::Nanoseconds { (1e6, "ms") } else { (1.0, "") };
+    let thresholds = [10.0, 1.0, 0.1, 0.01, 1e-3, 1e-4, 1e-5];
+    let places = thresholds.iter().filter(|it| margin / divisor < **it).count();
+    format!("{:.places$}{suffix}", value / divisor)
 }
 
 /// Formats a value in its base unit. Durations are shown in milliseconds.

@@ -63,7 +63,7 @@ impl Snapshot {
         }
         let counters = &run.metrics.counters;
         let text = format!(
-            "{}  seed {}  {} events  {} messages ({} with self)  {} deliveries\n\
+            "{}  seed {}  {} events  {} messages ({} with self)  {} outputs\n\
              fingerprint {}\n\
              {body}",
             scenario.name,

@@ -126,12 +126,12 @@ fn executes_effects_in_order() {
         run_and_trace_lines(&mut sim),
         [
             "1.000 n0 request 4 steps",
-            "1.000 n0 deliver 1",
+            "1.000 n0 output 1",
             "1.000 n0 send #1 -> n1 2",
             "1.000 n0 persist 3",
-            "1.000 n0 deliver 4",
+            "1.000 n0 output 4",
             "2.000 n1 recv #1 <- n0 2 (+1.000)",
-            "2.000 n1 deliver 2",
+            "2.000 n1 output 2",
         ]
     );
 }
@@ -151,7 +151,7 @@ fn arming_a_pending_timer_again_replaces_it() {
             "0.000 n0 set_timer b for 1ms",
             "0.000 n0 cancel b",
             "2.000 n0 timer a",
-            "2.000 n0 deliver 97",
+            "2.000 n0 output 97",
         ]
     );
 }
@@ -164,10 +164,10 @@ fn simultaneous_events_run_in_scheduling_order() {
         schedule_script(&mut sim, MS, node, &[Step::Send(value, Group::One(NodeId(0)))]);
     }
     let delivered: Vec<String> =
-        run_and_trace_lines(&mut sim).into_iter().filter(|line| line.contains("deliver")).collect();
+        run_and_trace_lines(&mut sim).into_iter().filter(|line| line.contains("output")).collect();
     // Node 0 receives its own message immediately. The messages from the other nodes arrive after 1
     // ms, in send order.
-    assert_eq!(delivered, ["1.000 n0 deliver 6", "2.000 n0 deliver 5", "2.000 n0 deliver 7"]);
+    assert_eq!(delivered, ["1.000 n0 output 6", "2.000 n0 output 5", "2.000 n0 output 7"]);
 }
 
 /// A crash after k sends interrupts a multicast. In-flight messages survive the crash, but timers
@@ -197,7 +197,7 @@ fn crash_executes_only_a_prefix_of_the_effects() {
         );
         // Node 0 never indicates 1, because it crashes during the send that precedes that effect.
         // The other nodes indicate the message that they received.
-        assert_eq!(count("deliver"), copies);
+        assert_eq!(count("output"), copies);
         assert_eq!(outcome.counters.messages, copies);
     }
 }
@@ -337,11 +337,11 @@ fn periodic_job_end_is_exclusive() {
         [
             "2.000 n1 request 0 steps",
             "2.000 n0 request 1 steps",
-            "2.000 n0 deliver 1",
+            "2.000 n0 output 1",
             "3.000 n1 request 1 steps",
-            "3.000 n1 deliver 2",
+            "3.000 n1 output 2",
             "3.000 n0 request 1 steps",
-            "3.000 n0 deliver 3",
+            "3.000 n0 output 3",
         ]
     );
 }
@@ -377,7 +377,7 @@ fn inter_arrival_times_are_independent() {
         let mut sim = scripted_sim(setup);
         jobs.into_iter().for_each(|job| sim.add_job(job));
         let mut deliveries = run_and_trace_lines(&mut sim);
-        deliveries.retain(|line| line.contains("n1 deliver"));
+        deliveries.retain(|line| line.contains("n1 output"));
         deliveries
     };
     let setup = Setup::new(2, 5);

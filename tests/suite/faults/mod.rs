@@ -169,11 +169,11 @@ fn run(
     }
     let outcome = sim.run();
     let trace = outcome.trace.as_ref().expect("the run should have recorded a trace");
-    let output = trace.events.iter().filter(|event| event.kind.name() == "deliver");
+    let output = trace.events.iter().filter(|event| event.kind.name() == "output");
     let collapse_whitespace = |line: String| line.split_whitespace().collect::<Vec<_>>().join(" ");
     let output = output
         .map(|event| {
-            collapse_whitespace(text::line(trace, event).to_string()).replace("deliver ", "")
+            collapse_whitespace(text::line(trace, event).to_string()).replace("output ", "")
         })
         .collect();
     (output, outcome)

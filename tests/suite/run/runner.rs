@@ -221,7 +221,7 @@ fn nondeterminism_is_detected_and_reported() {
     let divergence = run.divergence.expect("the two runs should diverge");
     assert_ne!(divergence.fingerprints[0], divergence.fingerprints[1]);
     assert!(
-        divergence.lines.iter().flatten().any(|line| line.contains("deliver")),
+        divergence.lines.iter().flatten().any(|line| line.contains("output")),
         "{divergence:?}"
     );
 }

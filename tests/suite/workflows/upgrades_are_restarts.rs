@@ -30,7 +30,7 @@ fn behavior(project: &mut Project, fault: &str) -> Result<Vec<String>, String> {
     let assertions = report["properties"].as_array().into_iter().flatten();
     let verdicts = assertions.chain([&report]).map(|it| it["verdict"].to_string());
     let trace = project.pass(&["trace", "latest"])?;
-    let outputs = trace.lines().filter(|it| it.split_whitespace().nth(2) == Some("deliver"));
+    let outputs = trace.lines().filter(|it| it.split_whitespace().nth(2) == Some("output"));
     Ok(verdicts.chain(outputs.map(str::to_owned)).collect())
 }
 

@@ -114,7 +114,7 @@ export function describe(run: Run, event: number): Description {
   switch (run.kindOf(event)) {
     case "request":
       return nodeEvent("receives request");
-    case "deliver":
+    case "output":
       return nodeEvent("delivers");
     case "send":
       return nodeEvent(`sends to ${peer}`, message);
@@ -144,7 +144,7 @@ export function describe(run: Run, event: number): Description {
       const follows =
         run.node[event - 1] === run.node[event] &&
         run.at[event - 1] === run.at[event] &&
-        ["send", "deliver", "persist"].includes(run.kindOf(event - 1));
+        ["send", "output", "persist"].includes(run.kindOf(event - 1));
       return nodeEvent(
         follows ? "crashes before its next action" : "crashes",
         run.faultOf(event),

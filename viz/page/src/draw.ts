@@ -322,7 +322,7 @@ function drawMarker(
     return;
   }
   switch (run.kindOf(event)) {
-    case "deliver":
+    case "output":
       return disc(1.1 * size, color(palette.good), color(palette.good));
     case "request":
       return disc(size, palette.paper, color(palette.text));

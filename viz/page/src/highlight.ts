@@ -21,7 +21,7 @@ export function highlightFailure(
     .filter((event) => event !== NONE);
   const outputs = rows
     .flatMap((event) => run.effects(event))
-    .filter((event) => run.kindOf(event) === "deliver");
+    .filter((event) => run.kindOf(event) === "output");
   const named = namedEvents(run, assertion).map((it) => it.event);
   const keyEvents = [...rows, ...outputs, ...named, ...lastDeliveries(run, assertion)];
   if (keyEvents.length === 0) return null;
@@ -54,7 +54,7 @@ function lastDeliveries(run: Run, assertion: AssertionResult | null): number[] {
   const nodes = new Set(assertion.violation.nodes);
   const found = [];
   for (let event = violated; event >= 0 && nodes.size > 0; event--) {
-    if (run.kindOf(event) === "deliver" && nodes.delete(run.node[event])) found.push(event);
+    if (run.kindOf(event) === "output" && nodes.delete(run.node[event])) found.push(event);
   }
   return found;
 }

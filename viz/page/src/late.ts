@@ -40,7 +40,7 @@ export function lateReceipt(run: Run, { notes }: Explanation, violating: number)
   );
   if (isInterleaved && copy) return copy.end;
   // An output is premature if a message in the causal past of the trigger is still in flight.
-  if (run.kindOf(violating) !== "deliver") return NONE;
+  if (run.kindOf(violating) !== "output") return NONE;
   const past = run.past(trigger.send);
   const missing = arrivals.find(
     (it) => it.to === trigger.to && it.end > violating && past[run.firstSend[it.send]] !== 0,

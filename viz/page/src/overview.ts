@@ -174,7 +174,7 @@ export class Overview {
   }
 }
 
-/** Each node's first receive event and first deliver event, or the event count if it has none. */
+/** Each node's first receive event and first output, or the event count if it has none. */
 interface Dissemination {
   received: Int32Array;
   delivered: Int32Array;
@@ -183,17 +183,17 @@ interface Dissemination {
 /** Returns the dissemination of the run's only request, or null unless there is exactly one request and a delivery. */
 function findDissemination(run: Run): Dissemination | null {
   const count = (kind: string) => run.counts[run.metadata.kinds.indexOf(kind)];
-  if (count("request") !== 1 || count("deliver") === 0) return null;
+  if (count("request") !== 1 || count("output") === 0) return null;
   const received = new Int32Array(run.nodes).fill(run.count);
   const delivered = new Int32Array(run.nodes).fill(run.count);
-  const [recv, deliver, request] = ["recv", "deliver", "request"].map((kind) =>
+  const [recv, output, request] = ["recv", "output", "request"].map((kind) =>
     run.metadata.kinds.indexOf(kind),
   );
   for (let event = run.count - 1; event >= 0; event--) {
     const kind = run.kind[event];
     const node = run.node[event];
     if (kind === recv || kind === request) received[node] = event;
-    if (kind === deliver) delivered[node] = event;
+    if (kind === output) delivered[node] = event;
   }
   return { received, delivered };
 }

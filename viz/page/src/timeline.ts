@@ -78,7 +78,7 @@ export class Timeline {
         // A duplicated message has several outcomes.
         if (flight.end === run.count) Object.assign(flight, outcome);
         else this.flights.push({ ...flight, ...outcome });
-      } else if (kind === "deliver" && !summaries) {
+      } else if (kind === "output" && !summaries) {
         this.changes[node].push({
           event,
           at: run.at[event],

@@ -19,7 +19,7 @@ const LINES: TraceLine[] = [
   { id: 3, cause: 1, t: MS, node: 0, kind: "send", msg: 2, to: 2, text: "Data" },
   { id: 4, cause: 3, t: MS, node: 0, kind: "crash", fault: 0 },
   { id: 5, cause: 2, t: 3 * MS, node: 1, kind: "recv", msg: 1, from: 0, text: HOSTILE },
-  { id: 6, cause: 5, t: 3 * MS, node: 1, kind: "deliver", text: "hello" },
+  { id: 6, cause: 5, t: 3 * MS, node: 1, kind: "output", text: "hello" },
   { id: 7, cause: null, t: 4 * MS, node: 2, kind: "timer", text: "tick" },
 ];
 

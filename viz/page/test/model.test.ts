@@ -264,7 +264,7 @@ test("highlights both nodes in a mutual exclusion violation", () => {
       cause: null,
       t: 1e9,
       node,
-      kind: "deliver",
+      kind: "output",
       text: "Entered",
     })),
   );

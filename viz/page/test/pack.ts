@@ -22,7 +22,7 @@ export interface TraceLine {
 
 const KINDS = [
   "request",
-  "deliver",
+  "output",
   "send",
   "recv",
   "drop",

@@ -11,6 +11,12 @@ use crate::backend::{Dash, Dashed, Painter, to_backend_units};
 use crate::chart::{Axis, Chart, Point, Scale, Series, Shade, Shape, Unit, to_f64};
 use crate::theme::ColorRole;
 
+/// The size of a marker, by the number of series that cover it. The largest stays clear of the
+/// labels of an axis.
+const MARKER_SCALES: [f64; 5] = [1.0, 1.75, 1.9, 2.0, 2.0];
+/// The additional width of a line in pixels, by the number of series that cover it.
+const LINE_WIDENINGS: [f64; 5] = [0.0, 2.5, 4.0, 5.0, 6.0];
+
 pub(crate) fn draw<P: Painter>(
     chart: &Chart,
     all_series: &[Series],
@@ -107,7 +113,11 @@ fn axis_mappings(chart: &Chart, all_series: &[Series]) -> (AxisMapping, AxisMapp
         };
         all_series.iter().flat_map(theory_and_fit).flatten().flat_map(|curve| &curve.points)
     };
-    let xs = points().map(|point| point.x).chain(curves().map(|(x, _)| *x));
+    let is_curve = |series: &Series| series.shape == Shape::Curve;
+    // The gaps at the ends of a curve are part of it.
+    let with_gaps = all_series.iter().filter(|it| is_curve(it)).flat_map(|it| &it.points);
+    let with_gaps = with_gaps.filter(|point| is_plottable(chart.x.scale, point.x));
+    let xs = points().chain(with_gaps).map(|point| point.x).chain(curves().map(|(x, _)| *x));
     // The interval of a fraction may extend beyond 0 or 1, but the axis should not.
     let is_fraction = chart.y.unit == Unit::Fraction;
     let clamp_fraction =
@@ -120,7 +130,6 @@ fn axis_mappings(chart: &Chart, all_series: &[Series]) -> (AxisMapping, AxisMapp
             [point.y, clamp_fraction(point, point.low), clamp_fraction(point, point.high)]
         })
         .chain(curves().map(|(_, y)| *y));
-    let is_curve = |series: &Series| series.shape == Shape::Curve;
     let x_limits =
         if all_series.iter().all(is_curve) { AxisLimits::Exact } else { AxisLimits::Padded };
     (AxisMapping::new(&chart.x, xs, x_limits), AxisMapping::new(&chart.y, ys, AxisLimits::AtTicks))
@@ -269,7 +278,7 @@ impl<P: Painter> SeriesRenderer<'_, P> {
             marked.map(|it| (*it, self.covering_series(index, *it, later).min(4))).collect();
         let covered_segments = markers.windows(2).map(|ends| ends[0].1.min(ends[1].1));
         style.stroke_width +=
-            to_backend_units(2.5 * to_f64(covered_segments.max().unwrap_or(0))).unsigned_abs();
+            to_backend_units(LINE_WIDENINGS[covered_segments.max().unwrap_or(0)]).unsigned_abs();
         match series.shape {
             Shape::Line if legend::is_connected(series) => {
                 self.draw_segments(positions.clone(), style, dash)?;
@@ -277,9 +286,8 @@ impl<P: Painter> SeriesRenderer<'_, P> {
             Shape::Curve => {
                 self.draw_band(index, points)?;
                 self.draw_segments(positions.clone(), style, dash)?;
-                for spot in isolated_points(&positions) {
-                    self.draw_isolated_point(spot, style)?;
-                }
+                let marker = |position| Marker { series: index, position, scale: 0.7 };
+                self.plot.draw_series(isolated_points(&positions).into_iter().map(marker))?;
             }
             Shape::Steps => {
                 let corners = self.step_corners(points).into_iter().map(Some).collect();
@@ -291,10 +299,10 @@ impl<P: Painter> SeriesRenderer<'_, P> {
             for point in points.iter().filter(|point| point.has_interval()) {
                 self.draw_error_bar(index, point)?;
             }
-            let marker = |(position, covering)| Marker {
+            let marker = |(position, covering): (_, usize)| Marker {
                 series: index,
                 position,
-                scale: 1.0 + 0.75 * to_f64(covering),
+                scale: MARKER_SCALES[covering],
             };
             self.plot.draw_series(markers.into_iter().map(marker))?;
         }
@@ -315,13 +323,6 @@ impl<P: Painter> SeriesRenderer<'_, P> {
             let series = LineSeries::new(line, style).map(|line| Dashed(line, dash));
             self.plot.draw_series(series)?;
         }
-        Ok(())
-    }
-
-    /// Draws an isolated point of a curve as a short dash.
-    fn draw_isolated_point(&mut self, (x, y): DataPoint, style: ShapeStyle) -> DrawResult {
-        let ends = [-0.002, 0.002].map(|fraction| (self.x().shift(x, fraction), y));
-        self.plot.draw_series(LineSeries::new(ends, style))?;
         Ok(())
     }
 

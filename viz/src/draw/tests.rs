@@ -20,6 +20,8 @@ struct RecordingPainter {
     texts: Vec<Label>,
     /// The number of series lines drawn.
     series_lines: usize,
+    /// The center and the radius of each circle.
+    circles: Vec<(Coord, f64)>,
 }
 
 impl Painter for RecordingPainter {
@@ -33,7 +35,9 @@ impl Painter for RecordingPainter {
 
     fn polygon(&mut self, _: &[Coord], _: ColorRole, _: f64) {}
 
-    fn circle(&mut self, _: Coord, _: f64, _: ColorRole) {}
+    fn circle(&mut self, center: Coord, radius: f64, _: ColorRole) {
+        self.circles.push((center, radius));
+    }
 
     fn text(&mut self, (x, y): Coord, anchor: HPos, size: f64, _: ColorRole, text: &str) {
         let width = font::width(text, size);
@@ -87,9 +91,29 @@ fn curve_has_gaps_at_missing_values() {
         let mut recorder = RecordingPainter::default();
         super::draw(chart, &mut recorder);
         let notes = recorder.texts.iter().filter(|text| text.4.contains("omitted"));
-        (recorder.series_lines, notes.count())
+        (recorder.series_lines, recorder.circles.len(), notes.count())
     };
-    assert_eq!(lines(&chart(curve)), (3, 0));
+    assert_eq!(lines(&chart(curve)), (2, 1, 0));
+}
+
+#[test]
+fn markers_of_equal_series_do_not_cover_labels() {
+    let xs = vec![4.0, 8.0, 16.0];
+    let series = |name: char| {
+        let y = |x: f64| if name == 'h' { x } else { 0.0 };
+        let points = xs.iter().map(|x| Point::exact(*x, y(*x)));
+        Series::new(&name.to_string(), Shape::Line, points.collect())
+    };
+    let x = Axis::linear("x").with_ticks(xs.clone());
+    let chart = Chart::from_series("", x, Axis::linear("y"), ('a'..='h').map(series).collect());
+    let mut recorder = RecordingPainter::default();
+    super::draw(&chart, &mut recorder);
+    for ((x, y), radius) in recorder.circles {
+        for Label(left, top, right, bottom, text) in &recorder.texts {
+            let (dx, dy) = (x - x.clamp(*left, *right), y - y.clamp(*top, *bottom));
+            assert!(dx * dx + dy * dy >= radius * radius, "a marker covers `{text}`");
+        }
+    }
 }
 
 fn crowded_chart() -> Chart {

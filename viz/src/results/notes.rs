@@ -54,6 +54,17 @@ pub(super) fn conditions(series: &Named<Vec<Case<'_>>>, metric: &str) -> Vec<Str
                 .map(|text| format!("{inclusion} link overhead ({text}).")),
         );
     }
+    let is_negative = |case: &&Case<'_>| {
+        let sum = |column| case.numbers(column).iter().sum::<f64>();
+        has_background(case) && sum("messages_per_request").min(sum("link_overhead")) < 0.0
+    };
+    if is_per_request && cases.iter().any(is_negative) {
+        notes.push(
+            "Costs are differences from a run without requests, so they can be negative if the \
+             background traffic is random or the requests suppress it."
+                .to_owned(),
+        );
+    }
     match metric {
         "messages_per_request" => notes.extend(
             describe_each(series, |cases| {

@@ -61,7 +61,7 @@ fn external_tools_open_exported_files() {
         let is_large =
             run_in(dir, &["export", "--to", "svg", "-o", "x.svg"]).status.code() == Some(2);
         let filter_args: &[&str] =
-            if is_large { &["--nodes", "0,1", "--kinds", "request,deliver,crash"] } else { &[] };
+            if is_large { &["--nodes", "0,1", "--kinds", "request,output,crash"] } else { &[] };
         export_bytes(dir, "svg", filter_args);
         run_tool("xmllint", &["--noout".as_ref(), file("svg").as_os_str()]);
         export_bytes(dir, "dot", filter_args);

@@ -64,7 +64,7 @@ fn run_staggered(workspace: &TestWorkspace, first: usize, delay: Duration, optio
     };
     assert!(wait_until(COMMAND_TIMEOUT, is_done));
     for output in [early, late].map(stop) {
-        assert!(output.contains(r#"deliver  "x" from n0"#), "{output}");
+        assert!(output.contains(r#"output  "x" from n0"#), "{output}");
     }
     workspace.run(&["udp", "collect", "out", "--json"]).first_run()
 }
@@ -210,7 +210,7 @@ fn datagrams_of_an_earlier_run_are_rejected() {
             metrics(&workspace, text, 1)["indications"] == 1
         }));
         let [_, output] = nodes.map(stop);
-        assert!(output.contains(&format!(r#"deliver  "{text}" from n0"#)), "{output}");
+        assert!(output.contains(&format!(r#"output  "{text}" from n0"#)), "{output}");
         let rejected = &metrics(&workspace, text, 1)["counts"]["encryption"]["unknown_session"];
         assert!(earlier.is_empty() || rejected.as_u64() > Some(0));
         // Collecting needs no keys.

@@ -82,7 +82,7 @@ fn assert_runs_replay(seeds: u64, multi_process: u64, outputs_min: u64) {
 /// Returns the number of outputs that a replay compared.
 fn compared_output_count(replay: &CommandOutput) -> u64 {
     let arguments: Vec<&str> = replay.stdout.split_whitespace().collect();
-    let position = arguments.iter().position(|word| *word == "outputs,");
+    let position = arguments.iter().position(|word| *word == "effects,");
     let number = position.and_then(|position| arguments[position - 1].parse().ok());
     number.unwrap_or_else(|| panic!("the output count is missing from {replay:?}"))
 }

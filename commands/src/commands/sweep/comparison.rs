@@ -11,7 +11,9 @@ use sweep::describe_fit;
 use viz::Unit;
 use viz::results::{Comparison, SampledPoint};
 
-use crate::output::sweep_table::{format_fit, format_interval, format_value, render_table};
+use crate::output::sweep_table::{
+    format_estimate, format_fit, format_interval, format_value, render_table,
+};
 
 /// Formats the means of each series, their paired differences from the first series, the fits and
 /// the notes.
@@ -32,7 +34,7 @@ pub fn format_comparison(comparison: &Comparison) -> String {
         });
         render_table(header.collect(), rows.collect(), 0)
     };
-    let value = |mean: Option<Mean>| format_value(mean.map(|it| it.value), unit);
+    let value = |mean: Option<Mean>| format_estimate(mean, unit);
     let means = table(series, &|point| value(point.mean()));
     let mut text = format!("{}\n\n{means}\n", format!("{y}   {panel}").trim_end());
     if !others.is_empty() {

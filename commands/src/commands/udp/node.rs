@@ -226,7 +226,7 @@ fn run_standalone(
     let counters = &outcome.outcome.counters;
     let counts = &outcome.loop_outcome.stats;
     out.note(format_args!(
-        "{id}: {} messages sent, {} received, {} indications; {} datagrams sent, {} received",
+        "{id}: {} messages sent, {} received, {} outputs; {} datagrams sent, {} received",
         counters.messages,
         counters.received,
         counters.indications,
@@ -422,7 +422,7 @@ impl Listener for StandaloneListener<'_> {
             }
         } else if let Some(text) = (entry.describe_indication)(bytes) {
             let time = format!("{now}ms");
-            self.out.print(format_args!("{time:>12}  {node}  deliver  {}\n", sanitize(&text)));
+            self.out.print(format_args!("{time:>12}  {node}  output  {}\n", sanitize(&text)));
         }
     }
 

@@ -137,7 +137,7 @@ fn replay_run(
     }
     let noun = if recordings.len() == 1 { "recording" } else { "recordings" };
     let mut summary = format!(
-        "{} {noun}: {inputs} inputs gave the same {outputs} outputs, byte for byte",
+        "{} {noun}: {inputs} inputs gave the same {outputs} effects, byte for byte",
         recordings.len()
     );
     // A killed node is part of a run, but a recording of all nodes must be complete to determine

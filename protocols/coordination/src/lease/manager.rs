@@ -499,11 +499,7 @@ impl ProtocolSpec for LeaseManagerSettings {
                 FaultFamily::Clocks,
                 "`wall_clock` assumes synchronized clocks",
             )
-            .exclude_if(
-                exceeds_margin,
-                FaultFamily::Clocks,
-                "the injected drift would exceed `margin`",
-            )
+            .exclude_if(exceeds_margin, FaultFamily::Clocks, "a drift can exceed `margin`")
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

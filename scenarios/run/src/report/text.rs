@@ -480,9 +480,7 @@ impl Text<'_> {
         let mut text = row("", ["real", "simulated"].map(str::to_owned));
         text += &row("messages", metrics.map(|it| it.messages.to_string()));
         text += &row("received", count("received"));
-        let has_deliveries = self.report.metrics.others.contains_key("deliveries");
-        text +=
-            &row(if has_deliveries { "deliveries" } else { "indications" }, count("indications"));
+        text += &row("outputs", count("indications"));
         // The clocks of a collected run are less precise than a typical latency.
         let percentiles = if udp.is_collected { &[][..] } else { &["p50", "p90", "p99"] };
         for (index, name) in percentiles.iter().enumerate() {

@@ -71,9 +71,11 @@ impl SweepDescription {
         scenario: &Scenario,
         columns: Vec<Column>,
     ) {
+        let display_name = scenario.protocol.instrumentation.display_name.as_deref();
+        let protocol = display_name.unwrap_or(scenario.protocol_name);
         match self.protocols.get_mut(variant) {
-            None => self.protocols.push(scenario.protocol_name.to_owned()),
-            Some(name) if name != scenario.protocol_name => name.clear(),
+            None => self.protocols.push(protocol.to_owned()),
+            Some(name) if name != protocol => name.clear(),
             Some(_) => (),
         }
         if scenario.workload.is_empty() {

@@ -225,7 +225,7 @@ impl TraceEventKind {
     pub const fn name(&self) -> &'static str {
         match self {
             TraceEventKind::Request(_) => "request",
-            TraceEventKind::Deliver(_) => "deliver",
+            TraceEventKind::Deliver(_) => "output",
             TraceEventKind::Send { .. } => "send",
             TraceEventKind::Recv { .. } => "recv",
             TraceEventKind::Drop { .. } => "drop",
@@ -253,7 +253,7 @@ impl TraceEventKind {
     /// All names that [`TraceEventKind::name`] can return.
     pub const NAMES: [&'static str; 23] = [
         "request",
-        "deliver",
+        "output",
         "send",
         "recv",
         "drop",

@@ -6,6 +6,9 @@ use crate::time::SimDuration;
 /// The facts about a protocol's settings that are needed to measure it.
 #[derive(Default)]
 pub struct Instrumentation {
+    /// The name of the code that the protocol hosts, such as a Python class. Charts and tables show
+    /// it instead of the protocol's name.
+    pub display_name: Option<String>,
     /// The duration of a round, if the protocol is round-based.
     pub round_duration: Option<SimDuration>,
     /// A node whose own requests need fewer messages than `ProtocolInfo::messages` states, such as

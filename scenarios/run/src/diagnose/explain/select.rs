@@ -1,4 +1,4 @@
-//! Selects the steps that an explanation shows. `docs/reports.md` states the rules.
+//! Selects the steps that an explanation shows.
 
 use std::collections::{BTreeMap, BTreeSet};
 
