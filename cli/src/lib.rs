@@ -1,22 +1,10 @@
-//! Stormglass as a single dependency: the API for protocol authors, and the command-line interface.
-//!
-//! ```no_run
-//! // The built-in protocols. Add a custom one with `.with::<MyProtocol>()`.
-//! stormglass::main(stormglass::builtin_registry())
-//! ```
-//!
-//! `stormglass new protocol NAME` generates such a program, with a small protocol, a scenario and a
-//! test.
-//!
-//! Each protocol family is a module and a Cargo feature of the same name. It has the family's
-//! ports, properties and protocols. The feature `external` runs programs in other languages as
-//! nodes. All of these are enabled by default.
-//!
-//! To test code that was not written for Stormglass, host it with [`adapter`] and search it with
-//! [`testing::Check`]. The optional feature `determinism` provides the module of that name, which
-//! virtualizes entropy and clocks.
-
+#![doc = include_str!("front_page.md")]
 #![forbid(unsafe_code)]
+#![expect(
+    clippy::test_attr_in_doctest,
+    clippy::needless_doctest_main,
+    reason = "the front page shows whole files, which `tests/api` runs"
+)]
 
 use std::fmt;
 
@@ -27,8 +15,10 @@ use ron::ser::PrettyConfig;
 pub use builtin::builtin_registry;
 pub use builtin::families::*;
 pub use commands::main;
+#[doc(inline)]
+pub use kernel;
 pub use macros::stormglass_payload as payload;
-pub use registry::Registry;
+pub use registry::{LinkGuarantee, LinkRequirement, Registry};
 #[doc(hidden)]
 // The code that the macros generate refers to these crates.
 pub use {derive_more, serde};
@@ -125,14 +115,19 @@ pub mod adapter {
 /// # }
 /// ```
 pub mod udp {
+    pub use engine::sim::InputError;
+    pub use udp::encryption::EncryptionStats;
+    pub use udp::event_loop::LoopError;
     pub use udp::host::{
         Host, HostError, NodeContext, NodeHandle, RequestSender, StoppedNode, host,
     };
     pub use udp::keys::{KeyError, PublicKey, SecretKey};
-    pub use udp::peers::{Peer, Peers, PeersError};
-    pub use udp::recording::{ReplayDivergence, ReplayResult};
-    pub use udp::stats::LoopStats;
-    pub use udp::store::OpenMode;
+    pub use udp::peers::{Peer, PeerFieldError, Peers, PeersError};
+    pub use udp::recording::{DivergenceKind, ReplayDivergence, ReplayResult};
+    pub use udp::sockets::{SendLosses, SocketStats};
+    pub use udp::stats::{LoopStats, MessageStats};
+    pub use udp::store::{OpenMode, StoreError};
+    pub use udp::wire::DecoderStats;
 }
 
 /// Seeded entropy and virtual clocks for third-party code.
@@ -164,14 +159,17 @@ pub mod testing {
     pub use commands::testing::{
         Check, CheckError, CheckReport, Output, ScenarioSource, Simulation, simulate,
     };
-    pub use engine::sim::Bounds;
+    pub use engine::sim::{Bounds, Counters, MarkCount, StopReason};
+    pub use format::AssertionClass;
     pub use kernel::test_harness::TestHarness;
+    pub use registry::metrics::MetricValue;
+    pub use run::metrics::Metrics;
     pub use run::testing::{TestRun, runs};
-    pub use run::{AssertionResult, AssertionStatus, Run, Verdict};
+    pub use run::{AssertionResult, AssertionStatus, FaultClass, Run, Verdict};
     pub use search::script::FaultHandle;
     pub use search::{
-        Failure, FailureGroup, FailureKind, Goal, InconclusiveReason, Occurrences, SearchReport,
-        SearchResult, SearchVerdict,
+        Deviation, Failure, FailureGroup, FailureKind, Gap, Goal, InconclusiveReason, KnownFailure,
+        KnownStatus, Occurrences, SearchReport, SearchResult, SearchVerdict,
     };
 }
 

@@ -47,12 +47,22 @@ fn every_ignored_test_is_in_a_tier() {
     }
 }
 
-/// A crate without examples disables its doctests, because looking for them takes seconds.
+/// A crate without examples disables its doctests, because looking for them takes seconds. So does
+/// a crate whose examples `tests/api` runs.
 #[test]
 fn no_doctest_is_disabled() {
     let crates =
         ["adapter", "commands/src", "playground", "protocols", "scenarios", "sim-core", "udp"];
+    let collector = std::fs::read_to_string(root().join("tests/api/build.rs")).unwrap();
+    let collected = Vec::from_iter(
+        collector
+            .lines()
+            .filter_map(|it| Some(root().join(it.strip_prefix("    \"")?.strip_suffix("\",")?))),
+    );
     for (path, text) in crates.iter().flat_map(|it| rust_sources(&root().join(it))) {
+        if collected.iter().any(|it| path.starts_with(it)) {
+            continue;
+        }
         let manifest =
             path.ancestors().find_map(|it| std::fs::read_to_string(it.join("Cargo.toml")).ok());
         let fences =

@@ -4,8 +4,8 @@
 //! Add this method to the protocol's `impl ProtocolSpec`:
 //!
 //! ```
-//! # use determinism::LibcInterposer;
-//! # use kernel::protocol_spec::Hosting;
+//! # use stormglass::determinism::LibcInterposer;
+//! # use stormglass::prelude::Hosting;
 //! # struct Settings;
 //! # impl Settings {
 //! fn hosting(&self) -> Hosting {

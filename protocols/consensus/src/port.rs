@@ -33,8 +33,8 @@ pub enum Bit {
 /// # Examples
 ///
 /// ```
-/// use consensus::{Consensus, Decide, Propose, Uniform};
-/// use kernel::prelude::*;
+/// use stormglass::consensus::{Consensus, Decide, Propose, Uniform};
+/// use stormglass::prelude::*;
 ///
 /// // If every process proposes 7, then 7 is the only valid decision.
 /// let request: Req<Consensus<u32, Uniform>> = Propose(7);

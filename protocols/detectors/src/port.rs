@@ -26,8 +26,8 @@ pub enum DetectorEvent {
 /// ```
 /// use std::collections::BTreeSet;
 ///
-/// use detectors::DetectorEvent;
-/// use kernel::prelude::*;
+/// use stormglass::detectors::DetectorEvent;
+/// use stormglass::prelude::*;
 ///
 /// // Track the set of suspected processes.
 /// let mut suspected = BTreeSet::new();

@@ -364,8 +364,8 @@ impl fmt::Display for MessageEvent {
 /// # Examples
 ///
 /// ```
-/// use messaging::{MessagingRequest, Messaging, Publish};
-/// use kernel::prelude::*;
+/// use stormglass::messaging::{MessagingRequest, Messaging, Publish};
+/// use stormglass::prelude::*;
 ///
 /// // Publish a message with the key "orders" and a raised priority.
 /// let message = Publish { priority: 5, ..Publish::with_key("orders") };

@@ -9,10 +9,10 @@
 //! Each layer declares the port that it needs, so the compiler checks that a stack is valid:
 //!
 //! ```
-//! use detectors::PerfectDetector;
-//! use kernel::prelude::*;
-//! use links::AssumedLink;
-//! use multicast::{BestEffortMulticast, UniformAllAck, UniformMajorityAck};
+//! use stormglass::detectors::PerfectDetector;
+//! use stormglass::prelude::*;
+//! use stormglass::links::AssumedLink;
+//! use stormglass::multicast::{BestEffortMulticast, UniformAllAck, UniformMajorityAck};
 //!
 //! fn node(_: impl Node) {}
 //!
@@ -32,9 +32,9 @@
 //! Majority-ack multicast needs a multicast layer below it, not a link:
 //!
 //! ```compile_fail,E0271
-//! use links::AssumedLink;
-//! use multicast::{BestEffort, UniformMajorityAck};
-//! use kernel::prelude::*;
+//! use stormglass::links::AssumedLink;
+//! use stormglass::multicast::{BestEffort, UniformMajorityAck};
+//! use stormglass::prelude::*;
 //!
 //! let stack = UniformMajorityAck::<u8, BestEffort>::new().over(AssumedLink::<_, Reliable>::new());
 //! ```
@@ -42,8 +42,8 @@
 //! Basic multicast needs reliable links, not fair-loss links:
 //!
 //! ```compile_fail,E0277
-//! use multicast::BestEffortMulticast;
-//! use kernel::prelude::*;
+//! use stormglass::multicast::BestEffortMulticast;
+//! use stormglass::prelude::*;
 //!
 //! fn node(_: impl Node) {}
 //!
@@ -53,8 +53,8 @@
 //! All-ack multicast needs a failure detector:
 //!
 //! ```compile_fail,E0271
-//! use multicast::{UniformAllAck, BestEffortMulticast, BestEffort};
-//! use kernel::prelude::*;
+//! use stormglass::multicast::{UniformAllAck, BestEffortMulticast, BestEffort};
+//! use stormglass::prelude::*;
 //!
 //! let stack = UniformAllAck::<u8, BestEffort>::new().over(BestEffortMulticast::<_, Reliable>::new());
 //! ```
@@ -62,9 +62,9 @@
 //! The failure detector must be perfect, not just eventually perfect:
 //!
 //! ```compile_fail,E0271
-//! use detectors::{Detector, EventuallyAccurate};
-//! use multicast::{UniformAllAck, BestEffortMulticast, BestEffort};
-//! use kernel::prelude::*;
+//! use stormglass::detectors::{Detector, EventuallyAccurate};
+//! use stormglass::multicast::{UniformAllAck, BestEffortMulticast, BestEffort};
+//! use stormglass::prelude::*;
 //!
 //! fn beside<D>(detector: D)
 //! where

@@ -26,8 +26,8 @@ pub struct Deliver<P> {
 /// # Examples
 ///
 /// ```
-/// use kernel::prelude::*;
-/// use multicast::{Deliver, Multicast, MulticastPort, Reliable};
+/// use stormglass::prelude::*;
+/// use stormglass::multicast::{Deliver, Multicast, MulticastPort, Reliable};
 ///
 /// // Node 0 multicasts 7, and every correct process delivers it.
 /// let request: Req<MulticastPort<u32, Reliable>> = Multicast(7);

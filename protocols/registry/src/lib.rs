@@ -61,6 +61,7 @@ impl Registry {
     /// # Panics
     /// Panics in the same cases as [`Registry::with`].
     #[must_use]
+    #[doc(hidden)]
     pub fn with_selector<R: ProtocolSpec<Port: PortSpec, Links: LinkRequirement>>(
         mut self,
         selector: Selector,
@@ -115,6 +116,7 @@ impl Registry {
 
     /// Adds built-in scenarios, which can be run by name.
     #[must_use]
+    #[doc(hidden)]
     pub fn with_library(mut self, files: &[LibraryFile]) -> Registry {
         self.library.extend(files);
         self
@@ -122,12 +124,14 @@ impl Registry {
 
     /// Returns the built-in scenarios and the graphs that they reference.
     #[must_use]
+    #[doc(hidden)]
     pub fn library(&self) -> &[LibraryFile] {
         &self.library
     }
 
     /// Returns the protocols, for the scenario parser.
     #[must_use]
+    #[doc(hidden)]
     pub fn entries(&self) -> &[RegistryEntry] {
         &self.entries
     }
@@ -135,6 +139,7 @@ impl Registry {
     /// Returns the metrics of all registered protocols. A name that two ports define differently
     /// appears twice.
     #[must_use]
+    #[doc(hidden)]
     pub fn metrics(&self) -> Vec<MetricInfo> {
         let mut all_port_metrics: Vec<Metric> = Vec::new();
         for metric in self.entries.iter().flat_map(|entry| entry.metrics.clone()) {

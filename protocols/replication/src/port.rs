@@ -72,8 +72,8 @@ impl<V: fmt::Display> fmt::Display for Reply<V> {
 /// # Examples
 ///
 /// ```
-/// use replication::{ReadId, RegisterOperation, Register, Reply};
-/// use kernel::prelude::*;
+/// use stormglass::replication::{ReadId, RegisterOperation, Register, Reply};
+/// use stormglass::prelude::*;
 ///
 /// let request: Req<Register<u32>> = RegisterOperation::Write(7);
 /// assert_eq!(request.to_string(), "Write 7");

@@ -65,7 +65,7 @@ pub use replicated_spec::ReplicatedServiceSettings;
 pub use retry_spec::RetryRpcSettings;
 pub use server::{Backends, FanOut, Server};
 pub use server_state::{
-    CommitRecord, DedupRetention, ExpiryCutoff, LateRetry, ServerState, Storage,
+    CallStatus, CommitRecord, DedupRetention, ExpiryCutoff, LateRetry, ServerState, Storage,
 };
 pub use service::{
     Bank, BankReply, BankRequest, Combined, CombinedState, Counter, CounterReply, CounterRequest,

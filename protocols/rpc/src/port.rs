@@ -252,8 +252,8 @@ impl<Q: fmt::Display, R: fmt::Display> fmt::Display for Executed<Q, R> {
 /// # Examples
 ///
 /// ```
-/// use rpc::{Call, ClientPort, Counter, CounterReply, CounterRequest, CallOutcome};
-/// use kernel::prelude::*;
+/// use stormglass::rpc::{Call, ClientPort, Counter, CounterReply, CounterRequest, CallOutcome};
+/// use stormglass::prelude::*;
 ///
 /// let request: Req<ClientPort<Counter>> = Call(CounterRequest::Add(1));
 /// assert_eq!(request.to_string(), "Call Add(1)");

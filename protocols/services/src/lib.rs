@@ -41,9 +41,9 @@ pub use data::{
     CacheAction, CacheCommand, CacheItem, Data, LaterRead, Operation, Reply, Request, Rows, Table,
     Version,
 };
-pub use message::Datagram;
+pub use message::{Control, Datagram};
 pub use port::{Indication, Invoke, Keys, ServiceGraph};
 pub use protocol_spec::ServicesSettings;
 pub use telemetry::{
-    CacheAccess, CacheEvent, CallSpan, CallStatus, Capacity, Peak, ServerSpan, Usage,
+    CacheAccess, CacheEvent, CallSpan, CallStatus, Capacity, Claim, Peak, ServerSpan, Usage,
 };

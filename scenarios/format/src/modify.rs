@@ -31,8 +31,10 @@ pub enum InvalidScenario {
     #[error("{}", render_errors(sources, diagnostics))]
     Rejected {
         /// The texts that the diagnostics refer to.
+        #[doc(hidden)]
         sources: Sources,
         /// The errors and warnings.
+        #[doc(hidden)]
         diagnostics: Vec<Diagnostic>,
     },
 }

@@ -1,13 +1,4 @@
 //! Snapshot testing of scenarios, usable from any crate.
-//!
-//! ```no_run
-//! # // Stub out the `insta` macro, which would read snapshot files.
-//! # macro_rules! assert_snapshot { ($name:expr, $text:expr) => { let _ = ($name, $text); } }
-//! # let registry = registry::Registry::new();
-//! for run in run::testing::runs(&registry, "scenarios/library/multicast/eager.ron") {
-//!     assert_snapshot!(run.title(), run.snapshot());      // insta::assert_snapshot!
-//! }
-//! ```
 
 use std::fs;
 use std::path::Path;
@@ -104,6 +95,7 @@ impl TestRun {
 
     /// Returns the scenario.
     #[must_use]
+    #[doc(hidden)]
     pub const fn scenario(&self) -> &Scenario {
         &self.scenario
     }

@@ -96,6 +96,7 @@ impl KnownFailure {
     /// Runs the faults and the workload of a saved failure against the `current` scenario, which may
     /// contain a fix.
     #[must_use]
+    #[doc(hidden)]
     pub fn replay(
         loader: ScenarioLoader<'_>,
         current: &Scenario,

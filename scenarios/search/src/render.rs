@@ -91,6 +91,7 @@ impl Row {
 impl SearchResult {
     /// Returns the report: the runs and their coverage, the findings, and the verdict.
     #[must_use]
+    #[doc(hidden)]
     pub fn render(&self, front_end: &dyn FrontEnd) -> String {
         let full = self.render_with(front_end, Length::Full);
         if self.verdict() == SearchVerdict::Pass && full.lines().count() > PASS_LINES_MAX {
@@ -160,6 +161,7 @@ impl SearchResult {
 
     /// Returns the notes as a part of the report.
     #[must_use]
+    #[doc(hidden)]
     pub fn notes(&self, front_end: &dyn FrontEnd) -> String {
         let emphasize = |emphasis, text: &str| front_end.emphasize(emphasis, text);
         let notes = self.report.notes.iter();
@@ -263,6 +265,7 @@ impl SearchResult {
     /// Returns the middle of the report: the saved failures, the new failures, and the assertions
     /// that were not decided in every run.
     #[must_use]
+    #[doc(hidden)]
     pub fn findings(&self, front_end: &dyn FrontEnd) -> String {
         self.rows(front_end, Length::Full)
     }

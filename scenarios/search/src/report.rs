@@ -38,6 +38,7 @@ pub struct SearchReport {
     /// The fingerprint of all runs, if they are identical.
     pub common_fingerprint: Option<u64>,
     /// The reasons why runs were inconclusive, in ascending order.
+    #[doc(hidden)]
     pub doubts: Vec<(Doubt, Occurrences)>,
     /// The lowest number of a run with a failure.
     pub first_failing_run: Option<u64>,
@@ -59,8 +60,10 @@ pub struct SearchReport {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub parts: BTreeMap<String, bool>,
     /// The notes of the runs, without those that the search's own faults make routine.
+    #[doc(hidden)]
     pub notes: NoteCounts,
     /// The number of runs that reached each fault family, message kind and mark.
+    #[doc(hidden)]
     pub coverage: Coverage,
     /// Each distinct sequence of failures within one run, in ascending order.
     failure_patterns: Vec<(Vec<Failure>, Occurrences)>,
@@ -92,6 +95,7 @@ pub struct FailureGroup {
 impl SearchReport {
     /// Returns the report of a search before its first run.
     #[must_use]
+    #[doc(hidden)]
     pub fn new(search: &Search<'_>) -> SearchReport {
         let scenario = search.scenario;
 
@@ -104,6 +108,7 @@ impl SearchReport {
     }
 
     /// Adds the result of a run. The order of the runs does not matter.
+    #[doc(hidden)]
     pub fn add(&mut self, run: u64, trial: Trial) {
         self.runs += 1;
         self.relaxed_runs += u64::from(trial.is_relaxed);

@@ -25,8 +25,10 @@ pub struct SearchResult {
     #[serde(default)]
     pub has_programs: bool,
     /// The inputs that differ between the runs.
+    #[doc(hidden)]
     pub varied: Varied,
     /// The selected fault families that do not apply to the scenario.
+    #[doc(hidden)]
     pub untried_families: Vec<UntriedFamily>,
     /// The assertions that the search skips, because they describe a run without random faults.
     pub unchecked_assertions: Vec<String>,
@@ -40,6 +42,7 @@ pub struct SearchResult {
     /// The results of the failures that earlier searches saved.
     pub known_failures: Vec<KnownFailure>,
     /// The minimized scenarios. [`SearchResult::example`] selects the one for a failure.
+    #[doc(hidden)]
     pub minimized: Vec<Minimized>,
     /// The first events that differ between two runs with one seed, if the search has found any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -310,6 +313,7 @@ impl SearchResult {
     /// Returns the smallest minimized scenario that shows a group's bug. Prefers one with the main
     /// failure.
     #[must_use]
+    #[doc(hidden)]
     pub fn example(&self, group: &FailureGroup) -> Option<&Minimized> {
         let examples = self.minimized.iter().filter(|it| group.is_shown_by(&it.failure));
         examples.min_by_key(|it| (it.failure != group.failure, it.messages, it.scenario.len()))

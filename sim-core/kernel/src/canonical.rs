@@ -16,7 +16,7 @@
 //! # Examples
 //!
 //! ```
-//! use kernel::canonical::digest;
+//! use stormglass::kernel::canonical::digest;
 //!
 //! // The width of an integer affects the nominal size but not the hash.
 //! assert_eq!(digest(&7_u8).hash, digest(&7_u64).hash);

@@ -3,11 +3,11 @@
 //! # Examples
 //!
 //! ```
-//! use serde::{Deserialize, Serialize};
-//! use kernel::disk::Disk;
+//! use stormglass::prelude::*;
 //!
 //! /// An append-only log of numbers.
-//! #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+//! #[payload]
+//! #[derive(Default)]
 //! struct NumberLog(Vec<u64>);
 //!
 //! impl Disk for NumberLog {

@@ -3,7 +3,7 @@
 //! # Examples
 //!
 //! ```
-//! use kernel::either::Either;
+//! use stormglass::kernel::either::Either;
 //!
 //! let value: Either<u32, char> = Either::Left(7);
 //! assert_eq!(value.left(), Some(7));

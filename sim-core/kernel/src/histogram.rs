@@ -13,8 +13,8 @@
 //! # Examples
 //!
 //! ```
-//! use kernel::histogram::Histogram;
-//! use kernel::time::{Moment, SimTime, SimDuration};
+//! use stormglass::kernel::histogram::Histogram;
+//! use stormglass::kernel::time::{Moment, SimTime, SimDuration};
 //!
 //! let mut latencies = Histogram::new();
 //! for (event, ms) in [(1, 10), (2, 20), (3, 90)] {

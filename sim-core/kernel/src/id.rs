@@ -3,7 +3,7 @@
 //! # Examples
 //!
 //! ```
-//! use kernel::id::{MsgId, MsgIdGenerator, NodeId};
+//! use stormglass::kernel::id::{MsgId, MsgIdGenerator, NodeId};
 //!
 //! let origin = NodeId(2);
 //! assert_eq!(origin.to_string(), "n2");

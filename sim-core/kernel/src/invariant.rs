@@ -9,8 +9,8 @@
 //! `always log_matching`. Invariants that are not asserted cost nothing.
 //!
 //! ```
-//! use kernel::invariant::Invariant;
-//! use kernel::prelude::*;
+//! use stormglass::kernel::invariant::Invariant;
+//! use stormglass::prelude::*;
 //!
 //! /// Tracks the largest number received.
 //! #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -1,7 +1,8 @@
 //! The API for writing protocols and property checkers.
 //!
-//! Start with [`protocol`], then read [`port`] and [`stack`], then one layer in the `protocols`
-//! crate. The kernel does not depend on the simulation engine.
+//! Start with [`protocol`], which describes the execution model. Then read [`port`] and [`stack`]
+//! on composition, and [`property`] on checkers. The kernel does not depend on the simulation
+//! engine.
 
 pub mod beside;
 pub mod canonical;
@@ -38,7 +39,7 @@ pub mod wire;
 /// # Examples
 ///
 /// ```
-/// use kernel::prelude::*;
+/// use stormglass::prelude::*;
 ///
 /// /// Sends a greeting to all other nodes at boot.
 /// #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -7,8 +7,8 @@
 //!
 //! ```
 //! use core::convert::identity;
-//! use kernel::prelude::*;
-//! # use kernel::test_harness::TestHarness;
+//! use stormglass::prelude::*;
+//! # use stormglass::testing::TestHarness;
 //!
 //! /// Runs `P` on a network that also carries numbers. Drops each number and records a mark.
 //! #[derive(Clone, Debug, PartialEq, Eq, Hash)]

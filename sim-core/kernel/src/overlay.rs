@@ -3,8 +3,8 @@
 //! # Examples
 //!
 //! ```
-//! use kernel::id::NodeId;
-//! use kernel::overlay::Overlay;
+//! use stormglass::kernel::id::NodeId;
+//! use stormglass::kernel::overlay::Overlay;
 //!
 //! let path = Overlay::from_edges(3, [(NodeId(0), NodeId(1)), (NodeId(1), NodeId(2))]);
 //! assert_eq!(path.degree(NodeId(1)), 2);

@@ -8,7 +8,7 @@
 //! # Examples
 //!
 //! ```
-//! use kernel::port::{Ind, Port, Req};
+//! use stormglass::kernel::port::{Ind, Port, Req};
 //!
 //! /// Consensus on an integer: a request proposes a value, and an indication reports the decision.
 //! #[derive(Clone, Debug, PartialEq, Eq, Hash)]

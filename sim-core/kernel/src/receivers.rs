@@ -4,9 +4,9 @@
 //! # Examples
 //!
 //! ```
-//! use kernel::id::NodeId;
-//! use kernel::overlay::Overlay;
-//! use kernel::port::Group;
+//! use stormglass::kernel::id::NodeId;
+//! use stormglass::kernel::overlay::Overlay;
+//! use stormglass::kernel::port::Group;
 //!
 //! let receivers: Vec<NodeId> =
 //!     Group::Others.receivers(NodeId(1), &Overlay::complete(3)).collect();

@@ -7,8 +7,8 @@
 //! # Examples
 //!
 //! ```
-//! use kernel::prelude::*;
-//! use kernel::test_harness::TestHarness;
+//! use stormglass::prelude::*;
+//! use stormglass::testing::TestHarness;
 //!
 //! # #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 //! # struct Increment;

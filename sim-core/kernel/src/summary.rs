@@ -3,7 +3,7 @@
 //! # Examples
 //!
 //! ```
-//! use kernel::summary::summary;
+//! use stormglass::kernel::summary::summary;
 //!
 //! assert_eq!(summary("hello"), "hello");
 //! assert_eq!(summary(&"x".repeat(100)).chars().count(), 60);

@@ -14,8 +14,8 @@ use super::time::SimDuration;
 /// [`TestHarness::advance`].
 ///
 /// ```
-/// use kernel::prelude::*;
-/// use kernel::test_harness::TestHarness;
+/// use stormglass::prelude::*;
+/// use stormglass::testing::TestHarness;
 ///
 /// /// Replies to every number with its successor.
 /// #[derive(Clone, Debug, PartialEq, Eq, Hash)]

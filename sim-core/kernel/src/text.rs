@@ -3,7 +3,7 @@
 //! # Examples
 //!
 //! ```
-//! use kernel::text::Text;
+//! use stormglass::prelude::Text;
 //!
 //! let greeting = Text::from("hello");
 //! assert_eq!(greeting.as_str(), "hello");
@@ -61,7 +61,7 @@ impl Text {
     /// Returns the payload with NUL characters appended, so that it has at least `size` bytes.
     ///
     /// ```
-    /// let large = kernel::text::Text::from("hello").padded_to(6_000);
+    /// let large = stormglass::prelude::Text::from("hello").padded_to(6_000);
     /// assert_eq!(large.numbered(1).to_string(), r#""hello 2" (6000B)"#);
     /// ```
     #[must_use]

@@ -7,7 +7,7 @@
 //! # Examples
 //!
 //! ```
-//! use kernel::time::{SimTime, SimDuration};
+//! use stormglass::kernel::time::{SimTime, SimDuration};
 //!
 //! let timeout: SimDuration = "1.5s".parse().unwrap();
 //! assert_eq!(timeout, SimDuration::from_millis(1_500));

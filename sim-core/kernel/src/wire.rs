@@ -7,7 +7,7 @@
 //! # Examples
 //!
 //! ```
-//! use kernel::wire::{decode, encode};
+//! use stormglass::kernel::wire::{decode, encode};
 //!
 //! let bytes = encode(&300_u32);
 //! assert_eq!(bytes, [0xac, 0x02]);

@@ -44,7 +44,9 @@ pub fn payload(args: TokenStream, item: TokenStream) -> TokenStream {
 /// default. Any other parameter without a default is required. Every parameter needs a docstring.
 /// Defaults are parsed when a scenario is read, not by the compiler.
 ///
-/// ```ignore
+/// ```
+/// use stormglass::prelude::*;
+///
 /// #[derive(Clone, Debug, Settings)]
 /// #[marks(retried = "a node retransmitted a request")]
 /// struct PingSettings {

@@ -1,24 +1,6 @@
 //! Runs a custom protocol over UDP. Each node runs its event loop in a dedicated thread and
 //! exchanges requests and indications through channels.
 //!
-//! ```no_run
-//! # use std::path::Path;
-//! # use links::{ReliableLink, RetransmissionConfig};
-//! # use kernel::prelude::*;
-//! # use kernel::text::Text;
-//! # use udp::peers::Peers;
-//! # fn main() -> Result<(), Box<dyn std::error::Error>> {
-//! # let link = RetransmissionConfig::default();
-//! let peers = Peers::read(Path::new("peers.ron"))?;
-//! let mut node = udp::host(NodeId(0), &peers, move |_| ReliableLink::<Text>::new(link))?;
-//! node.request(&Transmit { to: Group::Others, msg: Text::from("hello") })?;
-//! for Arrival { from, msg } in node.indications() {
-//!     println!("{from}: {msg}");
-//! }
-//! # Ok(())
-//! # }
-//! ```
-//!
 //! The example `embed` of the `stormglass` crate is a complete program.
 //! The node uses the simulator's engine, without
 //! simulated network behavior or fault injection.
@@ -108,10 +90,9 @@ pub struct NodeContext {
 ///
 /// ```no_run
 /// # use std::path::Path;
-/// # use links::{AuthenticFairLoss, Authenticator, ReliableLink, RetransmissionConfig};
-/// # use kernel::prelude::*;
-/// # use kernel::text::Text;
-/// # use udp::{Host, keys::SecretKey, peers::Peers, store::OpenMode};
+/// # use stormglass::links::{AuthenticFairLoss, Authenticator, ReliableLink, RetransmissionConfig};
+/// # use stormglass::prelude::*;
+/// # use stormglass::udp::{Host, OpenMode, Peers, SecretKey};
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// # let link = RetransmissionConfig::default();
 /// let peers = Peers::read(Path::new("keys/peers.ron"))?;
@@ -243,7 +224,7 @@ impl<'a> Host<'a> {
         Ok(handle)
     }
 
-    /// Replays a node's recording against the same protocol and compares all outputs byte for byte.
+    /// Replays a node's recording against the same protocol and compares all effects byte for byte.
     ///
     /// # Errors
     /// Fails if the recording cannot be read or was made with another node or key.

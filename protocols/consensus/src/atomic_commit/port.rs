@@ -23,9 +23,9 @@ pub enum TransactionOutcome {
 /// # Examples
 ///
 /// ```
-/// use consensus::atomic_commit::{AtomicCommit, TransactionOutcome};
-/// use consensus::{Decide, Propose};
-/// use kernel::prelude::*;
+/// use stormglass::consensus::atomic_commit::{AtomicCommit, TransactionOutcome};
+/// use stormglass::consensus::{Decide, Propose};
+/// use stormglass::prelude::*;
 ///
 /// // A transaction can commit only if every process votes to commit.
 /// let votes: [Req<AtomicCommit>; 2] =

@@ -92,7 +92,7 @@ impl<C: fmt::Display> fmt::Display for LogIndication<C> {
 /// # Examples
 ///
 /// ```
-/// use consensus::replicated_log::LogIndication;
+/// use stormglass::consensus::replicated_log::LogIndication;
 ///
 /// // A replicated counter applies the committed commands in log order.
 /// let indications: [LogIndication<u64>; 3] = [

@@ -32,7 +32,7 @@ pub enum ExclusionIndication {
 /// # Examples
 ///
 /// ```
-/// use coordination::exclusion::{ExclusionRequest, ExclusionIndication};
+/// use stormglass::coordination::exclusion::{ExclusionRequest, ExclusionIndication};
 ///
 /// /// Returns the next request of a process that repeatedly enters and leaves the critical section.
 /// fn respond(indication: ExclusionIndication) -> ExclusionRequest {

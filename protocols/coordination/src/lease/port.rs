@@ -34,7 +34,7 @@ pub enum Indication {
 /// # Examples
 ///
 /// ```
-/// use coordination::lease::Indication;
+/// use stormglass::coordination::lease::Indication;
 ///
 /// /// Returns whether the process holds the lease after an indication.
 /// fn holds(indication: Indication) -> bool {

@@ -82,8 +82,8 @@ pub enum Indication {
 /// # Examples
 ///
 /// ```
-/// use messaging::publish_subscribe::{Request, TopicFilter, PubSub, Topic};
-/// use kernel::prelude::*;
+/// use stormglass::messaging::publish_subscribe::{Request, TopicFilter, PubSub, Topic};
+/// use stormglass::prelude::*;
 ///
 /// let filter = TopicFilter(Topic::from("house/+/heat"));
 /// let topic = Topic::from("house/kitchen/heat");

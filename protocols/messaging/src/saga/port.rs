@@ -76,8 +76,8 @@ impl fmt::Display for SagaEvent {
 /// # Examples
 ///
 /// ```
-/// use consensus::atomic_commit::TransactionOutcome;
-/// use messaging::saga::{SagaEvent, SagaId};
+/// use stormglass::consensus::atomic_commit::TransactionOutcome;
+/// use stormglass::messaging::saga::{SagaEvent, SagaId};
 ///
 /// /// Returns the ID of the saga if the event reports that it was rolled back.
 /// fn aborted(event: SagaEvent) -> Option<SagaId> {

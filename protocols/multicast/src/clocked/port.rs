@@ -105,9 +105,9 @@ impl<P: fmt::Display, T: fmt::Display> fmt::Display for Indication<P, T> {
 /// # Examples
 ///
 /// ```
-/// use clocks::{AnyClock, AnyTime, Clock, ClockKind};
-/// use kernel::prelude::*;
-/// use multicast::clocked::{Indication, Timed};
+/// use stormglass::clocks::{AnyClock, AnyTime, Clock, ClockKind};
+/// use stormglass::prelude::*;
+/// use stormglass::multicast::clocked::{Indication, Timed};
 ///
 /// // Node 0 multicasts 7 as its first event.
 /// let at = AnyClock::new(ClockKind::Lamport).tick(NodeId(0), LocalTime::default);

@@ -73,10 +73,15 @@ pub struct CompletedCall<Q, R> {
 /// The time that a call has spent so far.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Timing {
+    /// The start of the call.
     pub started: LocalTime,
+    /// The time spent waiting for a connection pool.
     pub pool: SimDuration,
+    /// The time spent in the handshakes of the last attempt.
     pub connect: SimDuration,
+    /// The time spent on earlier attempts and backoff, excluding `pool`.
     pub retries: SimDuration,
+    /// The time until the first message of a streaming response.
     pub first_message: Option<SimDuration>,
 }
 

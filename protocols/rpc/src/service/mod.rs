@@ -21,9 +21,9 @@ pub use key_value::{KeyValue, KeyValueReply, KeyValueRequest};
 /// A deterministic state machine that clients call remotely.
 ///
 /// ```
-/// use rpc::{Counter, CounterReply, CounterRequest};
-/// use base::linearizability::SequentialSpec;
-/// use kernel::time::LocalTime;
+/// use stormglass::rpc::{Counter, CounterReply, CounterRequest};
+/// use stormglass::base::linearizability::SequentialSpec;
+/// use stormglass::prelude::LocalTime;
 ///
 /// let (mut state, now) = (Default::default(), LocalTime::default());
 /// assert_eq!(Counter::apply(&mut state, &CounterRequest::Add(2), now), CounterReply::Value(2));

@@ -57,6 +57,7 @@ pub enum FaultClass {
 
 impl FaultClass {
     /// Returns whether the scenario lists a fault of this class.
+    #[doc(hidden)]
     pub fn occurs_in(self, scenario: &Scenario) -> bool {
         (0..)
             .take(scenario.faults.len())
@@ -64,6 +65,7 @@ impl FaultClass {
     }
 
     /// Returns the class of the fault with this number, if it has one.
+    #[doc(hidden)]
     pub fn of(scenario: &Scenario, number: FaultNumber) -> Option<FaultClass> {
         Some(match scenario.faults.get(number.index())?.kind {
             FaultKind::Byzantine { .. } => FaultClass::Byzantine,

@@ -126,6 +126,7 @@ pub struct Measured {
 impl Run {
     /// Returns the value of one of [`Scenario::used_metrics`].
     #[must_use]
+    #[doc(hidden)]
     pub fn measure(&self, scenario: &Scenario, expr: &MetricExpr) -> Measured {
         let of = |metrics: &Metrics| Measured {
             value: metrics.evaluate(expr),
@@ -141,6 +142,7 @@ impl Run {
     /// Returns the value of a metric as a bound counts it. `bound` is the comparison and the limit
     /// that the value is checked against, if any.
     #[must_use]
+    #[doc(hidden)]
     pub fn estimate(
         &self,
         scenario: &Scenario,

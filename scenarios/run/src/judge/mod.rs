@@ -48,6 +48,7 @@ pub struct Run {
     /// The overall result.
     pub verdict: Verdict,
     /// The reason for an inconclusive verdict, if no assertion has one.
+    #[doc(hidden)]
     pub objection: Option<Objection>,
     /// The result of each assertion.
     pub assertions: Vec<AssertionResult>,
@@ -56,49 +57,62 @@ pub struct Run {
     /// Whether nothing more could happen at that point.
     pub is_idle: bool,
     /// The end of the events after `stop.at`, if the run had to continue.
+    #[doc(hidden)]
     pub continuation: Option<Extent>,
     /// Whether the run ended idle while links were retransmitting to unreachable peers.
     pub has_stalled_links: bool,
     /// The most frequent step at the end of a run that reached an event limit.
+    #[doc(hidden)]
     pub repeated_step: Option<RepeatedStep>,
     /// The network faults, followed by the scenario's faults in order.
+    #[doc(hidden)]
     pub faults: Vec<FaultReport>,
     /// Set if more nodes were faulty than the protocol tolerates, unless the scenario expects a
     /// violation.
+    #[doc(hidden)]
     pub too_many_faulty: Option<TooManyFaulty>,
     /// The nodes that count toward the protocol's fault tolerance. Empty if the protocol declares
     /// none.
     pub faulty_nodes: BTreeSet<NodeId>,
     /// The numbers of the crashes that exceeded the fault tolerance while another node was faulty
     /// or still recovering.
+    #[doc(hidden)]
     pub excess_crashes: Vec<FaultNumber>,
     /// The metrics of the whole run.
     pub metrics: Metrics,
     /// The metric snapshots that the assertions or options requested.
+    #[doc(hidden)]
     pub time_series: TimeSeries,
     /// The recorded marks, by name.
     pub marks: BTreeMap<&'static str, MarkCount>,
     /// The crashed nodes and the moment of each crash.
     pub crashed: BTreeMap<NodeId, Moment>,
     /// The upgrades of single nodes, in the order of their times.
+    #[doc(hidden)]
     pub version_changes: Vec<engine::sim::VersionChange>,
     /// The longest wait of a closed-loop client, if it was long enough to distort the metrics.
+    #[doc(hidden)]
     pub blocked_client: Option<engine::sim::BlockedClient>,
     /// The way in which the run followed its interleaving, if it has one.
+    #[doc(hidden)]
     pub interleaving: engine::sim::InterleavingOutcome,
     /// The estimated memory used by all node states and the overlay graph, in bytes.
     pub state_bytes: u64,
     /// A 64-bit hash of all events.
     pub fingerprint: u64,
     /// The trace, if one was recorded in memory rather than sent to a sink.
+    #[doc(hidden)]
     pub trace: Option<Trace>,
     /// The panic, if the protocol panicked.
+    #[doc(hidden)]
     pub panicked: Option<ProtocolPanic>,
     /// The error that ended the run after an assertion had been violated.
     pub later_error: Option<String>,
     /// The explanation of the panic or the first violation, once the run has been diagnosed.
+    #[doc(hidden)]
     pub explanation: Option<Explanation>,
     /// The first divergence between two runs, if the scenario was nondeterministic.
+    #[doc(hidden)]
     pub divergence: Option<RunDivergence>,
 }
 
@@ -115,6 +129,7 @@ pub struct RunDivergence {
 impl Run {
     /// Returns the part of the scenario that the run does not test, which `--strict` rejects.
     #[must_use]
+    #[doc(hidden)]
     pub fn vacuity(&self) -> Option<Objection> {
         if self.assertions.iter().any(|it| it.status == AssertionStatus::DoesNotApply) {
             return Some(Objection::InapplicableProperty);
@@ -150,6 +165,7 @@ impl Run {
     /// Returns the scenario with a `stop.at` that includes the [late failures](Run::late_failure) of
     /// this run, if it has any. They then depend on no other assertion, and are in the trace.
     #[must_use]
+    #[doc(hidden)]
     pub fn extend_to_failure(&self, scenario: &Scenario) -> Option<Scenario> {
         self.late_failure()?;
         let mut extended = scenario.clone();
@@ -159,6 +175,7 @@ impl Run {
     }
 
     /// Makes a passing run inconclusive.
+    #[doc(hidden)]
     pub fn object(&mut self, objection: Objection) {
         if self.verdict == Verdict::Pass {
             self.verdict = Verdict::Inconclusive;

@@ -183,10 +183,12 @@ pub struct AssertionResult {
     /// The time from which the bound of a `recovery` assertion must hold.
     pub recovery_deadline: Option<SimTime>,
     /// The reason why the assertion is undecided, unless a checker gave it.
+    #[doc(hidden)]
     pub doubt: Option<Doubt>,
     /// The parts of a metric that violates its bound, and the samples that no event shows.
     pub breakdown: Vec<String>,
     /// The location of the assertion in the scenario file.
+    #[doc(hidden)]
     pub span: SourceSpan,
 }
 

@@ -18,6 +18,7 @@ use crate::{AssertionStatus, Run, TooManyFaulty, Verdict, partition_layouts};
 impl Run {
     /// Returns the notes that apply to this run in any runtime.
     #[must_use]
+    #[doc(hidden)]
     pub fn notes(&self, scenario: &Scenario) -> Vec<Note> {
         let _names = scenario.names.enter();
         collect(scenario, self)

@@ -57,6 +57,7 @@ pub struct Counters {
     /// Messages sent to other nodes, excluding duplicates created by the network.
     pub messages: u64,
     /// Message counts by kind, with and without self-addressed messages.
+    #[doc(hidden)]
     pub kinds: KindCounts,
     /// Messages sent, including those that a node sent to itself.
     pub messages_with_self: u64,

@@ -10,8 +10,8 @@ use crate::time::{SimDuration, SimTime};
 /// before that deadline expires, and a fault that never fires extends nothing.
 ///
 /// ```
-/// use kernel::property::Disruptions;
-/// use kernel::time::{SimTime, SimDuration};
+/// use stormglass::kernel::property::Disruptions;
+/// use stormglass::kernel::time::{SimTime, SimDuration};
 ///
 /// let at = |seconds| SimTime::ZERO.after(SimDuration::from_secs(seconds));
 /// let partition = Disruptions::between(at(5), at(8));

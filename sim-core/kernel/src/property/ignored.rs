@@ -13,7 +13,7 @@ use std::ops::{Deref, DerefMut};
 /// The memory limit counts the inline size of the value, but not the heap memory that it owns.
 ///
 /// ```
-/// use kernel::property::Ignored;
+/// use stormglass::kernel::property::Ignored;
 ///
 /// assert_eq!(("decided", Ignored(3)), ("decided", Ignored(8)));
 /// ```

@@ -23,12 +23,12 @@
 //! number:
 //!
 //! ```
-//! use kernel::id::NodeId;
-//! use kernel::port::Port;
-//! use kernel::property::{
+//! use stormglass::kernel::id::NodeId;
+//! use stormglass::kernel::port::Port;
+//! use stormglass::kernel::property::{
 //!     CheckResult, Moment, Observation, Property, RunEnd, Source, Violation, leads_to,
 //! };
-//! use kernel::time::{SimDuration, SimTime};
+//! use stormglass::kernel::time::{SimDuration, SimTime};
 //!
 //! #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 //! struct Echo;

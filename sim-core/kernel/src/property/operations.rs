@@ -18,9 +18,9 @@ use crate::time::SimTime;
 /// change its result.
 ///
 /// ```
-/// use kernel::id::NodeId;
-/// use kernel::property::{Moment, Operations, Sample};
-/// use kernel::time::SimTime;
+/// use stormglass::kernel::id::NodeId;
+/// use stormglass::kernel::property::{Moment, Operations, Sample};
+/// use stormglass::kernel::time::SimTime;
 ///
 /// let mut calls = Operations::<&str>::default();
 /// calls.start("a", NodeId(0), SimTime::ZERO);

@@ -9,7 +9,7 @@ use crate::time::SimDuration;
 /// another.
 ///
 /// ```
-/// use kernel::prelude::*;
+/// use stormglass::prelude::*;
 ///
 /// let roles = Roles::new("client").with("server", 0..3);
 /// assert_eq!(roles.of(NodeId(2)), "server");

@@ -20,8 +20,8 @@
 //! # Examples
 //!
 //! ```
-//! use kernel::random::{Delay, DrawKey, Probability, Purpose};
-//! use kernel::time::SimDuration;
+//! use stormglass::kernel::random::{Delay, DrawKey, Probability, Purpose};
+//! use stormglass::kernel::time::SimDuration;
 //!
 //! // The same inputs always give the same value.
 //! let draws = DrawKey::new(42, Purpose::Delay).at(7, 1000);

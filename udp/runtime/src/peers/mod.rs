@@ -8,7 +8,7 @@
 //!         (id: 1, address: "10.0.0.2:4000"),
 //!     ],
 //! )"#;
-//! let peers = udp::peers::Peers::parse(text, "peers.ron".as_ref()).unwrap();
+//! let peers = stormglass::udp::Peers::parse(text, "peers.ron".as_ref()).unwrap();
 //! assert_eq!(peers.peers().len(), 2);
 //! ```
 

@@ -69,6 +69,7 @@ pub struct ReplayResult {
     /// Number of inputs fed to the engine.
     pub inputs: u64,
     /// The outcome of the replayed run.
+    #[doc(hidden)]
     pub outcome: SimOutcome,
     /// The first divergence, if any.
     pub divergence: Option<ReplayDivergence>,

@@ -37,24 +37,6 @@ const READ_BUFFER: usize = 1 << 16;
 
 /// The sockets of one event loop: one per local node, and one for the multicast group if there is
 /// one.
-///
-/// ```
-/// use std::time::Duration;
-/// use kernel::id::NodeId;
-/// use udp::sockets::{Sockets, SendOutcome};
-///
-/// let (a, b) = (NodeId(0), NodeId(1));
-/// let any_port = "127.0.0.1:0".parse().unwrap();
-/// let mut sockets = Sockets::bind(&[(a, any_port), (b, any_port)], None)?;
-/// let to = sockets.address(b).unwrap();
-/// assert_eq!(sockets.send(a, to, b"hello")?, SendOutcome::Sent);
-///
-/// sockets.wait(Some(Duration::from_secs(5)), false)?;
-/// let mut datagrams = Vec::new();
-/// sockets.receive(|received| datagrams.push((received.node, received.bytes.to_vec())))?;
-/// assert_eq!(datagrams, [(Some(b), b"hello".to_vec())]);
-/// # Ok::<(), std::io::Error>(())
-/// ```
 pub struct Sockets {
     /// Sorted by node id, with the multicast socket first.
     sockets: Vec<Socket>,

@@ -1,0 +1,3 @@
+fn main() {
+    stormglass::main(&stormglass::Registry::new().with::<relay::Relay>())
+}
