@@ -12,8 +12,8 @@ use crate::value::{Fields, Value, write_arguments};
 
 /// A kind with named fields.
 ///
-/// The last fields can be those of `_runtime.py`, whose names start with `#`: the number of a call, and
-/// the keys of a component. Only the keys are shown.
+/// The last fields can be those of `_runtime.py`, whose names start with `#`: the number of a call,
+/// and the keys of a component. Only the keys are shown.
 ///
 /// The binary encoding ends with a checksum of the kind, the field names and the types. A fault
 /// that edits the encoding can therefore change only the values, as it can for a Rust type.

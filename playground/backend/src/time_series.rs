@@ -88,8 +88,8 @@ pub(crate) fn time_series(
 }
 
 /// Returns one point per time interval, placed at the middle of the interval, and the unit of the
-/// values. Counts become rates. A last interval that is shorter than the others would distort a rate,
-/// so only a statistic has a point for it.
+/// values. Counts become rates. A last interval that is shorter than the others would distort a
+/// rate, so only a statistic has a point for it.
 pub fn sample_points(series: &TimeSeries, expression: &MetricExpr) -> (Vec<Point>, Unit) {
     let info = expression.metric;
     let length = SimDuration::from_nanos(series.end().as_nanos() / POINTS);

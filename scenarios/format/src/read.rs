@@ -300,7 +300,10 @@ fn read_scenario<'s>(
         registry,
     );
     fields.finish();
-    let mut scenario = parsed.filter(|_| cx.unloaded_files.borrow().is_empty())?;
+    if !cx.unloaded_files.borrow().is_empty() {
+        return None;
+    }
+    let mut scenario = parsed?;
     reject_inapplicable_faults(cx, &scenario);
     cx.sources.permitted_programs.iter().for_each(|it| scenario.use_permit(it));
     if let Some(permit) = cx.trust().permit() {

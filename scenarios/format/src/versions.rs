@@ -298,7 +298,10 @@ impl VersionReader<'_> {
         );
         cx.is_upgrade.set(false);
         cx.free_settings.replace(free_settings);
-        let protocol = protocol.filter(|_| !has_errors)?;
+        if has_errors {
+            return None;
+        }
+        let protocol = protocol?;
         let settings = f.resolved_value(self.field)?.clone();
         if let Some(part) = self.forbidden_change(&protocol, &settings) {
             let title = format!("an upgrade cannot change {part}");

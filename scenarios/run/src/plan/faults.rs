@@ -339,7 +339,7 @@ impl<'a> FaultPlanner<'a> {
             // The parser allows a `Marked` target only if all nodes stop in the same way.
             let node = target.node().unwrap_or(NodeId(0));
             let is_triggered = matches!(self.fault.trigger, Some(TriggerSpec::When(_)));
-            let mut stop = self.trigger(target.node().filter(|_| is_triggered));
+            let mut stop = self.trigger(if is_triggered { target.node() } else { None });
             if let sim::Trigger::At(first) = stop {
                 let start = first.saturating_add(period.saturating_mul(position));
                 let mut delays = self.scenario.protocol.roles.discovery_delays.iter();

@@ -150,11 +150,10 @@ impl Upgrades {
         let FaultKind::Upgrade { node: rollout, .. } = &mut upgrade.kind else { return };
         let ranges: Option<Vec<_>> =
             rollout.0.iter().map(|it| it.static_ranges(self.nodes)).collect();
-        let Some(ranges) =
-            ranges.filter(|_| (2..=SHUFFLED_MAX).contains(&rollout.size(self.nodes)))
-        else {
+        let Some(ranges) = ranges else { return };
+        if !(2..=SHUFFLED_MAX).contains(&rollout.size(self.nodes)) {
             return;
-        };
+        }
         let nodes = ranges.into_iter().flatten().flat_map(|(first, last)| first..=last);
         rollout.0 = nodes.map(NodeSet::One).collect();
         rollout.0.shuffle(rng);

@@ -109,7 +109,10 @@ impl Recording {
             matches!(it.status, AssertionStatus::Held | AssertionStatus::DoesNotApply)
         };
         let is_decided = run.verdict == Verdict::Pass && run.assertions.iter().all(holds);
-        let Some(full) = self.full.take().filter(|_| !is_decided) else { return run };
+        let Some(full) = self.full.take() else { return run };
+        if is_decided {
+            return run;
+        }
         self.scenario = full;
         evaluate(&self.scenario, options.clone())
     }

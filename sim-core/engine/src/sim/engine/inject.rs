@@ -66,8 +66,8 @@ impl AnyEngine<'_> {
         self.faults.inject(fault, at, &mut self.scheduler);
     }
 
-    /// Ends the faults with a number, and their repetitions. The checkers have taken them to be permanent, so
-    /// their verdicts are not valid.
+    /// Ends the faults with a number, and their repetitions. The checkers have taken them to be
+    /// permanent, so their verdicts are not valid.
     pub fn end_injected_fault(&mut self, at: SimDuration, number: FaultNumber) {
         self.net.clear_futility();
         for index in self.faults.indices() {
