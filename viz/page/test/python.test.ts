@@ -410,6 +410,10 @@ testOn(
   serveLive,
   "live: “Write your own” shows commands that create and watch a node",
   async (tab, host) => {
+    await tab.click("#browse");
+    await sees(tab, "#scenarios", /crash-the-sender/);
+    assert.doesNotMatch(await tab.innerText("#scenarios"), /exercises in Python/i);
+    await tab.keyboard.press("Escape");
     await tab.click("#write");
     assert.equal(await tab.innerText("#status"), "");
     const [create, watch] = (await tab.innerText("#commands"))

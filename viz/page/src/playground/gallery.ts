@@ -3,7 +3,7 @@
 import { byId, el } from "../dom.ts";
 import { withCode } from "../panel.ts";
 import { drafts, openBuiltIn, restore } from "./address.ts";
-import { call } from "./backend.ts";
+import { call, isLive } from "./backend.ts";
 import { exercises, findExercise } from "./exercises.ts";
 import type { Project } from "./project.ts";
 
@@ -35,7 +35,8 @@ async function listEntries(): Promise<Entry[]> {
   }));
   const isFeatured = (it: Entry) => it.topic === scenarios[0].topic;
   return [
-    ...tasks,
+    // The command runs no code from the page, so an exercise could not be solved.
+    ...(isLive ? [] : tasks),
     ...scenarios.filter(isFeatured),
     ...edited,
     ...scenarios.filter((it) => !isFeatured(it)),
