@@ -85,7 +85,14 @@ impl Scenario {
     /// those of the protocol.
     #[must_use]
     pub fn fault_assumptions(&self) -> FaultAssumptions {
+        use FaultFamily::{Delays, Losses, Partitions, Pauses, TargetedDelays};
         let mut assumptions = self.protocol.spec.fault_assumptions(self.nodes);
+        if self.protocol.entry.info.is_synchronous {
+            let reason = "it assumes a synchronous system, in which no node and no message is late";
+            for family in [Delays, TargetedDelays, Losses, Partitions, Pauses] {
+                assumptions = assumptions.exclude(family, reason);
+            }
+        }
         let Some(StatedFaultModel { model, max_faulty }) = self.stated_fault_model else {
             return assumptions;
         };

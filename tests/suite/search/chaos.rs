@@ -6,11 +6,13 @@ use std::ops::ControlFlow;
 use builtin::builtin_registry;
 use engine::sim::StepAction;
 use format::{FaultFamily, Scenario, Sources};
+use run::report::Note;
 use search::{Chaos, Failure, ScenarioLoader, Search, SearchSeeds, ShrinkOptions, shrink};
 
 use crate::golden::{library_dir, run_unexplained};
 use crate::library::with_seed;
 use crate::search::{never_cancel, scenario_loader};
+use crate::workflows::inputs::{Input, Tier};
 
 /// Searches up to `runs` runs for a failure that `filter` accepts. Returns the scenario of the
 /// first such run and its failure.
@@ -106,4 +108,24 @@ fn rare_bugs_shrink_to_near_minimal_size() {
     // depends on the earlier ones.
     let minimized = minimized_message_count("skips-read-index", "linearizability");
     assert!(minimized <= 31, "{minimized}");
+}
+
+#[test]
+fn random_faults_stay_within_the_fault_model() {
+    let sources = Sources::new();
+    let loader = scenario_loader(&sources, builtin_registry().entries());
+    let templates = Tier::Slow.inputs().iter().filter(|it| it.edits.is_empty());
+    let scenarios = templates.filter_map(Input::scenario);
+    let scenarios = Vec::from_iter(scenarios.filter(|it| it.timing_assumption().is_some()));
+    assert!(scenarios.iter().any(|it| it.protocol.entry.info.is_synchronous));
+    for scenario in &scenarios {
+        let chaos = Chaos::for_families(scenario, &FaultFamily::ALL.map(|it| it.1), None);
+        let search = Search { loader, scenario, chaos: Some(&chaos) };
+        for seed in 1..=10 {
+            let generated = search.scenario(seed).expect("the scenario should be valid");
+            let notes = run_unexplained(&generated).notes(&generated);
+            let is_outside = |it: &&Note| matches!(it, Note::OutsideModel { .. });
+            assert_eq!(notes.iter().find(is_outside), None, "seed {seed}");
+        }
+    }
 }

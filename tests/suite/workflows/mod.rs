@@ -6,7 +6,7 @@
 
 mod commands_agree;
 mod correct_protocols_pass;
-mod inputs;
+pub mod inputs;
 mod links_do_not_matter;
 mod passes_are_checked;
 mod points_are_runs;

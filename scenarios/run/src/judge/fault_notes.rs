@@ -103,7 +103,6 @@ fn why_outside_model(
 ) -> Option<&'static str> {
     const STABLE_STORAGE: &str =
         "the crash-recovery model assumes that stable storage survives a crash";
-    let protocol = &scenario.protocol;
     // A program does not declare its fault model.
     if !Policy::of(scenario).has_state_machines && scenario.stated_fault_model.is_none() {
         return None;
@@ -121,11 +120,6 @@ fn why_outside_model(
             (loses_storage && counters.writes > 0).then_some(STABLE_STORAGE)
         }
     };
-    let late = protocol
-        .entry
-        .info
-        .is_synchronous
-        .then_some("it assumes a synchronous system, in which no node and no message is late");
     let family = match fault.kind {
         FaultKind::Upgrade { .. } if fault.is_initial_upgrade() => return None,
         FaultKind::Upgrade { .. } => FaultFamily::Restarts,
@@ -151,10 +145,6 @@ fn why_outside_model(
             };
             (!is_tolerated).then_some(reason)
         }
-        FaultKind::Pause { .. }
-        | FaultKind::Slow { .. }
-        | FaultKind::BrownOut { .. }
-        | FaultKind::Degrade { .. } => late,
         _ => None,
     };
     scenario.fault_assumptions().exclusion_reason(family).or(reason)

@@ -39,8 +39,8 @@ pub struct ProtocolInfo {
     /// Whether the protocol models or assumes a separate transport, such as TCP. Its messages are
     /// then neither fragmented nor limited in size.
     pub has_own_transport: bool,
-    /// Whether the protocol assumes bounds on the speed of nodes and messages. A run then reports a
-    /// fault that makes one of them late.
+    /// Whether the protocol assumes bounds on the speed of nodes and messages. A search then
+    /// injects no fault that makes one of them late, and a run reports such a fault.
     pub is_synchronous: bool,
     /// The properties that are guaranteed only in runs without message loss, late messages or
     /// crashes. When random faults are injected, these properties are not checked unless they are
