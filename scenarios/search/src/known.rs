@@ -4,6 +4,7 @@ use std::path::Path;
 
 use derive_more::Display;
 use format::{Assertion, AssertionClass, RequestSchedule, Scenario, Trust};
+use run::report::Note;
 use run::{AssertionResult, AssertionStatus, Run, Verdict};
 use serde::{Deserialize, Serialize};
 
@@ -21,7 +22,7 @@ pub struct KnownFailure {
     pub file: String,
     /// The result.
     pub status: KnownStatus,
-    /// The reason why a pass may not show that the bug is fixed, if there is one.
+    /// The reason why the result may not show whether the bug is fixed, if there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deviation: Option<Deviation>,
 }
@@ -90,6 +91,9 @@ pub enum Deviation {
     /// The upgrades of the current scenario have replaced the saved ones.
     #[display("its upgrades no longer match, and the scenario's have replaced them")]
     OtherUpgrades,
+    /// The run fails, but the protocol's guarantees do not apply to it.
+    #[display("it has more faulty nodes than the protocol tolerates")]
+    TooManyFaulty,
 }
 
 impl KnownFailure {
@@ -121,12 +125,15 @@ impl KnownFailure {
         let status = status(&run);
         let deviation = match status {
             KnownStatus::Passes => replacement.or_else(|| deviation(&scenario, &run)),
+            KnownStatus::Fails if exceeds_tolerance(&scenario, &run) => {
+                Some(Deviation::TooManyFaulty)
+            }
             _ => None,
         };
         KnownFailure { file, status, deviation }
     }
 
-    /// Returns the warning about a pass that may not show that the bug is fixed.
+    /// Returns the warning about a result that may not show whether the bug is fixed.
     #[must_use]
     pub fn warning(&self) -> Option<String> {
         self.deviation.map(|it| format!("{it}, so it may no longer test the bug"))
@@ -215,6 +222,10 @@ fn status(run: &Run) -> KnownStatus {
     } else {
         KnownStatus::Passes
     }
+}
+
+fn exceeds_tolerance(scenario: &Scenario, run: &Run) -> bool {
+    run.notes(scenario).iter().any(|it| matches!(it, Note::TooManyFaulty { .. }))
 }
 
 fn deviation(scenario: &Scenario, run: &Run) -> Option<Deviation> {

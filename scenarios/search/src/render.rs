@@ -153,7 +153,7 @@ impl SearchResult {
     /// warning about a saved failure.
     pub fn note_lines(&self) -> impl Iterator<Item = String> {
         let known = self.known_failures.iter().filter_map(|it| {
-            Some(format!("{}: {} passes now, but {}", Level::Warning, it.file, it.warning()?))
+            Some(format!("{}: {} {}, but {}", Level::Warning, it.file, it.status, it.warning()?))
         });
         let notes = self.report.notes.iter();
         notes.map(|it| format!("{}: {}", it.level, it.describe(self.report.runs))).chain(known)

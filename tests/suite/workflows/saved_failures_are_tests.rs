@@ -113,3 +113,16 @@ fn holds_for_edited_messages(seeds: u64) {
 
 #[cfg(unix)]
 in_both_tiers!(holds_for_edited_messages, 1, 5);
+
+#[test]
+fn a_failure_beyond_the_fault_tolerance_has_a_warning() -> Result<(), String> {
+    let mut project = Project::new();
+    project.write(
+        FILE,
+        r#"Scenario(name: "register", nodes: 3, protocol: QuorumRegister,
+            workload: [(at: "1ms", node: 0, do: Write("a"))],
+            expect: ["eventually termination within 1s"])"#,
+    );
+    project.json(&["check", FILE, "--chaos=crashes", "--faulty=2", "--fail-fast"])?;
+    expect(&mut project, &[], "have a warning", |it| it["deviation"] == "too_many_faulty")
+}
