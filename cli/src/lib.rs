@@ -119,7 +119,8 @@ pub mod udp {
     pub use udp::encryption::EncryptionStats;
     pub use udp::event_loop::LoopError;
     pub use udp::host::{
-        Host, HostError, NodeContext, NodeHandle, RequestSender, StoppedNode, host,
+        Host, HostError, MEMORY_MAX, NodeContext, NodeHandle, REQUEST_TIMEOUT, REQUESTS_MAX,
+        RequestSender, StoppedNode, host,
     };
     pub use udp::keys::{KeyError, PublicKey, SecretKey};
     pub use udp::peers::{Peer, PeerFieldError, Peers, PeersError};

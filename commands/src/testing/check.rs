@@ -213,6 +213,9 @@ impl Check {
     /// the scenario can expose bugs of that kind. The failure is not saved, and saved failures are
     /// not run.
     ///
+    /// Any failure satisfies this method. To make sure that it is the planted bug, check the
+    /// `property` of the returned report's `failures`.
+    ///
     /// # Panics
     /// Panics if the search finds no failure, or if [`Check::run`] fails.
     #[track_caller]

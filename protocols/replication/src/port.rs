@@ -69,6 +69,9 @@ impl<V: fmt::Display> fmt::Display for Reply<V> {
 
 /// The port of a register with value type `V` and guarantee `G`.
 ///
+/// A scenario's workload has the operations `Write("a")` and `Read`. An [`Atomic`] register
+/// guarantees `linearizability` and `termination`.
+///
 /// # Examples
 ///
 /// ```

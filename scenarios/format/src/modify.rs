@@ -24,7 +24,7 @@ use crate::write::Detail;
 /// The reason why a modified scenario is invalid.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum InvalidScenario {
-    /// Its file would have this many bytes, which exceeds [`BYTES_MAX`].
+    /// Its file would have this many bytes, which exceeds the limit for scenarios.
     #[error("the scenario has {0} bytes, but the limit is {BYTES_MAX}")]
     TooLarge(usize),
     /// The reader rejects it.

@@ -106,8 +106,7 @@ impl TestRun {
         &self.run
     }
 
-    /// Returns the text of the run's [`Snapshot`]: a line of metrics, the fingerprint and the
-    /// trace.
+    /// Returns the text of the run's snapshot: a line of metrics, the fingerprint and the trace.
     #[must_use]
     pub fn snapshot(&self) -> String {
         Snapshot::of(&self.scenario).to_string()
