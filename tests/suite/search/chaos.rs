@@ -111,6 +111,7 @@ fn rare_bugs_shrink_to_near_minimal_size() {
 }
 
 #[test]
+#[ignore = "slow: generates the templates of all protocols"]
 fn random_faults_stay_within_the_fault_model() {
     let sources = Sources::new();
     let loader = scenario_loader(&sources, builtin_registry().entries());

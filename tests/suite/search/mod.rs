@@ -147,7 +147,8 @@ fn fault_free_only_property_is_checked_on_request() {
         "(name: \"s\", nodes: 3, protocol: PerfectDetector, links: Assumed(Reliable),
             expect: [\"always strong_accuracy\"], stop: (at: \"5s\", when: Never))",
     );
-    let chaos = Chaos::for_families(&scenario, &[FaultFamily::Pauses], None);
+    // A number of faulty nodes enables the pauses, which a synchronous protocol excludes.
+    let chaos = Chaos::for_families(&scenario, &[FaultFamily::Pauses], Some(2));
     let failure_count = |origin| {
         let mut scenario = scenario.clone();
         scenario.environment.expect[0].origin = origin;
