@@ -10,6 +10,9 @@ use builtin::builtin_registry;
 use engine::trace::{Trace, TraceEventKind};
 use format::{FaultFamily, Overrides, Scenario, Sources, read};
 use kernel::id::NodeId;
+use rand::seq::IndexedRandom;
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
 use run::{Run, RunOptions, evaluate};
 use search::{Chaos, Search, SearchSeeds, Trial, as_interleavings};
 
@@ -68,6 +71,30 @@ fn holds_for_a_crash_after_a_slow_write() {
         assert_eq!(replays_timed_run(&scenario), Ok(()), "{text}");
     }
 }
+
+/// Upgrades and crashes that lose the disk stay in the scenario, next to the steps.
+fn holds_for_downtimes_that_stay(cases: u64) {
+    let systems = [
+        r#"protocol: LoggedLink, workload: [(every: 9ms, count: 9, node: 1, do: Send(0, "m"))]"#,
+        r#"protocol: RetryRpc, workload: [(every: 9ms, count: 9, node: 1, do: Call(Deposit("a", 1)))]"#,
+        "protocol: Swim",
+    ];
+    let stops = ["Upgrade(node: 0,", "Crash(node: 0, disk: Lost,"];
+    let rng = &mut ChaCha8Rng::seed_from_u64(0);
+    for _ in 0..cases {
+        let system = systems.choose(rng).unwrap();
+        let stop = stops.choose(rng).unwrap();
+        let [first, second, short, long] = [(); 4].map(|()| 10 * rng.random_range(1..9));
+        let text = format!(
+            r#"(name: "s", nodes: 3, {system}, stop: (at: 3s), faults: [
+            {stop} at: {first}ms, for: {short}ms), Crash(node: 0, at: {second}ms, for: {long}ms)])"#
+        );
+        let scenario = run::testing::parse(builtin_registry(), &text);
+        assert_eq!(replays_timed_run(&scenario), Ok(()), "{text}");
+    }
+}
+
+in_both_tiers!(holds_for_downtimes_that_stay, 60, 3_000);
 
 /// These scenarios combine the protocols with other links and settings.
 #[test]

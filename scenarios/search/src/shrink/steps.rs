@@ -52,10 +52,17 @@ pub(super) fn is_timed(steps: &[InterleavingStep]) -> bool {
     steps.iter().any(|it| it.at.is_some())
 }
 
-/// Returns the number of crashes without a restart.
+/// Returns the number of crashes without a restart. A restart can also end the crash of a fault.
 fn permanent_crashes(steps: &[InterleavingStep]) -> usize {
-    let restarts = steps.iter().filter(|it| it.action == StepAction::Restart).count();
-    steps.iter().filter(|it| it.crashes()).count().saturating_sub(restarts)
+    let mut crashes: BTreeMap<_, usize> = BTreeMap::new();
+    for step in steps {
+        let count = crashes.entry(step.node).or_default();
+        if step.action == StepAction::Restart {
+            *count = count.saturating_sub(1);
+        }
+        *count += usize::from(step.crashes());
+    }
+    crashes.values().sum()
 }
 
 /// Returns the measure that each accepted candidate lowers.

@@ -6,6 +6,7 @@ use kernel::property::CrashKind;
 use super::AnyEngine;
 use crate::sim::cluster::ErasedObservation;
 use crate::sim::faults::crash::{Crash, Membership, Restart};
+use crate::sim::node_set::NodeBitSet;
 use crate::sim::processes::flags::NodeFlags;
 use crate::sim::real_time::Output;
 use crate::trace::{EventId, FaultNumber};
@@ -18,6 +19,11 @@ impl AnyEngine<'_> {
             return true;
         }
         if !self.processes.is_up(node) {
+            // A step has crashed the node. The restart must still lose the disk if this crash does.
+            if self.faults.membership(node).is_none() && self.has_listed_restart(node) {
+                let step = Crash { disk_lost: false, loses: NodeBitSet::default(), ..crash };
+                self.faults.begin_downtime(node, &step, Membership::Member);
+            }
             return self.overlap_crash(node, &crash);
         }
         self.faults.begin_downtime(node, &crash, Membership::Member);
@@ -58,8 +64,12 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Ends a crash, and restarts the node unless another crash covers it.
+    /// Ends a crash, and restarts the node unless another crash covers it or a step restarts it.
     pub(super) fn end_crash(&mut self, node: NodeId, fault: FaultNumber) {
+        if self.has_listed_restart(node) && self.faults.membership(node) == Some(Membership::Member)
+        {
+            return;
+        }
         let Some(Restart { disk_lost, membership }) = self.faults.end_crash(node) else {
             return;
         };

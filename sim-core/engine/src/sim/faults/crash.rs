@@ -107,6 +107,11 @@ impl Faults {
         if downtime.crashes > 0 {
             return None;
         }
+        self.end_downtime(node)
+    }
+
+    /// Ends all crashes that cover a node. Returns `None` if there are none.
+    pub(crate) fn end_downtime(&mut self, node: NodeId) -> Option<Restart> {
         let Downtime { disk_lost, membership, .. } = self.downtimes.remove(&node)?;
         Some(Restart { disk_lost, membership })
     }

@@ -15,7 +15,8 @@ use crate::trace::{
 /// the later restarts of the nodes that are down by then. Immediate loopbacks have no steps.
 ///
 /// `trace` must be typed, and have all details. `stays` selects the faults that keep their place in
-/// the scenario, so that their crashes and restarts get no steps.
+/// the scenario, so that their crashes get no steps. Every restart has a step, because its handler
+/// can make random choices, and another crash can have postponed it.
 #[must_use]
 pub fn recorded_steps(
     trace: &Trace,
@@ -40,7 +41,6 @@ pub fn recorded_steps(
     for event in included {
         match event.kind {
             Kind::Crash(fault) if stays(fault) => recording.postpone_loopbacks(event.node, event),
-            Kind::Recover(fault) if stays(fault) => (),
             _ => recording.add(event),
         }
     }
@@ -48,8 +48,7 @@ pub fn recorded_steps(
         recording.postpone_loopbacks(*node, last);
     }
     for event in later {
-        let is_restart = matches!(event.kind, Kind::Recover(fault) if !stays(fault));
-        if is_restart && recording.down.contains(&event.node) {
+        if matches!(event.kind, Kind::Recover(_)) && recording.down.contains(&event.node) {
             recording.add(event);
         }
     }
@@ -116,6 +115,7 @@ struct Recording<'t> {
     latest: BTreeMap<NodeId, Handler>,
     /// The latest crash of each node.
     crashes: BTreeMap<NodeId, &'t TraceEvent>,
+    /// The nodes that a step has crashed.
     down: BTreeSet<NodeId>,
     /// The sends of each node's loopbacks that have not arrived, oldest first.
     loopbacks: BTreeMap<NodeId, VecDeque<&'t TraceEvent>>,

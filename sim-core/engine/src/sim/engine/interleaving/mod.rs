@@ -156,6 +156,17 @@ impl AnyEngine<'_> {
         self.interleaving.as_ref().is_some_and(|it| it.has_started)
     }
 
+    /// Returns whether a remaining step restarts `node` before any step crashes it.
+    pub(super) fn has_listed_restart(&self, node: NodeId) -> bool {
+        let Some(state) = self.interleaving.as_ref().filter(|it| it.has_started) else {
+            return false;
+        };
+        let mut own =
+            state.interleaving.steps[state.next_step..].iter().filter(|it| it.node == node);
+        let next = own.find(|it| it.action == StepAction::Restart || it.crashes());
+        next.is_some_and(|it| it.action == StepAction::Restart)
+    }
+
     /// Returns the facts about the interleaving so far.
     pub(super) fn interleaving_outcome(&mut self) -> InterleavingOutcome {
         if let Some(state) = self.interleaving.take() {
@@ -351,7 +362,8 @@ impl AnyEngine<'_> {
             (StepAction::Boot, _) => self.boot(node, EventCause::NONE),
             (StepAction::Crash, _) => self.crash(node, crash_kind, fault, EventId::NONE),
             (StepAction::Restart, _) => {
-                self.recover(node, self.processes.down_fault(node).unwrap_or(fault), false)
+                let disk_lost = self.faults.end_downtime(node).is_some_and(|it| it.disk_lost);
+                self.recover(node, self.processes.down_fault(node).unwrap_or(fault), disk_lost)
             }
             (StepAction::Drop(_), Some(PendingKind::Message { copy, .. })) => {
                 self.lose_in_flight(node, copy, fault)
