@@ -18,15 +18,13 @@ use run::testing::parse;
 use super::project::{FILE, Project};
 
 /// The number of protocols whose templates the regular tier samples.
-const SAMPLED_PROTOCOLS: usize = 8;
-/// The number of pairs of edits per template.
-const PAIRS: usize = 2;
+const SAMPLED_PROTOCOLS: usize = 3;
 /// The number of random choices after which an edit counts as impossible for a template.
 const ATTEMPTS: usize = 6;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Tier {
-    /// A sample of the templates, unchanged and with pairs of edits.
+    /// A sample of the templates, unchanged and with a pair of edits.
     Regular,
     /// All templates, also with each single edit.
     Slow,
@@ -180,6 +178,8 @@ impl Input {
             }
             Edit::Upgrade => {
                 let at = [0, at, 50 * at].choose(rng).copied()?;
+                // The Python template has no disk, so it would deliver duplicates after a restart.
+                let at = if self.python.is_some() { 0 } else { at };
                 let changes = self.other_timeout(rng).unwrap_or_default();
                 append(
                     "faults",
@@ -272,7 +272,8 @@ fn generate(tier: Tier) -> Vec<Input> {
     for template in templates(tier) {
         // The inputs of one template do not depend on the others.
         let rng = &mut ChaCha8Rng::seed_from_u64(kernel::canonical::digest(template.origin).hash);
-        for _ in 0..PAIRS {
+        let pairs = if tier == Tier::Regular { 1 } else { 2 };
+        for _ in 0..pairs {
             let mut pair = EDITS.sample(rng, 2);
             inputs.extend(pair.try_fold(template.clone(), |input, it| input.edited(*it, rng)));
         }

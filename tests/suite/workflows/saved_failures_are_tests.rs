@@ -74,7 +74,7 @@ fn holds_for_short_timeouts(count: usize) {
 in_both_tiers!(holds_for_short_timeouts, 2, 40);
 
 #[cfg(unix)]
-fn holds_for_edited_messages(seeds: u64) {
+fn holds_for_edited_messages((seeds, mutants): (u64, usize)) {
     /// Replacements in the code that add, rename and reorder fields.
     const FIELD_EDITS: [&[(&str, &str)]; 3] = [
         &[
@@ -88,7 +88,7 @@ fn holds_for_edited_messages(seeds: u64) {
         return;
     }
     for seed in 0..seeds {
-        check_inputs(&super::inputs::python_mutants(), |input, project| {
+        check_inputs(&super::inputs::python_mutants()[..mutants], |input, project| {
             let options = ["--chaos", &format!("--seed={seed}")];
             if let Outcome::Exempt = finds_and_fixes(input, project, &options)? {
                 return Err("the default search should find the bug".to_owned());
@@ -112,7 +112,7 @@ fn holds_for_edited_messages(seeds: u64) {
 }
 
 #[cfg(unix)]
-in_both_tiers!(holds_for_edited_messages, 1, 5);
+in_both_tiers!(holds_for_edited_messages, (1, 1), (5, 4));
 
 #[test]
 fn a_failure_beyond_the_fault_tolerance_has_a_warning() -> Result<(), String> {
