@@ -115,7 +115,7 @@ export function describe(run: Run, event: number): Description {
     case "request":
       return nodeEvent("receives request");
     case "output":
-      return nodeEvent("delivers");
+      return nodeEvent("outputs");
     case "send":
       return nodeEvent(`sends to ${peer}`, message);
     case "recv": {

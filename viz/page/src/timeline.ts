@@ -51,7 +51,7 @@ export class Timeline {
   readonly duration: number;
 
   constructor(readonly run: Run) {
-    // An excerpt does not determine how many deliveries a node has made.
+    // An excerpt does not determine how many outputs a node has made.
     const summaries = run.metadata.summaries ?? (run.metadata.window && []);
     this.changes = Array.from({ length: run.nodes }, () => []);
     for (const [id, node, summary, at] of summaries ?? [])
@@ -82,13 +82,13 @@ export class Timeline {
         this.changes[node].push({
           event,
           at: run.at[event],
-          phase: "has delivered",
-          detail: `${this.changes[node].length + 1} delivered`,
+          phase: "has an output",
+          detail: `output ${this.changes[node].length + 1}`,
         });
       }
     }
     this.phases = [
-      ...new Set(summaries?.map(([, , { phase }]) => phase) ?? ["has delivered"]),
+      ...new Set(summaries?.map(([, , { phase }]) => phase) ?? ["has an output"]),
     ].filter(Boolean);
     this.duration = run.at[run.count - 1] || 1;
     const latencies = Float64Array.from(
