@@ -96,6 +96,31 @@ fn holds_for_downtimes_that_stay(cases: u64) {
 
 in_both_tiers!(holds_for_downtimes_that_stay, 60, 3_000);
 
+/// A step restarts a node only when the scenario's own faults would let it run.
+#[test]
+fn no_step_shortens_the_downtime_of_a_fault() {
+    let rng = &mut ChaCha8Rng::seed_from_u64(0);
+    let boots = |text: &str| {
+        let run = record(&run::testing::parse(builtin_registry(), text));
+        let events = trace(&run).events.iter();
+        let boots = events
+            .filter(|it| matches!(it.kind, TraceEventKind::Recover(_) | TraceEventKind::Join(_)));
+        Vec::from_iter(boots.map(|it| it.at))
+    };
+    for _ in 0..100 {
+        let [upgrade, crash, leave, absence, step] = [(); 5].map(|()| rng.random_range(1..200));
+        let join = leave + absence;
+        let length = ["", ", for: 30ms"].choose(rng).unwrap();
+        let fields = format!(
+            "name: \"s\", nodes: 2, protocol: Swim, stop: (at: 1s), faults: [
+            Upgrade(node: 0, at: {upgrade}ms, for: 100ms), Crash(node: 0, at: {crash}ms{length}),
+            Leave(node: 0, at: {leave}ms), Join(node: 0, at: {join}ms)]"
+        );
+        let listed = format!(r#"({fields}, interleaving: (steps: ["restart 0 at {step}ms"]))"#);
+        assert_eq!(boots(&listed), boots(&format!("({fields})")), "{listed}");
+    }
+}
+
 /// These scenarios combine the protocols with other links and settings.
 #[test]
 #[ignore = "slow: hundreds of scenarios"]

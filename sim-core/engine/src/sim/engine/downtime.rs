@@ -6,7 +6,6 @@ use kernel::property::CrashKind;
 use super::AnyEngine;
 use crate::sim::cluster::ErasedObservation;
 use crate::sim::faults::crash::{Crash, Membership, Restart};
-use crate::sim::node_set::NodeBitSet;
 use crate::sim::processes::flags::NodeFlags;
 use crate::sim::real_time::Output;
 use crate::trace::{EventId, FaultNumber};
@@ -19,11 +18,6 @@ impl AnyEngine<'_> {
             return true;
         }
         if !self.processes.is_up(node) {
-            // A step has crashed the node. The restart must still lose the disk if this crash does.
-            if self.faults.membership(node).is_none() && self.has_listed_restart(node) {
-                let step = Crash { disk_lost: false, loses: NodeBitSet::default(), ..crash };
-                self.faults.begin_downtime(node, &step, Membership::Member);
-            }
             return self.overlap_crash(node, &crash);
         }
         self.faults.begin_downtime(node, &crash, Membership::Member);
@@ -64,15 +58,51 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Ends a crash, and restarts the node unless another crash covers it or a step restarts it.
+    /// Ends a crash, and restarts the node unless another crash covers it.
     pub(super) fn end_crash(&mut self, node: NodeId, fault: FaultNumber) {
-        if self.has_listed_restart(node) && self.faults.membership(node) == Some(Membership::Member)
-        {
+        if self.is_restart_step_due(node) {
+            self.faults.defer_restart(node);
+        }
+        if let Some(restart) = self.faults.end_crash(node) {
+            self.end_downtime(node, fault, restart);
+        }
+    }
+
+    /// Executes a step that crashes a node, which may already be down.
+    pub(super) fn crash_in_step(
+        &mut self,
+        node: NodeId,
+        kind: CrashKind,
+        fault: FaultNumber,
+        cause: EventId,
+    ) {
+        let was_up = self.processes.is_up(node);
+        if !was_up && self.faults.membership(node).is_none() {
             return;
         }
-        let Some(Restart { disk_lost, membership }) = self.faults.end_crash(node) else {
-            return;
-        };
+        self.faults.begin_hold(node, fault, self.scheduler.now());
+        match kind {
+            CrashKind::Permanent if was_up => _ = self.faults.cancel_restart(node),
+            CrashKind::Permanent => self.cancel_restart(node),
+            CrashKind::Temporary => (),
+        }
+        self.crash(node, kind, fault, cause);
+    }
+
+    /// Executes a step that restarts a node.
+    pub(super) fn restart_in_step(&mut self, node: NodeId) {
+        match (self.faults.end_hold(node), self.processes.down_fault(node)) {
+            (Some(restart), _) => self.end_downtime(node, restart.last_crash, restart),
+            // The node crashed before the interleaving ended all faults.
+            (None, Some(fault)) if self.faults.membership(node).is_none() => {
+                self.recover(node, fault, false)
+            }
+            _ => (),
+        }
+    }
+
+    fn end_downtime(&mut self, node: NodeId, fault: FaultNumber, restart: Restart) {
+        let Restart { disk_lost, membership, .. } = restart;
         if membership == Membership::Member {
             return self.recover(node, fault, disk_lost);
         }

@@ -1,4 +1,5 @@
-//! Overlapping crashes. A node is up only while it is a member and no crash covers it.
+//! Overlapping crashes. A node is up only while it is a member and no crash covers it. The crash of
+//! an interleaving's step *holds* the node until another step restarts it.
 
 use kernel::id::NodeId;
 use kernel::time::SimTime;
@@ -12,6 +13,8 @@ use crate::trace::FaultNumber;
 pub(super) struct Downtime {
     /// Number of crashes that have begun and have not ended.
     crashes: u32,
+    /// Whether the node also waits for a step.
+    is_held: bool,
     /// The end of the last crash, or `None` if one of them is permanent.
     restart: Option<SimTime>,
     /// Whether any crash since the node went down has lost its disk.
@@ -33,7 +36,14 @@ pub(crate) enum Membership {
 impl Downtime {
     const fn new(crash: &Crash, membership: Membership) -> Downtime {
         let Crash { fault, end, disk_lost, .. } = *crash;
-        Downtime { crashes: 1, restart: end, disk_lost, last_crash: fault, membership }
+        Downtime {
+            crashes: 1,
+            is_held: false,
+            restart: end,
+            disk_lost,
+            last_crash: fault,
+            membership,
+        }
     }
 
     /// Returns whether the node boots when the last crash ends.
@@ -53,6 +63,8 @@ pub(crate) struct Crash {
 
 /// The state of a node when its last crash ends.
 pub(crate) struct Restart {
+    /// The crash that was to end last.
+    pub(crate) last_crash: FaultNumber,
     pub(crate) disk_lost: bool,
     pub(crate) membership: Membership,
 }
@@ -102,18 +114,54 @@ impl Faults {
 
     /// Ends one of the crashes that cover a node. Returns `None` unless it is the last one.
     pub(crate) fn end_crash(&mut self, node: NodeId) -> Option<Restart> {
-        let downtime = self.downtimes.get_mut(&node)?;
-        downtime.crashes -= 1;
-        if downtime.crashes > 0 {
-            return None;
-        }
-        self.end_downtime(node)
+        self.downtimes.get_mut(&node)?.crashes -= 1;
+        self.take_ended_downtime(node)
     }
 
-    /// Ends all crashes that cover a node. Returns `None` if there are none.
-    pub(crate) fn end_downtime(&mut self, node: NodeId) -> Option<Restart> {
-        let Downtime { disk_lost, membership, .. } = self.downtimes.remove(&node)?;
-        Some(Restart { disk_lost, membership })
+    /// Holds a node for the crash of a step, which a fault's crash may overlap.
+    pub(crate) fn begin_hold(&mut self, node: NodeId, fault: FaultNumber, now: SimTime) {
+        let crash = Crash { fault, end: Some(now), disk_lost: false, loses: NodeBitSet::default() };
+        let uncovered = Downtime { crashes: 0, ..Downtime::new(&crash, Membership::Member) };
+        let downtime = self.downtimes.entry(node).or_insert(uncovered);
+        downtime.is_held = true;
+        downtime.last_crash = fault;
+    }
+
+    /// Leaves the restart of a node that a fault has crashed to a step.
+    pub(crate) fn defer_restart(&mut self, node: NodeId) {
+        if let Some(downtime) = self.downtimes.get_mut(&node) {
+            downtime.is_held = true;
+        }
+    }
+
+    /// Ends the hold of a node. Returns `None` if a crash still covers it.
+    pub(crate) fn end_hold(&mut self, node: NodeId) -> Option<Restart> {
+        self.downtimes.get_mut(&node)?.is_held = false;
+        self.take_ended_downtime(node)
+    }
+
+    fn take_ended_downtime(&mut self, node: NodeId) -> Option<Restart> {
+        let downtime = self.downtimes.get(&node)?;
+        if downtime.crashes > 0 || downtime.is_held {
+            return None;
+        }
+        let Downtime { last_crash, disk_lost, membership, .. } = self.downtimes.remove(&node)?;
+        Some(Restart { last_crash, disk_lost, membership })
+    }
+
+    /// Returns whether a node waits for a step that restarts it.
+    pub(crate) fn is_held(&self, node: NodeId) -> bool {
+        self.downtimes.get(&node).is_some_and(|it| it.is_held)
+    }
+
+    /// Returns whether the crash of a fault covers a node.
+    pub(crate) fn is_covered(&self, node: NodeId) -> bool {
+        self.downtimes.get(&node).is_some_and(|it| it.crashes > 0)
+    }
+
+    /// Returns the end of the crashes that cover a node, if there are any and all are temporary.
+    pub(crate) fn covered_until(&self, node: NodeId) -> Option<SimTime> {
+        self.downtimes.get(&node).filter(|it| it.crashes > 0)?.restart
     }
 
     /// Makes a node absent if a crash covers it. Returns whether its downtime is temporary.

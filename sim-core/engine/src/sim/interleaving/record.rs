@@ -15,8 +15,8 @@ use crate::trace::{
 /// the later restarts of the nodes that are down by then. Immediate loopbacks have no steps.
 ///
 /// `trace` must be typed, and have all details. `stays` selects the faults that keep their place in
-/// the scenario, so that their crashes get no steps. Every restart has a step, because its handler
-/// can make random choices, and another crash can have postponed it.
+/// the scenario, so that their crashes get no steps. Their restarts do, because a restart runs a
+/// handler.
 #[must_use]
 pub fn recorded_steps(
     trace: &Trace,
@@ -30,6 +30,8 @@ pub fn recorded_steps(
         latest: BTreeMap::new(),
         crashes: BTreeMap::new(),
         down: BTreeSet::new(),
+        stays,
+        unlisted_crashes: BTreeMap::new(),
         loopbacks: BTreeMap::new(),
     };
     for ((_, node), choices) in trace.choices.range(..(1, NodeId(0))) {
@@ -39,17 +41,17 @@ pub fn recorded_steps(
     let (included, later) =
         trace.events.split_at(trace.events.partition_point(|it| it.id <= until));
     for event in included {
-        match event.kind {
-            Kind::Crash(fault) if stays(fault) => recording.postpone_loopbacks(event.node, event),
-            _ => recording.add(event),
-        }
+        recording.add(event);
     }
     while let Some((node, last)) = recording.loopbacks.keys().next().zip(included.last()) {
         recording.postpone_loopbacks(*node, last);
     }
     for event in later {
-        if matches!(event.kind, Kind::Recover(_)) && recording.down.contains(&event.node) {
-            recording.add(event);
+        if let Kind::Recover(fault) = event.kind {
+            recording.add_overlapping_crash(event.node, fault);
+            if recording.down.contains(&event.node) {
+                recording.add(event);
+            }
         }
     }
     // The drops that a crash causes were recorded when the messages would have arrived.
@@ -117,6 +119,9 @@ struct Recording<'t> {
     crashes: BTreeMap<NodeId, &'t TraceEvent>,
     /// The nodes that a step has crashed.
     down: BTreeSet<NodeId>,
+    stays: &'t dyn Fn(FaultNumber) -> bool,
+    /// The crash of each node that is down because of a fault that stays.
+    unlisted_crashes: BTreeMap<NodeId, &'t TraceEvent>,
     /// The sends of each node's loopbacks that have not arrived, oldest first.
     loopbacks: BTreeMap<NodeId, VecDeque<&'t TraceEvent>>,
 }
@@ -142,9 +147,14 @@ impl<'t> Recording<'t> {
                 }
                 self.add_input(event, StepAction::Deliver(from), Some(text))
             }
-            Kind::Recover(_) => {
+            Kind::Recover(fault) => {
+                self.add_overlapping_crash(node, fault);
                 self.down.remove(&node);
                 self.add_input(event, StepAction::Restart, None);
+            }
+            Kind::Crash(fault) if (self.stays)(fault) => {
+                self.unlisted_crashes.insert(node, event);
+                self.postpone_loopbacks(node, event);
             }
             Kind::Crash(_) => self.add_crash(event),
             Kind::Duplicate { to, text, .. } => {
@@ -186,6 +196,17 @@ impl<'t> Recording<'t> {
             _ => self.push(event, StepAction::Crash, event.node, None),
         }
         self.postpone_loopbacks(event.node, event);
+    }
+
+    /// Lists the crash `last` if it has prolonged the downtime of a fault that stays. Such a crash
+    /// has no event of its own.
+    fn add_overlapping_crash(&mut self, node: NodeId, last: FaultNumber) {
+        if let Some(first) = self.unlisted_crashes.remove(&node)
+            && !(self.stays)(last)
+        {
+            self.down.insert(node);
+            self.push(first, StepAction::Crash, node, None);
+        }
     }
 
     /// Lists the oldest undelivered loopback of a node after `event`, so that none arrives earlier.

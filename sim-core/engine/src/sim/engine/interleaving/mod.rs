@@ -156,15 +156,19 @@ impl AnyEngine<'_> {
         self.interleaving.as_ref().is_some_and(|it| it.has_started)
     }
 
-    /// Returns whether a remaining step restarts `node` before any step crashes it.
-    pub(super) fn has_listed_restart(&self, node: NodeId) -> bool {
+    /// Returns whether the next step that crashes or restarts `node` is a restart whose time has
+    /// come. Without a stated time, it must be the very next step.
+    pub(super) fn is_restart_step_due(&self, node: NodeId) -> bool {
         let Some(state) = self.interleaving.as_ref().filter(|it| it.has_started) else {
             return false;
         };
-        let mut own =
-            state.interleaving.steps[state.next_step..].iter().filter(|it| it.node == node);
-        let next = own.find(|it| it.action == StepAction::Restart || it.crashes());
-        next.is_some_and(|it| it.action == StepAction::Restart)
+        let now = self.scheduler.now().since(SimTime::ZERO);
+        let remaining = state.interleaving.steps[state.next_step..].iter().enumerate();
+        let mut due = remaining
+            .take_while(|(distance, step)| step.at.map_or(*distance == 0, |at| at <= now))
+            .map(|(_, step)| step);
+        due.find(|it| it.node == node && (it.action == StepAction::Restart || it.crashes()))
+            .is_some_and(|it| it.action == StepAction::Restart)
     }
 
     /// Returns the facts about the interleaving so far.
@@ -242,6 +246,15 @@ impl AnyEngine<'_> {
                     _ => state.due = self.choose_listed(&state, step),
                 }
             }
+            if let Some(Choice { action: StepAction::Restart, node, .. }) = state.due
+                && let Some(end) = self.faults.covered_until(node)
+            {
+                // The end of the crash fault queues the step.
+                state.due = None;
+                self.suspend_deadlines(self.event_log.last_event(), end, Some(interleaving.fault));
+                self.interleaving = Some(state);
+                return;
+            }
             match (&state.due, step) {
                 (Some(choice), _) => break now.after(state.wait(choice, now)),
                 // The crash has lost the message, as the step would.
@@ -301,8 +314,13 @@ impl AnyEngine<'_> {
         let is_possible = match step.action {
             _ if node.index() >= self.processes.len() => false,
             StepAction::Boot => false,
+            StepAction::Crash if self.faults.is_covered(node) => !self.faults.is_held(node),
             StepAction::Crash => self.processes.is_up(node),
-            StepAction::Restart => !self.processes.is_up(node),
+            StepAction::Restart if self.faults.is_covered(node) => {
+                self.faults.covered_until(node).is_some()
+            }
+            StepAction::Restart if self.faults.is_held(node) => true,
+            StepAction::Restart => !self.processes.is_up(node) && !self.processes.is_absent(node),
             _ => {
                 let index = self.find_pending(&state.pending, step)?;
                 return Some(Choice::listed(step, Some(index)));
@@ -360,11 +378,8 @@ impl AnyEngine<'_> {
         }
         match (action, selected.map(|it| it.kind)) {
             (StepAction::Boot, _) => self.boot(node, EventCause::NONE),
-            (StepAction::Crash, _) => self.crash(node, crash_kind, fault, EventId::NONE),
-            (StepAction::Restart, _) => {
-                let disk_lost = self.faults.end_downtime(node).is_some_and(|it| it.disk_lost);
-                self.recover(node, self.processes.down_fault(node).unwrap_or(fault), disk_lost)
-            }
+            (StepAction::Crash, _) => self.crash_in_step(node, crash_kind, fault, EventId::NONE),
+            (StepAction::Restart, _) => self.restart_in_step(node),
             (StepAction::Drop(_), Some(PendingKind::Message { copy, .. })) => {
                 self.lose_in_flight(node, copy, fault)
             }
@@ -456,7 +471,7 @@ impl AnyEngine<'_> {
         }
         self.cluster.drop_effects(node, effects);
         if crashes {
-            self.crash(node, crash_kind, fault, cause.event);
+            self.crash_in_step(node, crash_kind, fault, cause.event);
         }
     }
 
