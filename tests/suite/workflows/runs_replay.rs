@@ -82,8 +82,8 @@ fn holds_for_downtimes_that_stay(cases: u64) {
     let stops = ["Upgrade(node: 0,", "Crash(node: 0, disk: Lost,"];
     let rng = &mut ChaCha8Rng::seed_from_u64(0);
     for _ in 0..cases {
-        let system = systems.choose(rng).unwrap();
-        let stop = stops.choose(rng).unwrap();
+        let system = systems[rng.random_range(0..systems.len())];
+        let stop = stops[rng.random_range(0..stops.len())];
         let [first, second, short, long] = [(); 4].map(|()| 10 * rng.random_range(1..9));
         let text = format!(
             r#"(name: "s", nodes: 3, {system}, stop: (at: 3s), faults: [
