@@ -13,6 +13,7 @@ mod points_are_runs;
 #[path = "../../../cli/tests/cli/prerequisites.rs"]
 #[expect(dead_code, reason = "these tests need no namespaces")]
 mod prerequisites;
+#[cfg(unix)]
 mod programs_recover;
 mod project;
 mod runs_replay;
