@@ -285,5 +285,7 @@ fn collected_times_and_counts_match_a_packet_capture() {
         "captured {captured} s, reported {reported} s ± {uncertainty} s"
     );
     let verdicts = [0, 1, 2].map(|index| &run["properties"][index]["verdict"]);
-    assert_eq!(verdicts, ["violated", "held", "held"], "{run}");
+    // The partition lasts longer than the first deadline, but a real outage extends deadlines.
+    assert_eq!(verdicts, ["pending", "held", "held"], "{run}");
+    assert!(run["notes"].to_string().contains("outage from n0 to n2"), "{run}");
 }
