@@ -124,26 +124,21 @@ impl Histogram {
         }
     }
 
-    /// Returns the samples of both histograms.
+    /// Adds the samples of another histogram. The cost is proportional to the size of `other`.
     #[must_use]
-    pub fn merged(&self, other: &Histogram) -> Histogram {
-        let mut buckets = self.buckets.clone();
+    pub fn merged(mut self, other: &Histogram) -> Histogram {
         for (index, added) in &other.buckets {
-            let bucket = buckets.entry(*index).or_insert(Bucket { count: 0, ..*added });
-            *bucket = Bucket {
-                count: bucket.count + added.count,
-                shortest: bucket.shortest.min(added.shortest),
-                ..if added.longest > bucket.longest { *added } else { *bucket }
-            };
+            let bucket = self.buckets.entry(*index).or_insert(Bucket { count: 0, ..*added });
+            bucket.count += added.count;
+            bucket.shortest = bucket.shortest.min(added.shortest);
+            (bucket.longest, bucket.end) =
+                (bucket.longest, bucket.end).max((added.longest, added.end));
         }
-        let min = self.min().into_iter().chain(other.min()).min();
-        Histogram {
-            count: self.count + other.count,
-            sum: self.sum + other.sum,
-            min: min.map_or(0, SimDuration::as_nanos),
-            max: self.max.max(other.max),
-            buckets,
-        }
+        self.min = self.min().into_iter().chain(other.min()).min().map_or(0, SimDuration::as_nanos);
+        self.max = self.max.max(other.max);
+        self.count += other.count;
+        self.sum += other.sum;
+        self
     }
 
     /// Returns the samples recorded after `earlier`, which must be an earlier copy of this
@@ -322,6 +317,26 @@ mod tests {
             }
         }
         assert_eq!(bucket_index(u64::MAX), 56_319);
+    }
+
+    /// The samples have few distinct durations, so the longest one of a bucket is often tied.
+    #[test]
+    fn merging_parts_in_any_order_gives_the_whole() {
+        for seed in 0..100 {
+            let key = DrawKey::new(seed, Purpose::Delay);
+            let mut whole = Histogram::new();
+            let mut parts = [const { Histogram::new() }; 3];
+            for event in 0..seed {
+                let draws = key.at(0, event);
+                let start = SimTime::from_nanos(event * 1_000_000);
+                let duration = SimDuration::from_nanos(100_000 + 30 * draws.below(0, 8));
+                let end = Moment { at: start.after(duration), event };
+                whole.add(start, end);
+                parts[usize::try_from(draws.below(1, 3)).unwrap()].add(start, end);
+            }
+            assert_eq!(parts.iter().fold(Histogram::new(), Histogram::merged), whole);
+            assert_eq!(parts.iter().rfold(Histogram::new(), Histogram::merged), whole);
+        }
     }
 
     #[test]

@@ -61,10 +61,15 @@ impl<'a> Latency<'a> {
         self.late.open > 0
     }
 
+    /// Returns the durations of the counted operations that succeeded or failed.
+    fn finished(&self) -> Histogram {
+        self.all.durations.clone().merged(&self.late.failed)
+    }
+
     /// Returns the durations of the counted operations that are not open.
     fn settled(&self) -> Histogram {
         let lost = Histogram::repeated(FOREVER, self.late.lost.count());
-        self.all.durations.merged(&self.late.failed).merged(&self.late.abandoned).merged(&lost)
+        self.finished().merged(&self.late.abandoned).merged(&lost)
     }
 
     /// Returns the statistic, in which a late operation that is open has its current age.
@@ -86,9 +91,10 @@ impl<'a> Latency<'a> {
         }
         let settled = self.settled();
         // The operations that are not late yet can fail or succeed immediately.
-        let failing = settled.merged(&self.late.open_ages);
+        let failing = settled.clone().merged(&self.late.open_ages);
         let youngest = self.all.open_ages.min().unwrap_or_default();
-        let succeeding = failing.merged(&Histogram::repeated(youngest, open - self.late.open));
+        let succeeding =
+            failing.clone().merged(&Histogram::repeated(youngest, open - self.late.open));
         let waiting = settled.merged(&Histogram::repeated(FOREVER, open));
         let outcomes = [failing, succeeding, waiting];
         let values = outcomes.iter().filter_map(|it| histogram_statistic(it, self.statistic));
@@ -130,13 +136,14 @@ impl<'a> Latency<'a> {
 
     /// Returns the start and end of the slowest counted operation that succeeded or failed.
     pub(super) fn slowest_finished(&self) -> Option<(SimTime, Moment)> {
-        self.all.durations.merged(&self.late.failed).slowest()
+        self.finished().slowest()
     }
 
     /// Returns the start of the late, unfinished operation that has waited longest.
     pub(super) fn slowest_unfinished(&self) -> Option<SimTime> {
         let Totals { abandoned, lost, open_ages, .. } = &self.late;
-        let (start, _) = lost.slowest().or_else(|| open_ages.merged(abandoned).slowest())?;
+        let (start, _) =
+            lost.slowest().or_else(|| open_ages.clone().merged(abandoned).slowest())?;
         Some(start)
     }
 

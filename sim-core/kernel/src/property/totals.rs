@@ -78,14 +78,14 @@ impl Totals {
     /// Returns the totals of several windows.
     pub fn sum<'a>(windows: impl IntoIterator<Item = &'a Totals>) -> Totals {
         windows.into_iter().fold(Totals::default(), |sum, it| Totals {
-            durations: it.durations.merged(&sum.durations),
+            durations: sum.durations.merged(&it.durations),
             ratio: (sum.ratio.0.saturating_add(it.ratio.0), sum.ratio.1.saturating_add(it.ratio.1)),
-            failed: it.failed.merged(&sum.failed),
+            failed: sum.failed.merged(&it.failed),
             open: sum.open + it.open,
-            open_ages: it.open_ages.merged(&sum.open_ages),
-            lost: it.lost.merged(&sum.lost),
+            open_ages: sum.open_ages.merged(&it.open_ages),
+            lost: sum.lost.merged(&it.lost),
             provisional: sum.provisional.or(it.provisional),
-            abandoned: it.abandoned.merged(&sum.abandoned),
+            abandoned: sum.abandoned.merged(&it.abandoned),
             orphaned: sum.orphaned + it.orphaned,
         })
     }
