@@ -24,7 +24,13 @@ pub struct Rollout(pub Vec<NodeSet>);
 impl Rollout {
     pub(crate) fn parse(f: &mut Fields<'_>) -> Rollout {
         let doc = "Nodes to upgrade, one at a time. A list states their order.";
-        Rollout(f.field("node", list(fault_targets()).required(), doc))
+        let sets = f.field("node", list(fault_targets()).required(), doc);
+        // `[[1, 2]]` is written as `[1, 2]`, so both must give the same value.
+        let flatten = |set| match set {
+            NodeSet::List(nodes) => nodes.into_iter().map(NodeSet::One).collect(),
+            other => vec![other],
+        };
+        Rollout(sets.into_iter().flat_map(flatten).collect())
     }
 
     /// Returns the maximum number of targets in a cluster of `nodes` nodes.
