@@ -24,7 +24,7 @@ fn sending_before_syncing_is_found() {
 #[test]
 fn gap_in_batched_append_is_found() {
     let report = check("scenarios/cluster.ron").variant("batch-append").assert_fails().text;
-    assert!(report.contains("entries are not contiguous"), "{report}");
+    assert!(report.contains("marked gap_in_append"), "{report}");
     assert!(!report.contains(" tick at "), "{report}");
 }
 
