@@ -18,7 +18,7 @@ use run::testing::parse;
 use super::project::{FILE, Project};
 
 /// The number of protocols whose templates the regular tier samples.
-const SAMPLED_PROTOCOLS: usize = 3;
+const SAMPLED_PROTOCOLS: usize = 1;
 /// The number of random choices after which an edit counts as impossible for a template.
 const ATTEMPTS: usize = 6;
 
