@@ -77,7 +77,10 @@ pub struct Totals {
 impl Totals {
     /// Returns the totals of several windows.
     pub fn sum<'a>(windows: impl IntoIterator<Item = &'a Totals>) -> Totals {
-        windows.into_iter().fold(Totals::default(), |sum, it| Totals {
+        // Most runs have one window, and cloning a histogram is faster than merging it.
+        let mut windows = windows.into_iter();
+        let first = windows.next().cloned().unwrap_or_default();
+        windows.fold(first, |sum, it| Totals {
             durations: sum.durations.merged(&it.durations),
             ratio: (sum.ratio.0.saturating_add(it.ratio.0), sum.ratio.1.saturating_add(it.ratio.1)),
             failed: sum.failed.merged(&it.failed),
