@@ -394,6 +394,7 @@ pub fn register_overrides(sources: &mut Sources, args: &OverrideArgs) -> Overrid
         variant: None,
         params: args.params.iter().map(|text| add("-p", text)).collect(),
         sets,
+        values: Vec::new(),
         without: args.without.iter().map(|path| add("--without", path)).collect(),
         axes: Vec::new(),
         measures: Vec::new(),

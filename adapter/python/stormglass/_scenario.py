@@ -6,6 +6,7 @@ import dataclasses
 import hashlib
 import inspect
 import os
+import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
@@ -20,6 +21,7 @@ from .properties import Property
 # The fields of a scenario whose keys are strings. Every other dictionary is a struct.
 _MAPS = ("params", "variants", "set", "groups", "vary", "theory", "names")
 _DEFAULT_NODES = 3
+_STRING = re.compile(r'''(?<![\w#])(?:r(#*)".*?"\1|"(?:[^"\\]|\\.)*")''', re.DOTALL)
 
 
 @dataclass(frozen=True)
@@ -95,7 +97,7 @@ class Scenario:
                 parameters["properties"] = _locate(self.properties).rsplit(".py:", 1)[0].removesuffix(".py") + ".py"
             protocol = Term("Python", (), parameters)
         fields = {"name": snake_case(name).replace("_", "-"), "protocol": protocol, **self.fields}
-        lines = "".join(f"    {key}: {literal(value, key)},\n" for key, value in fields.items())
+        lines = "".join(f"    {_check_name(key)}: {literal(value, key)},\n" for key, value in fields.items())
         return f"Scenario(\n{lines})\n"
 
 
@@ -128,6 +130,23 @@ def setting(value: Any, path: str = "") -> str:
     return value if isinstance(value, str) else literal(value, path.rpartition(".")[2])
 
 
+def _check_operation(text: str) -> str:
+    """Returns an operation in scenario syntax, unless it could change other fields of the scenario."""
+    rest, count = _STRING.sub("", text), 1
+    while count:
+        rest, count = re.subn(r'''[(\[{][^()\[\]{}"'/]*[)\]}]''', "", rest)
+    if not rest.strip().isidentifier():
+        raise ValueError(f"expected one operation, such as `Append(\"x\")`, but got {text!r}")
+    return text
+
+
+def _check_name(name: str) -> str:
+    """Returns the name of a term or a field, unless it contains other syntax."""
+    if not str(name).isidentifier():
+        raise ValueError(f"expected a name of letters, digits and underscores, but got {name!r}")
+    return name
+
+
 def literal(value: Any, name: str = "", *, is_json: bool = False) -> str:
     """Formats the value of the field `name` in scenario syntax. In the JSON of operations, dictionaries are maps."""
     is_json = is_json or name == "do"
@@ -136,7 +155,7 @@ def literal(value: Any, name: str = "", *, is_json: bool = False) -> str:
     if type(value).__module__ == "numpy":
         return literal(value.tolist(), name, is_json=is_json)
     if isinstance(value, str) and name == "do":
-        return value
+        return _check_operation(value)
     if isinstance(value, str):
         return '"' + "".join(c if c.isprintable() and c not in '"\\' else f"\\u{{{ord(c):x}}}" for c in value) + '"'
     if isinstance(value, bool):
@@ -145,8 +164,10 @@ def literal(value: Any, name: str = "", *, is_json: bool = False) -> str:
         return repr(value)
     if isinstance(value, Term):
         items = [literal(it, is_json=is_json) for it in value.arguments]
-        items += [f"{key}: {literal(it, '' if is_json else key, is_json=is_json)}" for key, it in value.fields.items()]
-        return f"{value.name}({', '.join(items)})" if items else value.name or "()"
+        for key, item in value.fields.items():
+            items.append(f"{_check_name(key)}: {literal(item, '' if is_json else key, is_json=is_json)}")
+        head = value.name and _check_name(value.name)
+        return f"{head}({', '.join(items)})" if items else head or "()"
     if is_record_class(type(value)):
         value = (
             {it.name: getattr(value, it.name) for it in dataclasses.fields(value) if it.init}

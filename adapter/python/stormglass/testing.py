@@ -292,7 +292,7 @@ class Simulation:
         An operation without arguments may also be in scenario syntax. Returns a handle for `response`.
         """
         __tracebackhide__ = True
-        text = literal(Term(operation, arguments, fields), is_json=True)
+        text = literal(Term(operation, arguments, fields), is_json=True) if arguments or fields else operation
         return int(self._act("request", (self.nodes.index(node), text)))
 
     def has_response(self, request: int) -> bool:

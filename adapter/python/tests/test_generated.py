@@ -6,9 +6,10 @@ import random
 import pytest
 from values import canonical, generate_value
 
-from stormglass import Linearizability, Node, _state, _step, operation
+from stormglass import Linearizability, Node, _state, _step, operation, term
 from stormglass._describe import _plan
 from stormglass._runtime import Operation, Runtime
+from stormglass._scenario import literal
 from stormglass._values import Peers
 from stormglass.properties import _Cluster, _Routes
 from stormglass.testing import simulate
@@ -166,3 +167,15 @@ def test_linearizability_agrees_with_brute_force(monkeypatch):
         verdicts.append(all(effect == ("checked",) for effect in step.effects))
         assert verdicts[-1] == is_linearizable(calls), seed
     assert sum(verdicts) / len(verdicts) == pytest.approx(0.5, abs=0.45)
+
+
+def test_an_operation_in_a_string_cannot_change_other_fields():
+    for operation in ['Put("a)]\\"", [1])', 'Put(r#"{"a": 1}"#)', "Read"]:
+        assert literal(operation, "do") == operation
+        for closers, field in itertools.product(["", ")", ")]", ' // "\n)]'], ["size: 1", 'faults: [Kill("a"']):
+            with pytest.raises(ValueError, match="expected one operation"):
+                literal(f"{operation}{closers}, {field}", "do")
+            name = f"key: 1{closers}, {field}, key"
+            for value in [term.Put(**{name: 1}), getattr(term, name), {name: 1}]:
+                with pytest.raises(ValueError, match="expected a name"):
+                    literal(value)

@@ -67,7 +67,9 @@ impl Backend<'_> {
         {
             Some(index) => {
                 let path = ["faults", &index.to_string()];
-                apply(&path, Change::Set(format!("{fault}, {}", document.source_of(&path)?)))
+                let chaos = Change::Append(document.source_of(&path)?);
+                let text = apply(&path, Change::Set(fault))?;
+                edit(&text, document.variant.as_deref(), &["faults"], &chaos)
             }
             None => apply(&["faults"], Change::Append(fault)),
         };
@@ -107,10 +109,11 @@ impl Backend<'_> {
                 send,
                 by.parse().map_err(|_| format!("`{by}` is not a duration such as `10ms`"))?,
             )?,
-            Action::Request { node, at_ns, operation } => apply(
-                &["workload"],
-                Change::Append(format!("(at: {}, node: {node}, do: {operation})", time(at_ns))),
-            ),
+            Action::Request { node, at_ns, operation } => {
+                let entry = format!("(at: {}, node: {node})", time(at_ns));
+                let entry = edit(&entry, None, &["do"], &Change::Set(operation));
+                apply(&["workload"], Change::Append(entry.ok_or("expected one operation")?))
+            }
             Action::Protocol(protocol) => {
                 return Ok(self.with_protocol(&document, &before, &protocol)?.text.into());
             }

@@ -3,7 +3,6 @@
 //! The result is validated by writing it and reading it again. The rules thus exist only in the
 //! reader, and a scenario that a tool has tested behaves like the file that the tool saves.
 
-use std::slice;
 use std::sync::Arc;
 
 use kernel::id::NodeId;
@@ -12,7 +11,7 @@ use kernel::time::SimDuration;
 
 use crate::environment::Environment;
 use crate::expect::Assertion;
-use crate::read::{Overrides, read, read_generated};
+use crate::read::{Overrides, read_generated};
 use crate::scenario::{Scenario, TraceLevel};
 use crate::syntax::diagnostic::{Diagnostic, Severity};
 use crate::syntax::parse_errors::BYTES_MAX;
@@ -50,7 +49,7 @@ impl Scenario {
     /// # Errors
     /// Fails if the result is not a valid scenario.
     pub fn with(&self, environment: Environment) -> Result<Scenario, InvalidScenario> {
-        self.rebuild(&environment, self.origin.trust, None)
+        self.rebuild(&environment, self.origin.trust, &[])
     }
 
     /// Returns this scenario after `edit` has changed its environment.
@@ -68,7 +67,7 @@ impl Scenario {
     pub fn with_setting(&self, setting: &FreeSetting, value: &str) -> Option<Scenario> {
         self.settings.parent(setting)?;
         let path = Vec::from_iter(setting.parent_fields().chain([setting.name])).join(".");
-        self.rebuild(&self.environment, self.origin.trust, Some(format!("{path}={value}"))).ok()
+        self.rebuild(&self.environment, self.origin.trust, &[(&path, value)]).ok()
     }
 
     /// Returns this scenario without its description, its trace level and the conditions of its
@@ -93,64 +92,55 @@ impl Scenario {
     /// remain, because they can add operations and marks.
     ///
     /// # Errors
-    /// Fails if the node or the operation is invalid.
+    /// Fails if the node is invalid, or unless the text is exactly one valid operation.
     pub fn with_only_request(
         &self,
         at: SimDuration,
         node: NodeId,
         operation: &str,
     ) -> Result<Scenario, InvalidScenario> {
-        let entry = format!("(at: \"{at}\", node: {}, do: {operation})", node.0);
-        self.with_only(&entry, "")
+        let entry = format!("(at: \"{at}\", node: {})", node.0);
+        let values = [("workload[0]", entry.as_str()), ("workload[0].do", operation)];
+        self.rebuild(&self.only_upgrades(), self.origin.trust, &values)
     }
 
     /// Like [`Scenario::with_only_request`], for a fault in scenario syntax. It follows the
     /// upgrades.
     ///
     /// # Errors
-    /// Fails if the fault is invalid.
+    /// Fails unless the text is exactly one valid fault.
     pub fn with_only_fault(&self, fault: &str) -> Result<Scenario, InvalidScenario> {
-        self.with_only("", fault)
+        let environment = self.only_upgrades();
+        let path = format!("faults[{}]", environment.faults.len());
+        self.rebuild(&environment, self.origin.trust, &[(&path, fault)])
     }
 
-    fn with_only(&self, request: &str, fault: &str) -> Result<Scenario, InvalidScenario> {
-        let empty = Environment {
+    /// Returns the environment without its workload, its assertions and its other faults.
+    fn only_upgrades(&self) -> Environment {
+        Environment {
             workload: Vec::new(),
-            faults: Vec::new(),
+            faults: self.faults.iter().filter(|it| it.kind.is_upgrade()).cloned().collect(),
             interleaving: None,
             expect: Vec::new(),
             expect_violation: Vec::new(),
             ..self.environment.clone()
-        };
-        let mut file = self.write(&empty, Detail::Changed);
-        let upgrades = self.faults.iter().filter(|it| it.kind.is_upgrade());
-        let upgrades = String::from_iter(upgrades.map(|it| format!("{}, ", it.definition)));
-        for (list, items) in [("workload", request), ("faults", &(upgrades + fault))] {
-            if !items.is_empty() {
-                file.verbatim(list, &format!("[{items}]"));
-            }
         }
-        let origin = &self.origin;
-        let mut sources = origin.sources.clone();
-        let file = sources.add_with_trust(&origin.path, within_limit(file.finish())?, origin.trust);
-        let result = read(&sources, file, &Overrides::default(), slice::from_ref(&origin.protocol));
-        result
-            .scenario
-            .ok_or(InvalidScenario::Rejected { sources, diagnostics: result.diagnostics })
     }
 
-    /// Reads this scenario with `environment`, and with an `assignment` as in `--set`.
+    /// Reads this scenario with `environment`, and with some [values](Overrides::values) in place
+    /// of those at their paths.
     pub(crate) fn rebuild(
         &self,
         environment: &Environment,
         trust: Trust,
-        assignment: Option<String>,
+        values: &[(&str, &str)],
     ) -> Result<Scenario, InvalidScenario> {
         let text = within_limit(self.write(environment, Detail::Changed).finish())?;
         let mut sources = self.origin.sources.clone();
         let file = sources.add_with_trust(&self.origin.path, text, trust);
-        let sets = Vec::from_iter(assignment.map(|it| sources.add("--set", it)));
-        let overrides = Overrides { sets, ..Overrides::default() };
+        let add = |&(path, value): &(&str, &str)| (path.to_owned(), sources.add("input", value));
+        let values = values.iter().map(add).collect();
+        let overrides = Overrides { values, ..Overrides::default() };
         let result = read_generated(&sources, file, &overrides, &self.origin.protocol);
         let mut scenario =
             result.map_err(|diagnostics| InvalidScenario::Rejected { sources, diagnostics })?;

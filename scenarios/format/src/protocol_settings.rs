@@ -19,13 +19,12 @@ pub fn parse_settings<S>(nodes: u32, arguments: &str) -> Result<S, InvalidScenar
 where
     S: ProtocolSpec<Port: PortSpec, Links: LinkRequirement>,
 {
-    let name = S::INFO.name;
-    let text =
-        format!("Scenario(name: \"settings\", nodes: {nodes}, protocol: {name}(\n{arguments}\n))");
     let mut sources = Sources::new();
-    let source = sources.add("settings", text);
-    let result =
-        read(&sources, source, &Overrides::default(), Registry::new().with::<S>().entries());
+    let file = sources.add("scenario", format!("(name: \"settings\", nodes: {nodes})"));
+    let protocol = sources.add("settings", format!("{}(\n{arguments}\n)", S::INFO.name));
+    let values = vec![("protocol".to_owned(), protocol)];
+    let overrides = Overrides { values, ..Overrides::default() };
+    let result = read(&sources, file, &overrides, Registry::new().with::<S>().entries());
     let settings = result.scenario.and_then(|it| it.protocol.settings::<S>().cloned());
     let mut settings =
         settings.ok_or(InvalidScenario::Rejected { sources, diagnostics: result.diagnostics })?;

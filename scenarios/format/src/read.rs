@@ -21,7 +21,7 @@ use crate::syntax::source_span::{SourceId, SourceSpan, Sources};
 use crate::syntax::tokens::{Token, Tokens, trimmed_range};
 use crate::syntax::vocabulary::FieldDoc;
 use crate::syntax::{parse_errors, recovery};
-use overrides::{parse_assignment, parse_axis};
+use overrides::{parse_assignment, parse_axis, parse_value};
 use variants::{parse_variants, unknown_variant_error};
 
 pub use overrides::Overrides;
@@ -261,6 +261,7 @@ fn read_scenario<'s>(
     }
     let params = overrides.params.iter().map(|id| parse_assignment(cx.sources, *id, true));
     let field_overrides = overrides.sets.iter().map(|id| parse_assignment(cx.sources, *id, false));
+    let values = overrides.values.iter().map(|(path, id)| parse_value(cx.sources, path, *id));
     let axes = overrides.axes.iter().map(|id| parse_axis(cx.sources, *id));
     let removals = overrides.without.iter().map(|id| {
         let text = cx.sources.text(*id);
@@ -269,7 +270,7 @@ fn read_scenario<'s>(
         let empty = RawRon { text: "", span, origin };
         Ok((path_segments(*id, text, 0), empty))
     });
-    for set in params.chain(field_overrides).chain(axes).chain(removals) {
+    for set in params.chain(field_overrides).chain(values).chain(axes).chain(removals) {
         match set {
             Ok(set) => sets.push(set),
             Err(diagnostic) => cx.report(*diagnostic),

@@ -37,10 +37,10 @@ impl Scenario {
         // The environment can refer to files from both locations.
         let mut environment = environment.with_paths(|file| file.path_from(directory));
         // The saved file may come from someone else.
-        let result = current.rebuild(&environment, Trust::Received, None).or_else(|_| {
+        let result = current.rebuild(&environment, Trust::Received, &[]).or_else(|_| {
             // A fix can require more nodes than the minimized scenario has.
             environment.nodes = current.nodes;
-            current.rebuild(&environment, Trust::Received, None)
+            current.rebuild(&environment, Trust::Received, &[])
         });
         let is_own_code = |it: &Scenario| {
             it.protocol.hosting.program == current.protocol.hosting.program

@@ -189,11 +189,6 @@ impl FileWriter {
         FileWriter("Scenario(\n".to_owned())
     }
 
-    /// Adds a field whose value is already in scenario syntax.
-    pub(crate) fn verbatim(&mut self, name: &str, value: &str) {
-        self.0.extend(["    ", name, ": ", value, ",\n"]);
-    }
-
     /// Adds a field. It wraps one level after another until its lines fit, up to `depth_max` levels.
     fn field(&mut self, name: &str, value: &impl Serialize, depth_max: usize) {
         let mut text = to_line(value);
@@ -205,7 +200,7 @@ impl FileWriter {
             text = to_lines(value, depth);
             width = text.lines().map(str::len).max().unwrap_or_default();
         }
-        self.verbatim(name, &text);
+        self.0.extend(["    ", name, ": ", &text, ",\n"]);
     }
 
     fn optional(&mut self, name: &str, value: Option<impl Serialize>) {

@@ -176,16 +176,11 @@ pub fn explain_real_run(
 /// Returns the encoded request of a scenario from [`Scenario::with_only_request`].
 ///
 /// # Errors
-/// Fails with the reason if the text was more than one operation, or if the node takes no requests.
+/// Fails with the reason if the node takes no requests.
 pub fn encode_only_request(scenario: &Scenario) -> Result<Vec<u8>, &'static str> {
-    let jobs = Vec::from_iter(plan::scheduled_jobs(scenario));
-    match &jobs[..] {
-        [only] if only.job.nodes.is_empty() => {
-            Err("this node accepts no requests; choose a client")
-        }
-        [only] if only.job.repeat.is_none() => Ok(scenario.protocol.spec.encode_request(only)),
-        _ => Err("expected a single operation"),
-    }
+    let job = plan::scheduled_jobs(scenario).find(|it| !it.job.nodes.is_empty());
+    let job = job.ok_or("this node accepts no requests; choose a client")?;
+    Ok(scenario.protocol.spec.encode_request(&job))
 }
 
 impl RunOptions {

@@ -2,6 +2,7 @@
 
 mod editor;
 mod environments;
+mod fragments;
 mod language;
 mod malformed;
 mod named_nodes;

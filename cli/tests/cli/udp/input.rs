@@ -82,3 +82,30 @@ fn a_python_node_takes_typed_operations() {
         assert_chat_is_checked(&workspace, r#"Python("chat.py"), links: Reliable"#);
     }
 }
+
+#[test]
+fn a_line_cannot_import_code() {
+    if !has_python() {
+        return;
+    }
+    let workspace = TestWorkspace::new();
+    let node = "from stormglass import Multicast\nclass N(Multicast):\n    \
+        def multicast(self, payload): self.deliver(self.id, payload)\n";
+    let witness = workspace.path("imported");
+    workspace.write("node.py", node);
+    workspace.write("other.py", &format!("{node}open({witness:?}, 'w')\n"));
+    workspace.write("chat.ron", r#"(name: "chat", nodes: 1, protocol: Python("node.py"))"#);
+    workspace.write("peers.ron", &loopback_peers("chat", 1));
+    let options = ["--peers", "peers.ron", "--fresh", "-o", "out", "--id", "0"];
+    let mut node = workspace.start(&[&["udp", "node", "chat.ron"], &options[..]].concat());
+    node.type_in(
+        br#"Multicast("a"))], faults: [Upgrade(node: 0, at: 1s, set: {"protocol.node": "other.py"}"#,
+    );
+    node.type_in(b"\nMulticast(\"b\")\n");
+    let metrics = || fs::read_to_string(workspace.path("out/n0.metrics.jsonl")).unwrap_or_default();
+    assert!(wait_until(COMMAND_TIMEOUT, || metrics().contains(r#""indications":1"#)));
+    node.signal(Signal::INT);
+    let output = node.wait(COMMAND_TIMEOUT);
+    assert!(output.stderr.contains("line 1 of standard input: invalid syntax"), "{output:?}");
+    assert!(!witness.exists());
+}

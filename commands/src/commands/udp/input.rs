@@ -110,9 +110,7 @@ impl Reader {
         if line.is_empty() || line.starts_with("//") {
             return Ok(None);
         }
-        // The line break ends a comment.
-        let parsed =
-            self.scenario.with_only_request(SimDuration::ZERO, self.node, &format!("{line}\n"));
+        let parsed = self.scenario.with_only_request(SimDuration::ZERO, self.node, line);
         let parsed = parsed.map_err(|error| self.describe(&error))?;
         run::encode_only_request(&parsed).map(Some).map_err(str::to_owned)
     }
@@ -122,7 +120,7 @@ impl Reader {
             return error.to_string();
         };
         let first = diagnostics.iter().find(|it| it.severity == Severity::Error);
-        // A syntax error refers to the workload entry around the line, which the user has not seen.
+        // The usage helps more than the parser's advice, which is meant for a scenario file.
         let Some(first) = first.filter(|it| !matches!(it.code, Code::S001 | Code::S003)) else {
             return format!("invalid syntax ({})", usage(&self.scenario));
         };

@@ -6,7 +6,7 @@ use crate::syntax::raw::{Entry, RawRon, ShallowValue};
 use crate::syntax::tokens::{Token, Tokens};
 use crate::{Sources, file_value};
 
-/// A change to a field. The values are RON.
+/// A change to a field. Each text is one value in RON.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
     /// Replaces the value.
@@ -17,13 +17,17 @@ pub enum Change {
 
 /// Returns `text` with a change to the field at `path`, such as `["faults", "0", "until"]`. A
 /// missing field is added. If `variant` overrides the field, its override changes. Returns `None`
-/// if the text has no place for the field.
+/// if the text has no place for the field, or unless the change has exactly one value.
 #[must_use]
 pub fn edit(text: &str, variant: Option<&str>, path: &[&str], change: &Change) -> Option<String> {
     let mut sources = Sources::new();
     let file = sources.add("", text);
     let (value, rest) = effective(file_value(&sources, file).ok()?, variant, path);
-    let (range, replacement) = replace(value, rest, change)?;
+    let change = match change {
+        Change::Set(new) => Change::Set(source_of(new, None, &[])?),
+        Change::Append(item) => Change::Append(source_of(item, None, &[])?),
+    };
+    let (range, replacement) = replace(value, rest, &change)?;
     let mut text = sources.text(file).to_owned();
     text.replace_range(range, &replacement);
     Some(text)

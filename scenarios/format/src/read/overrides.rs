@@ -1,6 +1,6 @@
 //! Command-line overrides for a scenario file, and their syntax.
 
-use super::{OwnedOverride, trimmed_suffix};
+use super::{OwnedOverride, file_value, trimmed_suffix};
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::overrides::{Segment, new_segment, path_segments};
 use crate::syntax::parse_errors;
@@ -19,6 +19,9 @@ pub struct Overrides {
     /// The `--set` arguments, such as `network.loss=0.2`. The value is RON. `--seed` and `--trace`
     /// are stored here too.
     pub sets: Vec<SourceId>,
+    /// Values that are not from the command line, each with the path of its field. A source must be
+    /// exactly one value, so it cannot change any other field.
+    pub values: Vec<(String, SourceId)>,
     /// The `--without` arguments, such as `faults[1]`. Each is the path of a list item or field to
     /// omit.
     pub without: Vec<SourceId>,
@@ -57,6 +60,18 @@ pub(super) fn parse_axis(
     }
     let path = ["sweep", "vary", name.trim()].map(segment).to_vec();
     Ok((path, trimmed_suffix(sources, id, end + 1, origin)))
+}
+
+/// Parses a source that is the value of the field at `path`.
+pub(super) fn parse_value<'s>(
+    sources: &'s Sources,
+    path: &str,
+    id: SourceId,
+) -> Result<OwnedOverride<'s>, Box<Diagnostic>> {
+    let value = file_value(sources, id)?;
+    let mut segments = path_segments(id, path, 0);
+    segments.iter_mut().for_each(|it| it.span = value.span);
+    Ok((segments, value))
 }
 
 /// Parses a `path=value` argument. The value of a parameter may be an unquoted expression.

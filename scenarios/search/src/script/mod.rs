@@ -270,7 +270,7 @@ impl Session {
     /// workload has the same payload, or if the run has ended.
     pub fn request(&mut self, node: NodeId, operation: &str) -> Result<Vec<u8>, ScriptError> {
         let at = self.run.reserve_instant()?;
-        let parsed = self.single_action(self.scenario.with_only_request(at, node, operation)?)?;
+        let parsed = self.scenario.with_only_request(at, node, operation)?;
         let request = self.run.add_request(&parsed).map_err(ScriptError::Unsupported)?;
         self.requests.extend(parsed.environment.workload);
         self.run_until(SimTime::ZERO.after(at)).map(|()| request)
@@ -366,7 +366,7 @@ impl Session {
                 .unwrap_or_else(|| text.to_owned())
         };
         let parse = |text: String| -> Result<FaultSpec, ScriptError> {
-            let parsed = self.single_action(self.scenario.with_only_fault(&text)?)?;
+            let parsed = self.scenario.with_only_fault(&text)?;
             Ok(parsed.faults[parsed.faults.len() - 1].clone())
         };
         let timed = with(fault, "at", at);
@@ -382,15 +382,6 @@ impl Session {
             crash.definition.end = FaultDuration::Forever;
             Ok(crash)
         })
-    }
-
-    /// Rejects an action whose text was a list of several entries.
-    fn single_action(&self, parsed: Scenario) -> Result<Scenario, ScriptError> {
-        let upgrades = self.scenario.faults.iter().filter(|it| it.kind.is_upgrade()).count();
-        match parsed.workload.len() + parsed.faults.len() == upgrades + 1 {
-            true => Ok(parsed),
-            false => Err(ScriptError::Unsupported("an action must be a single operation or fault")),
-        }
     }
 
     /// Returns the scenario with the script's actions, which stops at the time `stop`.
