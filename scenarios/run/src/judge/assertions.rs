@@ -3,7 +3,8 @@
 use engine::sim::{FaultRepair, SimOutcome, StopReason};
 use engine::trace::FaultNumber;
 use format::{
-    Assertion, AssertionKind, BehaviorSpec, FaultKind, FaultSpec, Scenario, Timing, confidentiality,
+    Assertion, AssertionClass, AssertionKind, BehaviorSpec, FaultKind, FaultSpec, Scenario, Timing,
+    confidentiality,
 };
 use kernel::property::{self, ObligationReport};
 use kernel::time::{SimDuration, format_instant};
@@ -278,6 +279,13 @@ fn check_property(
         property::CheckResult::Held(detail) if is_cut_short => {
             (AssertionStatus::Pending, format!("{detail} so far"))
         }
+        property::CheckResult::Held(_) | property::CheckResult::DoesNotApply(_)
+            if !is_cut_short && lacks_survivor(scenario, &result) =>
+        {
+            let detail =
+                "not exercised: obligations were waived, and no node is correct at the end";
+            (AssertionStatus::NotExercised, detail.to_owned())
+        }
         property::CheckResult::Held(detail) => {
             let notes = verdict.obligations.as_ref().map(|report| {
                 describe_recovery(scenario, outcome, report)
@@ -336,6 +344,14 @@ fn check_property(
         result.detail += "; decided after `stop.at`";
     }
     result
+}
+
+/// Returns whether a liveness assertion has a waived obligation, although no node is correct at the
+/// end. The waiver may then hide an obligation that would never have been met.
+fn lacks_survivor(scenario: &Scenario, result: &AssertionResult) -> bool {
+    let nodes = scenario.faultable_nodes() as usize;
+    result.class != AssertionClass::Always
+        && result.obligations.as_ref().is_some_and(|it| it.waived > 0 && it.faulty_nodes >= nodes)
 }
 
 /// Returns a clause with the time that the obligations needed after the last fault, if they waited

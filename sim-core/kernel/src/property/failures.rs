@@ -151,6 +151,11 @@ impl FailurePattern {
         (0..nodes).map(NodeId).filter(|node| self.is_correct(*node))
     }
 
+    /// Returns the number of nodes that are not correct.
+    pub(super) fn faulty_count(&self) -> usize {
+        self.histories.keys().filter(|node| !self.is_correct(**node)).count()
+    }
+
     /// Returns whether the node is Byzantine. A checker should ignore the indications of such a
     /// node and guarantee nothing to it.
     #[must_use]

@@ -140,6 +140,7 @@ impl Deadlines<'_> {
         let mut violations = Vec::new();
         let (mut is_triggered, mut is_completed, mut is_open) = (false, false, false);
         let mut are_all_waived = true;
+        let mut has_waiver = false;
         for trigger in triggers.iter().filter(|it| it.sources[0].since.at <= history.stop) {
             let since = trigger.sources[0].since;
             let (mut last_closed, mut is_met, mut is_missed) = (since, false, false);
@@ -162,6 +163,7 @@ impl Deadlines<'_> {
                     is_open = true;
                 } else {
                     is_met |= met < waived;
+                    has_waiver |= waived <= met;
                     last_closed = last_closed.max(closed);
                 }
             }
@@ -170,8 +172,17 @@ impl Deadlines<'_> {
                 is_met && !trigger.is_preliminary && last_closed < trigger.loses_source();
             are_all_waived &= !is_missed;
         }
+        let has_survivor = |at: Time| {
+            let moment = Moment::before(at.min(Time::MAX - 2) + 1);
+            history.correct_nodes(moment).next().is_some()
+        };
         let otherwise = if is_open {
             Verdict::abstain(Abstention::OpenAtHorizon, &Outcome::ALL)
+        } else if has_waiver && !has_survivor(history.stop) {
+            Outcome::Inconclusive.into()
+        } else if is_completed && !has_survivor(history.horizon) && has_waiver {
+            let possible = [Outcome::Holds, Outcome::Inconclusive];
+            Verdict::abstain(Abstention::LengthOfContinuation, &possible)
         } else if is_completed {
             Outcome::Holds.into()
         } else if is_triggered && are_all_waived {

@@ -293,6 +293,7 @@ impl<K: Clone + Ord, D: Clone> Ledger<K, D> {
             }
         }
         let mut report = tally.report();
+        report.faulty_nodes = self.failures().faulty_count();
         report.list_oldest(unmet.len(), &|index| unmet[index].row.since, &|index| {
             let OpenRow { key, data, row, ref owners, status } = unmet[index];
             describe(Unmet { key, data, owners, source: row.source.node(), status }).message

@@ -70,6 +70,8 @@ pub struct ObligationReport {
     pub open: u64,
     /// The waived obligations by cause.
     pub waivers: BTreeMap<Waiver, u64>,
+    /// The number of nodes that were not correct at the end.
+    pub faulty_nodes: usize,
     /// The extensions that were needed, if any.
     pub extension: Option<Extension>,
     /// The end of the last temporary fault that obligations outlasted, and the time from then until
