@@ -155,8 +155,7 @@ impl Server {
         let MaelstromSettings { workload, topology, servers, .. } = self.settings;
         if completed == "init" && workload == Workload::Broadcast {
             let name = |node| NodeId(node).to_string();
-            let neighbors =
-                |a| (0..servers).filter(|b| topology.connects(a, *b, servers)).map(name).collect();
+            let neighbors = |a| topology.neighbors(a, servers).into_iter().map(name).collect();
             let graph: Map<String, Value> =
                 (0..servers).map(|node| (name(node), neighbors(node))).collect();
             self.startup_request = Some(("topology", TOPOLOGY_ID));

@@ -119,22 +119,29 @@ pub enum Topology {
 }
 
 impl Topology {
-    /// Returns whether `a` and `b` are neighbors in a graph of `nodes` nodes.
-    pub(super) fn connects(self, a: u32, b: u32, nodes: u32) -> bool {
-        let low = a.min(b);
-        let high = a.max(b);
-        let width = (nodes - 1).isqrt() + 1;
-        low != high
-            && match self {
-                Topology::Grid => {
-                    high - low == width || high - low == 1 && !high.is_multiple_of(width)
-                }
-                Topology::Line => high - low == 1,
-                Topology::Total => true,
-                Topology::Tree2 => (high - 1) / 2 == low,
-                Topology::Tree3 => (high - 1) / 3 == low,
-                Topology::Tree4 => (high - 1) / 4 == low,
+    /// Returns the neighbors of `node` in a graph of `nodes` nodes, in Maelstrom's order.
+    pub(super) fn neighbors(self, node: u32, nodes: u32) -> Vec<u32> {
+        let tree = |fanout: u32| {
+            let parent = node.checked_sub(1).map(|it| it / fanout);
+            parent.into_iter().chain((1..=fanout).map(|it| node * fanout + it)).collect()
+        };
+        let mut neighbors: Vec<u32> = match self {
+            Topology::Grid => {
+                let width = (nodes - 1).isqrt() + 1;
+                let down = Some(node + width);
+                let up = node.checked_sub(width);
+                let right = (node % width + 1 < width).then_some(node + 1);
+                let left = node.checked_sub(1).filter(|it| it / width == node / width);
+                [down, up, right, left].into_iter().flatten().collect()
             }
+            Topology::Line => tree(1),
+            Topology::Total => (0..nodes).filter(|it| *it != node).collect(),
+            Topology::Tree2 => tree(2),
+            Topology::Tree3 => tree(3),
+            Topology::Tree4 => tree(4),
+        };
+        neighbors.retain(|it| *it < nodes);
+        neighbors
     }
 }
 
@@ -145,8 +152,34 @@ mod tests {
     /// The expected grid is the one that Maelstrom's broadcast tutorial prints for five nodes.
     #[test]
     fn grid_matches_maelstrom() {
-        let neighbors = |a| (0..5).filter(|b| Topology::Grid.connects(a, *b, 5)).collect();
-        let all: Vec<Vec<u32>> = (0..5).map(neighbors).collect();
-        assert_eq!(all, [&[1, 3][..], &[0, 2, 4], &[1], &[0, 4], &[1, 3]]);
+        let all = Vec::from_iter((0..5).map(|it| Topology::Grid.neighbors(it, 5)));
+        assert_eq!(all, [&[3, 1][..], &[4, 2, 0], &[1], &[0, 4], &[1, 3]]);
+    }
+
+    #[test]
+    fn a_grid_lists_down_up_right_and_left() {
+        for nodes in 1..50_u32 {
+            let width = (1..).find(|it| it * it >= nodes).unwrap();
+            let position = |node: u32| [node / width, node % width].map(i64::from);
+            for node in 0..nodes {
+                let [row, column] = position(node);
+                let targets =
+                    [[row + 1, column], [row - 1, column], [row, column + 1], [row, column - 1]];
+                let find = |target| (0..nodes).find(|it| position(*it) == target);
+                let expected = Vec::from_iter(targets.into_iter().filter_map(find));
+                assert_eq!(Topology::Grid.neighbors(node, nodes), expected);
+            }
+        }
+    }
+
+    #[test]
+    fn neighbors_are_mutual() {
+        for topology in [Topology::Line, Topology::Total, Topology::Tree2, Topology::Tree4] {
+            for node in 0..23 {
+                let neighbors = topology.neighbors(node, 23);
+                assert!(!neighbors.is_empty());
+                assert!(neighbors.iter().all(|it| topology.neighbors(*it, 23).contains(&node)));
+            }
+        }
     }
 }
