@@ -1,5 +1,6 @@
-//! Chooses the operations with which each client ends a run: it writes once and reads everything.
-//! They show that the system has recovered, and reveal writes that were acknowledged and lost.
+//! Chooses the operations with which each client ends a run: it writes a new key, reads everything,
+//! and then writes the keys that the workload has used. They show that the system has recovered,
+//! and reveal writes that were acknowledged and lost.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
@@ -18,6 +19,8 @@ use super::{MaelstromPort, MicroOp, Operation, Outcome, Reply, Request, Workload
 const LOGS_PER_POLL: u64 = 5;
 /// Minimum time from a failed attempt or an empty poll to the next one.
 const RETRY_INTERVAL: SimDuration = SimDuration::from_secs(1);
+/// The time for which a write to a key may make other clients fail, for example through a lease.
+const CONFLICT_TIME: SimDuration = SimDuration::from_secs(60);
 /// The time without any request after which the phase ends, although some operation is pending.
 const PATIENCE: SimDuration = SimDuration::from_secs(120);
 
@@ -49,11 +52,15 @@ struct Client {
     /// Whether the next attempt waits until no other operation is pending. An error may be due to a
     /// conflict with another client.
     runs_alone: bool,
+    /// The time before which a failure does not count, because another client has written the keys.
+    conflicts_end: SimTime,
 }
 
 /// One operation of a client. A write gets a new value in each attempt.
 struct Task {
     operation: Operation,
+    /// Whether this is one of the [last writes](last_writes).
+    is_last_write: bool,
     not_before: SimTime,
     /// For a poll, the next offset of each log and the number of polls since the last message.
     offsets: BTreeMap<u64, i64>,
@@ -81,6 +88,7 @@ impl FinalOperations {
         self.rounds += 1;
         self.last_request = now;
         let mut keys = BTreeSet::new();
+        let mut used_keys = BTreeSet::new();
         let mut transaction_length = 1;
         for call in &self.history.calls {
             if let Operation::Txn(steps) = &call.operation {
@@ -90,22 +98,29 @@ impl FinalOperations {
                 keys.insert(key);
                 self.last_value = self.last_value.max(value);
             }
+            if call.attempt.is_none() {
+                used_keys.extend(call.operation.keys());
+            }
         }
+        let used_keys = Vec::from_iter(used_keys);
         let is_last_round = self.rounds == self.schedule.waits.len();
         for node in self.nodes.clone().map(NodeId) {
-            let mut operations = plan(self.workload, node, &keys, transaction_length);
-            if !is_last_round && operations.len() > 1 {
-                operations.retain(|it| !may_repair(it));
-            }
-            let task = |operation| Task {
+            let task = |operation, is_last_write| Task {
                 operation,
+                is_last_write,
                 not_before: now,
                 offsets: BTreeMap::new(),
                 empty_polls: 0,
             };
-            let tasks = operations.into_iter().map(task).collect();
-            self.clients
-                .insert(node, Client { tasks, pending: None, failures: 0, runs_alone: false });
+            let operations = plan(self.workload, node, &keys, transaction_length);
+            let mut tasks = VecDeque::from_iter(operations.into_iter().map(|it| task(it, false)));
+            if is_last_round || tasks.is_empty() {
+                let writes = last_writes(self.workload, &used_keys, transaction_length);
+                tasks.extend(writes.into_iter().map(|it| task(it, true)));
+            }
+            let client =
+                Client { tasks, pending: None, failures: 0, runs_alone: false, conflicts_end: now };
+            self.clients.insert(node, client);
         }
     }
 
@@ -116,13 +131,18 @@ impl FinalOperations {
             return None;
         }
         let is_quiet = pending().next().is_none();
-        let has_reads = self.clients.values().any(|it| !may_repair(&it.tasks[0].operation));
+        let has_reads = self.clients.values().any(|it| !it.tasks[0].is_last_write);
+        let is_up = |node: &&NodeId| self.history.failures.is_up(**node);
+        // The clients take turns, because their writes to the same keys could conflict.
+        let has_turn = |node: &NodeId| {
+            !self.workload.has_keys() || is_quiet && self.clients.keys().find(is_up) == Some(node)
+        };
         let is_ready = |(node, client): &(&NodeId, &Client)| {
             client.pending.is_none()
                 && client.tasks[0].not_before <= now
                 && (is_quiet || !client.runs_alone)
-                && !(has_reads && may_repair(&client.tasks[0].operation))
-                && self.history.failures.is_up(**node)
+                && (!client.tasks[0].is_last_write || !has_reads && has_turn(*node))
+                && is_up(node)
         };
         self.clients.iter().find(is_ready).map(|(node, _)| *node)
     }
@@ -136,6 +156,11 @@ impl FinalOperations {
         self.requests += 1;
         self.last_request = now;
         self.last_value += 1;
+        if self.workload.has_keys() && self.clients[&node].tasks[0].is_last_write {
+            for (_, other) in self.clients.iter_mut().filter(|(it, _)| **it != node) {
+                other.conflicts_end = now.after(CONFLICT_TIME);
+            }
+        }
         let client = self.clients.get_mut(&node).expect("the client should be active");
         client.pending = Some(self.requests);
         let attempt = Attempt {
@@ -163,12 +188,12 @@ impl FinalPhase<MaelstromPort> for FinalOperations {
                 && call.attempt.is_some()
                 && client.pending == Some(call.number)
             {
-                client.on_outcome(call.outcome().unwrap_or(&Outcome::TimedOut));
+                client.on_outcome(call.outcome().unwrap_or(&Outcome::TimedOut), moment.at);
             }
         } else if let Observation::Crashed(node, _) = *observation
             && let Some(client) = self.clients.get_mut(&node).filter(|it| it.pending.is_some())
         {
-            client.on_outcome(&Outcome::TimedOut);
+            client.on_outcome(&Outcome::TimedOut, moment.at);
         }
     }
 
@@ -201,11 +226,11 @@ impl FinalPhase<MaelstromPort> for FinalOperations {
 }
 
 impl Client {
-    fn on_outcome(&mut self, outcome: &Outcome) {
+    fn on_outcome(&mut self, outcome: &Outcome, now: SimTime) {
         self.pending = None;
         self.runs_alone = !matches!(outcome, Outcome::Ok(_) | Outcome::TimedOut);
         let Outcome::Ok(reply) = outcome else {
-            self.failures += 1;
+            self.failures += u8::from(now >= self.conflicts_end);
             return;
         };
         self.failures = 0;
@@ -221,25 +246,39 @@ impl Client {
                 task.not_before = SimTime::ZERO;
             }
         }
-        // The other polls can run while this one waits. The write stays last.
+        // The other polls can run while this one waits. The writes stay last.
         match task.empty_polls {
             0 => self.tasks.push_front(task),
             EMPTY_POLLS => (),
             _ => {
-                let polls = self.tasks.partition_point(|it| !may_repair(&it.operation));
+                let polls = self.tasks.partition_point(|it| !it.is_last_write);
                 self.tasks.insert(polls, task);
             }
         }
     }
 }
 
-/// Returns whether an operation writes to an eventually consistent system, which may then send the
-/// updates that it has failed to send. Such a write waits for the reads of all clients and rounds.
-const fn may_repair(operation: &Operation) -> bool {
-    matches!(operation, Operation::Broadcast(_) | Operation::Add(_) | Operation::Send(..))
+/// Returns the writes with which each client ends the last round. They wait for the reads of all
+/// clients, because they could hide a lost write, or make a system send the updates that it has
+/// failed to send.
+fn last_writes(workload: Workload, used_keys: &[u64], transaction_length: usize) -> Vec<Operation> {
+    match workload {
+        Workload::Echo | Workload::UniqueIds => Vec::new(),
+        Workload::Broadcast | Workload::GSet => vec![Operation::Broadcast(0)],
+        // Any other amount could take the place of a lost one in a sum.
+        Workload::GCounter | Workload::PnCounter => vec![Operation::Add(0)],
+        Workload::Kafka if used_keys.is_empty() => vec![Operation::Send(0, 0)],
+        Workload::Kafka => used_keys.iter().map(|key| Operation::Send(*key, 0)).collect(),
+        Workload::LinKv => used_keys.iter().map(|key| Operation::Put(*key, 0)).collect(),
+        Workload::TxnRwRegister | Workload::TxnListAppend => {
+            let write = |key: &u64| MicroOp { key: *key, write: Some(0) };
+            let writes = used_keys.chunks(transaction_length);
+            writes.map(|it| Operation::Txn(it.iter().map(write).collect())).collect()
+        }
+    }
 }
 
-/// Returns the operations of one client, given the `keys` that were written.
+/// Returns the operations of one client in every round, given the `keys` that were written.
 ///
 /// In a store, each client writes a new key, which hides no lost write.
 fn plan(
@@ -254,13 +293,13 @@ fn plan(
     match workload {
         Workload::Echo => vec![Operation::Echo(0)],
         Workload::UniqueIds => vec![Operation::Generate],
-        Workload::Broadcast | Workload::GSet => vec![Operation::Read, Operation::Broadcast(0)],
-        // Any other amount could take the place of a lost one in a sum.
-        Workload::GCounter | Workload::PnCounter => vec![Operation::Read, Operation::Add(0)],
+        Workload::Broadcast | Workload::GSet | Workload::GCounter | Workload::PnCounter => {
+            vec![Operation::Read]
+        }
         Workload::Kafka => {
             let firsts = BTreeSet::from_iter(keys.iter().map(|it| it - it % LOGS_PER_POLL));
             let poll = |first| Operation::Poll(first, LOGS_PER_POLL.min(last_key + 1 - first));
-            firsts.into_iter().map(poll).chain([Operation::Send(last_key, 0)]).collect()
+            firsts.into_iter().map(poll).collect()
         }
         Workload::LinKv => {
             let reads = all_keys.into_iter().map(Operation::Get);

@@ -61,6 +61,15 @@ impl Operation {
         }
     }
 
+    /// Returns the keys that the operation reads or writes, without the range of a poll.
+    pub(super) fn keys(&self) -> Vec<u64> {
+        match self {
+            Operation::Get(key) => vec![*key],
+            Operation::Txn(steps) => steps.iter().map(|it| it.key).collect(),
+            other => other.writes().into_iter().map(|(key, _)| key).collect(),
+        }
+    }
+
     /// Replaces the values that [`Operation::writes`] returns.
     pub(super) fn with_value(mut self, new: i64) -> Operation {
         match &mut self {

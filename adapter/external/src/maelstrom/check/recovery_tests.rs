@@ -1,5 +1,7 @@
 //! Runs the final operations against a model of a system, and compares the verdicts with the rule.
 
+use std::collections::BTreeSet;
+
 use kernel::property::{Delayer, Scope};
 use kernel::protocol_spec::{FinalPhase, FinalStep, RecoverySchedule};
 use kernel::time::{SimDuration, SimTime};
@@ -8,7 +10,9 @@ use super::liveness_tests::Random;
 use super::tests::{abbreviate, at, checker, run_end};
 use super::*;
 use crate::maelstrom::generator::Generator;
-use crate::maelstrom::{Completion, FinalOperations, Indication, Operation, Request, Workload};
+use crate::maelstrom::{
+    Completion, FinalOperations, Indication, MicroOp, Operation, Request, Workload,
+};
 
 const CLIENTS: u32 = 3;
 /// The end of the workload, in seconds.
@@ -192,5 +196,95 @@ fn a_set_is_written_only_after_all_reads() {
         }
         let clients = CLIENTS as usize;
         assert_eq!(successes, [vec![true; rounds * clients], vec![false; clients]].concat());
+    }
+}
+
+/// Returns an operation that writes to a key.
+fn write(workload: Workload, key: u64) -> Operation {
+    match workload {
+        Workload::LinKv => Operation::Put(key, 1),
+        Workload::Kafka => Operation::Send(key, 1),
+        _ => Operation::Txn(vec![MicroOp { key, write: Some(1) }]),
+    }
+}
+
+/// Each client writes each used key once, after all reads, and never concurrently with another one.
+#[test]
+fn the_last_round_writes_every_used_key() {
+    for seed in 0..100 {
+        let mut random = Random(seed);
+        let workload = [Workload::LinKv, Workload::Kafka, Workload::TxnListAppend][random.index(3)];
+        let keys = BTreeSet::from_iter((0..=random.below(6)).map(|_| random.below(40)));
+        let waits = Vec::from_iter((0..=random.below(2)).map(|it| SimDuration::from_secs(1 + it)));
+        let schedule = RecoverySchedule { earliest: at(0), latest: at(NEVER), waits };
+        let mut generator = FinalOperations::new(workload, 0..CLIENTS, schedule);
+        for key in &keys {
+            let operation = write(workload, *key);
+            let request =
+                Request { operation, number: 0, generator: Generator::DEFAULT, attempt: None };
+            generator.observe(Moment::START, &Observation::Requested(NodeId(CLIENTS), &request));
+        }
+        let mut requests = [0; CLIENTS as usize];
+        let mut written = Vec::new();
+        for now in (0..NEVER).map(at) {
+            let moment = Moment { at: now, event: 0 };
+            let mut pending = Vec::new();
+            while let FinalStep::Request(node, request) = generator.poll(now, None) {
+                generator.observe(moment, &Observation::Requested(node, &request));
+                pending.push((node, request));
+            }
+            let is_alone = pending.len() == 1;
+            for (node, Request { operation, attempt, .. }) in pending {
+                let targets = operation.writes().into_iter().map(|(key, _)| (node.0, key));
+                let used = Vec::from_iter(targets.filter(|(_, key)| keys.contains(key)));
+                assert!(if used.is_empty() { written.is_empty() } else { is_alone }, "seed {seed}");
+                let outcome = if attempt.is_some_and(|it| it.number < 3) && random.below(3) == 0 {
+                    Outcome::TimedOut
+                } else {
+                    written.extend(used);
+                    Outcome::Ok(Reply::Done)
+                };
+                let completion = Completion { index: requests[node.index()], outcome, operation };
+                requests[node.index()] += 1;
+                let indication = Indication::Completion(completion);
+                generator.observe(moment, &Observation::Indicated(node, &indication));
+            }
+        }
+        let expected = (0..CLIENTS).flat_map(|node| keys.iter().map(move |key| (node, *key)));
+        assert_eq!(written, Vec::from_iter(expected), "seed {seed}");
+    }
+}
+
+/// A store rejects the writes of other nodes for the length of a lease after each write.
+#[test]
+fn a_conflict_between_the_last_writes_uses_no_attempt() {
+    for lease in (0..60).chain([NEVER]) {
+        let waits = vec![SimDuration::from_secs(1)];
+        let schedule = RecoverySchedule { earliest: at(0), latest: at(NEVER), waits };
+        let mut generator = FinalOperations::new(Workload::LinKv, 0..CLIENTS, schedule);
+        let operation = Operation::Put(0, 1);
+        let first = Request { operation, number: 0, generator: Generator::DEFAULT, attempt: None };
+        generator.observe(Moment::START, &Observation::Requested(NodeId(CLIENTS), &first));
+        let mut requests = [0; CLIENTS as usize];
+        let mut writes = Vec::new();
+        for second in 0..NEVER {
+            let moment = Moment { at: at(second), event: 0 };
+            while let FinalStep::Request(node, request) = generator.poll(moment.at, None) {
+                generator.observe(moment, &Observation::Requested(node, &request));
+                let operation = request.operation;
+                let mut outcome = Outcome::Ok(Reply::Done);
+                if matches!(operation, Operation::Put(0, _)) {
+                    match writes.last() {
+                        Some(last) if second < last + lease => outcome = Outcome::TimedOut,
+                        _ => writes.push(second),
+                    }
+                }
+                let completion = Completion { index: requests[node.index()], outcome, operation };
+                requests[node.index()] += 1;
+                let indication = Indication::Completion(completion);
+                generator.observe(moment, &Observation::Indicated(node, &indication));
+            }
+        }
+        assert_eq!(writes.len(), if lease == NEVER { 1 } else { CLIENTS as usize }, "{lease}");
     }
 }
