@@ -8,12 +8,12 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::name::Name;
-use crate::value::{Fields, Value, write_arguments};
+use crate::value::{Fields, Value, hash_field_shapes, write_arguments};
 
 /// A kind with named fields.
 ///
-/// The last fields can be those of `_runtime.py`, whose names start with `#`: the number of a call,
-/// and the keys of a component. Only the keys are shown.
+/// The last fields can be those of the runtime, whose names start with `#`: the value of an enum's
+/// member, the number of a call, and the keys of a component. Only the keys are shown.
 ///
 /// The binary encoding ends with a checksum of the kind, the field names and the types. A fault
 /// that edits the encoding can therefore change only the values, as it can for a Rust type.
@@ -26,10 +26,7 @@ pub struct Message {
 fn shape_checksum(kind: &str, fields: &Fields) -> [u8; 4] {
     let mut hasher = StableHasher::default();
     hasher.write_bytes(kind.as_bytes());
-    for (name, value) in fields {
-        hasher.write_bytes(name.as_str().as_bytes());
-        value.hash_shape(&mut hasher);
-    }
+    hash_field_shapes(fields, &mut hasher);
     let [a, b, c, d, ..] = hasher.finish().to_le_bytes();
     [a, b, c, d]
 }

@@ -18,7 +18,7 @@ use serde::{Serialize, Serializer};
 
 use crate::message::Message;
 use crate::name::Name;
-use crate::value::Value;
+use crate::value::{Value, shown_fields};
 
 /// The port `P`, which also accepts any further operation and output.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -92,7 +92,9 @@ impl Indication {
     fn fields(&self) -> NamedFields {
         let (Indication::Output(message) | Indication::Response(_, message, _)) = self;
         let mut fields = serde_json::Map::from_iter(
-            message.fields.iter().map(|(name, it)| (name.as_str().to_owned(), it.to_json())),
+            shown_fields(&message.fields)
+                .iter()
+                .map(|(name, it)| (name.as_str().to_owned(), it.to_json())),
         );
         if let Indication::Response(.., result) = self {
             fields.insert("returned".to_owned(), result.to_json());

@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::fmt;
 
-use kernel::canonical::StableHasher;
+use kernel::canonical::{StableHasher, digest};
 use kernel::text::Text;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -14,6 +14,29 @@ pub const DEPTH_MAX: u32 = 32;
 
 /// The keyword arguments of a handler.
 pub type Fields = Vec<(Text, Value)>;
+
+/// The field with the value of an enum's member. The receiver uses it, but reports show the name.
+const ENUM_VALUE: &str = "#value";
+
+/// Returns the fields without the value of an enum's member.
+pub fn shown_fields(fields: &[(Text, Value)]) -> &[(Text, Value)] {
+    match fields {
+        [others @ .., (name, _)] if name.as_str() == ENUM_VALUE => others,
+        all => all,
+    }
+}
+
+/// Hashes the names and the [shapes](Value::hash_shape) of some fields. The value of an enum's
+/// member is part of its shape, because another one may not exist.
+pub fn hash_field_shapes(fields: &Fields, hasher: &mut StableHasher) {
+    for (name, value) in fields {
+        hasher.write_bytes(name.as_str().as_bytes());
+        value.hash_shape(hasher);
+        if name.as_str() == ENUM_VALUE {
+            hasher.write_word(digest(value).hash);
+        }
+    }
+}
 
 /// A Python value.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -106,7 +129,9 @@ impl Value {
             Value::Float(bits) => f64::from_bits(*bits).into(),
             Value::Str(text) => text.as_str().into(),
             Value::Long { .. } | Value::Bytes(_) => self.to_string().into(),
-            Value::Record(class, fields) if fields.is_empty() => class.as_str().into(),
+            Value::Record(class, fields) if shown_fields(fields).is_empty() => {
+                class.as_str().into()
+            }
             Value::Record(_, fields) if fields[0].0.as_str().is_empty() => fields[0].1.to_json(),
             Value::Record(_, fields) => {
                 fields.iter().map(|(name, it)| (name.as_str(), it.to_json())).collect()
@@ -145,9 +170,9 @@ impl Value {
                 (10, entries.iter().flat_map(|(key, value)| [key, value]).collect())
             }
             Value::Record(class, fields) => {
-                let names = fields.iter().map(|(name, _)| name).chain([class]);
-                names.for_each(|name| hasher.write_bytes(name.as_str().as_bytes()));
-                (11, fields.iter().map(|(_, value)| value).collect())
+                hasher.write_bytes(class.as_str().as_bytes());
+                hash_field_shapes(fields, hasher);
+                (11, Vec::new())
             }
         };
         hasher.write_word((items.len() as u64) << 4 | tag);
@@ -230,7 +255,7 @@ impl fmt::Display for Value {
                 magnitude.iter().rev().try_for_each(|it| write!(f, "{it:02x}"))
             }
             Value::Record(class, fields) => {
-                f.write_str(class.as_str()).and_then(|()| write_arguments(f, fields))
+                f.write_str(class.as_str()).and_then(|()| write_arguments(f, shown_fields(fields)))
             }
             Value::Float(bits) => write!(f, "{:?}", f64::from_bits(*bits)),
             Value::Str(text) => write!(f, "{text}"),

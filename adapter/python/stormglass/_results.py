@@ -17,7 +17,7 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, ClassVar, TypeVar
 
-from ._values import Namespace
+from ._values import ENUM_VALUE, Namespace
 
 _Result = TypeVar("_Result", bound="Result")
 _COLLECTIONS: dict[str, Any] = {"List": list, "Tuple": tuple, "Set": set, "FrozenSet": frozenset}
@@ -228,6 +228,7 @@ class LenientNamespace(Namespace):
 
     def build_unknown(self, name: str, fields: dict[str, Any]) -> Any:
         """Returns the contents of a collection, the fields of an object, or the name of a member of an enum."""
+        fields.pop(ENUM_VALUE, None)
         return fields[""] if "" in fields else _UnknownRecord(**fields) if fields else name
 
     def from_json(self, value: Any) -> Any:

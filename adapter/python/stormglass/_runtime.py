@@ -15,7 +15,7 @@ from ._components import Instances
 from ._disk import Copy, Disk, check_copies, split_key
 from ._step import emit
 from ._tasks import RETRY, SLEEP, TIMEOUT, Future, Scheduler
-from ._values import Namespace, Peers, build, encode
+from ._values import ENUM_VALUE, Namespace, Peers, build, encode
 
 if TYPE_CHECKING:
     from .node import Node
@@ -37,6 +37,7 @@ class Handler(NamedTuple):
     def call(self, owner: Any, first: Sequence[Any], fields: dict[str, Any]) -> Any:
         """Calls the method with some positional arguments, followed by the fields."""
         if self.record is None:
+            fields.pop(ENUM_VALUE, None)
             return call_handler(self.function, owner, *first, **fields)
         return call_handler(self.function, owner, *first, build(self.record, fields))
 

@@ -3,8 +3,10 @@
 A value travels as data, and its receiver rebuilds it with the classes of its own `Namespace`. A value that `marshal`
 lacks is packed as a triple that starts with an ellipsis:
 
-* `(..., "Entry", {"term": 1})` is an instance of a class, and `(..., "Role.LEADER", {})` is a member of an enum. The
-  field `""` has the contents of a collection, such as a `Counter`.
+* `(..., "Entry", {"term": 1})` is an instance of a class. The field `""` has the contents of a collection, such as a
+  `Counter`.
+* `(..., "Role.LEADER", {"#value": 2})` is a member of an enum. Reports show its name, but the receiver selects its own
+  member by the value, as with `pickle` and `json`. Only a member whose value is some other object travels by name.
 * `(..., set(), [a, b])` is a set of such values, which are not hashable while they are packed. It can also be a
   frozenset, or a dictionary whose keys and values alternate.
 * `(..., 1000, "a")` is a string with 1,000 bytes of padding.
@@ -29,6 +31,9 @@ DEPTH_MAX = 24
 
 PACKED = b"(\3\0\0\0."
 """The start of a packed value. Other data can contain these bytes too, which only costs time."""
+
+ENUM_VALUE = "#value"
+"""The field with the value of an enum's member. `value.rs` knows it too."""
 
 _SCALARS = frozenset({type(None), bool, int, float, str, bytes})
 _are_scalar = _SCALARS.issuperset
@@ -188,7 +193,7 @@ def fields_of(value: Any) -> dict[str, Any]:
     """
     cls: Any = type(value)
     if isinstance(value, Enum):
-        return {"value": value.value} if isinstance(value, Flag) else {"name": value.name}
+        return {"value": value.value} if isinstance(value, Flag) else {"name": value.name, **_enum_value(value)}
     own = attributes(value)
     if isinstance(value, tuple) and hasattr(cls, "_fields"):
         fields = dict(zip(cls._fields, tuple.__iter__(value)))
@@ -202,6 +207,12 @@ def fields_of(value: Any) -> dict[str, Any]:
         if name != "__orig_class__" and not isinstance(getattr(cls, name, None), functools.cached_property):
             fields.setdefault(name, item)
     return fields
+
+
+def _enum_value(member: Enum) -> dict[str, Any]:
+    """Returns the field with the value of a member, if that is a scalar or a tuple of scalars."""
+    parts = member.value if type(member.value) is tuple else [member.value]
+    return {ENUM_VALUE: member.value} if _are_scalar(map(type, parts)) else {}
 
 
 def _contents(value: Any, base: Any) -> dict[str, Any]:
@@ -225,6 +236,8 @@ def _contents(value: Any, base: Any) -> dict[str, Any]:
 def build(cls: Any, fields: dict[str, Any]) -> Any:
     """Reverses `fields_of`. Like `copy.deepcopy`, it does not call `__init__`."""
     if issubclass(cls, Enum):
+        if ENUM_VALUE in fields:
+            return cls(fields[ENUM_VALUE])
         return cls[fields["name"]] if "name" in fields else cls(fields["value"])
     if issubclass(cls, tuple) and hasattr(cls, "_fields"):
         known = {**cls._field_defaults, **fields}
@@ -327,7 +340,7 @@ def _pack(value: Any, depth: int) -> Any:
     elif kind not in names:
         name, fields = _standard_fields(value)
     elif isinstance(value, Enum) and not isinstance(value, Flag):
-        return (..., f"{names[kind]}.{value.name}", {})
+        return (..., f"{names[kind]}.{value.name}", _enum_value(value))
     else:
         name, fields = names[kind], fields_of(value)
     return (..., name, {field: _pack(item, depth) for field, item in fields.items()})
@@ -411,7 +424,8 @@ class Namespace:
         """Returns the value with this name and these fields.
 
         Raises:
-            TypeError: No class or member has that name, or the fields do not fit.
+            TypeError: No class has that name, or the fields do not fit.
+            ValueError: An enum has no member with that value.
         """
         if name not in self._builders:
             builder = self._find_builder(name)
@@ -430,7 +444,7 @@ class Namespace:
                 return functools.partial(_construct, construct)
         prefix, _, member = name.rpartition(".")
         if (enum := self.find(prefix)) is not None and issubclass(enum, Enum):
-            return (lambda _: enum[member]) if member in enum.__members__ else None
+            return lambda fields: build(enum, {"name": member, **fields})
         cls = next((it for it in _COLLECTIONS if it.__name__ == name), None) or self.find(name)
         if cls is None:
             return None

@@ -366,6 +366,8 @@ class Simulation:
                 kind, value = value[0], {name: self._namespace.from_json(it) for name, it in value[1]}
                 if _values.is_record_class(cls := self._namespace.find(kind)):
                     value = _values.build(cls, value)
+                else:
+                    value.pop(_values.ENUM_VALUE, None)
             elif self._is_python and kind == "Response":
                 kind, value = "response", self._namespace.from_json(value[2])
             output = Output(raw["time"] / 1e9, raw["node"], kind, value, text)

@@ -1,5 +1,8 @@
 """Upgrades from one Python file to another."""
 
+import enum
+import random
+
 import pytest
 
 SERVER = """
@@ -129,3 +132,49 @@ def test_a_script_can_upgrade_a_node(versions):
         """,
     )
     versions.run("pytest test_it.py", 0, "1 passed")
+
+
+ROLES = """
+    import enum
+    from stormglass import Node
+
+    Role = enum.{base}("Role", {members}, module=__name__)
+
+    class Member(Node):
+        def start(self):
+            self.disk.setdefault("roles", [Role(2)])
+            self.output("stored", role=self.disk["roles"][0].name)
+            self.send(self.peers, "nested", role=Role(2))
+            self.send(self.peers, Role(2))
+
+        def on_nested(self, sender, role):
+            assert role is Role(2), role
+
+        def on_role(self, sender, message):
+            assert message is Role(2), message
+"""
+
+
+@pytest.mark.parametrize("seed", range(8))
+def test_an_enum_is_stored_and_sent_by_value(project, seed):
+    rng = random.Random(seed)
+    base = rng.choice(["Enum", "IntEnum"])
+    versions = [rng.sample("ABC", 3), rng.sample("ABCD", rng.choice([1, 3, 4]))]
+    for number, members in enumerate(versions):
+        project.write(f"v{number}.py", ROLES.format(base=base, members=members))
+    project.scenario('faults: [Upgrade(0, {"protocol.node": "v1.py"}, at: 1s)]', 2, '"v0.py"')
+    try:
+        name = getattr(enum, base)("Role", versions[1])(2).name
+    except ValueError as error:
+        project.run("stormglass run s.ron", 5, str(error))
+    else:
+        project.run(f"""stormglass run s.ron --expect 'node 0 outputs stored(role: "{name}")'""")
+
+
+@pytest.mark.parametrize("value", ["1", "0.5", "True", '"a"'])
+def test_a_rollback_to_the_value_of_the_class_keeps_its_number(project, value):
+    project.write("node.py", f"from stormglass import Node\nclass A(Node):\n    setting = {value}")
+    other = {"True": "false", '"a"': '"b"'}.get(value, "2")
+    upgrades = [f'Upgrade(0, {{"protocol.setting": {it}}}, at: {at}s)' for it, at in [(other, 1), (value.lower(), 3)]]
+    project.scenario(f"faults: [{', '.join(upgrades)}]")
+    project.run("stormglass run s.ron", 0, "1 → 2 at 1s → 1 at 3s")
