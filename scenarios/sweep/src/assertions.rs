@@ -226,7 +226,7 @@ impl Evaluator<'_> {
         let runs = pluralize(self.doubtful_runs(point) as u64, "run");
         let reason = match point.numbers(UNFINISHED).is_empty() {
             true => {
-                "reached `stop.at` while still active; add `when: Never` to `stop` if that is \
+                "reached `stop.at` without becoming idle; add `when: Never` to `stop` if that is \
                  intended"
             }
             false => "had operations that did not finish",

@@ -69,7 +69,7 @@ fn trace_bytes_are_platform_independent() {
     hasher.write_bytes(&bytes);
     assert_eq!(
         (run.fingerprint, bytes.len(), hasher.finish()),
-        (0x2cd5_67f7_0d8d_1f38, 4_839, 0x3f31_beb3_76ad_6673),
+        (0x2cd5_67f7_0d8d_1f38, 4_839, 0x1699_831b_8d1f_e24a),
     );
 }
 

@@ -57,7 +57,7 @@ fn delay_fault_affects_a_single_message() {
 }
 
 #[test]
-fn flapping_partition_toggles_until_the_time_limit() {
+fn flapping_partition_toggles_until_the_system_is_idle() {
     let effect = FaultEffect::Partition(NetworkPartition::Isolated(node_set(&[1])));
     let mut flap = fault(Trigger::At(ms(1)), effect, FaultDuration::For(ms(2)));
     flap.schedule.repetition = Some(Repetition { every: ms(5), until: None, count: None });
@@ -77,7 +77,8 @@ fn flapping_partition_toggles_until_the_time_limit() {
     // The link is down from 1 to 3, 6 to 8 and 11 to 13 ms. A start precedes a request at the same
     // instant, and an end follows it.
     assert_eq!(arrived, ["0", "4", "5", "9", "10"]);
-    assert_eq!(outcome.end_time.as_nanos(), 48_000_000);
+    // A silent system cannot notice the later toggles.
+    assert_eq!(outcome.end_time.as_nanos(), 11_000_000);
 }
 
 #[test]

@@ -10,6 +10,7 @@ mod agreement;
 mod assertion;
 mod boundaries;
 mod corpus;
+mod ends;
 pub mod generator;
 mod invariants;
 mod reference;

@@ -6,6 +6,7 @@
 
 mod commands_agree;
 mod correct_protocols_pass;
+mod idle_is_final;
 pub mod inputs;
 mod links_do_not_matter;
 mod passes_are_checked;

@@ -377,15 +377,14 @@ impl<'a> FaultPlanner<'a> {
         };
         let session_length = sampler(session_length);
         let downtime = sampler(downtime);
-        let after_horizon = self.scenario.horizon().saturating_add(SimDuration::from_nanos(1));
-        let end = until.unwrap_or(SimDuration::MAX).min(after_horizon);
+        let horizon = self.scenario.horizon();
         let draws = |cycle: u64| self.draws(Purpose::Fault, u64::from(node.0) | cycle << 32);
         // Enforce a minimum of 1 ns. Otherwise a distribution that always yields zero would loop
         // forever.
         let nonzero = |length: SimDuration| length.max(SimDuration::from_nanos(1));
         let mut at = from.saturating_add(nonzero(session_length.sample(draws(0), 0)));
         for cycle in 0_u64.. {
-            if at >= end {
+            if at >= until.unwrap_or(SimDuration::MAX) {
                 return;
             }
             let draws_now = draws(cycle);
@@ -410,6 +409,10 @@ impl<'a> FaultPlanner<'a> {
             } else {
                 list.push(fault(at, FaultEffect::Leave));
                 list.push(fault(rejoin_at, FaultEffect::Join));
+            }
+            // This cycle is not simulated, but it keeps the run from counting as idle.
+            if at > horizon {
+                return;
             }
             at = next;
         }

@@ -135,7 +135,7 @@ pub enum Note {
     )]
     EndlessRetransmission { metric: String },
     #[display(
-        "the system was still active at {} (stop.at); add `when: Never` to `stop` if that is \
+        "the system was not idle at {} (stop.at); add `when: Never` to `stop` if that is \
          intended",
         SimDuration::from_nanos(*stop_ns)
     )]
@@ -359,7 +359,7 @@ impl Note {
                 "`messages` includes spurious retransmissions".into()
             }
             Note::StillActive { .. } => {
-                "the system was still active at `stop.at`, so counts depend on that limit".into()
+                "the system was not idle at `stop.at`, so counts depend on that limit".into()
             }
             Note::EventLimit { .. } => {
                 "`stop.events` was reached, so the results are incomplete".into()

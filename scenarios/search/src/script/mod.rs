@@ -124,8 +124,11 @@ impl Recording {
         if self.result == Ok(run.fingerprint) {
             return true;
         }
-        // Only a plain run omits the last futile retransmissions, and has a final phase.
-        (run.has_stalled_links || self.scenario.has_final_phase())
+        // Only a plain run has a final phase, and omits futile retransmissions and the endless
+        // faults of an idle system.
+        let mut series = self.scenario.faults.iter().filter_map(|it| it.repetition.as_ref());
+        let has_endless_fault = series.any(|it| it.until.is_none() && it.count.is_none());
+        (run.has_stalled_links || has_endless_fault || self.scenario.has_final_phase())
             && self.result == Ok(LiveRun::drive(&self.scenario, None, LiveRun::finish))
     }
 }

@@ -36,7 +36,7 @@ pub use state_diff::StateDiff;
 
 /// The version of the simulation model. Within one version, a scenario and a seed produce the same
 /// trace on every platform.
-pub const MODEL_VERSION: u32 = 13;
+pub const MODEL_VERSION: u32 = 14;
 
 /// Formats a fingerprint as four groups of four hexadecimal digits.
 #[must_use]

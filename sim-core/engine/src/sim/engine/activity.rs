@@ -8,21 +8,24 @@ use super::AnyEngine;
 use crate::sim::schedule::ScheduledEvent;
 
 impl AnyEngine<'_> {
-    /// Returns whether the protocol has no timer, and no message can still arrive. A request or a
-    /// fault may be due.
-    pub(super) fn is_inactive(&self) -> bool {
+    /// Returns whether the protocol has a timer, or a message can still arrive. A request or a fault
+    /// that is due is not activity.
+    #[inline]
+    pub(super) fn is_active(&self) -> bool {
         let has_no_traffic = self.cluster.occupied_slots() == self.timers.tombstones()
             && self.net.copies_in_flight() == 0;
-        (has_no_traffic || self.has_only_futile_traffic()) && self.processes.pending_inputs() == 0
+        // A slot can also hold a value that a partition or a faulty disk retains.
+        let has_events = self.scheduler.internal_events() > self.timers.tombstones()
+            || self.follows_interleaving();
+        self.processes.pending_inputs() > 0
+            || has_events && !has_no_traffic && !self.has_only_futile_traffic()
+            || self.can_held_message_arrive()
     }
 
-    /// Like the opposite of [`AnyEngine::is_inactive`], but ignores the values that a partition or
-    /// a faulty disk retains.
-    #[inline]
-    fn is_active(&self) -> bool {
-        let has_work = self.scheduler.internal_events() > self.timers.tombstones()
-            || self.processes.pending_inputs() > 0;
-        has_work && !self.is_inactive()
+    /// Returns whether a partition that will heal holds a message for a node that is not gone.
+    pub(super) fn can_held_message_arrive(&self) -> bool {
+        let mut copies = self.net.held_copies();
+        copies.any(|it| !self.faults.is_partitioned_forever(it.from, it.to) && !self.is_gone(it.to))
     }
 
     /// Reports the activity after the boot, and enables further reports if a checker needs them.

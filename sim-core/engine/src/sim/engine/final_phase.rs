@@ -45,7 +45,6 @@ impl AnyEngine<'_> {
         if !self.real_time.is_enabled() {
             let limit = next_slice(at).after(SLICE).since(SimTime::ZERO);
             self.limits.max_time = self.limits.max_time.max(limit);
-            self.faults.extend_to(self.limits.max_time);
         }
     }
 

@@ -189,16 +189,14 @@ impl AnyEngine<'_> {
         idle_since: Option<SimTime>,
     ) -> RunEnd {
         let complete = matches!(stop_reason, StopReason::Quiescent | StopReason::Time);
-        let can_wake = self.faults.can_wake_system(&self.net, |it| self.processes.is_up(it));
-        let is_inactive = self.is_inactive();
         let last_activity =
             self.idle_period.since(self.scheduler.now(), self.event_log.last_event());
         RunEnd {
             at,
             complete,
-            idle_since: if can_wake { None } else { idle_since },
+            idle_since,
             inactive_since: idle_since
-                .or((complete && is_inactive && !self.real_time.is_enabled())
+                .or((complete && !self.is_active() && !self.real_time.is_enabled())
                     .then_some(last_activity)),
         }
     }

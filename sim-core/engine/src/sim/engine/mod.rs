@@ -156,7 +156,6 @@ impl<'s, C> Engine<'s, C> {
                 setup.fault_count,
                 net.model().gst(),
                 setup.recovery_mark,
-                setup.limits.max_time,
             ),
             net,
             step: HandlerContext { env, effects: Vec::new(), uplink: None },

@@ -57,7 +57,6 @@ impl AnyEngine<'_> {
             setup.fault_count,
             self.net.model().gst(),
             setup.recovery_mark,
-            setup.limits.max_time,
         );
         self.schedule_faults();
         self.workload.jobs().for_each(|job| self.start_job(job));

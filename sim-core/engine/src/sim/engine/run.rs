@@ -109,7 +109,6 @@ impl AnyEngine<'_> {
         self.limits.max_time = self.limits.max_time.max(self.limits.horizon);
         self.limits.max_events = max_events;
         self.limits.stop_when_quiescent = true;
-        self.faults.extend_to(self.limits.max_time);
         self.run_state = RunState::Running;
     }
 
@@ -144,12 +143,6 @@ impl AnyEngine<'_> {
     pub fn continuation_end(&self) -> RunEnd {
         let now = self.scheduler.now();
         match self.run_state {
-            // Nothing happens before the time limit, even if a later fault is scheduled.
-            RunState::Stopped(reason @ StopReason::Quiescent, idle_since)
-                if self.faults.can_wake_system(&self.net, |it| self.processes.is_up(it)) =>
-            {
-                self.run_end_at(SimTime::ZERO.after(self.limits.max_time), reason, idle_since)
-            }
             RunState::Stopped(reason, idle_since) => self.run_end_at(now, reason, idle_since),
             // A handler has panicked.
             RunState::Finished => self.run_end_at(now, StopReason::Panicked, None),
@@ -286,8 +279,13 @@ impl AnyEngine<'_> {
         let max_event = breakpoint.event.min(EventId::new(self.limits.max_events));
         let mut next_check = self.next_check(max_event);
         loop {
-            // A run of a fixed length also simulates futile retransmissions.
-            if self.is_drained() || self.limits.stop_when_quiescent && self.is_stalled_and_idle() {
+            // A run of a fixed length also simulates futile retransmissions and all faults.
+            let has_ended = if self.limits.stop_when_quiescent {
+                self.is_quiescent()
+            } else {
+                self.is_drained()
+            };
+            if has_ended {
                 if !self.limits.stop_when_quiescent && last_time < end.as_nanos() {
                     return None;
                 }
@@ -424,11 +422,19 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Returns whether no messages, timers or other events are pending. The phases of faults after
-    /// the time limit do not count, and neither do retransmissions that can never arrive.
+    /// Returns whether the system is idle: nothing is due that can affect a node, even after the
+    /// time limit. Retransmissions that can never arrive do not count, and neither does an endless
+    /// series of faults that a silent system does not notice.
+    #[inline]
     #[must_use]
     pub fn is_quiescent(&self) -> bool {
-        self.is_drained() || self.is_stalled_and_idle()
+        let phases = self.scheduler.fault_phases();
+        if self.scheduler.pending() > self.timers.tombstones() + phases {
+            return self.is_stalled_and_idle();
+        }
+        self.processes.pending_inputs() == 0
+            && !self.follows_interleaving()
+            && (phases == 0 || !self.faults.has_due_phase() && !self.can_held_message_arrive())
     }
 
     /// Returns whether the system is quiescent, although links still retransmit.
@@ -436,18 +442,17 @@ impl AnyEngine<'_> {
     fn is_stalled_and_idle(&self) -> bool {
         self.timers.has_only_link_timers()
             && !self.scheduler.has_requests()
-            && self.scheduler.fault_phases() == self.faults.late_phases()
+            && self.scheduler.fault_phases() == 0
             && self.processes.pending_inputs() == 0
             && !self.follows_interleaving()
             && self.has_only_futile_traffic()
             && !self.can_links_trigger()
     }
 
-    /// Returns whether the system is quiescent, and no link retransmits.
+    /// Returns whether no event at all is pending.
     #[inline]
     fn is_drained(&self) -> bool {
-        let ignorable_entries = self.timers.tombstones() + self.faults.late_phases();
-        self.scheduler.pending() == ignorable_entries
+        self.scheduler.pending() == self.timers.tombstones()
             && self.processes.pending_inputs() == 0
             && !self.follows_interleaving()
     }

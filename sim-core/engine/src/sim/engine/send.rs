@@ -256,7 +256,7 @@ impl AnyEngine<'_> {
 
     #[inline]
     fn update_pending_max(&mut self) {
-        let pending = (self.scheduler.pending() - self.faults.late_phases()) as u64;
+        let pending = (self.scheduler.pending() - self.scheduler.fault_phases()) as u64;
         let peak = &mut self.event_log.counters_mut().peak_pending;
         *peak = pending.max(*peak);
     }

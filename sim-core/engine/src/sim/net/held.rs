@@ -30,9 +30,9 @@ impl NetworkState {
         std::mem::take(&mut self.held)
     }
 
-    /// Returns whether a copy is waiting for the partition with the number `fault` to heal.
-    pub(crate) fn is_holding_for(&self, fault: FaultNumber) -> bool {
-        self.held.iter().any(|held| held.fault == fault)
+    /// Returns the copies that are waiting for a partition to heal.
+    pub(crate) fn held_copies(&self) -> impl Iterator<Item = &Transit> {
+        self.held.iter().map(|held| &held.copy)
     }
 
     /// Returns the number of copies that are waiting for a partition to heal.
