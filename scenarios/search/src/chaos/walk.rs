@@ -6,20 +6,27 @@
 use engine::sim::RandomWalk;
 use format::FaultDuration;
 use format::{
-    Assertion, AssertionKind, AssumedGuarantee, FaultFamily, FaultKind, RequestSchedule, Scenario,
+    Assertion, AssertionKind, AssumedGuarantee, FaultDefinition, FaultFamily, FaultKind, NodeSet,
+    Offset, RequestSchedule, Scenario, Skew,
 };
+use kernel::time::SimDuration;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
 use super::Chaos;
+use super::generate::round_duration;
 use super::perturbation::{Perturbation, WorkloadSize};
 use crate::policy::Policy;
-use crate::sampling::fault_probability;
+use crate::sampling::{fault_probability, log_uniform, one_of};
 
 /// Maximum number of steps of a walk, per node.
 const STEPS_PER_NODE: u32 = 160;
 /// The percentage of the walks that duplicate messages, if the network may do so.
 const DUPLICATING_PERCENT: u32 = 25;
+/// The percentage of the walks whose nodes have different wall clocks, if clocks may be wrong.
+const SKEWED_PERCENT: u32 = 50;
+/// The range of a skew, from the time between two steps to more than the duration of most walks.
+const SKEWS: [SimDuration; 2] = [SimDuration::from_millis(1), SimDuration::from_secs(1_000)];
 /// The sizes of a workload.
 const SIZES: [WorkloadSize; 4] = [
     WorkloadSize::AtMost(1),
@@ -54,8 +61,10 @@ pub(crate) fn has_relaxed_runs(scenario: &Scenario) -> bool {
 pub(crate) fn allows_walks(scenario: &Scenario, families: &[FaultFamily]) -> bool {
     // A walk has no time scale, so it cannot follow a schedule of faults.
     let has_schedule = scenario.faults.iter().any(|fault| {
-        let is_static = matches!(fault.kind, FaultKind::Chaos { .. } | FaultKind::Byzantine { .. })
-            && fault.trigger.is_none()
+        let is_static = matches!(
+            fault.kind,
+            FaultKind::Chaos { .. } | FaultKind::Byzantine { .. } | FaultKind::Skew { .. }
+        ) && fault.trigger.is_none()
             && fault.end == FaultDuration::Forever;
         !is_static && !fault.is_initial_upgrade()
     });
@@ -111,7 +120,25 @@ impl Chaos {
             links_guarantee: self.walk_links,
             // Protocols filter duplicates only if the network can produce them.
             duplicate: duplicates.then(|| fault_probability(rng)),
+            faults: self.initial_skews(rng),
             ..Perturbation::default()
         }
+    }
+
+    /// Generates the skews of a walk, which last from time zero.
+    fn initial_skews(&self, rng: &mut ChaCha8Rng) -> Vec<FaultDefinition> {
+        let mut skews = Vec::new();
+        if !self.families.contains(&FaultFamily::Clocks) || !rng.random_ratio(SKEWED_PERCENT, 100) {
+            return skews;
+        }
+        for node in (0..self.nodes).map(NodeSet::One) {
+            let size = round_duration(log_uniform(rng, SKEWS[0].as_nanos(), SKEWS[1].as_nanos()));
+            let nanos = one_of(rng, &[-1, 0, 1]) * size.as_nanos().cast_signed();
+            if nanos != 0 {
+                let offset = Skew::By(Offset::from_nanos(nanos));
+                skews.push(FaultDefinition::new(FaultKind::Skew { node, offset }));
+            }
+        }
+        skews
     }
 }
