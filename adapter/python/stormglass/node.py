@@ -146,7 +146,7 @@ class Node:
 
     @_provided
     def now(self) -> float:
-        """The monotonic clock, which timers use. It can drift, but never jumps."""
+        """The monotonic clock, which timers use. It can drift, and restarts at zero after a crash."""
         return running().read_clock(1) / 1e9
 
     @_provided

@@ -200,8 +200,8 @@ impl<M: StateMachine> Context<M> {
         self.start_timer(latency, timer, Some(file.sync_completion()));
     }
 
-    /// Reads this node's monotonic clock, which starts at zero with the run. It can drift, but does
-    /// not advance during a handler.
+    /// Reads this node's monotonic clock, which starts at zero with the run and after a crash. It
+    /// can drift, but does not advance during a handler.
     #[must_use]
     pub fn elapsed(&self) -> Duration {
         let env = &mut self.state().env;

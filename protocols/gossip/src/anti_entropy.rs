@@ -128,6 +128,7 @@ impl<P: Payload> Protocol for AntiEntropy<P> {
         match event {
             Event::Boot(boot) => {
                 self.ids.boot(boot.incarnation);
+                self.rounds.boot(boot.incarnation, fx);
                 self.reset_idle_limit(fx);
             }
             Event::Request(Multicast(payload)) => {

@@ -4,7 +4,7 @@
 //! Synchronous rounds are the cycles of Demers et al. 1987: contacts are made at the start of a
 //! cycle, and decisions use the state at that time. A round starts at every multiple of the period
 //! on the local monotonic clock, so processes with accurate clocks agree on rounds without
-//! communicating.
+//! communicating. A process that restarts takes the elapsed time from its wall clock.
 //!
 //! An exchange must complete within its round. Message delays must therefore be below half a period
 //! for a two-message exchange, and below a third for a three-message exchange. An idle process has
@@ -70,6 +70,8 @@ pub struct Rounds {
     period: SimDuration,
     model: RoundModel,
     timer_armed: bool,
+    /// The time from the start of round 0 until this incarnation booted.
+    booted_after: SimDuration,
     /// Number of local rounds started. Used only in the asynchronous model.
     local_round: u32,
 }
@@ -85,7 +87,20 @@ impl Rounds {
     #[must_use]
     pub fn new(period: SimDuration, model: RoundModel) -> Self {
         assert!(period > SimDuration::ZERO, "the round period must be positive");
-        Rounds { period, model, timer_armed: false, local_round: 0 }
+        Rounds {
+            period,
+            model,
+            timer_armed: false,
+            booted_after: SimDuration::ZERO,
+            local_round: 0,
+        }
+    }
+
+    /// Aligns the rounds of a restarted process, whose monotonic clock is at zero again.
+    pub(super) fn boot<P: Protocol>(&mut self, incarnation: u32, fx: &mut impl Effects<P>) {
+        if incarnation > 0 && self.model != RoundModel::Asynchronous {
+            self.booted_after = fx.now().since(fx.monotonic());
+        }
     }
 
     /// Returns the current round number.
@@ -160,7 +175,7 @@ impl Rounds {
 
     /// Returns the synchronous round number and the time elapsed in that round, in nanoseconds.
     fn round_and_offset<P: Protocol>(&self, fx: &mut impl Effects<P>) -> (u64, u64) {
-        let clock = u64::try_from(fx.monotonic().as_nanos()).unwrap_or(0);
+        let clock = u64::try_from(fx.monotonic().after(self.booted_after).as_nanos()).unwrap_or(0);
         let period = self.period.as_nanos();
         (clock / period, clock % period)
     }

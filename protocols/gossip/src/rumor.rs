@@ -147,6 +147,7 @@ impl<P: Payload> Protocol for RumorMongering<P> {
         match event {
             Event::Boot(boot) => {
                 self.ids.boot(boot.incarnation);
+                self.rounds.boot(boot.incarnation, fx);
                 self.schedule_round(fx);
             }
             Event::Request(Multicast(payload)) => {

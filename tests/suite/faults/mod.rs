@@ -1,5 +1,6 @@
 //! Tests the effect of each fault on processes and messages, using the output of a scripted node.
 
+mod clocks;
 mod interactions;
 mod membership;
 mod network;

@@ -116,7 +116,12 @@ fn random_seed(mut fx: Fx<'_>) -> u64 {
 
 impl Host {
     /// Boots the machine after a power loss, or else a new one.
-    pub fn boot(settings: ServersSettings, previous: Option<Hardware>, mut fx: Fx<'_>) -> Host {
+    pub fn boot(
+        settings: ServersSettings,
+        previous: Option<Hardware>,
+        is_restart: bool,
+        mut fx: Fx<'_>,
+    ) -> Host {
         // A machine mounts the scenario's directory even before it starts a program.
         require(settings.permit);
         if fx.env().is_real_time {
@@ -131,7 +136,7 @@ impl Host {
         };
         let last_fault = previous.as_ref().map(|_| "a power loss");
         // A disk that replaces a lost one has none of the earlier damage.
-        let corruptions = Rc::new(Cell::new(if fx.monotonic().as_nanos() > 0 {
+        let corruptions = Rc::new(Cell::new(if is_restart || fx.monotonic().as_nanos() > 0 {
             fx.env().corruptions.len()
         } else {
             0

@@ -71,8 +71,9 @@ impl Protocol for Layer {
     const IS_OPAQUE: bool = true;
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
-        if let Event::Boot(Boot { disk: Volume { machine }, .. }) = &event {
-            let host = Host::boot(self.settings.0.clone(), machine.0.clone(), fx);
+        if let Event::Boot(boot) = &event {
+            let hardware = boot.disk.machine.0.clone();
+            let host = Host::boot(self.settings.0.clone(), hardware, boot.is_recovery(), fx);
             fx.persist(Volume { machine: Opaque(Some(host.hardware.clone())) });
             self.host.0 = Some(Rc::new(RefCell::new(host)));
         }

@@ -23,18 +23,27 @@ use crate::clock_sync::{ClockSync, Synchronize, Synchronized};
 
 const SERVER: NodeId = NodeId(0);
 
+/// The identity of an attempt.
+#[payload(Copy)]
+#[display("{self:?}")]
+pub struct Attempt {
+    /// The client's incarnation. The monotonic clock repeats its readings after a restart.
+    incarnation: u32,
+    /// The client's monotonic time at the start.
+    started_at: LocalTime,
+}
+
 /// A message between a client and the time server.
 #[payload(Copy)]
 pub enum Message {
-    /// A request for the time. It carries the client's monotonic time, which identifies the
-    /// attempt.
+    /// A request for the time.
     #[display("TimeRequest")]
-    TimeRequest(LocalTime),
+    TimeRequest(Attempt),
     /// The server's response.
     #[display("TimeResponse{{{}ns}}", time.as_nanos())]
     TimeResponse {
-        /// The timestamp of the request.
-        origin: LocalTime,
+        /// The attempt of the request.
+        origin: Attempt,
         /// The reading of the server's wall clock.
         time: LocalTime,
     },
@@ -49,8 +58,8 @@ struct Timeout;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Cristian {
     settings: CristianSettings,
-    /// The monotonic time at which the current attempt started.
-    attempt: Option<LocalTime>,
+    incarnation: u32,
+    attempt: Option<Attempt>,
     /// The synchronized clock minus the wall clock, in nanoseconds.
     offset: i64,
 }
@@ -64,7 +73,8 @@ impl Protocol for Cristian {
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Request(Synchronize) if self.attempt.is_none() => self.start_attempt(fx),
-            Event::Boot(_) | Event::Request(Synchronize) => (),
+            Event::Request(Synchronize) => (),
+            Event::Boot(boot) => self.incarnation = boot.incarnation,
             Event::Timer(Timeout) => {
                 fx.mark("attempt_timed_out");
                 self.start_attempt(fx);
@@ -75,7 +85,7 @@ impl Protocol for Cristian {
                     fx.send(from, Message::TimeResponse { origin, time });
                 }
                 Message::TimeResponse { origin, time } if self.attempt == Some(origin) => {
-                    let round_trip = fx.monotonic().since(origin);
+                    let round_trip = fx.monotonic().since(origin.started_at);
                     self.set_clock(time, round_trip, fx);
                 }
                 Message::TimeResponse { .. } => fx.mark("stale_sample_ignored"),
@@ -86,7 +96,7 @@ impl Protocol for Cristian {
 
 impl Cristian {
     fn start_attempt(&mut self, fx: &mut impl Effects<Self>) {
-        let origin = fx.monotonic();
+        let origin = Attempt { incarnation: self.incarnation, started_at: fx.monotonic() };
         self.attempt = Some(origin);
         fx.send(SERVER, Message::TimeRequest(origin));
         fx.arm(Timeout, self.settings.timeout);
@@ -179,6 +189,6 @@ impl ProtocolSpec for CristianSettings {
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
-        Cristian { settings: self, attempt: None, offset: 0 }
+        Cristian { settings: self, incarnation: 0, attempt: None, offset: 0 }
     }
 }

@@ -176,6 +176,9 @@ impl Instance {
             Event::Boot(boot) => {
                 self.kills = fx.env().kills;
                 let is_recovery = boot.is_recovery();
+                if is_recovery {
+                    self.meter.booted_after = fx.now().since(fx.monotonic());
+                }
                 self.executor.boot(boot, fx);
                 self.start_process(fx);
                 if is_recovery {

@@ -21,6 +21,9 @@ pub(super) struct UsageMeter {
     usage: Usage,
     /// The time up to which `usage` is complete.
     until: LocalTime,
+    /// The time from the start of the run until this incarnation booted, which aligns its reports
+    /// with those of the other nodes.
+    pub(super) booted_after: SimDuration,
     is_armed: bool,
     peak: Peak,
 }
@@ -118,8 +121,8 @@ impl Instance {
             }
             if !core::mem::replace(&mut self.meter.is_armed, true) {
                 let interval = Usage::INTERVAL.as_nanos();
-                let remaining = interval - elapsed(now).as_nanos() % interval;
-                fx.arm(Timer::Usage, SimDuration::from_nanos(remaining));
+                let phase = elapsed(now.after(self.meter.booted_after)).as_nanos() % interval;
+                fx.arm(Timer::Usage, SimDuration::from_nanos(interval - phase));
             }
         }
     }

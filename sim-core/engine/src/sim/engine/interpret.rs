@@ -33,6 +33,7 @@ const HANDLER_VISIBLE_FLAGS: NodeFlags = NodeFlags::CLOCK
     .with(NodeFlags::BYZANTINE_SENDS)
     .with(NodeFlags::BROWNOUT)
     .with(NodeFlags::KILLED)
+    .with(NodeFlags::RESTARTED)
     .with(NodeFlags::DISK);
 
 impl AnyEngine<'_> {

@@ -4,7 +4,7 @@
 //!   transmit queues and the remaining effects of its current handler. Messages that have left it
 //!   still arrive, unless the fault selects them for loss.
 //! * **Crash-recovery:** the node later restarts as a new incarnation. Its program is rebuilt and
-//!   boots from its disk, so only durable writes survive.
+//!   boots from its disk, so only durable writes survive. Its monotonic clock restarts at zero.
 //! * **Leave and join:** a node that leaves first runs a handler, and properties observe that it
 //!   left. A node that joins boots as after a restart.
 //! * **Pause:** the node keeps its state, and its inputs wait.
@@ -73,6 +73,9 @@ impl AnyEngine<'_> {
     pub(super) fn boot(&mut self, node: NodeId, cause: EventCause) {
         self.complete_upgrade(node);
         let incarnation = self.processes.incarnation(node);
+        if incarnation > 0 {
+            self.processes.restart_clock(node, self.scheduler.now());
+        }
         self.handle(node, ErasedEvent::Boot { incarnation }, cause);
     }
 

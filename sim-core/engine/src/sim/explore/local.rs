@@ -9,7 +9,7 @@ use kernel::env::{ChoicePoint, ChoiceSource, ReadCounts};
 use kernel::id::NodeId;
 use kernel::protocol_spec::HostingError;
 use kernel::random::mix;
-use kernel::time::{SimDuration, SimTime};
+use kernel::time::{LocalTime, SimDuration, SimTime};
 
 use super::clients::{Clients, Group};
 use super::{Abort, ExploreError, Interner, Memo, Mode, Part, Start, Violated, to_id};
@@ -53,6 +53,8 @@ pub(super) struct LocalState {
     /// initial state.
     pub(super) process: u32,
     incarnation: u32,
+    /// The time at which the monotonic clock was zero.
+    booted_at: SimTime,
     /// The number of requests that the node has yet to receive.
     pub(super) remaining_requests: usize,
     pub(super) clients: Clients,
@@ -219,6 +221,7 @@ impl<'e, 's> Locals<'e, 's> {
         for (index, &saved) in start.processes.iter().enumerate() {
             let node = node_id(index);
             self.engine.cluster.load_process(node, saved);
+            let uptime = self.engine.processes.clock(node).monotonic(start.at).as_nanos();
             let mut state = LocalState {
                 node,
                 status: match (start.has_booted, self.engine.processes.is_up(node)) {
@@ -228,6 +231,7 @@ impl<'e, 's> Locals<'e, 's> {
                 },
                 process: self.intern_process(node),
                 incarnation: self.engine.processes.incarnation(node),
+                booted_at: SimTime::from_nanos(start.at.as_nanos().saturating_add_signed(-uptime)),
                 remaining_requests: 0,
                 clients: Clients::new(node, &self.groups),
                 timers: Vec::new(),
@@ -306,6 +310,7 @@ impl<'e, 's> Locals<'e, 's> {
             Input::Restart => {
                 state.status = Status::Up;
                 state.incarnation += 1;
+                state.booted_at = clock;
                 observed.push(Observed::Recovered(node));
                 Some(None)
             }
@@ -482,6 +487,7 @@ impl<'e, 's> Locals<'e, 's> {
         };
         let context = &mut engine.step;
         context.set_node_and_clock(node, clock);
+        context.env.monotonic = LocalTime::default().after(clock.since(state.booted_at));
         let choices = choices.iter().copied().map(ChoiceValue::Option);
         context.env.choices = ChoiceSource::enumerated(choices.collect());
         context.env.reads = ReadCounts::default();

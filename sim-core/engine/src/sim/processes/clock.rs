@@ -1,9 +1,9 @@
 //! Per-node clocks with skew and drift. A node reads only its local clocks, never virtual time.
 //!
 //! * The monotonic clock advances by 1 + `ppm` / 10⁶ seconds per virtual second (drift). It never
-//!   jumps, and timers use it.
-//! * The wall clock is the monotonic clock plus an offset (skew). A step changes the offset, so the
-//!   wall clock can go backward.
+//!   jumps while the node is up, and timers use it. It starts at zero when the node restarts.
+//! * The wall clock has the same rate and an offset (skew), and continues across restarts. A step
+//!   changes the offset, so the wall clock can go backward.
 
 use kernel::time::{LocalTime, SimDuration, SimTime};
 
@@ -13,14 +13,16 @@ use crate::trace::FaultNumber;
 /// The wall clock and the monotonic clock of a node, as functions of virtual time.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct NodeClock {
-    /// Offset of the wall clock from the monotonic clock in nanoseconds, including steps.
+    /// Offset of the wall clock from the monotonic clock in nanoseconds, including steps and the
+    /// time before the last restart.
     pub(super) offset: i64,
     /// Drift rate of both clocks in parts per million. Greater than −1,000,000, so the clocks never
     /// stop.
     ppm: i64,
     /// Time of the last change of the drift rate.
     rate_changed_at: SimTime,
-    /// Reading of the monotonic clock at `rate_changed_at`, in nanoseconds.
+    /// Reading of the monotonic clock at `rate_changed_at`, in nanoseconds. It is negative if the
+    /// node has restarted since then.
     base_reading: i64,
     /// The active skew and drift faults.
     pub(super) skews: Vec<FaultNumber>,
@@ -33,6 +35,13 @@ impl NodeClock {
         let elapsed = i128::from(now.as_nanos()) - i128::from(self.rate_changed_at.as_nanos());
         let drift = (elapsed * i128::from(self.ppm)).div_euclid(1_000_000);
         to_local_time(i128::from(self.base_reading) + elapsed + drift)
+    }
+
+    /// Restarts the monotonic clock at zero. The wall clock continues.
+    pub(super) fn restart(&mut self, now: SimTime) {
+        let uptime = self.monotonic(now).as_nanos();
+        self.base_reading = self.base_reading.saturating_sub(uptime);
+        self.offset = self.offset.saturating_add(uptime);
     }
 
     /// Sets the drift rate to the sum of the active drift faults, starting at `now`.

@@ -35,6 +35,8 @@ impl NodeFlags {
     pub(crate) const SENDER_CRASHED: NodeFlags = NodeFlags(1 << 12);
     /// A fault adds loss or delay to channels from the node.
     pub(crate) const DEGRADED: NodeFlags = NodeFlags(1 << 13);
+    /// The node has restarted, so its monotonic clock is behind its wall clock.
+    pub(crate) const RESTARTED: NodeFlags = NodeFlags(1 << 14);
     /// The flags of the faults that change how a node handles events.
     pub(crate) const ALTERS_STEPS: NodeFlags = NodeFlags::BUSY
         .with(NodeFlags::SLOW)

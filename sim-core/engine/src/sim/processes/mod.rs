@@ -13,6 +13,7 @@ use std::collections::BTreeMap;
 use kernel::id::{NodeId, VersionId};
 use kernel::property::Moment;
 use kernel::random::{LazyDrawKey, Purpose};
+use kernel::time::SimTime;
 
 use super::ids::node_id;
 use super::node_set::NodeBitSet;
@@ -108,6 +109,12 @@ impl Processes {
         self.fault_state(node).version = version;
         // With this flag, handlers see the version.
         self.set_flag(node, NodeFlags::KILLED, true);
+    }
+
+    /// Restarts the monotonic clock of a node at zero.
+    pub(crate) fn restart_clock(&mut self, node: NodeId, now: SimTime) {
+        self.fault_state(node).clock.restart(now);
+        self.set_flag(node, NodeFlags::RESTARTED, true);
     }
 
     /// Loads the flags for the given upcoming events into the CPU cache.
