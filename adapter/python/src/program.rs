@@ -74,8 +74,10 @@ pub struct Description {
     marks: Vec<Name>,
     gauges: Vec<Name>,
     samples: Vec<Name>,
-    /// The class attributes that a scenario can set, with their defaults.
+    /// The class attributes that a scenario can set, each with a value of its type.
     pub settings: Vec<(Name, serde_json::Value)>,
+    /// The settings that have one value in all classes, with that value.
+    pub defaults: Vec<(Name, serde_json::Value)>,
     pub operations: Vec<Operation>,
     pub properties: Vec<PropertyClass>,
     /// The name of the first class.

@@ -101,14 +101,15 @@ impl<P: PortSpec> ProtocolSpec for Python<P> {
 
     fn hosting(&self) -> Hosting {
         let Program { interpreter, source, description, .. } = self.settings.program;
-        Hosting::external(ExternalProgram {
+        let hosting = Hosting::external(ExternalProgram {
             path: interpreter.path(),
             directory: source.directory.clone(),
             is_reproducible: true,
             code_hash: Some(description.code_hash),
             interpreter: Some(description.interpreter.clone()),
             interpreter_limit: description.interpreter_limit.clone(),
-        })
+        });
+        Hosting { redundant_settings: self.settings.redundant_attributes(), ..hosting }
     }
 
     fn grant(&mut self, permit: Permit) {

@@ -89,6 +89,15 @@ impl PythonSettings {
         })
     }
 
+    /// Returns the attributes that the scenario sets to the values that all classes have anyway.
+    pub(crate) fn redundant_attributes(&self) -> Vec<&'static str> {
+        let is_stated = |(name, default): &&(Name, Json)| {
+            self.attributes.contains(&(name.0.into(), default.clone().into()))
+        };
+        let defaults = self.program.description.defaults.iter();
+        defaults.filter(is_stated).map(|(name, _)| name.0).collect()
+    }
+
     /// Returns a node or a property before its first event.
     pub(crate) fn new_object(&self) -> Object {
         let HostContext { memory_limit: memory, reuses_steps, compares_attributes, .. } =

@@ -124,6 +124,7 @@ class Program:
             "gauges": names["gauge"],
             "samples": names["sample"],
             "settings": sorted(_find_settings(self.blueprints).items()),
+            "defaults": _find_defaults(self.parts),
             "operations": [_describe_operation(name, it) for name, it in self.operations.items()],
             "properties": [_describe_property(name, *it) for name, it in self.properties.items()],
             "name": self.roots[0].__name__,
@@ -410,6 +411,17 @@ def _find_settings(blueprints: list[Blueprint]) -> dict[str, Any]:
                 raise LoadError(f"two components have the setting `{part.prefix}{name}`; rename one of them")
             settings[part.prefix + name] = type(getattr(part.cls, name))()
     return settings
+
+
+def _find_defaults(parts: Iterable[Part]) -> list[tuple[str, Any]]:
+    """Returns the settings that have one value in all classes, if JSON can represent that value."""
+    values: dict[str, set[Any]] = {}
+    for part in parts:
+        for name in part.setting_names:
+            value = part.settings.get(name, getattr(part.cls, name))
+            is_finite = _is_setting(name, value) and (isinstance(value, str) or abs(value) < 2**63)
+            values.setdefault(part.prefix + name, set()).add(value if is_finite else None)
+    return [(name, *it) for name, it in sorted(values.items()) if len(it) == 1]
 
 
 def _is_setting(name: str, value: Any) -> bool:

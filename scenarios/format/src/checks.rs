@@ -133,6 +133,35 @@ pub(super) fn warn_if_after_stop(f: &mut Fields<'_>, scenario: &Scenario, stop: 
     warnings.into_iter().for_each(|diagnostic| f.report(diagnostic));
 }
 
+/// Warns about each upgrade that starts before an earlier one has ended, unless both have only one
+/// target.
+pub(super) fn warn_if_stages_overlap(f: &Fields<'_>, scenario: &Scenario) {
+    let nodes = scenario.faultable_nodes();
+    let upgrades = scenario.faults.iter().filter_map(|it| Some((it, it.upgrade_times(nodes)?)));
+    let upgrades = Vec::from_iter(upgrades);
+    let is_rollout = |fault: &FaultSpec| match &fault.kind {
+        FaultKind::Upgrade { node, .. } => node.size(nodes) > 1,
+        _ => false,
+    };
+    for &(fault, (start, _)) in &upgrades {
+        let is_overlapped = |(other, (from, until)): &&(&FaultSpec, _)| {
+            (from, other.index) < (&start, fault.index)
+                && start < *until
+                && (is_rollout(fault) || is_rollout(other))
+        };
+        if let Some((earlier, (_, end))) = upgrades.iter().find(is_overlapped) {
+            let title = format!("this upgrade starts at {start}, before an earlier one has ended");
+            let help = format!(
+                "start it after {end}; to overlap them on purpose, write one `Upgrade` for each node"
+            );
+            let diagnostic = Diagnostic::warning(Code::W204, fault.span, title)
+                .label("overlaps another upgrade")
+                .secondary_label(earlier.span, format!("lasts until {end}"));
+            f.report(diagnostic.help(help, Vec::new()));
+        }
+    }
+}
+
 /// Checks that the topology and the routing let the protocol reach the nodes that it addresses.
 pub(super) fn check_reachability(f: &mut Fields<'_>, scenario: &Scenario) {
     let graph = &scenario.overlay;

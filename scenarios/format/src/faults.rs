@@ -220,7 +220,7 @@ declare_keywords! {
         node: Rollout => Rollout::parse,
         /// Settings of the new version
         set: SettingChanges => SettingChanges::declare,
-        /// Downtime of each node
+        /// Downtime of each node, and the pause before the next one
         downtime: Downtime => Downtime::parse,
         /// Time for which each node keeps running before it stops. Meanwhile, the callers of a
         /// service take it out of rotation.

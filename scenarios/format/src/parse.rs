@@ -6,7 +6,7 @@ use registry::{ConfiguredProtocol, NodeKind, RegistryEntry};
 
 use super::checks::{
     check_edge_bandwidths, check_lossy_faults, check_message_kinds, check_mtu,
-    check_payload_memory, check_reachability, warn_if_after_stop,
+    check_payload_memory, check_reachability, warn_if_after_stop, warn_if_stages_overlap,
 };
 use super::churn::check_activation_limit;
 use super::environment::Environment;
@@ -207,6 +207,7 @@ pub(super) fn parse_scenario(
     if parsed.interleaving.is_none() {
         warn_if_after_stop(f, &parsed, stop_span);
     }
+    warn_if_stages_overlap(f, &parsed);
     check_memory_limit(f, &parsed, stop_span);
     check_activation_limit(f, &parsed);
     check_reachability(f, &parsed);

@@ -96,19 +96,45 @@ impl Scenario {
     }
 
     /// Returns the `text` of a saved failure in `directory`, in which each upgrade has the settings
-    /// and the drain of this scenario's upgrade at the same position.
+    /// and the drain of this scenario's upgrade at the same position. The upgrades into which a
+    /// search has split a rollout count as one.
     pub fn replace_versions_in(&self, text: &str, directory: &Path) -> Option<String> {
         let moved = self.with_paths(|file| file.path_from(directory));
         let mut upgrades = moved.faults.iter().filter(|it| it.kind.is_upgrade());
+        let listed = listed_faults(text);
         let mut text = text.to_owned();
-        for (index, _) in listed_faults(&text).iter().enumerate().filter(|(_, it)| it.is_upgrade) {
-            let FaultKind::Upgrade { set, drain, .. } = &upgrades.next()?.kind else { continue };
+        let mut current = None;
+        let mut parts: Vec<&ListedFault> = Vec::new();
+        for (index, saved) in listed.iter().enumerate().filter(|(_, it)| it.is_upgrade) {
+            let has_room = matches!(
+                current,
+                Some(&FaultKind::Upgrade { ref node, .. }) if node.size(self.nodes) > parts.len() as u64
+            );
+            if !has_room || !parts.iter().all(|it| self.can_share_rollout(it, saved)) {
+                current = Some(&upgrades.next()?.kind);
+                parts.clear();
+            }
+            parts.push(saved);
+            let Some(FaultKind::Upgrade { set, drain, .. }) = current else { continue };
             for (field, value) in [("set", set.to_string()), ("drain", format!("\"{drain}\""))] {
                 let path = ["faults", &index.to_string(), field];
                 text = edit(&text, None, &path, &Change::Set(value))?;
             }
         }
         Some(text)
+    }
+
+    /// Returns whether two saved upgrades differ only in their single nodes and their times.
+    fn can_share_rollout(&self, first: &ListedFault, second: &ListedFault) -> bool {
+        let fields = |name| [first, second].map(|it| source_of(&it.text, None, &[name]));
+        let is_equal = |name| matches!(fields(name), [a, b] if a == b);
+        let is_one_node = |text: &str| {
+            let members = self.names.lookup(text.trim_matches('"'), self.nodes);
+            text.parse::<u32>().is_ok() || matches!(members.as_deref(), Some([(a, b)]) if a == b)
+        };
+        is_equal("set")
+            && !is_equal("node")
+            && fields("node").iter().all(|it| it.as_deref().is_some_and(is_one_node))
     }
 
     /// Returns the `text` of a saved failure in `directory`, with this scenario's upgrades instead

@@ -40,6 +40,13 @@ impl Rollout {
         self.0.iter().map(size).sum()
     }
 
+    /// Returns the time from the start of one target to that of the next: its drain, its downtime,
+    /// and an equally long pause in which the versions meet.
+    #[must_use]
+    pub const fn period(drain: SimDuration, Downtime(downtime): Downtime) -> SimDuration {
+        drain.saturating_add(downtime.saturating_mul(2))
+    }
+
     /// Returns the nodes that can be targets, as inclusive ranges.
     pub(crate) fn candidates(&self, nodes: u32) -> Vec<(u32, u32)> {
         let all = || vec![(0, nodes.saturating_sub(1))];
@@ -137,7 +144,7 @@ impl Downtime {
 
     pub(crate) fn parse(f: &mut Fields<'_>) -> Downtime {
         let form = positive_time().or(Downtime::DEFAULT.0);
-        Downtime(f.field("for", form, "Downtime of each node"))
+        Downtime(f.field("for", form, "Downtime of each node, and the pause before the next one"))
     }
 }
 

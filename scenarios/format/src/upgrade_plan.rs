@@ -9,17 +9,46 @@ use std::collections::BTreeSet;
 use kernel::time::SimDuration;
 
 use crate::environment::Environment;
-use crate::faults::{FaultDefinition, FaultKind};
+use crate::faults::{FaultDefinition, FaultKind, FaultSpec};
+use crate::scenario::Scenario;
+use crate::syntax::source_span::SourceSpan;
 use crate::triggers::TriggerSpec;
-use crate::upgrade::SettingChanges;
+use crate::upgrade::{Rollout, SettingChanges};
+
+impl FaultDefinition {
+    /// Returns the earliest start and the latest end of an upgrade of a cluster in which faults can
+    /// affect `nodes` nodes. Returns `None` for another fault, or if an event triggers it.
+    #[must_use]
+    pub fn upgrade_times(&self, nodes: u32) -> Option<(SimDuration, SimDuration)> {
+        let FaultKind::Upgrade { node, downtime, drain, .. } = &self.kind else { return None };
+        if self.is_initial_upgrade() {
+            return Some((SimDuration::ZERO, SimDuration::ZERO));
+        }
+        let (TriggerSpec::At(latest) | TriggerSpec::Between(_, latest)) = self.trigger.as_ref()?
+        else {
+            return None;
+        };
+        let predecessors = node.size(nodes).saturating_sub(1);
+        let wait = Rollout::period(*drain, *downtime).saturating_mul(predecessors);
+        let end = [wait, *drain, downtime.0].into_iter().fold(*latest, SimDuration::saturating_add);
+        Some((self.earliest_start(), end))
+    }
+}
 
 impl Environment {
     /// Returns whether the upgrades are an initial part of those of `plan`, at any times and with
-    /// any order of their targets. Nodes that this cluster lacks are disregarded.
+    /// any order of their targets. Each target can have an `Upgrade` of its own, as in the runs of a
+    /// search. Nodes that this cluster lacks are disregarded.
     #[must_use]
-    pub fn follows_upgrades_of(&self, plan: &Environment) -> bool {
-        let own = self.stages(self.nodes);
-        let planned = plan.stages(self.nodes);
+    pub fn follows_upgrades_of(&self, plan: &Scenario) -> bool {
+        let planned_nodes = plan.faultable_nodes();
+        let nodes = self.nodes.saturating_sub(plan.nodes - planned_nodes);
+        let planned = plan.stages(planned_nodes, nodes, |stage, next| stage.span == next.span);
+        let own = self.stages(nodes, nodes, |stage, next| {
+            planned
+                .get(stage.position)
+                .is_some_and(|it| stage.size < it.size && next.is_part_of(it))
+        });
         if own.len() > planned.len() {
             return false;
         }
@@ -37,16 +66,29 @@ impl Environment {
                 }
             };
             stage.is_part_of(planned)
-                && (!is_needed(planned) || stage.completes(planned))
+                && (!is_needed(planned) || stage.size >= planned.size)
                 && pairs().all(keeps_relation)
         };
         !omitted.iter().any(is_needed) && pairs().all(follows_plan)
     }
 
-    /// Returns the upgrades in the order of the faults, with only their targets below `nodes`.
-    fn stages(&self, nodes: u32) -> Vec<Stage<'_>> {
-        let upgrades = self.faults.iter().filter(|it| it.kind.is_upgrade()).enumerate();
-        upgrades.filter_map(|(position, it)| Stage::new(position, it, self.nodes, nodes)).collect()
+    /// Returns the upgrades of a cluster of `nodes` nodes in the order of the faults, with only their
+    /// targets below `limit`. Joins the consecutive parts of a rollout that `is_same_stage` accepts.
+    fn stages(
+        &self,
+        nodes: u32,
+        limit: u32,
+        is_same_stage: impl Fn(&Stage<'_>, &Stage<'_>) -> bool,
+    ) -> Vec<Stage<'_>> {
+        let mut stages: Vec<Stage<'_>> = Vec::new();
+        for fault in &self.faults {
+            let Some(next) = Stage::new(stages.len(), fault, nodes, limit) else { continue };
+            match stages.last_mut() {
+                Some(last) if last.can_join(&next) && is_same_stage(last, &next) => last.join(next),
+                _ => stages.push(next),
+            }
+        }
+        stages
     }
 }
 
@@ -54,6 +96,8 @@ impl Environment {
 struct Stage<'a> {
     /// The position among the upgrades.
     position: usize,
+    /// The location in the user's file.
+    span: SourceSpan,
     changes: &'a SettingChanges,
     drain: SimDuration,
     is_initial: bool,
@@ -61,32 +105,56 @@ struct Stage<'a> {
     times: Option<(SimDuration, SimDuration)>,
     /// The targets, unless they are selected during the run.
     targets: Option<BTreeSet<u32>>,
+    /// The number of targets.
+    size: u64,
 }
 
 impl<'a> Stage<'a> {
-    fn new(position: usize, fault: &'a FaultDefinition, nodes: u32, limit: u32) -> Option<Self> {
-        let FaultKind::Upgrade { node, set, downtime, drain } = &fault.kind else { return None };
-        let is_initial = fault.is_initial_upgrade();
-        let length = drain.saturating_add(downtime.0).saturating_mul(node.size(nodes));
-        let times = match fault.trigger {
-            _ if is_initial => Some((SimDuration::ZERO, SimDuration::ZERO)),
-            Some(TriggerSpec::At(latest) | TriggerSpec::Between(_, latest)) => {
-                Some((fault.earliest_start(), latest.saturating_add(length)))
-            }
-            _ => None,
-        };
+    fn new(position: usize, fault: &'a FaultSpec, nodes: u32, limit: u32) -> Option<Self> {
+        let FaultKind::Upgrade { node, set, drain, .. } = &fault.kind else { return None };
         let ranges: Option<Vec<_>> = node.0.iter().map(|it| it.static_ranges(nodes)).collect();
-        let targets = ranges.map(|ranges| {
+        let targets: Option<BTreeSet<_>> = ranges.map(|ranges| {
             let targets = ranges.into_iter().flatten().flat_map(|(first, last)| first..=last);
             targets.filter(|it| *it < limit).collect()
         });
-        Some(Stage { position, changes: set, drain: *drain, is_initial, times, targets })
+        Some(Stage {
+            position,
+            span: fault.span,
+            changes: set,
+            drain: *drain,
+            is_initial: fault.is_initial_upgrade(),
+            times: fault.upgrade_times(nodes),
+            size: targets.as_ref().map_or(node.size(limit), |it| it.len() as u64),
+            targets,
+        })
     }
 
-    /// Returns whether this upgrade ends before `other` starts. Without times, the file decides.
+    /// Returns whether two upgrades could be one rollout: they give other nodes the same settings,
+    /// and never at the same time.
+    fn can_join(&self, other: &Stage<'_>) -> bool {
+        let targets = self.targets.as_ref().zip(other.targets.as_ref());
+        self.changes == other.changes
+            && (self.drain == other.drain || self.is_initial || other.is_initial)
+            && targets.is_some_and(|(own, other)| own.is_disjoint(other))
+            && self.times.and(other.times).is_some()
+            && (self.precedes(other) || other.precedes(self))
+    }
+
+    fn join(&mut self, other: Stage<'_>) {
+        if self.is_initial {
+            self.drain = other.drain;
+        }
+        self.is_initial &= other.is_initial;
+        self.size += other.size;
+        self.times = self.times.zip(other.times).map(|(a, b)| (a.0.min(b.0), a.1.max(b.1)));
+        self.targets.get_or_insert_default().extend(other.targets.into_iter().flatten());
+    }
+
+    /// Returns whether this upgrade ends before `other` starts. Without times, and at time zero, the
+    /// file decides.
     fn precedes(&self, other: &Stage<'_>) -> bool {
         match (self.times, other.times) {
-            (Some((_, end)), Some((start, _))) if !(self.is_initial && other.is_initial) => {
+            (Some((_, end)), Some((start, _))) if end.max(start) > SimDuration::ZERO => {
                 end <= start
             }
             _ => self.position < other.position,
@@ -117,9 +185,5 @@ impl<'a> Stage<'a> {
         self.changes == planned.changes
             && (self.is_initial || self.drain == planned.drain && !planned.is_initial)
             && has_planned_targets
-    }
-
-    fn completes(&self, planned: &Stage<'_>) -> bool {
-        planned.targets.is_none() || self.targets == planned.targets
     }
 }

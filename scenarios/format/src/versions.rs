@@ -92,7 +92,7 @@ pub(crate) fn parse_versions(
         changes: vec![None; upgrades.len()],
     };
     let sequences = sequences(&upgrades, f.cluster_size());
-    upgrades.iter().for_each(|it| it.check_groups(f, &protocol.roles.groups));
+    upgrades.iter().for_each(|it| it.check_groups(f, &protocol.roles.groups, &upgrades));
     let is_valid = sequences.iter().all(|it| reader.read_declared_order(it).is_some());
     let declared = reader.versions.len();
     f.cx.is_undeclared.set(true);
@@ -148,8 +148,12 @@ impl<'r> Declaration<'r> {
         Declaration { span: f.span_of("set"), candidates, start, settings }
     }
 
-    /// Reports each setting that belongs to a group of nodes, none of which is a target.
-    fn check_groups(&self, f: &Fields<'_>, groups: &[(String, Range<u32>)]) {
+    /// Reports each setting that belongs to a group of nodes, none of which is a target. A rollout
+    /// can be split, so the targets of `all` upgrades with the same settings count.
+    fn check_groups(&self, f: &Fields<'_>, groups: &[(String, Range<u32>)], all: &[Self]) {
+        let text =
+            |it: &Self| Vec::from_iter(it.settings.iter().map(|it| (join(&it.0), it.1.text)));
+        let parts = all.iter().filter(|it| text(it) == text(self));
         for (path, _) in &self.settings {
             let group = |segment: &Segment| {
                 let (name, nodes) = groups.iter().find(|(name, _)| *name == segment.name)?;
@@ -157,7 +161,8 @@ impl<'r> Declaration<'r> {
             };
             let Some((name, nodes, span)) = path[1..].iter().find_map(group) else { continue };
             let overlaps = |(first, last): &(u32, u32)| *first < nodes.end && nodes.start <= *last;
-            if !self.candidates.is_empty() && !self.candidates.iter().any(overlaps) {
+            let mut targets = parts.clone().flat_map(|it| &it.candidates);
+            if !self.candidates.is_empty() && !targets.any(overlaps) {
                 let title = format!("this upgrade restarts no node of `{name}`");
                 let diagnostic = Diagnostic::error(Code::S106, span, title);
                 let help = format!("add \"{name}\" to its `node`");
@@ -191,6 +196,15 @@ impl<'r> Declaration<'r> {
         }
         SettingChanges(changes)
     }
+}
+
+/// Returns the text that identifies a version: its settings without those that have no effect.
+fn effective_settings(settings: &RonValue, protocol: &ConfiguredProtocol) -> String {
+    let mut settings = settings.clone();
+    if let RonValue::Struct(_, fields) = &mut settings {
+        fields.retain(|(name, _)| !protocol.hosting.redundant_settings.contains(name));
+    }
+    settings.to_line()
 }
 
 fn join(path: &[Segment]) -> String {
@@ -311,8 +325,9 @@ impl VersionReader<'_> {
             return None;
         }
         self.changes[upgrade].get_or_insert_with(|| declaration.changes(&settings));
-        let line = settings.to_line();
-        let known = self.versions.iter().position(|it| it.settings.to_line() == line);
+        let line = effective_settings(&settings, &protocol);
+        let mut versions = self.versions.iter();
+        let known = versions.position(|it| effective_settings(&it.settings, &it.protocol) == line);
         let has_commands = matches!(protocol.nodes, NodeKind::Program | NodeKind::BlackBox);
         if known.is_none() && has_commands && cx.is_undeclared.get() {
             return None;

@@ -5,7 +5,7 @@ use std::path::Path;
 use derive_more::Display;
 use format::{Assertion, AssertionClass, RequestSchedule, Scenario, Trust};
 use run::report::Note;
-use run::{AssertionResult, AssertionStatus, Run, Verdict};
+use run::{AssertionResult, AssertionStatus, FaultReport, Run, Verdict};
 use serde::{Deserialize, Serialize};
 
 use crate::chaos::perturbation::WorkloadSize;
@@ -237,6 +237,12 @@ fn deviation(scenario: &Scenario, run: &Run) -> Option<Deviation> {
     } else if results(run).any(|it| it.status != AssertionStatus::Held) {
         Some(Deviation::NotExercised)
     } else {
-        run.faults.iter().any(|it| it.is_vacuous()).then_some(Deviation::NeverFired)
+        // A search also schedules the upgrade of a node that it has crashed.
+        let is_timed_upgrade = |report: &FaultReport| {
+            let fault = scenario.faults.get(report.number.index());
+            fault.is_some_and(|it| it.upgrade_times(scenario.nodes).is_some())
+        };
+        let mut vacuous = run.faults.iter().filter(|it| it.is_vacuous());
+        vacuous.any(|it| !is_timed_upgrade(it)).then_some(Deviation::NeverFired)
     }
 }

@@ -1,6 +1,7 @@
 //! Tests that each node runs the settings that its upgrades have given it.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use engine::trace::TraceEventKind;
 use format::{Overrides, ReductionLimits, Scenario, Sources, read};
@@ -117,7 +118,7 @@ fn random_faults(rng: &mut ChaCha8Rng) -> (String, Vec<Outage>) {
             "Upgrade({nodes:?}, {{{set}}}, for: {downtime}us, drain: {drain}us, at: {at}us),"
         );
         for (position, node) in (0..).zip(nodes) {
-            let from = at + position * (drain + downtime) + drain;
+            let from = at + position * (drain + 2 * downtime) + drain;
             let (from, until) = if at == 0 { (0, 0) } else { (from, from + downtime) };
             outages.push(Outage { node, from, until, changes });
         }
@@ -217,6 +218,20 @@ fn a_report_lists_only_the_versions_in_which_a_node_has_started() {
 }
 
 #[test]
+fn an_upgrade_can_finish_after_the_stop_time() {
+    for downtime in 1..=8 {
+        let text = format!(
+            r#"(name: "s", nodes: 2, protocol: BestEffortMulticast, stop: (at: 3s),
+            workload: [(at: 1ms, node: 0, do: Multicast("a"))], expect: ["eventually validity within 1s"],
+            faults: [Upgrade(node: 1, at: 1us, for: {downtime}s)])"#
+        );
+        let scenario = parse(builtin::builtin_registry(), &text);
+        let notes = evaluate(&scenario, RunOptions::default()).notes(&scenario);
+        assert!(!notes.iter().any(|it| matches!(it, Note::UnfinishedUpgrade { .. })), "{text}");
+    }
+}
+
+#[test]
 fn a_rollout_never_has_two_nodes_down() {
     let scenario = parse(&registry(), &text("Upgrade(All, at: 1ms, for: 1ms)"));
     let run = evaluate(&scenario, RunOptions { record: true, ..RunOptions::default() });
@@ -227,7 +242,7 @@ fn a_rollout_never_has_two_nodes_down() {
 
 #[test]
 fn a_search_varies_times_and_orders_but_not_the_sequence_of_versions() {
-    let faults = r#"Upgrade(All, {"protocol.a": 1}, at: 100ms, for: 10ms),
+    let faults = r#"Upgrade(Random(4), {"protocol.a": 1}, at: 100ms, for: 10ms),
         Upgrade(0..=2, {"protocol.b": 1}, at: 200ms, for: 10ms), Chaos(only: [Pauses])"#;
     let registry = registry();
     let scenario = &parse(&registry, &text(faults));
@@ -240,6 +255,7 @@ fn a_search_varies_times_and_orders_but_not_the_sequence_of_versions() {
     };
     let mut starts = BTreeSet::new();
     let mut orders = BTreeSet::new();
+    let mut longest_pauses = BTreeSet::new();
     for seed in 0..100 {
         let varied = search.scenario(seed).expect("the run should be valid");
         // Other faults can delay the outputs.
@@ -254,8 +270,91 @@ fn a_search_varies_times_and_orders_but_not_the_sequence_of_versions() {
         );
         starts.insert(boots[4].0);
         orders.insert(Vec::from_iter(boots[4..8].iter().map(|it| it.1)));
+        longest_pauses.extend((4..7).max_by_key(|it| boots[it + 1].0 - boots[*it].0));
+        let is_disjoint = |pair: &[(u64, _, _)]| pair[1].0 - pair[0].0 > 10_000;
+        assert!(boots[4..].windows(2).all(is_disjoint), "{}", varied.text());
+        assert!(varied.follows_upgrades_of(scenario), "{}", varied.text());
     }
+    assert_eq!(longest_pauses.len(), 3, "each pause should vary separately");
     assert!(starts.len() > 10 && orders.len() > 10, "{starts:?} {orders:?}");
+}
+
+/// The stages have equal settings, so only their targets tell their parts apart.
+#[test]
+fn a_saved_run_of_a_search_keeps_its_upgrades() {
+    let registry = registry();
+    let sources = Sources::new();
+    let targets = ["1", "All", "Random(2)", "First(2)", "[3, 0]", "1..=3"];
+    for seed in 0..200 {
+        let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+        let mut faults = String::new();
+        for stage in 1..=rng.random_range(1..4) {
+            let node = targets.choose(rng).expect("there should be targets");
+            let drain = rng.random_range(0..2);
+            faults += &format!("Upgrade({node}, at: {stage}00ms, for: 5ms, drain: {drain}ms),");
+        }
+        let scenario = &parse(&registry, &text(&(faults + "Chaos(only: [Pauses])")));
+        let chaos = Chaos::new(scenario, scenario.chaos().expect("`Chaos` should be present"));
+        let loader = scenario_loader(&sources, registry.entries());
+        let search = Search { loader, scenario, chaos: Some(&chaos) };
+        let saved = search.scenario(seed).expect("the run should be valid").resolved_text();
+        let replayed = scenario.replace_versions_in(&saved, Path::new(".")).expect(&saved);
+        let replayed = parse(&registry, &replayed);
+        assert!(replayed.follows_upgrades_of(scenario), "{saved}");
+        assert_eq!(boots(&replayed), boots(&parse(&registry, &saved)), "{saved}");
+    }
+}
+
+#[test]
+fn a_stage_that_starts_during_a_rollout_gets_a_warning() {
+    for seed in 0..100 {
+        let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+        let downtime = rng.random_range(1..10);
+        let drain = rng.random_range(0..3);
+        let second = rng.random_range(2..100);
+        let first = ["All", "0"][rng.random_range(0..2)];
+        let faults = format!(
+            r#"Upgrade({first}, {{"protocol.a": 1}}, at: 1ms, for: {downtime}ms, drain: {drain}ms),
+            Upgrade(All, {{"protocol.b": 1}}, at: {second}ms, for: 1ms)"#
+        );
+        let both = parse(&registry(), &text(&faults));
+        let first = both.edited(|it| it.faults.truncate(1)).expect("one stage should be valid");
+        let end = boots(&first).last().expect("the nodes should boot").0;
+        let mut sources = Sources::new();
+        let file = sources.add("s.ron", text(&faults));
+        let warnings =
+            read(&sources, file, &Overrides::default(), registry().entries()).diagnostics;
+        assert_eq!(warnings.len(), usize::from(1_000 * second < end), "{faults}");
+    }
+}
+
+#[test]
+fn versions_that_exchange_no_message_get_a_warning() {
+    let mut counts = [0, 0];
+    for seed in 0..200 {
+        let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+        let sender = rng.random_range(0..2);
+        let sent = 10 * rng.random_range(0..8) + 1;
+        let latency = 10 * rng.random_range(0..4) + 2;
+        let text = format!(
+            r#"(name: "s", nodes: 2, protocol: EagerMulticast(relay: false), links: Assumed(Reliable),
+            network: (latency: {latency}ms), workload: [(at: {sent}ms, node: {sender}, do: Multicast("a"))],
+            faults: [Upgrade(All, {{"protocol.originator": Textbook}}, at: 10ms, for: 10ms)])"#
+        );
+        // Node 0 is down from 10 to 20 ms, and node 1 from 30 to 40 ms.
+        let version = |node: u32, at: u32| match at.checked_sub(10 + 20 * node) {
+            None => Some(1),
+            Some(elapsed) => (elapsed >= 10).then_some(2),
+        };
+        let versions = version(sender, sent).zip(version(1 - sender, sent + latency));
+        let have_met = versions.is_some_and(|(from, to)| from != to);
+        let scenario = parse(builtin::builtin_registry(), &text);
+        let notes = evaluate(&scenario, RunOptions::default()).notes(&scenario);
+        let has_warning = notes.iter().any(|it| it.count().kind == "versions_never_met");
+        assert_eq!(has_warning, !have_met, "{text}");
+        counts[usize::from(have_met)] += 1;
+    }
+    assert!(counts.iter().all(|it| *it >= 10), "{counts:?}");
 }
 
 /// Each row has a protocol, a fault, and a part of the only error.

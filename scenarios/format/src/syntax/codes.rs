@@ -217,6 +217,13 @@ codes! {
          Python protocol, because they do not run its code.",
         "topology: File(\"graph.txt\"), routing: Flooding, // with the line `3 3`",
         "topology: File(\"graph.txt\"), routing: Flooding, // without it",
+    W204:
+        "upgrades overlap",
+        "An upgrade starts before an earlier rollout has ended, so some nodes may get the two in \
+         another order. Each node of a rollout takes its `drain` and its downtime `for`, and the \
+         next one waits for `for` again.",
+        "faults: [Upgrade(node: All, at: \"1s\"), Upgrade(node: All, at: \"3s\")],",
+        "faults: [Upgrade(node: All, at: \"1s\"), Upgrade(node: All, at: \"30s\")],",
 }
 
 impl fmt::Display for Code {

@@ -113,6 +113,7 @@ impl DistributedRun {
             verdicts: self.check(scenario, &monitors, &self.history, &end),
             crashed_nodes: crashed_at_end(&self.history),
             version_changes: self.version_changes(),
+            version_contacts: None,
             outages: Vec::new(),
             has_workload_ended: self.parts.iter().all(|it| it.has_workload_ended),
             has_stalled_links: self.parts.iter().any(|it| it.has_stalled_links),

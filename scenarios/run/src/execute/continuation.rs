@@ -81,10 +81,7 @@ pub(super) fn conclude(
         outcome.stop_reason = StopReason::Panicked;
         outcome.verdicts = engine.outcome_after_panic().verdicts;
     }
-    for (count, later) in outcome.faults.iter_mut().zip(engine.fault_counts()) {
-        count.fired_after_stop = count.fired == 0 && later.fired > 0;
-        count.first = later.first;
-    }
+    engine.update_faults(outcome);
     let last = engine.position();
     conclusion.continuation = (last.event > outcome.events).then(|| Extent {
         at: last.at,

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use engine::sim::{MarkCount, Outage, SimOutcome, StopReason};
 use engine::trace::{FaultNumber, Trace};
 use format::Scenario;
-use kernel::id::NodeId;
+use kernel::id::{NodeId, VersionId};
 use kernel::property::Moment;
 use kernel::protocol_spec::FaultTolerance;
 use kernel::time::{SimDuration, SimTime};
@@ -90,6 +90,9 @@ pub struct Run {
     /// The upgrades of single nodes, in the order of their times.
     #[doc(hidden)]
     pub version_changes: Vec<engine::sim::VersionChange>,
+    /// The pairs of different versions that have sent and received a message, if they are known.
+    #[doc(hidden)]
+    pub version_contacts: Option<BTreeSet<(VersionId, VersionId)>>,
     /// The longest wait of a closed-loop client, if it was long enough to distort the metrics.
     #[doc(hidden)]
     pub blocked_client: Option<engine::sim::BlockedClient>,
@@ -241,6 +244,7 @@ pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
         marks: outcome.marks,
         crashed: outcome.crashed_nodes,
         version_changes: outcome.version_changes,
+        version_contacts: outcome.version_contacts,
         blocked_client: outcome.blocked_client,
         interleaving: outcome.interleaving,
         state_bytes: outcome.state_bytes,

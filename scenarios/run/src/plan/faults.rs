@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use engine::sim::{self, DiskFault, FaultEffect, NetworkPartition, NodeBitSet, Schedule, Target};
 use engine::trace::FaultNumber;
 use format::{
-    BehaviorSpec, DiskAfterCrash, Drift, FaultDuration, FaultKind, FaultSpec, FileDamage,
+    BehaviorSpec, DiskAfterCrash, Downtime, Drift, FaultDuration, FaultKind, FaultSpec, FileDamage,
     LostReceivers, NodeSet, Repetition, ResumeOrder, Rollout, Scenario, SettingChanges, Skew,
     TriggerEvent, TriggerSpec,
 };
@@ -142,7 +142,7 @@ impl<'a> FaultPlanner<'a> {
             }
             FaultKind::Kill { node } => self.add_per_node(node, list, |it| self.stop_effect(it)),
             FaultKind::Upgrade { node, set, downtime, drain } => {
-                self.add_upgrade(node, set, (*drain, downtime.0), list);
+                self.add_upgrade(node, set, (*drain, *downtime), list);
             }
             FaultKind::CorruptFile { node, path, damage } => {
                 let truncates = *damage == FileDamage::Truncate;
@@ -315,13 +315,12 @@ impl<'a> FaultPlanner<'a> {
         }
     }
 
-    /// Adds the drain, the change of version and the downtime of each target. A target starts when
-    /// its predecessor restarts.
+    /// Adds the drain, the change of version and the downtime of each target.
     fn add_upgrade(
         &self,
         rollout: &Rollout,
         changes: &SettingChanges,
-        (drain, downtime): (SimDuration, SimDuration),
+        (drain, downtime): (SimDuration, Downtime),
         list: &mut Vec<sim::Fault>,
     ) {
         let upgrade =
@@ -330,7 +329,7 @@ impl<'a> FaultPlanner<'a> {
             let schedule = Schedule::once(start.clone(), duration);
             list.push(sim::Fault { number: self.number, target: target.clone(), effect, schedule });
         };
-        let period = drain.saturating_add(downtime);
+        let period = Rollout::period(drain, downtime);
         for (position, target) in (0..).zip(self.upgrade_targets(rollout)) {
             if self.fault.is_initial_upgrade() {
                 add(&target, upgrade.clone(), &sim::Trigger::Start, FaultDuration::Forever);
@@ -347,13 +346,13 @@ impl<'a> FaultPlanner<'a> {
                     && drain > SimDuration::ZERO
                 {
                     let noticed = sim::Trigger::At(start.saturating_add(*delay));
-                    let duration = FaultDuration::For(period);
+                    let duration = FaultDuration::For(drain.saturating_add(downtime.0));
                     add(&Target::Network, FaultEffect::Drain(node), &noticed, duration);
                 }
                 stop = sim::Trigger::At(start.saturating_add(drain));
             }
             add(&target, upgrade.clone(), &stop, FaultDuration::Forever);
-            add(&target, self.stop_effect(node), &stop, FaultDuration::For(downtime));
+            add(&target, self.stop_effect(node), &stop, FaultDuration::For(downtime.0));
         }
     }
 

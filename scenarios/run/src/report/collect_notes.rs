@@ -1,12 +1,12 @@
 //! Decides which notes a run has.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use engine::sim::{FaultEffect, HeldMessage, LateTimer, StopReason};
+use engine::sim::{FaultEffect, HeldMessage, LateTimer, StopReason, VersionChange};
 use format::{FaultKind, MetricExpr, Scenario, StopWhen};
-use kernel::id::NodeId;
+use kernel::id::{NodeId, VersionId};
 use kernel::summary::node_list;
-use kernel::time::SimDuration;
+use kernel::time::{SimDuration, SimTime};
 use registry::marks;
 use registry::metrics::{IGNORED_REQUESTS, counts_retransmissions};
 
@@ -27,7 +27,11 @@ impl Run {
 
 fn collect(scenario: &Scenario, run: &Run) -> Vec<Note> {
     let mut notes = fault_notes(scenario, run);
-    notes.extend(unfinished_upgrades(scenario, run));
+    let has_upgrades = scenario.faults.iter().any(|it| it.kind.is_upgrade());
+    if has_upgrades && !matches!(run.verdict, Verdict::Fail | Verdict::Panicked) {
+        notes.extend(unfinished_upgrades(scenario, run));
+        notes.extend(versions_without_contact(scenario, run));
+    }
     notes.extend(ungrouped_nodes(scenario, run));
     notes.extend(request_notes(run));
     notes.extend(extended_deadlines(scenario, run));
@@ -108,12 +112,8 @@ fn fault_notes(scenario: &Scenario, run: &Run) -> Vec<Note> {
     notes
 }
 
-/// Warns about the upgrades that a run without a failure has tested only in part.
+/// Warns about the upgrades that a run has tested only in part.
 fn unfinished_upgrades(scenario: &Scenario, run: &Run) -> Vec<Note> {
-    let has_upgrades = scenario.faults.iter().any(|it| it.kind.is_upgrade());
-    if !has_upgrades || matches!(run.verdict, Verdict::Fail | Verdict::Panicked) {
-        return Vec::new();
-    }
     let planned = plan_faults(scenario).list;
     let upgrades = planned.iter().filter(|it| matches!(it.effect, FaultEffect::Upgrade { .. }));
     let mut notes = Vec::new();
@@ -122,6 +122,29 @@ fn unfinished_upgrades(scenario: &Scenario, run: &Run) -> Vec<Note> {
         let started = run.version_changes.iter().filter(|it| it.fault == report.number).count();
         if started < targets {
             notes.push(Note::UnfinishedUpgrade { fault: report.id.clone(), started, targets });
+        }
+    }
+    notes
+}
+
+/// Warns about each version that has exchanged no message with any earlier one.
+fn versions_without_contact(scenario: &Scenario, run: &Run) -> Vec<Note> {
+    let nodes = scenario.faultable_nodes() as usize;
+    let Some(contacts) = run.version_contacts.as_ref().filter(|_| nodes > 1) else {
+        return Vec::new();
+    };
+    let (initial, later): (Vec<VersionChange>, Vec<_>) =
+        run.version_changes.iter().partition(|it| it.at == SimTime::ZERO);
+    let initial = BTreeMap::from_iter(initial.iter().map(|it| (it.node, it.version)));
+    let mut versions = BTreeSet::from_iter(later.iter().map(|it| it.version));
+    versions.extend(initial.values());
+    if initial.len() < nodes {
+        versions.insert(VersionId::INITIAL);
+    }
+    let mut notes = Vec::new();
+    for (old, new) in versions.iter().zip(versions.iter().skip(1)) {
+        if !contacts.iter().any(|(from, to)| from.max(to) == new) {
+            notes.push(Note::VersionsNeverMet { first: old.number(), second: new.number() });
         }
     }
     notes

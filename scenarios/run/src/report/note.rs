@@ -25,6 +25,11 @@ pub enum Note {
          first, or another fault kept them down"
     )]
     UnfinishedUpgrade { fault: String, started: usize, targets: usize },
+    #[display(
+        "versions {first} and {second} never exchanged a message, so the run does not test whether \
+         their messages are compatible"
+    )]
+    VersionsNeverMet { first: usize, second: usize },
     #[display("{fault} ({description}) fired only after `stop.at`, while the run continued")]
     FiredAfterStop { fault: String, description: String },
     #[display(
@@ -277,6 +282,7 @@ impl Note {
             self,
             Note::NeverFired { .. }
                 | Note::UnfinishedUpgrade { .. }
+                | Note::VersionsNeverMet { .. }
                 | Note::FiredAfterStop { .. }
                 | Note::OutsideModel { .. }
                 | Note::TooManyFaulty { .. }
@@ -316,6 +322,9 @@ impl Note {
             Note::NeverFired { fault, .. } => format!("{fault} never fired, so it was not tested"),
             Note::UnfinishedUpgrade { fault, .. } => {
                 format!("some targets of {fault} never started in its version")
+            }
+            Note::VersionsNeverMet { first, second } => {
+                format!("versions {first} and {second} never exchanged a message")
             }
             Note::FiredAfterStop { fault, .. } => format!("{fault} fired only after `stop.at`"),
             Note::LateFailure { .. } => "the failure came after `stop.at`".into(),

@@ -410,7 +410,9 @@ impl Chaos {
         scenario: &mut Scenario,
         run: &Run,
     ) -> bool {
-        let first = base.fixed_fault_count();
+        // The run can have several upgrades in place of one.
+        let upgrades = |it: &Scenario| it.faults.iter().filter(|it| it.kind.is_upgrade()).count();
+        let first = base.fixed_fault_count() + upgrades(scenario) - upgrades(base);
         let excess = run.excess_crashes.iter().map(|it| it.index());
         let excess =
             BTreeSet::from_iter(excess.filter(|it| *it >= first && !self.overrides_tolerance));

@@ -13,6 +13,7 @@ pub(crate) struct Perturbation {
     /// Additional faults.
     pub(crate) faults: Vec<FaultDefinition>,
     /// The replacements for the scenario's own upgrades, each with its position among the faults.
+    /// Several can replace one.
     pub(crate) upgrades: Vec<(usize, FaultDefinition)>,
     /// The replacement for `network.late`, unless it is empty.
     pub(crate) late: Vec<DelayedMessage>,
@@ -120,16 +121,18 @@ impl Perturbation {
         if let Some(guarantee) = self.links_guarantee {
             scenario.environment.assume_links(guarantee);
         }
-        for (position, upgrade) in self.upgrades {
-            scenario.environment.faults[position].definition = upgrade;
+        let faults = &mut scenario.environment.faults;
+        faults.clear();
+        for (position, fault) in base.faults[..base.fixed_fault_count()].iter().enumerate() {
+            let count = faults.len();
+            for (_, upgrade) in self.upgrades.iter().filter(|it| it.0 == position) {
+                faults.push(FaultSpec { definition: upgrade.clone(), ..*fault });
+            }
+            if faults.len() == count {
+                faults.push(fault.clone());
+            }
         }
-        let first = base.fixed_fault_count();
-        let faults = (first..).zip(self.faults);
-        scenario.environment.faults.truncate(first);
-        scenario.environment.faults.extend(faults.map(|(index, definition)| FaultSpec {
-            index,
-            definition,
-            span,
-        }));
+        let added = (faults.len()..).zip(self.faults);
+        faults.extend(added.map(|(index, definition)| FaultSpec { index, definition, span }));
     }
 }

@@ -1,9 +1,13 @@
-//! Varies the times of a scenario's upgrades, and the order of their targets.
+//! Varies the times of a scenario's upgrades, the order of their targets, and the pauses between
+//! those. To give each target its own time, a run has one `Upgrade` for each.
 //!
 //! The upgrades keep their own order, because that is the user's plan: a rollback follows its
 //! upgrade, and a server is deployed before its clients. Those that overlap move together.
 
+use std::collections::BTreeSet;
+
 use format::{FaultDefinition, FaultKind, NodeSet, Scenario, TriggerSpec};
+use kernel::random::{DrawKey, Purpose};
 use kernel::time::SimDuration;
 use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
@@ -11,15 +15,15 @@ use rand_chacha::ChaCha8Rng;
 
 /// How often a run keeps the declared times.
 const DECLARED_TIMES_ONE_IN: u32 = 4;
-/// Maximum number of targets that are shuffled. A file must be able to list them.
+/// Maximum number of targets that are shuffled and moved separately. A file must be able to list them.
 const SHUFFLED_MAX: u64 = 100;
 
 /// The upgrades that a search can move, in the order of their starts.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Upgrades {
     periods: Vec<Period>,
-    /// The total time by which the gaps between the periods can vary, in nanoseconds.
-    slack: u64,
+    /// The latest end, in nanoseconds.
+    end: u64,
     /// The number of nodes that faults can affect.
     nodes: u32,
 }
@@ -36,21 +40,17 @@ struct Period {
 impl Upgrades {
     /// Finds the upgrades of a scenario. They can end as late as `horizon`, or as declared.
     pub(super) fn new(scenario: &Scenario, horizon: SimDuration) -> Upgrades {
+        let nodes = scenario.faultable_nodes();
         let mut periods = Vec::new();
         for (position, fault) in scenario.faults.iter().enumerate() {
-            let FaultKind::Upgrade { node, downtime, drain, .. } = &fault.kind else { continue };
-            let latest = match fault.trigger {
-                _ if fault.is_initial_upgrade() => continue,
-                Some(TriggerSpec::At(at) | TriggerSpec::Between(_, at)) => at,
-                // Its place among the other upgrades is unknown.
-                _ => return Upgrades::default(),
+            if !fault.kind.is_upgrade() || fault.is_initial_upgrade() {
+                continue;
+            }
+            // The place of a triggered upgrade among the others is unknown.
+            let Some(period) = Period::new(position, fault.definition.clone(), nodes) else {
+                return Upgrades::default();
             };
-            let length = drain.saturating_add(downtime.0).saturating_mul(node.size(scenario.nodes));
-            periods.push(Period {
-                start: fault.earliest_start().as_nanos(),
-                end: latest.saturating_add(length).as_nanos(),
-                upgrades: vec![(position, fault.definition.clone())],
-            });
+            periods.push(period);
         }
         // Such a request is valid only with the declared schedule.
         if scenario.protocol.has_version_specific_requests {
@@ -67,8 +67,7 @@ impl Upgrades {
         });
         let declared_end = periods.last().map_or(0, |it| it.end);
         let end = declared_end.max(horizon.min(scenario.stop.at).as_nanos());
-        let slack = end - periods.iter().map(|it| it.end - it.start).sum::<u64>();
-        Upgrades { periods, slack, nodes: scenario.faultable_nodes() }
+        Upgrades { periods, end, nodes }
     }
 
     /// Returns whether there is nothing to vary.
@@ -82,54 +81,62 @@ impl Upgrades {
         others: &[FaultDefinition],
         rng: &mut ChaCha8Rng,
     ) -> Vec<(usize, FaultDefinition)> {
-        let keeps_times = self.slack == 0 || rng.random_ratio(1, DECLARED_TIMES_ONE_IN);
-        let starts = match keeps_times {
-            true => self.periods.iter().map(|it| it.start).collect(),
-            false => self.random_starts(others, rng),
-        };
-        let mut all = Vec::new();
-        for (period, start) in self.periods.iter().zip(starts) {
-            let shift = |at: &mut SimDuration| {
-                *at = SimDuration::from_nanos(at.as_nanos() - period.start + start);
-            };
-            for (position, mut upgrade) in period.upgrades.iter().cloned() {
-                match &mut upgrade.trigger {
-                    Some(TriggerSpec::At(at)) => shift(at),
-                    Some(TriggerSpec::Between(first, last)) => {
-                        [first, last].into_iter().for_each(shift)
-                    }
-                    _ => (),
-                }
-                // Otherwise, one upgrade could overtake another at some node.
-                if period.upgrades.len() == 1 {
-                    self.shuffle_targets(&mut upgrade, rng);
-                }
-                all.push((position, upgrade));
+        let mut periods = self.periods.clone();
+        for period in &mut periods {
+            // Otherwise, one upgrade could overtake another at some node.
+            if let [(_, upgrade)] = &mut period.upgrades[..] {
+                self.shuffle_targets(upgrade, rng);
             }
         }
-        all
+        if !rng.random_ratio(1, DECLARED_TIMES_ONE_IN) {
+            periods = periods.into_iter().flat_map(|it| self.split(it, rng)).collect();
+            let starts = self.random_starts(&periods, others, rng);
+            periods.iter_mut().zip(starts).for_each(|(period, start)| period.move_to(start));
+        }
+        periods.into_iter().flat_map(|it| it.upgrades).collect()
+    }
+
+    /// Returns one period for each target, if the period is a single rollout that lists them.
+    fn split(&self, period: Period, rng: &mut ChaCha8Rng) -> Vec<Period> {
+        let [(position, upgrade)] = &period.upgrades[..] else { return vec![period] };
+        let Some(targets) = self.targets(upgrade, rng) else { return vec![period] };
+        let part = |target| {
+            let mut part = upgrade.clone();
+            part.trigger = Some(TriggerSpec::At(SimDuration::from_nanos(period.start.max(1))));
+            if let FaultKind::Upgrade { node, .. } = &mut part.kind {
+                node.0 = vec![target];
+            }
+            Period::new(*position, part, self.nodes)
+        };
+        targets.into_iter().filter_map(part).collect()
     }
 
     /// Returns a start for each period. In half of the runs, one period contains the start of
     /// another fault.
-    fn random_starts(&self, others: &[FaultDefinition], rng: &mut ChaCha8Rng) -> Vec<u64> {
+    fn random_starts(
+        &self,
+        periods: &[Period],
+        others: &[FaultDefinition],
+        rng: &mut ChaCha8Rng,
+    ) -> Vec<u64> {
+        let lengths = || periods.iter().map(|it| it.end - it.start);
+        let slack = self.end.saturating_sub(lengths().sum()).max(1);
         // The idle time before each period. It is positive, because time zero has its own meaning.
         // Three digits keep the times readable, and still vary their phase against the timers.
-        let unit = 10_u64.pow(self.slack.ilog10().saturating_sub(2));
-        let random_time = |_| unit * rng.random_range(1..=self.slack / unit);
-        let mut idle = Vec::from_iter(self.periods.iter().map(random_time));
+        let unit = 10_u64.pow(slack.ilog10().saturating_sub(2));
+        let random_time = |_| unit * rng.random_range(1..=slack / unit);
+        let mut idle = Vec::from_iter(periods.iter().map(random_time));
         idle.sort();
-        let lengths = || self.periods.iter().map(|it| it.end - it.start);
         let timed =
             Vec::from_iter(others.iter().filter(|it| it.earliest_start() > SimDuration::ZERO));
         if let Some(other) = timed.choose(rng)
             && rng.random_ratio(1, 2)
         {
             let index = rng.random_range(0..idle.len());
-            let period = &self.periods[index];
+            let period = &periods[index];
             let busy = lengths().take(index).sum::<u64>()
                 + rng.random_range(0..=period.end - period.start);
-            let aimed = other.earliest_start().as_nanos().saturating_sub(busy).clamp(1, self.slack);
+            let aimed = other.earliest_start().as_nanos().saturating_sub(busy).clamp(1, slack);
             idle[..index].iter_mut().for_each(|it| *it = aimed.min(*it));
             idle[index..].iter_mut().for_each(|it| *it = aimed.max(*it));
             idle[index] = aimed;
@@ -147,15 +154,49 @@ impl Upgrades {
     }
 
     fn shuffle_targets(&self, upgrade: &mut FaultDefinition, rng: &mut ChaCha8Rng) {
-        let FaultKind::Upgrade { node: rollout, .. } = &mut upgrade.kind else { return };
-        let ranges: Option<Vec<_>> =
-            rollout.0.iter().map(|it| it.static_ranges(self.nodes)).collect();
-        let Some(ranges) = ranges else { return };
-        if !(2..=SHUFFLED_MAX).contains(&rollout.size(self.nodes)) {
-            return;
+        if let Some(mut targets) = self.targets(upgrade, rng)
+            && let FaultKind::Upgrade { node, .. } = &mut upgrade.kind
+        {
+            targets.shuffle(rng);
+            node.0 = targets;
         }
-        let nodes = ranges.into_iter().flatten().flat_map(|(first, last)| first..=last);
-        rollout.0 = nodes.map(NodeSet::One).collect();
-        rollout.0.shuffle(rng);
+    }
+
+    /// Returns the distinct targets of an upgrade in their order, if it has several and a file can
+    /// list them. Samples each random set.
+    fn targets(&self, upgrade: &FaultDefinition, rng: &mut ChaCha8Rng) -> Option<Vec<NodeSet>> {
+        let FaultKind::Upgrade { node: rollout, .. } = &upgrade.kind else { return None };
+        if !(2..=SHUFFLED_MAX).contains(&rollout.size(self.nodes)) {
+            return None;
+        }
+        let mut draws = || DrawKey::new(rng.random(), Purpose::Selection).at(0, 0);
+        let nodes = rollout.0.iter().flat_map(|it| it.resolve(self.nodes, &mut draws));
+        let mut listed = BTreeSet::new();
+        Some(nodes.filter(|it| listed.insert(*it)).map(|it| NodeSet::One(it.0)).collect())
+    }
+}
+
+impl Period {
+    /// Returns the period of one upgrade, unless an event triggers it.
+    fn new(position: usize, upgrade: FaultDefinition, nodes: u32) -> Option<Period> {
+        let (start, end) = upgrade.upgrade_times(nodes)?;
+        let upgrades = vec![(position, upgrade)];
+        Some(Period { start: start.as_nanos(), end: end.as_nanos(), upgrades })
+    }
+
+    /// Shifts the upgrades, so that the first one starts at `start`.
+    fn move_to(&mut self, start: u64) {
+        let shift = |at: &mut SimDuration| {
+            *at = SimDuration::from_nanos(at.as_nanos() - self.start + start);
+        };
+        for (_, upgrade) in &mut self.upgrades {
+            match &mut upgrade.trigger {
+                Some(TriggerSpec::At(at)) => shift(at),
+                Some(TriggerSpec::Between(first, last)) => {
+                    [first, last].into_iter().for_each(shift)
+                }
+                _ => (),
+            }
+        }
     }
 }

@@ -37,8 +37,8 @@ pub(super) struct Constraints {
     marks: BTreeSet<&'static str>,
     /// Set if the failure is an obligation that was never met.
     stall: Option<Stall>,
-    /// The original environment, if it has upgrades.
-    upgrade_plan: Option<Environment>,
+    /// The original scenario, if it has upgrades.
+    upgrade_plan: Option<Scenario>,
 }
 
 /// A liveness violation in which an obligation is never met.
@@ -87,7 +87,7 @@ impl Constraints {
                 latency_max: latency_max(scenario),
             }),
             upgrade_plan: (scenario.faults.iter().any(|it| it.kind.is_upgrade()))
-                .then(|| scenario.environment.clone()),
+                .then(|| scenario.clone()),
         }
     }
 

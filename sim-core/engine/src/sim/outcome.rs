@@ -1,6 +1,6 @@
 //! The results of a run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kernel::id::{NodeId, VersionId};
 use kernel::port::Port;
@@ -464,6 +464,9 @@ pub struct SimOutcome {
     pub crashed_nodes: BTreeMap<NodeId, Moment>,
     /// The upgrades of single nodes, in the order of their restarts.
     pub version_changes: Vec<VersionChange>,
+    /// The pairs of different versions that have sent and received a message. In real time, they
+    /// are not known.
+    pub version_contacts: Option<BTreeSet<(VersionId, VersionId)>>,
     /// The outages in the order of their crashes, if the setup has a recovery mark.
     pub outages: Vec<Outage>,
     /// The longest wait of a closed-loop client, if it was long enough to distort the metrics.

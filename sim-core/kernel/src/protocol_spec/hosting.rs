@@ -11,19 +11,21 @@ pub struct Hosting {
     pub interposer: Option<&'static dyn Interposer>,
     /// The program that each node runs in a separate process.
     pub program: Option<ExternalProgram>,
+    /// The optional settings that the scenario states with the values that the code has anyway.
+    pub redundant_settings: Vec<&'static str>,
 }
 
 impl Hosting {
     /// Runs the handlers with an [interposer](Hosting::interposer).
     #[must_use]
     pub const fn interposed(interposer: &'static dyn Interposer) -> Hosting {
-        Hosting { interposer: Some(interposer), program: None }
+        Hosting { interposer: Some(interposer), program: None, redundant_settings: Vec::new() }
     }
 
     /// Runs each node as a separate process.
     #[must_use]
     pub const fn external(program: ExternalProgram) -> Hosting {
-        Hosting { interposer: None, program: Some(program) }
+        Hosting { interposer: None, program: Some(program), redundant_settings: Vec::new() }
     }
 }
 

@@ -251,7 +251,9 @@ impl AnyEngine<'_> {
             real_time: self.take_real_time_metrics(stop_reason),
             last_repair: self.faults.last_repair(),
             crashed_nodes: self.processes.crashed_nodes(),
-            version_changes: self.faults.version_changes().to_vec(),
+            version_changes: self.faults.versions.changes.clone(),
+            version_contacts: (!self.real_time.is_enabled())
+                .then(|| self.faults.versions.contacts.clone()),
             outages: self.faults.outages().to_vec(),
             blocked_client: self.closed_loops.blocked_client(end.at, |it| self.processes.is_up(it)),
             interleaving: self.interleaving_outcome(),

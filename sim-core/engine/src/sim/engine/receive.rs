@@ -12,9 +12,11 @@ use crate::sim::schedule::ScheduledEvent;
 use crate::sim::value::ValueRef;
 use crate::trace::{DropReason, TraceEventKind};
 
-/// Node flags that can prevent a message from being received.
-const AFFECTS_RECEIVING: NodeFlags =
-    NodeFlags::DOWN.with(NodeFlags::OMITS).with(NodeFlags::SENDER_CRASHED);
+/// Node flags that can prevent a message from being received, or that record its sender.
+const AFFECTS_RECEIVING: NodeFlags = NodeFlags::DOWN
+    .with(NodeFlags::OMITS)
+    .with(NodeFlags::SENDER_CRASHED)
+    .with(NodeFlags::MIXED_VERSIONS);
 
 impl AnyEngine<'_> {
     /// Handles the arrival of a message copy at a node that is not busy.
@@ -37,10 +39,11 @@ impl AnyEngine<'_> {
 
     #[inline(always)]
     fn deliver(&mut self, node: NodeId, copy: ArrivingCopy) {
-        if self.processes.has_any_flag(node, AFFECTS_RECEIVING)
-            && let Some(reason) = self.receive_drop_reason(node, &copy)
-        {
-            return self.drop_at_receiver(node, &copy, reason);
+        if self.processes.has_any_flag(node, AFFECTS_RECEIVING) {
+            if let Some(reason) = self.receive_drop_reason(node, &copy) {
+                return self.drop_at_receiver(node, &copy, reason);
+            }
+            self.faults.versions.record_receipt(copy.sender, node, copy.number);
         }
         let ArrivingCopy { body: slot, from, is_loopback, depth, is_last_copy, .. } = copy;
         let event = self.event(EventKind::Recv, node, copy.number);

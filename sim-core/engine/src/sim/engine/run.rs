@@ -10,7 +10,7 @@ use super::final_phase::next_slice;
 use crate::sim::cluster::ErasedObservation;
 use crate::sim::footprint::{BYTES_PER_HASHED_BYTE, BYTES_PER_NODE, SizeEstimator};
 use crate::sim::ids::{EventCause, node_id};
-use crate::sim::outcome::{FaultCount, PropertyVerdict, SimOutcome, StopReason};
+use crate::sim::outcome::{PropertyVerdict, SimOutcome, StopReason};
 use crate::sim::schedule::ScheduledEvent;
 use crate::trace::{EventId, Recorder, Trace};
 
@@ -150,10 +150,17 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Returns the number of times that each fault has fired so far.
-    #[must_use]
-    pub fn fault_counts(&self) -> &[FaultCount] {
-        self.event_log.faults()
+    /// Adds the effects of faults during the continuation to the outcome at the stop time.
+    pub fn update_faults(&self, outcome: &mut SimOutcome) {
+        for (count, later) in outcome.faults.iter_mut().zip(self.event_log.faults()) {
+            count.fired_after_stop = count.fired == 0 && later.fired > 0;
+            count.has_begun = later.has_begun;
+            count.first = later.first;
+        }
+        outcome.version_changes.clone_from(&self.faults.versions.changes);
+        if let Some(contacts) = &mut outcome.version_contacts {
+            contacts.clone_from(&self.faults.versions.contacts);
+        }
     }
 
     /// Starts a time window of the metrics at `at`, which must be later than the start of every

@@ -18,10 +18,6 @@ impl AnyEngine<'_> {
     /// Selects the version in which the target of an upgrade next starts.
     pub(super) fn begin_upgrade(&mut self, activation: Activation) {
         let Activation { index, number, node, cause, .. } = activation;
-        // The previous target of a rollout restarts in this instant, and must do so first.
-        if let Some(previous) = self.faults.active_downtime(number) {
-            self.on_fault_end(previous, self.scheduler.now());
-        }
         // The event must not depend on the node's restart, which a script can decide later.
         let event = self.event(EventKind::Upgrade, node, u64::from(number));
         if self.processes.is_up(node) || self.faults.will_start(node) {
@@ -32,17 +28,15 @@ impl AnyEngine<'_> {
             self.cluster.rebuild(node, version);
         }
         let at = self.scheduler.now();
-        self.faults.begin_upgrade(VersionChange { node, at, version, fault: number });
+        let change = VersionChange { node, at, version, fault: number };
+        self.faults.versions.begin(change, self.event_log.last_message());
         self.trace_upgrade(event, cause, node, number, &format!("to {version}"));
     }
 
     /// Completes the latest upgrade of a node, if its application is running.
     pub(super) fn complete_upgrade(&mut self, node: NodeId) {
-        if self.faults.has_pending_upgrade(node)
-            && self.processes.is_up(node)
-            && !self.processes.is_killed(node)
-        {
-            self.faults.complete_upgrade(node);
+        if self.processes.is_up(node) && !self.processes.is_killed(node) {
+            self.faults.versions.complete(node, self.event_log.last_message());
         }
     }
 
@@ -77,8 +71,8 @@ impl AnyEngine<'_> {
             self.cluster.rebuild(node, version);
             let fault = self.faults.definition(index).number;
             let at = start.unwrap_or(self.scheduler.now());
-            self.faults.begin_upgrade(VersionChange { node, at, version, fault });
-            self.faults.complete_upgrade(node);
+            self.faults.versions.begin(VersionChange { node, at, version, fault }, 0);
+            self.faults.versions.complete(node, 0);
         }
     }
 
@@ -91,7 +85,7 @@ impl AnyEngine<'_> {
         let Some(version) = successors[present.0] else {
             let message = format!(
                 "an upgrade reached {node} in {present}, from which it leads to no valid version; \
-                 set all of `protocol` in that upgrade"
+                 let the earlier upgrades end first, or set all of `protocol` in that upgrade"
             );
             resume_unwind(Box::new(HostingError::new(message)))
         };

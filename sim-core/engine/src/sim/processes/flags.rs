@@ -37,6 +37,8 @@ impl NodeFlags {
     pub(crate) const DEGRADED: NodeFlags = NodeFlags(1 << 13);
     /// The node has restarted, so its monotonic clock is behind its wall clock.
     pub(crate) const RESTARTED: NodeFlags = NodeFlags(1 << 14);
+    /// Some node has been upgraded, so a message to this node can be from another version.
+    pub(crate) const MIXED_VERSIONS: NodeFlags = NodeFlags(1 << 15);
     /// The flags of the faults that change how a node handles events.
     pub(crate) const ALTERS_STEPS: NodeFlags = NodeFlags::BUSY
         .with(NodeFlags::SLOW)

@@ -109,6 +109,9 @@ impl Processes {
         self.fault_state(node).version = version;
         // With this flag, handlers see the version.
         self.set_flag(node, NodeFlags::KILLED, true);
+        if !self.has_any_flag(node, NodeFlags::MIXED_VERSIONS) {
+            self.flags.iter_mut().for_each(|it| *it = it.with(NodeFlags::MIXED_VERSIONS));
+        }
     }
 
     /// Restarts the monotonic clock of a node at zero.
