@@ -293,6 +293,20 @@ fn theoretical_values_appear_beside_measurements() {
 }
 
 #[test]
+fn a_documented_cost_applies_only_without_other_versions() {
+    for (changes, has_theory) in [("", true), (r#""protocol.relay": false"#, false)] {
+        for upgrade in ["All, at: 0s", "0, at: 0s", "All, at: 1us, for: 1us"] {
+            let text = format!(
+                r#"(name: "s", nodes: 4, protocol: EagerMulticast, faults: [Upgrade({upgrade}, set: {{{changes}}})],
+                workload: [(at: 1ms, node: 0, do: Multicast("a"))], sweep: (measure: ["messages_per_request"]))"#
+            );
+            let theory = PlannedSweep::new(&text, &["nodes=4,8"], &[None]).plan.description.theory;
+            assert_eq!(!theory.is_empty(), has_theory, "{text}");
+        }
+    }
+}
+
+#[test]
 fn seed_depends_only_on_the_replicate() {
     type SeededRun = (Vec<(String, String)>, u32, u64);
     let seeds = |planned: &PlannedSweep, variant: usize| -> Vec<SeededRun> {

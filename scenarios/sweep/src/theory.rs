@@ -116,6 +116,10 @@ pub(super) fn documented_cost(
         let lookup = |name: &str| (name == "n").then(|| f64::from(scenario.nodes));
         Some((formula, evaluate_formula(formula, &lookup)?))
     };
+    // The cost is that of the first version.
+    if scenario.protocol.versions.len() > 1 {
+        return None;
+    }
     // Other operations have other costs.
     let operation = entry.operation_names().next()?;
     if operations(scenario).any(|it| it.operation.name != operation) {

@@ -4,6 +4,7 @@
 use builtin::builtin_registry;
 use engine::trace::{TraceEventKind, text};
 use format::{Overrides, Sources, read};
+use run::report::Note;
 use run::{Run, RunOptions, run};
 
 const MULTICAST: &str =
@@ -26,13 +27,39 @@ fn run_with(protocol: &str, fault: &str) -> Run {
 fn a_fault_that_never_fired_has_a_reason() {
     for (fault, reason) in [
         ("Crash(node: 0, when: AfterSends(999))", "its trigger had not occurred"),
-        (r#"Isolate(node: 1, at: "2s")"#, "no message was sent across it"),
-        (r#"Skew(node: 1, by: "1s")"#, "its target did not use an affected clock"),
+        (r#"Isolate(node: 1, at: "2s")"#, "it blocked no message"),
+        (r#"Skew(node: 1, by: "1s")"#, "it changed no clock reading"),
         (r#"Crash(node: 1, at: "1s"), Crash(node: 1, at: "2s")"#, "its target was already down"),
     ] {
         let faults = run_with(MULTICAST, fault).faults;
         let actual = faults.last().and_then(|fault| fault.why_never_fired.as_ref());
         assert!(actual.is_some_and(|it| it.starts_with(reason)), "{fault}: {actual:?}");
+    }
+}
+
+/// The first of two equal faults takes all messages, so the second cannot claim that there were none.
+#[test]
+fn the_reason_for_a_shadowed_fault_names_only_its_effect() {
+    let partitions = ["Isolate(1", "OneWay(0, 1", "Partition([[0], [1]]", "Isolate(0"];
+    for (first, second) in partitions.iter().flat_map(|it| partitions.map(|other| (it, other))) {
+        let faults = run_with(MULTICAST, &format!("{first}, at: 0s), {second}, at: 0s)")).faults;
+        let reason = faults[1].why_never_fired.as_deref();
+        assert!(reason.is_none_or(|it| it == "it blocked no message"), "{second}: {reason:?}");
+    }
+}
+
+#[test]
+fn the_retransmissions_of_a_forger_are_not_spurious() {
+    for (forger, victim) in [(0, 1), (0, 2), (1, 0), (2, 1)] {
+        let text = format!(
+            r#"(name: "s", nodes: 3, protocol: BestEffortMulticast, stop: (at: 3s),
+            workload: [(at: 1ms, node: {forger}, do: Multicast("m"))],
+            faults: [Byzantine(node: {forger}, behavior: [Forge(sender: {victim})])])"#
+        );
+        let scenario = run::testing::parse(builtin_registry(), &text);
+        let notes = run(&scenario, RunOptions::default()).notes(&scenario);
+        let is_spurious = |it: &Note| matches!(it, Note::SpuriousRetransmissions { .. });
+        assert!(!notes.iter().any(is_spurious), "{text}");
     }
 }
 

@@ -160,8 +160,7 @@ impl FinishedRun<'_> {
             ),
             (
                 sum(|counts| counts.sockets.send_losses.other),
-                "datagrams were not sent because of another socket error, such as a wrong address \
-                 family",
+                "datagrams were not sent because of another socket error",
             ),
             (
                 sum(|counts| counts.messages.queue_full),
@@ -171,7 +170,7 @@ impl FinishedRun<'_> {
                 sum(|counts| counts.encryption.no_session),
                 "datagrams were dropped while they waited for an encrypted session",
             ),
-            (sum(|counts| counts.kernel_drops), "datagrams arrived faster than they were read"),
+            (sum(|counts| counts.kernel_drops), "datagrams were dropped by the receiving socket"),
             (
                 sum(|counts| counts.messages.inbox_full),
                 "messages were dropped because the receive queue was full",

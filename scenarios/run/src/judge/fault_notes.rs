@@ -2,7 +2,9 @@
 //! fault model.
 
 use engine::sim::SimOutcome;
-use format::{BehaviorSpec, DiskAfterCrash, FaultKind, FaultSpec, Scenario, TriggerSpec};
+use format::{
+    BehaviorSpec, DiskAfterCrash, FaultDuration, FaultKind, FaultSpec, Scenario, TriggerSpec,
+};
 use kernel::protocol_spec::{FaultFamily, FaultModel};
 use kernel::time::format_instant;
 
@@ -51,15 +53,20 @@ fn selects_no_node(fault: &FaultSpec, scenario: &Scenario) -> bool {
 
 fn why_not_begun(fault: &FaultSpec, outcome: &SimOutcome) -> String {
     let end = format_instant(outcome.end_time);
+    // A trigger that occurs after `until` starts nothing.
+    let can_expire = matches!(fault.end, FaultDuration::Until(_) | FaultDuration::ForUntil(..))
+        || fault.repetition.is_some_and(|it| it.until.is_some());
     match (&fault.trigger, fault.kind.target_mark()) {
-        (Some(TriggerSpec::When(_)), None) => {
+        (Some(TriggerSpec::When(_)), None) if !can_expire => {
             format!("its trigger had not occurred when the run ended at {end}")
         }
         (_, Some(mark)) => format!("it was never due after a node had emitted the mark `{mark}`"),
-        (_, None) => format!("the run ended at {end}, before it was due"),
+        (_, None) => format!("it had not begun when the run ended at {end}"),
     }
 }
 
+/// Describes a fault that began without an effect. It names no cause, because another fault may have
+/// taken the same messages or events first.
 const fn why_no_effect(kind: &FaultKind) -> &'static str {
     match kind {
         FaultKind::Crash { .. }
@@ -69,28 +76,24 @@ const fn why_no_effect(kind: &FaultKind) -> &'static str {
         | FaultKind::Pause { .. }
         | FaultKind::Leave { .. }
         | FaultKind::Churn { .. } => "its target was already down",
-        FaultKind::Join { .. } => "its target was already a member, or stayed crashed",
-        FaultKind::Slow { .. } => "its target handled no event while it was active",
-        FaultKind::BrownOut { .. } => "its target sampled no service time while it was active",
-        FaultKind::Omission { .. } | FaultKind::Degrade { .. } => {
-            "it selected no message while it was active"
-        }
-        FaultKind::Byzantine { .. } => "its target sent no message that the behavior changes",
-        FaultKind::Eavesdrop { .. } => "no message was sent on its channels while it was active",
+        FaultKind::Join { .. } => "it started no node",
+        FaultKind::Slow { .. } => "it delayed no event",
+        FaultKind::BrownOut { .. } => "it changed no service time",
+        FaultKind::Omission { .. } | FaultKind::Degrade { .. } => "it affected no message",
+        FaultKind::Byzantine { .. } => "it changed no message",
+        FaultKind::Eavesdrop { .. } => "it captured no message",
         FaultKind::SlowDisk { .. } | FaultKind::FullDisk { .. } | FaultKind::FailingDisk { .. } => {
             "it affected no write of its target"
         }
-        FaultKind::LostWrites { .. } | FaultKind::TornWrite { .. } => {
-            "its target did not crash after a write while it was active"
-        }
+        FaultKind::LostWrites { .. } | FaultKind::TornWrite { .. } => "it lost no write",
         FaultKind::Skew { .. } | FaultKind::Drift { .. } | FaultKind::Step { .. } => {
-            "its target did not use an affected clock"
+            "it changed no clock reading"
         }
         FaultKind::Partition { .. }
         | FaultKind::OneWay { .. }
         | FaultKind::Bridge { .. }
         | FaultKind::MajorityRing { .. }
-        | FaultKind::Isolate { .. } => "no message was sent across it while it was active",
+        | FaultKind::Isolate { .. } => "it blocked no message",
         FaultKind::Chaos { .. } => "only `stormglass check` injects it",
     }
 }

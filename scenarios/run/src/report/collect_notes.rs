@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use engine::sim::{FaultEffect, HeldMessage, LateTimer, StopReason, VersionChange};
-use format::{FaultKind, MetricExpr, Scenario, StopWhen};
+use format::{FaultKind, FaultSpec, MetricExpr, Scenario, StopWhen};
 use kernel::id::{NodeId, VersionId};
 use kernel::summary::node_list;
 use kernel::time::{SimDuration, SimTime};
@@ -55,7 +55,7 @@ fn collect(scenario: &Scenario, run: &Run) -> Vec<Note> {
     if counters.fragmented > 0 && counters.lost > 0 {
         notes.push(Note::Fragmented { messages: counters.fragmented });
     }
-    notes.extend(spurious_retransmissions(run));
+    notes.extend(spurious_retransmissions(scenario, run));
     let measures_operations = run.metrics.operations.iter().any(|it| scenario.uses_metric(it.0));
     if let Some(client) = run.blocked_client
         && (asserted.next().is_some() || measures_operations)
@@ -224,7 +224,13 @@ fn omitted_operations(scenario: &Scenario, run: &Run) -> Vec<Note> {
 const NOTABLE_ONE_IN: u64 = 10;
 
 /// Counts the retransmissions that no dropped message explains.
-fn spurious_retransmissions(run: &Run) -> Option<Note> {
+fn spurious_retransmissions(scenario: &Scenario, run: &Run) -> Option<Note> {
+    // A Byzantine node can misdirect acknowledgments, so that a retransmission is necessary.
+    let is_byzantine = |fault: &FaultSpec| matches!(fault.kind, FaultKind::Byzantine { .. });
+    let fired = run.faults.iter().filter(|it| it.has_fired());
+    if fired.filter_map(|it| scenario.faults.get(it.number.index())).any(is_byzantine) {
+        return None;
+    }
     let counters = &run.metrics.counters;
     let messages = counters.messages;
     let count = |mark| Some(run.metrics.marks.get(mark)?.count);

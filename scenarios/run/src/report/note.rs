@@ -20,10 +20,7 @@ use crate::{AssertionStatus, RepeatedStep, Verdict};
 pub enum Note {
     #[display("{fault} never fired ({description}), so the run does not test it: {reason}")]
     NeverFired { fault: String, description: String, reason: String },
-    #[display(
-        "only {started} of the {targets} targets of {fault} started in its version; the run ended \
-         first, or another fault kept them down"
-    )]
+    #[display("{started} of the {targets} targets of {fault} started in its version")]
     UnfinishedUpgrade { fault: String, started: usize, targets: usize },
     #[display(
         "versions {first} and {second} never exchanged a message, so the run does not test whether \
@@ -74,7 +71,7 @@ pub enum Note {
     ChangedSteps { changed: usize, number: usize, text: String },
     /// `excluded` is the reason why the protocol's model has no such delays, if it has none.
     #[display(
-        "`interleaving` holds {message} for {}, although the latency is at most {}{}",
+        "`interleaving` holds {message} for {}, although `network.latency` is at most {}{}",
         SimDuration::from_nanos(*duration_ns).rounded(),
         SimDuration::from_nanos(*latency_ns),
         excluded.as_ref().map(|it| format!("; {it}")).unwrap_or_default()
@@ -129,9 +126,8 @@ pub enum Note {
     )]
     EqualPayloads,
     #[display(
-        "at least {retransmissions} of the {messages} messages are spurious retransmissions, because \
-         acknowledgments took longer than the links' timeout; `sends` counts only the protocol's \
-         messages"
+        "at least {retransmissions} of the {messages} messages are spurious retransmissions; \
+         `sends` counts only the protocol's messages"
     )]
     SpuriousRetransmissions { retransmissions: u64, messages: u64 },
     #[display(
@@ -140,8 +136,8 @@ pub enum Note {
     )]
     EndlessRetransmission { metric: String },
     #[display(
-        "the system was not idle at {} (stop.at); add `when: Never` to `stop` if that is \
-         intended",
+        "the system was not idle at {} (stop.at); raise `stop.at`, or add `when: Never` to `stop` \
+         to count only until then",
         SimDuration::from_nanos(*stop_ns)
     )]
     StillActive { stop_ns: u64 },
