@@ -211,8 +211,9 @@ def fields_of(value: Any) -> dict[str, Any]:
 
 def _enum_value(member: Enum) -> dict[str, Any]:
     """Returns the field with the value of a member, if that is a scalar or a tuple of scalars."""
-    parts = member.value if type(member.value) is tuple else [member.value]
-    return {ENUM_VALUE: member.value} if _are_scalar(map(type, parts)) else {}
+    value = member._value_  # A class can override `value`.
+    parts = value if type(value) is tuple else [value]
+    return {ENUM_VALUE: value} if _are_scalar(map(type, parts)) else {}
 
 
 def _contents(value: Any, base: Any) -> dict[str, Any]:

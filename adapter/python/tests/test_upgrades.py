@@ -171,6 +171,13 @@ def test_an_enum_is_stored_and_sent_by_value(project, seed):
         project.run(f"""stormglass run s.ron --expect 'node 0 outputs stored(role: "{name}")'""")
 
 
+def test_an_enum_can_override_its_value(project):
+    override = "Role.value = property(lambda self: self._value_ + 1)\n\n    class Member"
+    project.write("node.py", ROLES.format(base="Enum", members=list("ABC")).replace("class Member", override))
+    project.scenario("")
+    project.run("stormglass run s.ron")
+
+
 @pytest.mark.parametrize("value", ["1", "0.5", "True", '"a"'])
 def test_a_rollback_to_the_value_of_the_class_keeps_its_number(project, value):
     project.write("node.py", f"from stormglass import Node\nclass A(Node):\n    setting = {value}")
