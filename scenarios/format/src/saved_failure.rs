@@ -103,13 +103,13 @@ impl Scenario {
         let mut upgrades = moved.faults.iter().filter(|it| it.kind.is_upgrade());
         let listed = listed_faults(text);
         let mut text = text.to_owned();
-        let mut current = None;
+        let mut current: Option<&FaultKind> = None;
         let mut parts: Vec<&ListedFault> = Vec::new();
         for (index, saved) in listed.iter().enumerate().filter(|(_, it)| it.is_upgrade) {
-            let has_room = matches!(
-                current,
-                Some(&FaultKind::Upgrade { ref node, .. }) if node.size(self.nodes) > parts.len() as u64
-            );
+            let has_room = match current {
+                Some(FaultKind::Upgrade { node, .. }) => node.size(self.nodes) > parts.len() as u64,
+                _ => false,
+            };
             if !has_room || !parts.iter().all(|it| self.can_share_rollout(it, saved)) {
                 current = Some(&upgrades.next()?.kind);
                 parts.clear();

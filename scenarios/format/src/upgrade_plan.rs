@@ -37,7 +37,7 @@ impl FaultDefinition {
 
 impl Environment {
     /// Returns whether the upgrades are an initial part of those of `plan`, at any times and with
-    /// any order of their targets. Each target can have an `Upgrade` of its own, as in the runs of a
+    /// any order of their targets. Each target can have a separate `Upgrade`, as in the runs of a
     /// search. Nodes that this cluster lacks are disregarded.
     #[must_use]
     pub fn follows_upgrades_of(&self, plan: &Scenario) -> bool {

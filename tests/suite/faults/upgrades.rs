@@ -279,7 +279,7 @@ fn a_search_varies_times_and_orders_but_not_the_sequence_of_versions() {
     assert!(starts.len() > 10 && orders.len() > 10, "{starts:?} {orders:?}");
 }
 
-/// The stages have equal settings, so only their targets tell their parts apart.
+/// The stages have equal settings, so only their targets distinguish their parts.
 #[test]
 fn a_saved_run_of_a_search_keeps_its_upgrades() {
     let registry = registry();

@@ -37,7 +37,8 @@ fn a_fault_that_never_fired_has_a_reason() {
     }
 }
 
-/// The first of two equal faults takes all messages, so the second cannot claim that there were none.
+/// The first of two equal faults takes all messages, so the second cannot claim that there were
+/// none.
 #[test]
 fn the_reason_for_a_shadowed_fault_names_only_its_effect() {
     let partitions = ["Isolate(1", "OneWay(0, 1", "Partition([[0], [1]]", "Isolate(0"];

@@ -141,7 +141,7 @@ impl FinalOperations {
             client.pending.is_none()
                 && client.tasks[0].not_before <= now
                 && (is_quiet || !client.runs_alone)
-                && (!client.tasks[0].is_last_write || !has_reads && has_turn(*node))
+                && (!client.tasks[0].is_last_write || !has_reads && has_turn(node))
                 && is_up(node)
         };
         self.clients.iter().find(is_ready).map(|(node, _)| *node)

@@ -15,7 +15,8 @@ use rand_chacha::ChaCha8Rng;
 
 /// How often a run keeps the declared times.
 const DECLARED_TIMES_ONE_IN: u32 = 4;
-/// Maximum number of targets that are shuffled and moved separately. A file must be able to list them.
+/// Maximum number of targets that are shuffled and moved separately. A file must be able to list
+/// them.
 const SHUFFLED_MAX: u64 = 100;
 
 /// The upgrades that a search can move, in the order of their starts.
