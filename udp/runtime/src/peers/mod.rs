@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::fs::File;
 use std::io::{self, Read};
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs};
 use std::path::{Path, PathBuf};
 
 use kernel::id::NodeId;
@@ -40,7 +40,7 @@ pub struct Peers {
 pub struct Peer {
     /// The node id.
     pub id: NodeId,
-    /// The address on which the process listens.
+    /// The address to which its peers send.
     pub address: SocketAddr,
     /// The public key, if messages are authenticated.
     pub key: Option<PublicKey>,
@@ -98,6 +98,9 @@ const NAME_MAX: usize = 64;
 /// Length in characters at which parser error messages are truncated.
 const ERROR_LEN_MAX: usize = 200;
 
+/// A function that returns the addresses of `HOST:PORT`.
+type Resolver = dyn Fn(&str) -> io::Result<Vec<SocketAddr>>;
+
 /// The contents of the file before validation.
 #[derive(Deserialize)]
 #[serde(rename = "Peers", deny_unknown_fields)]
@@ -118,10 +121,10 @@ struct RawPeer {
 }
 
 impl Peers {
-    /// Reads and validates a peers file.
+    /// Reads and validates a peers file, and resolves its host names.
     ///
     /// # Errors
-    /// Fails if the file is unreadable or invalid.
+    /// Fails if the file is unreadable or invalid, or if a name does not resolve.
     pub fn read(path: &Path) -> Result<Peers, PeersError> {
         let io_error = |error: io::Error| PeersError::Io {
             path: path.to_owned(),
@@ -136,7 +139,7 @@ impl Peers {
             return Err(io_error(io::Error::new(io::ErrorKind::FileTooLarge, message)));
         }
         match std::str::from_utf8(&bytes) {
-            Ok(text) => Peers::parse(text, path),
+            Ok(text) => Peers::parse_with(text, path, &|it| Ok(it.to_socket_addrs()?.collect())),
             Err(error) => {
                 let valid_prefix = String::from_utf8_lossy(&bytes[..error.valid_up_to()]);
                 let last_line = valid_prefix.rsplit('\n').next().unwrap_or_default();
@@ -153,8 +156,14 @@ impl Peers {
     /// Parses and validates `text`. `path` is used only in error messages.
     ///
     /// # Errors
-    /// Fails on a syntax error or an invalid value.
+    /// Fails on a syntax error or an invalid value. It does no I/O, so it also fails on a host name.
     pub fn parse(text: &str, path: &Path) -> Result<Peers, PeersError> {
+        Peers::parse_with(text, path, &|_| {
+            Err(io::Error::other("only `Peers::read` looks up names"))
+        })
+    }
+
+    fn parse_with(text: &str, path: &Path, resolve: &Resolver) -> Result<Peers, PeersError> {
         let options = ron::Options::default().with_default_extension(Extensions::IMPLICIT_SOME);
         let raw: RawPeers = options.from_str(text).map_err(|error| PeersError::Syntax {
             path: path.to_owned(),
@@ -162,7 +171,7 @@ impl Peers {
             column: error.span.start.col,
             message: text::truncate_and_escape(&error.code.to_string(), ERROR_LEN_MAX),
         })?;
-        raw.validate()
+        raw.validate(resolve)
             .map_err(|field_error| PeersError::Invalid { path: path.to_owned(), field_error })
     }
 
@@ -258,10 +267,17 @@ impl fmt::Display for Peers {
 }
 
 impl RawPeers {
-    fn validate(self) -> Result<Peers, PeerFieldError> {
-        let mut peers = Vec::with_capacity(self.peers.len());
+    fn validate(self, resolve: &Resolver) -> Result<Peers, PeerFieldError> {
+        let mut candidates = Vec::with_capacity(self.peers.len());
         for (index, peer) in self.peers.iter().enumerate() {
-            let field = format!("peers[{index}].address");
+            let error =
+                |it: String| field_error(index, "address", &with_quoted_value(&peer.address, &it));
+            candidates.push(addresses(&peer.address, resolve).map_err(error)?);
+        }
+        // A name can have addresses of both families, and all peers must use the same one.
+        let uses_ipv4 = candidates.iter().all(|it| it.iter().any(SocketAddr::is_ipv4));
+        let mut peers = Vec::with_capacity(self.peers.len());
+        for (index, (peer, addresses)) in self.peers.iter().zip(candidates).enumerate() {
             let key = peer.key.as_deref().map(|key| {
                 let key_error = |error: ParsePublicKeyError| {
                     field_error(index, "key", &with_quoted_value(key, &error.to_string()))
@@ -270,24 +286,51 @@ impl RawPeers {
             });
             peers.push(Peer {
                 id: NodeId(peer.id),
-                address: address(&field, &peer.address)?,
+                address: *addresses
+                    .iter()
+                    .find(|it| it.is_ipv4() == uses_ipv4)
+                    .unwrap_or(&addresses[0]),
                 key: key.transpose()?,
             });
         }
         let multicast = self.multicast.as_deref();
-        let multicast = multicast.map(|group| address("multicast", group));
+        let multicast = multicast.map(group_address);
         Peers::new(&self.cluster, multicast.transpose()?, &peers)
     }
 }
 
-fn address(field: &str, text: &str) -> Result<SocketAddr, PeerFieldError> {
+/// Returns the addresses of a peer. There is at least one.
+fn addresses(text: &str, resolve: &Resolver) -> Result<Vec<SocketAddr>, String> {
+    if let Ok(address) = text.parse() {
+        return Ok(vec![address]);
+    }
+    // A resolver would read a malformed IP address such as `10.1` as another address.
+    let is_name = |host: &str| {
+        host.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.'))
+            && host.chars().any(|c| c.is_ascii_alphabetic())
+    };
+    if !text
+        .rsplit_once(':')
+        .is_some_and(|(host, port)| is_name(host) && port.parse::<u16>().is_ok())
+    {
+        return Err("expected an IP address or a host name, and a port, such as 10.0.0.1:4000, \
+            [fd00::1]:4000 or node0.example.com:4000"
+            .to_owned());
+    }
+    let reason = match resolve(text) {
+        Ok(addresses) if !addresses.is_empty() => return Ok(addresses),
+        Ok(_) => "it has no address".to_owned(),
+        Err(error) => error.to_string(),
+    };
+    Err(format!(
+        "cannot resolve the host name ({reason}); check its spelling, or write an IP address"
+    ))
+}
+
+fn group_address(text: &str) -> Result<SocketAddr, PeerFieldError> {
     text.parse().map_err(|_| PeerFieldError {
-        field: field.to_owned(),
-        message: with_quoted_value(
-            text,
-            "expected an IP address and port, such as 10.0.0.1:4000 or [fd00::1]:4000; host names \
-             are not supported",
-        ),
+        field: "multicast".to_owned(),
+        message: with_quoted_value(text, "expected an IP address and port, such as 239.1.1.1:4000"),
     })
 }
 

@@ -125,7 +125,7 @@ fn validation_errors_name_the_field() {
         ),
         (
             address_error("localhost:1", valid_address),
-            "peers[0].address: `localhost:1`: expected an IP address",
+            "peers[0].address: `localhost:1`: cannot resolve the host name",
         ),
         (
             address_error("1.1.1.1", valid_address),
@@ -201,5 +201,36 @@ proptest! {
             let error_message = error.to_string();
             prop_assert!(error_message.len() < 1000 && !error_message.contains(char::is_control), "{error_message}");
         }
+    }
+}
+
+#[test]
+fn names_resolve_to_one_address_family() {
+    let resolve = |name: &str| {
+        let all = match name {
+            "four:1" => "10.0.0.4:1",
+            "six:1" => "[fd00::6]:1",
+            "both:1" => "[fd00::1]:1 10.0.0.1:1",
+            _ => return Err(io::Error::other("unknown")),
+        };
+        Ok(all.split(' ').map(|it| it.parse().unwrap()).collect())
+    };
+    for (other, expected) in [
+        ("four:1", "10.0.0.1:1"),
+        ("10.0.0.9:1", "10.0.0.1:1"),
+        ("six:1", "[fd00::1]:1"),
+        ("[fd00::9]:1", "[fd00::1]:1"),
+        ("none:1", "peers[1].address: `none:1`: cannot resolve the host name (unknown)"),
+        ("10.1:1", "expected an IP address or a host name"),
+        ("four", "expected an IP address or a host name"),
+    ] {
+        let text = format!(
+            r#"(cluster: "c", peers: [(id: 0, address: "both:1"), (id: 1, address: "{other}")])"#
+        );
+        let actual = match Peers::parse_with(&text, Path::new("p.ron"), &resolve) {
+            Ok(peers) => peers.addresses()[0].to_string(),
+            Err(error) => error.to_string(),
+        };
+        assert!(actual.contains(expected), "{other}: {actual}");
     }
 }
