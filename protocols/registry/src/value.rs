@@ -131,7 +131,7 @@ impl Value {
         }
     }
 
-    /// Returns serde's JSON representation of the value.
+    /// Returns serde's JSON representation of the value, without its `Either`s.
     #[must_use]
     pub fn to_json(&self) -> serde_json::Value {
         match self {
@@ -145,6 +145,9 @@ impl Value {
             }
             Value::Fields(fields) => {
                 fields.iter().map(|(name, it)| (name.as_ref(), it.to_json())).collect()
+            }
+            Value::Record(Record { type_name: EITHER, contents: Some(contents), .. }) => {
+                contents.to_json()
             }
             Value::Record(Record { variant, contents, .. }) => match (*variant, contents) {
                 (Some(name), Some(contents)) => serde_json::json!({ name: contents.to_json() }),
