@@ -32,7 +32,7 @@ pub enum Exit {
     Io,
     /// Interrupted by Ctrl-C.
     Interrupted,
-    /// Terminated by SIGTERM.
+    /// Terminated by SIGTERM or SIGHUP.
     Terminated,
 }
 

@@ -34,13 +34,20 @@ pub fn install_handler() {
     });
 }
 
-/// Installs the Ctrl-C and SIGTERM handlers for UDP runs. Returns the flag that starts a graceful
-/// shutdown.
+/// Installs the handlers of Ctrl-C, SIGTERM and SIGHUP for UDP runs. Returns the flag that starts a
+/// graceful shutdown.
 pub fn install_shutdown_handler() -> &'static StopFlag {
     // If registration fails, the signal keeps its default behavior.
     let _ = flag::register(SIGTERM, SIGTERM_RECEIVED.clone());
     let _ = register(SIGTERM);
     let _ = register(SIGINT);
+    // A terminal that closes can send SIGHUP twice, so a second one does not abort the shutdown.
+    #[cfg(unix)]
+    if !udp::platform::ignores_hangup() {
+        for received in [&SIGTERM_RECEIVED, &SIGNAL_RECEIVED] {
+            let _ = flag::register(signal_hook::consts::SIGHUP, Arc::clone(received));
+        }
+    }
     &SIGNAL_RECEIVED
 }
 

@@ -1,13 +1,16 @@
-"""Deploys `udp node` on three hosts under real faults, and checks the results of `udp collect`.
+"""Deploys `udp node` on several hosts under real faults, and checks the results of `udp collect`.
 
 Usage: unshare --map-root-user --net python3 deployments.py STORMGLASS [TRIAL...]
 
 Each host is a network namespace behind one router. Exits with status 1 if a trial fails. The default is all trials but `soak`.
 
-  faults  Compares the verdicts under a partition, SIGSTOP, a late start and a kill of all nodes with those of a simulation
-  mtu     Checks that datagrams which a host refuses are reported, and excuse nothing
-  kills   Kills Raft nodes 200 times under load, and checks from their output that no committed command is lost
-  soak    Multicasts for 30 minutes, and checks the memory of the nodes and the cost of `udp collect`
+  faults   Compares the verdicts under outages, SIGSTOP, a late start and a kill of all nodes with those of a simulation
+  loss     Checks that random loss on five hosts never lets a late delivery pass
+  mtu      Checks that datagrams which are too long are reported, and excuse nothing
+  syncs    Counts the syncs of an RPC server for 100 waiting calls
+  commits  Kills an RPC server and a node of a logged multicast at each stage of a commit
+  kills    Kills Raft nodes 200 times under load, and checks from their output that no committed command is lost
+  soak     Multicasts for 30 minutes, and checks the memory of the nodes and the cost of `udp collect`
 """
 
 import ctypes
@@ -28,6 +31,7 @@ NODES, CLONE_NEWNET = range(3), 0x40000000
 LIBC = ctypes.CDLL(None, use_errno=True)
 STORMGLASS = str(Path(sys.argv[1]).resolve()) if len(sys.argv) > 1 else sys.exit(__doc__)
 
+OUTPUT_CHAIN = "nft add table ip t; nft add chain ip t output '{ type filter hook output priority 0; }'"
 MULTICASTS = """
     workload: [(every: {every}, at: 125ms, until: {until}s, node: All, do: Multicast("m"))],
     expect: ["eventually agreement within 2s", "eventually validity within 2s", "always no_duplication", "always no_creation"]"""
@@ -55,14 +59,54 @@ from stormglass import Multicast
 class Late(Multicast):
     """Misses a deadline of two seconds, but loses no message."""
 
+    delay = 2.5
+    heartbeat = 0.0
+
+    def start(self):
+        if self.heartbeat:
+            self.every(self.heartbeat, self.beat)
+
+    def beat(self):
+        self.send(self.peers, "beat")
+
+    def on_beat(self, sender):
+        pass
+
     def multicast(self, payload):
         self.send(self.nodes, "data", payload=payload)
 
     def on_data(self, sender, payload):
-        self.after(2.5 if self.id == 1 else 0.001, self.hand_over, sender, payload)
+        self.after(self.delay if self.id == 1 else 0.001, self.hand_over, sender, payload)
 
     def hand_over(self, sender, payload):
         self.deliver(sender, payload)
+'''
+LOGGED_NODE = '''
+from stormglass import Multicast
+
+
+class Logged(Multicast):
+    """Logs each message when it delivers it, and never delivers it again. Node 0 must not crash."""
+
+    def start(self):
+        self.unconfirmed = set()
+        self.every(0.1, self.repeat)
+
+    def multicast(self, payload):
+        self.unconfirmed |= {(node, payload) for node in self.nodes}
+
+    def repeat(self):
+        for node, payload in sorted(self.unconfirmed):
+            self.send(node, "data", payload=payload)
+
+    def on_data(self, sender, payload):
+        if payload not in self.disk:
+            self.disk[payload] = True
+            self.deliver(sender, payload)
+        self.send(sender, "confirm", payload=payload)
+
+    def on_confirm(self, sender, payload):
+        self.unconfirmed.discard((sender, payload))
 '''
 
 
@@ -81,21 +125,21 @@ def new_namespace():
 
 
 class Cluster:
-    """Three hosts behind a router, and a directory with a scenario and keys."""
+    """Hosts behind a router, and a directory with a scenario and keys."""
 
-    def __init__(self, directory, mtu):
+    def __init__(self, directory, mtu, nodes):
         self.directory = Path(directory)
         self.processes = {}
         self.time_zero = None
         self.router = new_namespace()
-        self.hosts = [new_namespace() for _ in NODES]
+        self.hosts = [new_namespace() for _ in range(nodes)]
         enter(self.router, "echo 1 >/proc/sys/net/ipv4/ip_forward; nft add table ip t")
         self.firewall("add chain ip t forward '{ type filter hook forward priority 0; }'")
         for node, host in enumerate(self.hosts):
             peer = f"peer name eth mtu {mtu} netns /proc/{os.getpid()}/fd/{host}"
             enter(self.router, f"ip link add r{node} mtu {mtu} up type veth {peer}; ip addr add 10.0.{node}.1/24 dev r{node}")
             enter(host, f"ip addr add 10.0.{node}.2/24 dev eth; ip link set eth up; ip route add default via 10.0.{node}.1")
-        self.run("udp", "keygen", "keys", "-n", str(len(NODES)))
+        self.run("udp", "keygen", "keys", "-n", str(nodes))
         peers = self.directory / "keys/peers.ron"
         peers.write_text(re.sub(r"127\.0\.0\.1:4100(\d)", r"10.0.\1.2:7000", peers.read_text()))
 
@@ -110,7 +154,7 @@ class Cluster:
             self.processes[node] = subprocess.Popen(command, cwd=self.directory, stdin=subprocess.DEVNULL, stdout=out, stderr=log)
 
     def start_all(self):
-        for node in NODES:
+        for node in range(len(self.hosts)):
             self.start(node, "--fresh")
         self.wait_for_start()
 
@@ -149,12 +193,13 @@ class Cluster:
 
 
 @contextmanager
-def deploy(fields, seconds, mtu=1500):
+def deploy(fields, seconds, mtu=1500, nodes=len(NODES)):
     with tempfile.TemporaryDirectory() as directory:
-        scenario = f'Scenario(name: "deployed", nodes: {len(NODES)}, {fields}, stop: (at: {seconds}s))'
+        scenario = f'Scenario(name: "deployed", nodes: {nodes}, {fields}, stop: (at: {seconds}s))'
         Path(directory, "scenario.ron").write_text(scenario)
         Path(directory, "late.py").write_text(LATE_NODE)
-        cluster = Cluster(directory, mtu)
+        Path(directory, "logged.py").write_text(LOGGED_NODE)
+        cluster = Cluster(directory, mtu, nodes)
         try:
             yield cluster
         finally:
@@ -168,6 +213,26 @@ def partition(cluster):
     cluster.firewall("add rule ip t forward oifname r2 drop")
     cluster.wait_until(4)
     cluster.firewall("flush chain ip t forward")
+
+
+def local_outage(cluster, begin, end):
+    cluster.start_all()
+    cluster.wait_until(1)
+    enter(cluster.hosts[2], begin)
+    cluster.wait_until(4)
+    enter(cluster.hosts[2], end)
+
+
+def interface_down(cluster):
+    local_outage(cluster, "ip link set eth down", "ip link set eth up; ip route add default via 10.0.2.1")
+
+
+def route_gone(cluster):
+    local_outage(cluster, "ip route del default", "ip route add default via 10.0.2.1")
+
+
+def own_firewall(cluster):
+    local_outage(cluster, f"{OUTPUT_CHAIN}; nft add rule ip t output drop", "nft delete table ip t")
 
 
 def suspension(cluster):
@@ -198,6 +263,9 @@ def power_failure(cluster):
 # Each real fault, its equivalent in a simulation, and the kind of note that must name it.
 FAULTS = [
     (partition, "Isolate(node: 2, at: 1s, until: 4s)", "outage"),
+    (interface_down, "Isolate(node: 2, at: 1s, until: 4s)", "outage"),
+    (route_gone, "OneWay(from: 2, to: [0, 1], at: 1s, until: 4s)", "outage"),
+    (own_firewall, "OneWay(from: 2, to: [0, 1], at: 1s, until: 4s)", "outage"),
     (suspension, "Pause(node: 2, at: 1s, until: 4s)", "suspended"),
     (late_start, "Pause(node: 2, at: 0s, until: 3s)", "late_start"),
     (power_failure, "Crash(node: All, at: 2s, until: 4s)", "lifecycle"),
@@ -226,6 +294,71 @@ def faults():
     with ProcessPoolExecutor(2) as pool:
         trials = [pool.submit(check_fault, protocol, *fault) for protocol in PROTOCOLS for fault in FAULTS]
     return all([trial.result() for trial in trials])
+
+
+def check_loss(heartbeat, is_local):
+    fields = f"""protocol: Python("late.py", delay: 2.0, heartbeat: {heartbeat}), expect: ["eventually validity within 1s"],
+        workload: [(at: 4s, node: 1, do: Multicast("m"))], links: Reliable"""
+    with deploy(fields, seconds=9, nodes=5) as cluster:
+        cluster.start_all()
+        rule = "numgen random mod 100 lt 20 drop"
+        if is_local:
+            for host in cluster.hosts:
+                enter(host, f"{OUTPUT_CHAIN}; nft add rule ip t output {rule}")
+        else:
+            cluster.firewall(f"add rule ip t forward {rule}")
+        verdict = cluster.collect()["verdict"]
+    print(f"heartbeats every {heartbeat} s, loss in the {'hosts' if is_local else 'router'}: {verdict}", flush=True)
+    return verdict != "pass"
+
+
+def loss():
+    with ProcessPoolExecutor(2) as pool:
+        trials = [pool.submit(check_loss, heartbeat, is_local) for heartbeat in (0.1, 1.0) for is_local in (False, True)]
+    return all([trial.result() for trial in trials])
+
+
+def syncs():
+    fields = """protocol: RetryRpc(timeout: 60s), expect: ["eventually every_call_answered within 5s"],
+        workload: [(at: 1s, every: 1ms, count: 100, node: 1, do: Call(Add(1)))]"""
+    with deploy(fields, seconds=5) as cluster:
+        cluster.start_all()
+        server, log = cluster.processes[0], cluster.directory / "syncs"
+        tracer = subprocess.Popen(["strace", "-qq", "-o", log, "-e", "fsync,fdatasync", "-p", str(server.pid)])
+        cluster.wait_until(0.5)
+        server.send_signal(signal.SIGSTOP)
+        cluster.wait_until(2)
+        server.send_signal(signal.SIGCONT)
+        cluster.wait_until(4)
+        tracer.terminate()
+        count = log.read_text().count("sync(")
+        verdict = cluster.collect()["verdict"]
+    print(f"100 waiting calls took {count} syncs: {verdict}")
+    return verdict == "pass" and 0 < count <= 10
+
+
+def check_commits(fields, victim):
+    with deploy(fields, seconds=14) as cluster:
+        cluster.start_all()
+        # A commit starts with a write, and has two syncs.
+        for call, number in [("pwrite64", 1), ("fdatasync", 1), ("fdatasync", 2)] * 2:
+            time.sleep(1)
+            process = cluster.processes[victim]
+            kill = ["-e", f"trace={call}", "-e", f"inject={call}:signal=KILL:when={number}"]
+            subprocess.run(["strace", "-qq", "-o", os.devnull, *kill, "-p", str(process.pid)], check=False)
+            assert process.wait() == -signal.SIGKILL
+            cluster.start(victim)
+        report = cluster.collect()
+    print(report["text"])
+    return report["verdict"] == "pass"
+
+
+def commits():
+    rpc = PROTOCOLS["rpc"][0].replace("until: 7s", "until: 11s")
+    logged = """protocol: Python("logged.py"), fault_model: CrashRecovery,
+        workload: [(every: 50ms, until: 11s, node: 0, do: Multicast("m"))],
+        expect: ["eventually agreement within 2s", "always no_duplication", "always no_creation"]"""
+    return all([check_commits(rpc, 0), check_commits(logged, 1)])
 
 
 def mtu():
@@ -296,8 +429,8 @@ def soak(seconds=1800):
 
 
 if __name__ == "__main__":
-    trials = {it.__name__: it for it in (faults, mtu, kills, soak)}
-    names = sys.argv[2:] or ["faults", "mtu", "kills"]
+    trials = {it.__name__: it for it in (faults, loss, mtu, syncs, commits, kills, soak)}
+    names = sys.argv[2:] or [name for name in trials if name != "soak"]
     if not set(names) <= set(trials):
         sys.exit(__doc__)
     if failed := [name for name in names if not trials[name]()]:

@@ -44,7 +44,7 @@ use policy::Policy;
 pub use diagnose::Trials;
 pub use diagnose::most_varied_field;
 pub use diagnose::{diagnose, locate_divergence};
-pub use distributed::{DistributedRun, Merger, PartId, RealFault};
+pub use distributed::{DistributedRun, Merger, PartId, RealFault, apply_suspension};
 pub use excerpt::excerpt;
 pub use execute::cluster::keys_from_seed;
 pub use execute::cluster::may_duplicate;

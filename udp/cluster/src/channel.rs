@@ -13,13 +13,16 @@ use kernel::time::{SimDuration, SimTime};
 const SAMPLE_INTERVAL: SimDuration = SimDuration::from_millis(10);
 /// A message is lost once a message has arrived that was sent this much later.
 const REORDERING_MAX: SimDuration = SimDuration::from_secs(1);
-/// A gap is an outage if its probability under random loss is below this significance level.
+/// A gap is an outage if its probability under random loss is below this significance level. The
+/// channels with random loss share it (Bonferroni correction).
 const CERTAIN_BELOW: f64 = 0.001;
 /// A gap is a possible outage if its probability is below this level.
 const POSSIBLE_BELOW: f64 = 0.05;
-/// If no message arrives after a gap, its true length is unknown. It is then a possible outage from
-/// this number of samples.
-const UNFINISHED_SAMPLES_MIN: u64 = 2;
+/// A gap with this number of samples is a possible outage if it is long, or if no message arrives
+/// after it.
+const SAMPLES_MIN: u64 = 2;
+/// The time that a long gap spans. It is a second, less the jitter of a timer.
+const LONG_GAP: SimDuration = SimDuration::from_millis(990);
 
 /// The messages from one process to one node.
 #[derive(Default)]
@@ -91,6 +94,8 @@ pub(crate) struct Outage {
     pub(crate) gap: Gap,
     /// Whether the evidence is clear.
     pub(crate) is_certain: bool,
+    /// See [`HostDrops::is_refused`].
+    pub(crate) is_refused: bool,
     /// The number of messages in the gap.
     pub(crate) messages: u64,
     /// The number of lost messages outside the outages.
@@ -105,6 +110,37 @@ pub(crate) struct HostDrops {
     pub(crate) count: u64,
     /// Whether their counters cover the whole gap.
     pub(crate) is_complete: bool,
+    /// Whether the sender's host refused a send for lack of a route, or by a firewall rule. `count`
+    /// omits such sends.
+    pub(crate) is_refused: bool,
+}
+
+/// The evidence of random loss on all channels of a run.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Noise {
+    /// The number of channels that have lost a single sample.
+    lossy_channels: u32,
+    /// The number of gaps with a refused send that have a single sample, and that have more.
+    single_refusals: u64,
+    longer_refusals: u64,
+}
+
+impl Noise {
+    pub(crate) fn add(&mut self, channel: &Channel, host_drops: impl Fn(&Gap) -> HostDrops) {
+        let is_single = |gap: &Gap| gap.lost.count == 1;
+        self.lossy_channels += u32::from(channel.gaps.iter().any(is_single));
+        for gap in channel.gaps.iter().filter(|it| host_drops(it).is_refused) {
+            match is_single(gap) {
+                true => self.single_refusals += 1,
+                false => self.longer_refusals += 1,
+            }
+        }
+    }
+
+    /// Returns whether refused sends prove outages. A firewall can also drop datagrams at random.
+    const fn trusts_refusals(self) -> bool {
+        self.single_refusals <= self.longer_refusals
+    }
 }
 
 impl Channel {
@@ -164,12 +200,16 @@ impl Channel {
     }
 
     /// Returns the certain and the possible outages, longest first. A datagram that a host has
-    /// dropped is no evidence of one.
+    /// dropped is no evidence of one, but a refused send is.
     ///
     /// Several outages would mask each other as background loss. As in Rosner's test for outliers
     /// (1983), each gap is therefore tested against the shorter ones only, and all gaps up to the last
     /// significant one are outages.
-    pub(crate) fn outages(&self, host_drops: impl Fn(&Gap) -> HostDrops) -> Vec<Outage> {
+    pub(crate) fn outages(
+        &self,
+        noise: Noise,
+        host_drops: impl Fn(&Gap) -> HostDrops,
+    ) -> Vec<Outage> {
         let length = |gap: &Gap, drops: &HostDrops| gap.lost.count.saturating_sub(drops.count);
         let mut gaps = Vec::from_iter(self.gaps.iter().map(|gap| (*gap, host_drops(gap))));
         gaps.sort_by_key(|(gap, drops)| Reverse(length(gap, drops)));
@@ -179,21 +219,26 @@ impl Channel {
             background -= gap.lost.count;
             chances.push(expected_gaps(length(gap, drops), background, self.arrived.count));
         }
-        let [certain, possible] = [CERTAIN_BELOW, POSSIBLE_BELOW]
-            .map(|level| chances.iter().rposition(|it| *it < level).map_or(0, |last| last + 1));
+        let [certain, possible] =
+            [CERTAIN_BELOW / f64::from(noise.lossy_channels.max(1)), POSSIBLE_BELOW]
+                .map(|level| chances.iter().rposition(|it| *it < level).map_or(0, |last| last + 1));
         let in_outages: u64 = gaps[..possible].iter().map(|(gap, _)| gap.lost.messages).sum();
         let mut outages = Vec::new();
         for (rank, (gap, drops)) in gaps.iter().enumerate() {
-            let is_unfinished =
-                gap.recovered_by.is_none() && length(gap, drops) >= UNFINISHED_SAMPLES_MIN;
-            if rank >= possible && !is_unfinished {
+            let may_be_long = gap.recovered_by.is_none() || gap.last.since(gap.first) >= LONG_GAP;
+            let is_possible = rank < possible
+                || drops.is_refused
+                || may_be_long && length(gap, drops) >= SAMPLES_MIN;
+            if !is_possible {
                 continue;
             }
             let excluded = in_outages + if rank < possible { 0 } else { gap.lost.messages };
             let other_lost = self.lost.len() as u64 - excluded;
             outages.push(Outage {
                 gap: *gap,
-                is_certain: rank < certain && drops.is_complete,
+                is_certain: rank < certain && drops.is_complete
+                    || drops.is_refused && noise.trusts_refusals(),
+                is_refused: drops.is_refused,
                 messages: gap.lost.messages,
                 other_lost,
                 other_messages: other_lost + self.arrived.messages,
@@ -222,7 +267,7 @@ mod tests {
 
     use super::*;
 
-    const NO_DROPS: HostDrops = HostDrops { count: 0, is_complete: true };
+    const NO_DROPS: HostDrops = HostDrops { count: 0, is_complete: true, is_refused: false };
 
     fn at(ms: u64) -> SimTime {
         SimTime::ZERO.after(SimDuration::from_millis(ms))
@@ -249,7 +294,9 @@ mod tests {
     fn random_loss_is_rarely_taken_for_an_outage() {
         let mut rng = ChaCha8Rng::seed_from_u64(1);
         let losses = [0.001, 0.02, 0.1, 0.3, 0.6].into_iter().cycle().take(200);
-        let outages = losses.flat_map(|loss| generate(&mut rng, loss, 0..0).outages(|_| NO_DROPS));
+        let outages = losses.flat_map(|loss| {
+            generate(&mut rng, loss, 0..0).outages(Noise::default(), |_| NO_DROPS)
+        });
         // The threshold allows 0.2 of them on average.
         assert!(outages.filter(|it| it.is_certain).count() <= 1);
     }
@@ -259,7 +306,8 @@ mod tests {
         let mut rng = ChaCha8Rng::seed_from_u64(2);
         for loss in [0.0, 0.02, 0.1, 0.3, 0.6].into_iter().cycle().take(20) {
             let start = 20 * rng.random_range(10..900);
-            let outage = generate(&mut rng, loss, start..start + 1_000).outages(|_| NO_DROPS)[0];
+            let outage = generate(&mut rng, loss, start..start + 1_000)
+                .outages(Noise::default(), |_| NO_DROPS)[0];
             assert!(outage.is_certain, "{loss}: {outage:?}");
             assert!(
                 (at(start.saturating_sub(400))..=at(start)).contains(&outage.gap.first),
@@ -290,7 +338,10 @@ mod tests {
     fn outages_do_not_mask_each_other() {
         for count in 1..=5 {
             let losses = Vec::from_iter((0..count).map(|it| 12 * it + 2..12 * it + 8));
-            assert_eq!(sparse(12 * count, &losses).outages(|_| NO_DROPS).len(), losses.len());
+            assert_eq!(
+                sparse(12 * count, &losses).outages(Noise::default(), |_| NO_DROPS).len(),
+                losses.len()
+            );
         }
     }
 
@@ -298,16 +349,62 @@ mod tests {
     fn a_short_gap_at_the_end_is_a_possible_outage() {
         for (lost, expected) in [(1, &[][..]), (2, &[false]), (3, &[false])] {
             let end = 3..3 + lost;
-            let outages = sparse(end.end, &[end]).outages(|_| NO_DROPS);
+            let outages = sparse(end.end, &[end]).outages(Noise::default(), |_| NO_DROPS);
             assert_eq!(Vec::from_iter(outages.iter().map(|it| it.is_certain)), expected);
+        }
+    }
+
+    #[test]
+    fn two_losses_that_span_a_second_are_a_possible_outage() {
+        let mut rng = ChaCha8Rng::seed_from_u64(4);
+        for _ in 0..200 {
+            let interval = 100 * rng.random_range(1..30);
+            let lost = rng.random_range(1..5);
+            let first = rng.random_range(0..3);
+            let mut channel = Channel::default();
+            for number in 0..=first + lost {
+                channel.on_send(number, at(interval * number), Fate::Lost);
+                if !(first..first + lost).contains(&number) {
+                    channel.on_arrival(number);
+                }
+            }
+            channel.close();
+            let outages = channel.outages(Noise::default(), |_| NO_DROPS);
+            let is_long = (lost - 1) * interval >= 1_000;
+            assert_eq!(outages.len(), usize::from(is_long), "{lost} every {interval} ms");
+            assert!(outages.iter().all(|it| !it.is_certain));
+        }
+    }
+
+    /// Returns the number of certain outages in a run whose hosts have refused every lost message.
+    fn certain_refusals(channels: &[Channel]) -> usize {
+        let refused = |_: &Gap| HostDrops { is_refused: true, ..NO_DROPS };
+        let mut noise = Noise::default();
+        channels.iter().for_each(|it| noise.add(it, refused));
+        channels.iter().flat_map(|it| it.outages(noise, refused)).filter(|it| it.is_certain).count()
+    }
+
+    #[test]
+    fn refused_sends_are_an_outage_unless_they_are_random() {
+        let mut rng = ChaCha8Rng::seed_from_u64(5);
+        for lost in 2..20 {
+            let gap = 1..1 + lost;
+            assert_eq!(certain_refusals(&[sparse(lost + 2, &[gap])]), 1);
+            let channels = Vec::from_iter((0..20).map(|_| generate(&mut rng, 0.2, 0..0)));
+            assert_eq!(certain_refusals(&channels), 0);
         }
     }
 
     #[test]
     fn drops_by_a_host_are_no_outage() {
         let channel = generate(&mut ChaCha8Rng::seed_from_u64(3), 0.0, 5_000..6_000);
-        assert!(channel.outages(|_| HostDrops { count: 50, is_complete: true }).is_empty());
-        assert!(!channel.outages(|_| HostDrops { count: 0, is_complete: false })[0].is_certain);
+        assert!(
+            channel.outages(Noise::default(), |_| HostDrops { count: 50, ..NO_DROPS }).is_empty()
+        );
+        assert!(
+            !channel.outages(Noise::default(), |_| HostDrops { is_complete: false, ..NO_DROPS })[0]
+                .is_certain
+        );
     }
 
     #[test]

@@ -87,6 +87,7 @@ pub(crate) fn check_whole_cluster(
     simulated: Run,
 ) -> CheckedRun {
     let mut run = evaluate_outcome(scenario, outcome, panicked, simulated.metrics.steps);
+    apply_suspensions(scenario, std::slice::from_ref(recording), &mut run);
     explain_real_run(scenario, &mut run, |limit| {
         let replayed = recording.replay(scenario, limit).ok()?;
         if replayed.divergence.is_some() {
@@ -153,7 +154,13 @@ fn check_processes(
         let shifted = |offset| shifted_runs(replayed, recordings, offset);
         merged.apply_clock_uncertainty(&judged, uncertainty, shifted, &mut run);
     }
-    merged.apply_possible_faults(&judged, &network.possible, &mut run);
+    merged.apply_possible_faults(&judged, &network.possible, Doubt::PossibleOutage, &mut run);
+    let blocked = blocked_outputs(recordings);
+    if !blocked.is_empty() {
+        let faults = [blocked, network.possible].concat();
+        merged.apply_possible_faults(&judged, &faults, Doubt::BlockedOutput, &mut run);
+    }
+    apply_suspensions(&judged, recordings, &mut run);
     // The time limit also interrupts an idle node, if the clock of a peer is behind.
     let first_interruption = final_interruptions(recordings).min();
     if let Some(at) = first_interruption.or(merged.idle_since.map(|_| limit)) {
@@ -231,6 +238,22 @@ fn absences(recordings: &[RecordingFile]) -> Vec<RealFault> {
     absences.collect()
 }
 
+/// Returns the periods in which a process waited for the reader of its output.
+fn blocked_outputs(recordings: &[RecordingFile]) -> Vec<RealFault> {
+    let periods = recordings.iter().flat_map(|it| &it.summary.blocked);
+    let fault =
+        |(&from, &until)| RealFault { cause: Delayer::Outage, from, until, has_ended: true };
+    periods.map(fault).collect()
+}
+
+fn apply_suspensions(scenario: &Scenario, recordings: &[RecordingFile], run: &mut Run) {
+    let stalls = recordings.iter().flat_map(|it| &it.summary.stalls);
+    let ends = stalls.filter(|it| it.cause == StallCause::Suspension).map(|it| it.until);
+    if let Some(resumed_at) = ends.max() {
+        run::apply_suspension(scenario, resumed_at, run);
+    }
+}
+
 /// Returns whether a node's first process booted after time zero.
 fn starts_late(recording: &RecordingFile) -> bool {
     let summary = &recording.summary;
@@ -304,7 +327,7 @@ impl CheckedRun {
     }
 }
 
-/// Names the processes that started late or were suspended.
+/// Names the processes that started late, were suspended or had a blocked output.
 fn stall_notes(recordings: &[RecordingFile]) -> Vec<Note> {
     let name =
         |node: Option<NodeId>| node.map_or_else(|| "the process".to_owned(), |it| it.to_string());
@@ -316,6 +339,14 @@ fn stall_notes(recordings: &[RecordingFile]) -> Vec<Note> {
             notes.push(Note::LateStart {
                 process: name(node),
                 at_ns: recording.summary.booted_at.as_nanos(),
+            });
+        }
+        let blocked = recording.summary.blocked.iter().map(|(from, to)| (to.since(*from), *from));
+        if let Some((longest, at)) = blocked.max() {
+            notes.push(Note::BlockedOutput {
+                process: name(node),
+                longest_ns: longest.as_nanos(),
+                at_ns: at.as_nanos(),
             });
         }
         let stalls = recording.summary.stalls.iter();

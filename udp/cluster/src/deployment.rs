@@ -199,6 +199,7 @@ impl Deployment<'_> {
             lines: self.scenario.cited_spans().map(|span| self.file.sources.line(span)).collect(),
             mode: self.mode,
             predecessor: record.map(|it| it.number_offset),
+            earlier_writes: store.committed_writes(self.first_node),
             instance,
             keys: Vec::new(),
             alignment,

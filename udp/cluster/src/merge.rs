@@ -224,7 +224,7 @@ impl Merge<'_> {
     }
 
     /// Ends a process at the end of its recording, and opens its successor.
-    fn close(&mut self, cursor: Cursor) -> io::Result<Option<Cursor>> {
+    fn close(&mut self, mut cursor: Cursor) -> io::Result<Option<Cursor>> {
         let summary = &self.recordings[cursor.index].summary;
         let end = match summary.end {
             Some(end @ (StopReason::Panicked, _)) => {
@@ -238,6 +238,15 @@ impl Merge<'_> {
             Some(end) if cursor.crashed_at.is_none() => end,
             _ => (StopReason::Time, None),
         };
+        if let (None, Some(at), Some(&next)) =
+            (summary.end, cursor.crashed_at, cursor.successors.front())
+        {
+            let [before, after] =
+                [cursor.index, next].map(|it| self.recordings[it].header.earlier_writes);
+            let committed = after.saturating_sub(before);
+            let replay = &mut cursor.replay;
+            self.merger.step(cursor.part, |it| replay.release_last_commit(at, committed, it));
+        }
         match cursor.crashed_at {
             Some(at) => self.merger.crash_part(cursor.part, at, |engine| finish(engine, end)),
             None => self.merger.end_part(cursor.part, |engine| finish(engine, end)),

@@ -9,7 +9,7 @@ use kernel::time::{SimDuration, SimTime};
 use run::RealFault;
 use run::report::Note;
 
-use crate::channel::{Channel, Fate, Gap, HostDrops};
+use crate::channel::{Channel, Fate, Gap, HostDrops, Noise};
 use crate::recordings::{HostLosses, RecordingFile};
 
 /// The time after its boot in which a restarted node can still reject messages for its old sessions.
@@ -90,10 +90,14 @@ impl<'a> Network<'a> {
             all_processes.clone().map(|it| it.summary.exited_at()).max().unwrap_or(SimTime::ZERO);
         let mut faults = NetworkFaults::default();
         let mut outages = Vec::new();
+        let mut noise = Noise::default();
+        for (&(sender, receiver), channel) in &self.channels {
+            noise.add(channel, |gap| self.host_drops(sender, receiver, gap));
+        }
         for (&(sender, receiver), channel) in &self.channels {
             faults.lost.extend(&channel.lost);
             faults.lost_to_crashes.extend(&channel.lost_to_crashes);
-            let found = channel.outages(|gap| self.host_drops(sender, receiver, gap));
+            let found = channel.outages(noise, |gap| self.host_drops(sender, receiver, gap));
             outages.extend(found.into_iter().map(|outage| (sender, receiver, outage)));
         }
         outages.sort_by_key(|(.., outage)| outage.gap.first);
@@ -111,6 +115,7 @@ impl<'a> Network<'a> {
                 sender: sender.to_string(),
                 receiver: receiver.to_string(),
                 is_certain: outage.is_certain,
+                is_refused: outage.is_refused,
                 from_ns: first.as_nanos(),
                 until_ns: last.as_nanos(),
                 messages: outage.messages,
@@ -124,15 +129,18 @@ impl<'a> Network<'a> {
 
     /// Counts the datagrams that the two hosts dropped during a gap, on any of their channels.
     fn host_drops(&self, sender: NodeId, receiver: NodeId, gap: &Gap) -> HostDrops {
-        let refused = self.increase(sender, [gap.first, gap.last], |it| it.refused_sends);
+        let unsent = self.increase(sender, [gap.first, gap.last], |it| it.dropped_sends);
         let arrivals = [gap.first, gap.last.after(TRANSIT_MARGIN)];
         let dropped = self.increase(receiver, arrivals, |it| it.dropped_arrivals);
         let counts_full_sockets = self
             .process_at(receiver, gap.first)
             .is_some_and(|it| it.summary.stats.counts_kernel_drops);
+        let mut senders = self.processes.get(&sender).into_iter().flatten();
         HostDrops {
-            count: refused.count + dropped.count,
-            is_complete: refused.is_complete && dropped.is_complete && counts_full_sockets,
+            count: unsent.count + dropped.count,
+            is_complete: unsent.is_complete && dropped.is_complete && counts_full_sockets,
+            is_refused: senders
+                .any(|it| it.summary.refusals.range(gap.first..=gap.last).next().is_some()),
         }
     }
 

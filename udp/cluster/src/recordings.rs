@@ -106,6 +106,10 @@ pub(crate) struct Summary {
     /// The highest number of a message that it sent.
     pub(crate) last_message: u64,
     pub(crate) stalls: Vec<Stall>,
+    /// The release times of the messages of which its host refused some.
+    pub(crate) refusals: BTreeSet<SimTime>,
+    /// The end of each period in which it waited for the reader of its output, by its start.
+    pub(crate) blocked: BTreeMap<SimTime, SimTime>,
     /// The losses of its host, each up to some time. The times ascend.
     pub(crate) host_losses: Vec<HostLosses>,
     /// Its latest counters.
@@ -116,7 +120,7 @@ pub(crate) struct Summary {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct HostLosses {
     pub(crate) at: SimTime,
-    pub(crate) refused_sends: u64,
+    pub(crate) dropped_sends: u64,
     pub(crate) dropped_arrivals: u64,
     pub(crate) repeated_initiations: u64,
 }
@@ -148,12 +152,14 @@ impl Summary {
             Entry::Counted(_, stats) => {
                 self.host_losses.push(HostLosses {
                     at,
-                    refused_sends: stats.refused_sends(),
+                    dropped_sends: stats.dropped_sends(),
                     dropped_arrivals: stats.dropped_arrivals(),
                     repeated_initiations: stats.encryption.repeated_initiations,
                 });
                 self.stats = *stats;
             }
+            Entry::Refused(_) => _ = self.refusals.insert(at),
+            Entry::Blocked(from, until) => _ = self.blocked.insert(from, until),
             Entry::Interrupted(_) => self.interrupted_at = Some(at),
             Entry::Ended(reason, idle_since) => {
                 self.end = Some((reason, idle_since));

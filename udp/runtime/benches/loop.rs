@@ -204,6 +204,7 @@ fn run_event_loop(
             lines: Vec::new(),
             mode: Mode::WholeCluster,
             predecessor: None,
+            earlier_writes: 0,
             instance: InstanceConfig::all_nodes(2, 1),
             keys: Vec::new(),
             alignment: None,
@@ -384,20 +385,13 @@ fn main() {
     let baseline = median(baseline);
     println!("{PAYLOAD}-byte messages over loopback, median of {ROUNDS} rounds\n");
     println!("{:<34}{:>12}{:>10}", "throughput, single thread", "messages/s", "ratio");
-    let print_row = |name: &str, rate: f64, target: Option<f64>| {
-        let ratio = rate / baseline;
-        let verdict = match target {
-            None => String::new(),
-            Some(target) if ratio >= target => format!("   meets the target of {target}"),
-            Some(target) => format!("   {:.2} below the target of {target}", target - ratio),
-        };
-        println!("{name:<34}{rate:>12.0}{ratio:>10.2}{verdict}");
-    };
-    print_row("raw sockets", baseline, None);
-    print_row("event loop, unbatched", median(unbatched), Some(0.85));
-    print_row("  with recording", median(unbatched_recorded), None);
-    print_row("event loop, bursts of 512", median(coalesced), Some(5.0));
-    print_row("  with recording", median(coalesced_recorded), None);
+    let print_row =
+        |name: &str, rate: f64| println!("{name:<34}{rate:>12.0}{:>10.2}", rate / baseline);
+    print_row("raw sockets", baseline);
+    print_row("event loop, unbatched", median(unbatched));
+    print_row("  with recording", median(unbatched_recorded));
+    print_row("event loop, bursts of 512", median(coalesced));
+    print_row("  with recording", median(coalesced_recorded));
     println!(
         "\n{:<34}{:>12}{:>12}{:>10}",
         "round trip, thread per node", "p50 us", "p99 us", "ratio"

@@ -301,6 +301,7 @@ impl<'a> Host<'a> {
             lines: Vec::new(),
             mode: Mode::Standalone,
             predecessor: None,
+            earlier_writes: 0,
             instance,
             keys: key.into_iter().collect(),
             alignment: None,

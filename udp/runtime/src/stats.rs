@@ -92,11 +92,13 @@ impl MessageStats {
 }
 
 impl LoopStats {
-    /// Returns the number of outbound datagrams and messages that this host refused to send.
+    /// Returns the number of outbound datagrams and messages that this host dropped, although it
+    /// had a route and its firewall allowed them.
     #[must_use]
-    pub const fn refused_sends(&self) -> u64 {
+    pub const fn dropped_sends(&self) -> u64 {
         let messages = &self.messages;
-        self.sockets.send_losses.total()
+        self.sockets.send_losses.too_long
+            + self.sockets.send_losses.other
             + messages.queue_full
             + messages.too_large
             + messages.no_address

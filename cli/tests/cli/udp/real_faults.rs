@@ -5,13 +5,15 @@ use std::net::{SocketAddr, UdpSocket};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use engine::sim::Output;
 use rustix::process::Signal;
 use serde_json::Value;
 use udp::peers::Peers;
-use udp::recording::{RecordingReader, RecordingWriter};
+use udp::recording::{Entry, RecordingReader, RecordingWriter};
 
 use super::workspace::{
-    COMMAND_TIMEOUT, RunningCommand, TestWorkspace, loopback_peers, parallel_map, pause, wait_until,
+    COMMAND_TIMEOUT, RunningCommand, TestWorkspace, loopback_peers, parallel_map, pause,
+    read_recording, wait_until,
 };
 use crate::prerequisites::has_python;
 
@@ -255,4 +257,63 @@ fn a_kill_after_the_deadline_excuses_nothing() {
     workspace.write("done", "");
     let run = workspace.run(&["udp", "collect", "out", "--json", "--allow-programs"]).first_run();
     assert_eq!(run["verdict"], "fail", "{run}");
+}
+
+/// A terminal that closes can send SIGHUP twice.
+#[test]
+fn a_hangup_is_a_stop() {
+    let workspace = workspace(&MULTICASTS.replace("nodes: 2", "nodes: 1"), 1);
+    let node = start(&workspace, 0, "--fresh");
+    wait_for_progress(&workspace, 0);
+    // The tests may run under `nohup`.
+    let signal = if udp::platform::ignores_hangup() { Signal::TERM } else { Signal::HUP };
+    node.signal(signal);
+    assert_eq!(node.wait(COMMAND_TIMEOUT).code, Some(143));
+    let run = workspace.run(&["udp", "collect", "out", "--json"]).first_run();
+    assert!(run["notes"].to_string().contains("n0 was stopped"), "{run}");
+}
+
+/// Cuts a recording before each of its batches with a write, as a kill during that commit would.
+#[test]
+fn the_outputs_of_an_interrupted_commit_count_only_if_it_completed() {
+    let scenario = r#"Scenario(
+        name: "faults", nodes: 1, protocol: Raft, stop: (at: 1h),
+        workload: [(every: 200ms, until: 1h, node: 0, do: Append("c"))],
+    )"#;
+    let workspace = workspace(scenario, 1);
+    for options in ["--fresh", ""] {
+        let mut node = start(&workspace, 0, options);
+        wait_for_progress(&workspace, 0);
+        node.kill_and_wait();
+    }
+    let paths = ["out/n0-0.recording", "out/n0-1.recording"].map(|it| workspace.path(it));
+    let [first, mut second] = paths.each_ref().map(|it| read_recording(it).unwrap());
+    let rewrite = |index: usize, header, entries: &[Entry]| {
+        fs::remove_file(&paths[index]).unwrap();
+        let mut writer = RecordingWriter::create(&paths[index], header).unwrap();
+        entries.iter().for_each(|it| writer.write(it).unwrap());
+        writer.flush().unwrap();
+    };
+    let count = |entries: &[Entry], is_counted: fn(&Output) -> bool| {
+        let batches = entries.iter().filter_map(|entry| match entry {
+            Entry::Outputs(_, outputs) => Some(outputs),
+            _ => None,
+        });
+        batches.flatten().filter(|it| is_counted(it)).count() as u64
+    };
+    let writes = |entries: &[Entry]| count(entries, |it| matches!(it, Output::Wrote(..)));
+    let indications = |entries: &[Entry]| count(entries, |it| matches!(it, Output::Indicated(..)));
+    let is_commit = |it: &usize| {
+        writes(&first.entries[*it..=*it]) > 0 && indications(&first.entries[*it..=*it]) > 0
+    };
+    let cuts = Vec::from_iter((0..first.entries.len()).filter(is_commit).take(4));
+    assert!(!cuts.is_empty());
+    for (cut, durable) in cuts.into_iter().flat_map(|it| [(it, it), (it, it + 1)]) {
+        rewrite(0, first.header.clone(), &first.entries[..cut]);
+        second.header.earlier_writes = writes(&first.entries[..durable]);
+        rewrite(1, second.header.clone(), &second.entries);
+        let run = workspace.run(&["udp", "collect", "out", "--json"]).first_run();
+        let expected = indications(&first.entries[..durable]) + indications(&second.entries);
+        assert_eq!(run["metrics"]["indications"], expected, "{cut}, {durable}: {run}");
+    }
 }

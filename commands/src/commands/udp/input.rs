@@ -15,12 +15,14 @@ use crate::output::console::{Console, sanitize};
 /// The number of lines that are read ahead. The writer blocks while the node takes no requests.
 const LINES_MAX: usize = 256;
 
+/// The encoded request of a line, or the line's number and the reason for its rejection.
+pub(super) type Line = Result<Vec<u8>, (u64, String)>;
+
 /// The event loop's end of standard input.
 pub(super) struct Input {
-    requests: Receiver<Vec<u8>>,
+    requests: Receiver<Line>,
     /// It has a second owner until the input ends.
     is_reading: Arc<()>,
-    node: NodeId,
 }
 
 /// The reader of standard input, before its thread starts.
@@ -28,7 +30,7 @@ pub(super) struct Reader {
     out: Console,
     scenario: Scenario,
     node: NodeId,
-    requests: Sender<Vec<u8>>,
+    requests: Sender<Line>,
     _is_reading: Arc<()>,
 }
 
@@ -43,11 +45,11 @@ impl Input {
             requests: sender,
             _is_reading: Arc::clone(&is_reading),
         };
-        (Input { requests, is_reading, node }, reader)
+        (Input { requests, is_reading }, reader)
     }
 
-    pub(super) fn next_request(&self) -> Option<(NodeId, Vec<u8>)> {
-        Some((self.node, self.requests.try_recv().ok()?))
+    pub(super) fn next_line(&self) -> Option<Line> {
+        self.requests.try_recv().ok()
     }
 
     pub(super) fn has_requests(&self) -> bool {
@@ -85,21 +87,16 @@ impl Reader {
                 input.skip_until(b'\n')?;
                 Err(format!("the line has more than {BYTES_MAX} bytes"))
             };
-            match request {
-                Ok(None) => (),
-                Ok(Some(request)) => {
-                    // Sending fails after the event loop has ended.
-                    if self.requests.send(request).is_err() {
-                        break;
-                    }
-                    waker.wake();
-                }
-                Err(reason) => {
-                    let reason = sanitize(&reason);
-                    self.out
-                        .eprintln(format_args!("error: line {number} of standard input: {reason}"));
-                }
+            let Some(request) = request.transpose() else { continue };
+            if let Err(reason) = &request {
+                let reason = sanitize(reason);
+                self.out.eprintln(format_args!("error: line {number} of standard input: {reason}"));
             }
+            // Sending fails after the event loop has ended.
+            if self.requests.send(request.map_err(|reason| (number, reason))).is_err() {
+                break;
+            }
+            waker.wake();
         }
         Ok(())
     }

@@ -6,6 +6,7 @@ mod input;
 mod keygen;
 mod keys;
 mod node;
+mod output;
 mod replay;
 mod report;
 mod run;

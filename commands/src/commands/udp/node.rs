@@ -2,8 +2,10 @@
 
 use std::collections::BTreeSet;
 use std::io::{self, IsTerminal};
+use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use clap::Args;
 use cluster::{Deployment, PreviousRun, ScenarioFile, StartConditions, StopFlag, Supervisor};
@@ -15,7 +17,7 @@ use kernel::time::{SimDuration, SimTime};
 use registry::{LinkGuarantee, PortEvent, Registry};
 use run::EncodedObservation;
 use run::storage::OutputPath;
-use serde_json::json;
+use serde_json::{Value, json};
 use udp::clock::Clock;
 use udp::clock_sync::{Alignment, MissingPeers, manual_clock};
 use udp::event_loop::{BoundSockets, Listener, LoopCommand, LoopError, LoopStatus};
@@ -26,6 +28,7 @@ use udp::store::OpenMode;
 
 use super::input::Input;
 use super::keys::load_keys;
+use super::output::Output;
 use crate::args::{OverrideArgs, parse_duration, parse_integer};
 use crate::error::Error;
 use crate::exit::Exit;
@@ -44,6 +47,10 @@ pub struct NodeArgs {
     /// Peer list with the address of every node
     #[arg(long, value_name = "FILE")]
     pub peers: PathBuf,
+    /// Local address to listen on, if it is not the node's address in the peer list. The default
+    /// port is the one in that list.
+    #[arg(long, value_name = "IP[:PORT]", value_parser = parse_bind_address)]
+    pub bind: Option<(IpAddr, Option<u16>)>,
     /// Key file of this node, if the peers have keys
     #[arg(long, value_name = "FILE")]
     pub key: Option<PathBuf>,
@@ -69,13 +76,20 @@ pub struct NodeArgs {
     /// Do not wait for the peers, and assume that the scenario began this long ago
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     pub start_time: Option<SimDuration>,
-    /// Print each output as a line of JSON
+    /// Print readiness, each output and each rejected request as a line of JSON
     #[arg(long)]
     pub json: bool,
     /// Output directory for the recording
     #[arg(short = 'o', long = "output", value_name = "DIR")]
     #[arg(default_value = "runs/node")]
     pub output_dir: PathBuf,
+}
+
+fn parse_bind_address(text: &str) -> Result<(IpAddr, Option<u16>), &'static str> {
+    let with_port = text.parse().map(|it: SocketAddr| (it.ip(), Some(it.port())));
+    let address = with_port.or_else(|_| text.parse().map(|ip| (ip, None)));
+    address
+        .map_err(|_| "expected an IP address and optionally a port, such as 0.0.0.0 or [::]:7000")
 }
 
 /// The time limit of a node that only serves standard input, unless the scenario states one.
@@ -143,6 +157,7 @@ pub fn node(
             args.output_dir.display()
         )));
     }
+    let addresses = addresses_with_bind(&peers, args)?;
     OutputPath::named(&args.output_dir).create_dir().map_err(Error::io)?;
     let state = args.state.clone();
     let deployment = Deployment {
@@ -152,7 +167,7 @@ pub fn node(
         local_nodes: BTreeSet::from([id]),
         first_node: id,
         cluster: peers.cluster().to_owned(),
-        addresses: peers.addresses(),
+        addresses,
         group: peers.multicast(),
         keys,
         state_path: state.unwrap_or_else(|| args.output_dir.join(format!("{id}.redb"))),
@@ -167,8 +182,29 @@ pub fn node(
     };
     run_standalone(out, deployment, args).map_err(|error| match error {
         LoopError::Io(error) if error.kind() == io::ErrorKind::InvalidInput => Error::usage(error),
+        LoopError::Io(error)
+            if error.kind() == io::ErrorKind::AddrNotAvailable && args.bind.is_none() =>
+        {
+            Error::io(format!(
+                "{error}; in a container or behind NAT, pass `--bind` with a local address"
+            ))
+        }
         error => Error::io(error),
     })
+}
+
+/// Returns the addresses of the peers, with the node's own one as `--bind` states it.
+fn addresses_with_bind(peers: &Peers, args: &NodeArgs) -> Result<Vec<SocketAddr>, Error> {
+    let mut addresses = peers.addresses();
+    let own = &mut addresses[args.id as usize];
+    if let Some((ip, port)) = args.bind {
+        if ip.is_ipv4() != own.is_ipv4() {
+            let version = if own.is_ipv4() { 4 } else { 6 };
+            return Err(Error::usage(format!("--bind {ip}: the peers use IPv{version}")));
+        }
+        *own = SocketAddr::new(ip, port.unwrap_or(own.port()));
+    }
+    Ok(addresses)
 }
 
 /// Returns whether a scenario leaves all requests to standard input, and states no end.
@@ -199,7 +235,11 @@ fn run_standalone(
         supervisor: Supervisor::new(&deployment, stop, args.drain)?,
         out,
         scenario,
+        node: id,
         input,
+        output: Output::default(),
+        now: SimTime::ZERO,
+        drain: args.drain,
         stop,
         prints_json: args.json,
         has_reported_rejection: false,
@@ -223,6 +263,12 @@ fn run_standalone(
         }
         (result, _) => result?,
     };
+    // The blocked reader may also be that of standard error.
+    if let Some(exit) = interrupt::requested_exit()
+        && !udp::platform::wait_until_writable(&io::stderr(), Duration::from_millis(100))
+    {
+        return Ok(exit);
+    }
     let counters = &outcome.outcome.counters;
     let counts = &outcome.loop_outcome.stats;
     out.note(format_args!(
@@ -243,11 +289,20 @@ fn run_standalone(
             "warning: the node stopped before it had taken all operations from standard input",
         );
     }
+    if let count @ 1.. = listener.output.discarded {
+        out.eprintln(format_args!(
+            "warning: standard output is blocked, so the last {count} lines were not printed; the \
+             recording has these outputs"
+        ));
+    }
     if let Some(panic) = &outcome.panicked {
         let lines = Vec::from_iter(panic.message.lines().map(sanitize));
         out.eprintln(format_args!("error: the protocol panicked: {}", lines.join("\n  ")));
     }
     listener.supervisor.finish()?;
+    if let (Some(error), None) = (listener.output.error, interrupt::requested_exit()) {
+        return Err(io::Error::other(format!("cannot write to standard output: {error}")).into());
+    }
     Ok(match (interrupt::requested_exit(), outcome.loop_outcome.stop_reason) {
         (Some(exit), _) => exit,
         (None, StopReason::Panicked) => Exit::Panicked,
@@ -375,7 +430,12 @@ struct StandaloneListener<'a> {
     supervisor: Supervisor,
     out: Console,
     scenario: &'a Scenario,
+    node: NodeId,
     input: Input,
+    output: Output,
+    /// The time of the latest iteration.
+    now: SimTime,
+    drain: SimDuration,
     stop: &'a StopFlag,
     prints_json: bool,
     has_reported_rejection: bool,
@@ -383,21 +443,46 @@ struct StandaloneListener<'a> {
 
 impl StandaloneListener<'_> {
     fn is_stopping(&self) -> bool {
-        self.stop.load(Ordering::Relaxed)
+        self.stop.load(Ordering::Relaxed) || self.output.error.is_some()
+    }
+
+    /// Prints a line of JSON, if `--json` is set.
+    fn print_json(&mut self, at: SimTime, kind: &str, value: &Value, text: &str) {
+        if self.prints_json {
+            self.output.push(json!({
+                "at_ns": at.as_nanos(),
+                "node": self.node.0,
+                "kind": kind,
+                "value": value,
+                "text": text,
+            }));
+        }
     }
 }
 
 impl Listener for StandaloneListener<'_> {
+    fn on_start(&mut self, now: SimTime) {
+        self.now = now;
+        self.print_json(now, "ready", &Value::Null, "the node has booted");
+    }
+
     fn command(&mut self, status: &LoopStatus) -> LoopCommand {
+        self.now = status.now;
         if status.has_rejected_message && !std::mem::replace(&mut self.has_reported_rejection, true)
         {
             self.out.eprintln("warning: a link has dropped a message, because its backlog is full or the message is too large");
         }
-        self.supervisor.command(status)
+        if self.is_stopping() { LoopCommand::Drain(self.drain) } else { LoopCommand::Continue }
     }
 
     fn next_request(&mut self) -> Option<(NodeId, Vec<u8>)> {
-        self.input.next_request()
+        match self.input.next_line()? {
+            Ok(request) => Some((self.node, request)),
+            Err((line, reason)) => {
+                self.print_json(self.now, "rejected", &json!({ "line": line }), &reason);
+                None
+            }
+        }
     }
 
     fn has_requests(&self) -> bool {
@@ -408,7 +493,7 @@ impl Listener for StandaloneListener<'_> {
         self.input.is_open() && !self.is_stopping()
     }
 
-    fn keeps_indications(&self) -> bool {
+    fn awaits_release(&self) -> bool {
         true
     }
 
@@ -417,13 +502,16 @@ impl Listener for StandaloneListener<'_> {
         if self.prints_json {
             let event = PortEvent::new(entry, &EncodedObservation::Indicated(node, bytes.to_vec()));
             if let Some(it) = event.and_then(|it| it.indication) {
-                let line = json!({ "at_ns": now.as_nanos(), "node": node.0, "kind": it.kind, "value": it.fields, "text": it.text });
-                self.out.print(format_args!("{line}\n"));
+                self.print_json(now, it.kind, &it.fields, &it.text);
             }
         } else if let Some(text) = (entry.describe_indication)(bytes) {
             let time = format!("{now}ms");
-            self.out.print(format_args!("{time:>12}  {node}  output  {}\n", sanitize(&text)));
+            self.output.push(format_args!("{time:>12}  {node}  output  {}", sanitize(&text)));
         }
+    }
+
+    fn flush(&mut self) -> bool {
+        self.output.flush(self.is_stopping())
     }
 
     fn on_crash(&mut self, node: NodeId, fault: FaultNumber, _: Option<(SimTime, bool)>) {

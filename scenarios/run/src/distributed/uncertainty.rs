@@ -94,9 +94,14 @@ impl DistributedRun {
         update_verdict(scenario, run);
     }
 
-    /// Makes each violation inconclusive that these faults would excuse. The evidence for them, or
-    /// for their length, is unclear.
-    pub fn apply_possible_faults(&self, scenario: &Scenario, faults: &[RealFault], run: &mut Run) {
+    /// Makes each violation inconclusive that these faults would excuse, for the reason `doubt`.
+    pub fn apply_possible_faults(
+        &self,
+        scenario: &Scenario,
+        faults: &[RealFault],
+        doubt: Doubt,
+        run: &mut Run,
+    ) {
         let Some(latest) = faults.iter().map(|it| it.until).max() else { return };
         if !run.assertions.iter().any(AssertionResult::is_violation) {
             return;
@@ -111,7 +116,7 @@ impl DistributedRun {
                 _ => verdict.is_some() && !is_violated(&excused, verdict),
             };
             if result.is_violation() && is_uncertain {
-                make_undecided(result, Doubt::PossibleOutage);
+                make_undecided(result, doubt);
             }
         }
         update_verdict(scenario, run);
@@ -161,6 +166,20 @@ impl DistributedRun {
             }
         })
     }
+}
+
+/// Makes each violated `recovery` assertion of a real run inconclusive, if a process that resumed at
+/// the time `resumed_at` was suspended after the last fault.
+pub fn apply_suspension(scenario: &Scenario, resumed_at: SimTime, run: &mut Run) {
+    for (assertion, _, result) in results(scenario, run) {
+        if let AssertionKind::Recovery { within, .. } = assertion.kind
+            && result.is_violation()
+            && result.recovery_deadline.is_some_and(|it| it < resumed_at.after(within))
+        {
+            make_undecided(result, Doubt::Suspension);
+        }
+    }
+    update_verdict(scenario, run);
 }
 
 /// Returns the positions of the violated safety properties that are also violated in all `shifted`

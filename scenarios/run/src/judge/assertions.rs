@@ -279,6 +279,10 @@ fn check_property(
         property::CheckResult::Held(detail) if is_cut_short => {
             (AssertionStatus::Pending, format!("{detail} so far"))
         }
+        property::CheckResult::Held(_) if exceeds_suspensions(&result) => {
+            result.doubt = Some(Doubt::Suspension);
+            (AssertionStatus::Pending, format!("undecided, because {}", Doubt::Suspension))
+        }
         property::CheckResult::Held(_) | property::CheckResult::DoesNotApply(_)
             if !is_cut_short && lacks_survivor(scenario, &result) =>
         {
@@ -344,6 +348,11 @@ fn check_property(
         result.detail += "; decided after `stop.at`";
     }
     result
+}
+
+fn exceeds_suspensions(result: &AssertionResult) -> bool {
+    let extension = result.obligations.as_ref().and_then(|it| it.extension.as_ref());
+    extension.is_some_and(|it| it.exceeds_suspensions)
 }
 
 /// Returns whether a liveness assertion has a waived obligation, although no node is correct at the

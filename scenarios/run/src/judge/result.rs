@@ -112,6 +112,10 @@ pub enum Doubt {
     Clocks(Option<SimDuration>),
     /// A channel may have had an outage that excuses the violation.
     PossibleOutage,
+    /// The suspensions of processes are too short to excuse the delay, but they may have caused it.
+    Suspension,
+    /// A node waited for the reader of its standard output, which may have caused the violation.
+    BlockedOutput,
     /// A process was stopped while the others were still running.
     Interrupted,
 }
@@ -132,6 +136,10 @@ impl fmt::Display for Doubt {
             Doubt::PossibleOutage => {
                 f.write_str("a possible outage of the network would excuse it")
             }
+            Doubt::Suspension => {
+                f.write_str("it was late, and a suspension may explain only part of the delay")
+            }
+            Doubt::BlockedOutput => f.write_str("the blocked output of a node may have caused it"),
             Doubt::Interrupted => {
                 f.write_str("a node may have been stopped before the system was idle")
             }

@@ -192,14 +192,16 @@ fn request_notes(run: &Run) -> Vec<Note> {
 
 /// Names the assertions that would have been violated without an extension.
 fn extended_deadlines(scenario: &Scenario, run: &Run) -> impl Iterator<Item = Note> {
-    run.assertions.iter().filter(|it| !it.is_violation()).filter_map(|result| {
-        let extension = result.obligations.as_ref()?.extension.as_ref()?;
-        Some(Note::ExtendedDeadline {
-            expect: result.text.clone(),
-            longest_ns: extension.longest.as_nanos(),
-            causes: describe_delayers(scenario, &extension.delayers),
-        })
-    })
+    run.assertions.iter().filter(|it| !it.is_violation() && it.doubt.is_none()).filter_map(
+        |result| {
+            let extension = result.obligations.as_ref()?.extension.as_ref()?;
+            Some(Note::ExtendedDeadline {
+                expect: result.text.clone(),
+                longest_ns: extension.longest.as_nanos(),
+                causes: describe_delayers(scenario, &extension.delayers),
+            })
+        },
+    )
 }
 
 /// Counts the operations that measured values leave out. The result of a bound states that itself.

@@ -186,21 +186,29 @@ pub enum Note {
         instant(*at_ns)
     )]
     Suspended { process: String, count: u64, longest_ns: u64, at_ns: u64 },
+    #[display(
+        "the standard output of {process} was blocked for {} from {}: the node waited for its reader",
+        SimDuration::from_nanos(*longest_ns).rounded(),
+        instant(*at_ns)
+    )]
+    BlockedOutput { process: String, longest_ns: u64, at_ns: u64 },
     #[display("{process} started late: its recording begins at {}", instant(*at_ns))]
     LateStart { process: String, at_ns: u64 },
     /// A channel lost consecutive messages. The other counts are for the rest of the run.
     #[display(
         "{} from {sender} to {receiver}: all {} from {} to {} were lost, and {other_lost} of the \
-         other {other_messages}",
+         other {other_messages}{}",
         if *is_certain { "outage" } else { "possible outage" },
         pluralize(*messages, "message"),
         instant(*from_ns),
-        instant(*until_ns)
+        instant(*until_ns),
+        if *is_refused { "; the sender's host had no route, or its firewall refused a send" } else { "" }
     )]
     Outage {
         sender: String,
         receiver: String,
         is_certain: bool,
+        is_refused: bool,
         from_ns: u64,
         until_ns: u64,
         messages: u64,

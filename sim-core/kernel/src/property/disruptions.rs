@@ -95,8 +95,25 @@ impl Disruptions {
     /// there is no such period.
     #[must_use]
     pub fn stable_since(&self, at: SimTime) -> SimTime {
+        self.latest(at).map_or(SimTime::ZERO, |period| period.1)
+    }
+
+    /// Returns the time at which `length` has elapsed since `start`, outside the periods.
+    pub(super) fn after_calm_time(&self, start: SimTime, length: SimDuration) -> SimTime {
+        let mut at = start.after(length);
+        for (from, until) in self.periods_ending_from(start) {
+            if *from > at {
+                break;
+            }
+            at = at.after(until.since(start.max(*from)));
+        }
+        at
+    }
+
+    /// Returns the latest period that started at or before `at`.
+    pub(super) fn latest(&self, at: SimTime) -> Option<(SimTime, SimTime)> {
         let started = self.periods.partition_point(|period| period.0 <= at);
-        self.periods[..started].last().map_or(SimTime::ZERO, |period| period.1)
+        self.periods[..started].last().copied()
     }
 
     /// Ends the last period at `at`.

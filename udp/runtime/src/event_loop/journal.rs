@@ -123,16 +123,11 @@ impl Journal {
 /// Returns the length of the first batch of outputs. All writes of a batch are committed together,
 /// and its other outputs are released afterward (group commit).
 ///
-/// A process that is killed in between keeps writes whose earlier outputs are lost. For a message,
-/// that is ordinary loss. For an indication, it would violate the crash model, unless the kill
-/// would also lose a released indication. `keeps_indications` is set if it would not.
-pub(super) fn first_batch_len(outputs: &[Output], keeps_indications: bool) -> usize {
-    let is_barrier = |output: &Output| match output {
-        Output::Indicated(..) => keeps_indications,
-        // The listener may end the process here.
-        Output::Crashed(..) => true,
-        _ => false,
-    };
+/// A process that is killed in between keeps writes whose other outputs are lost. For a message,
+/// that is ordinary loss. The indications [still count](crate::recording::Replay::release_last_commit).
+pub(crate) fn first_batch_len(outputs: &[Output]) -> usize {
+    // The listener may end the process at a crash.
+    let is_barrier = |output: &Output| matches!(output, Output::Crashed(..));
     // Outputs before the first write need not wait for it.
     let barrier = match outputs.first().is_some_and(is_storage_output) {
         true => outputs.iter().position(is_barrier).unwrap_or(outputs.len()),

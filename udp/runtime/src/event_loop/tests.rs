@@ -207,18 +207,13 @@ fn output_sequences() -> Vec<Vec<Output>> {
     sequences.split_off(1)
 }
 
-/// A write never overtakes a crash or a kept indication, and nothing else separates two writes.
+/// A write never overtakes a crash, and nothing else separates two writes.
 #[test]
 fn a_batch_has_all_writes_that_can_be_committed_together() {
     let is_write = |output: &Output| matches!(output, Output::Wrote(..));
-    for (outputs, keeps_indications) in
-        output_sequences().iter().flat_map(|it| [(it, false), (it, true)])
-    {
-        let is_barrier = |output: &Output| {
-            matches!(output, Output::Crashed(..))
-                || keeps_indications && matches!(output, Output::Indicated(..))
-        };
-        let (batch, rest) = outputs.split_at(first_batch_len(outputs, keeps_indications));
+    let is_barrier = |output: &Output| matches!(output, Output::Crashed(..));
+    for outputs in output_sequences() {
+        let (batch, rest) = outputs.split_at(first_batch_len(&outputs));
         assert!(!batch.is_empty());
         assert!(!batch.iter().skip_while(|it| !is_barrier(it)).any(is_write), "{outputs:?}");
         if batch.iter().any(is_write) && rest.iter().any(is_write) {

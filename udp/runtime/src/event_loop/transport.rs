@@ -73,6 +73,13 @@ impl Transport {
         &self.sockets
     }
 
+    /// Returns the number of sends that the host has refused for lack of a route, or by a firewall
+    /// rule.
+    pub(super) fn refusals(&self) -> u64 {
+        let losses = self.sockets.stats().send_losses;
+        losses.unreachable + losses.prohibited
+    }
+
     /// Returns whether the whole cluster is local.
     pub(super) fn has_all_nodes(&self) -> bool {
         self.local_nodes.len() == self.nodes

@@ -94,6 +94,13 @@ fn parse_row(line: &str) -> Option<(u64, u64)> {
     Some((inode, drops))
 }
 
+/// Returns whether this process ignores SIGHUP, which is the lowest bit of a signal mask (proc(5)).
+pub(super) fn ignores_hangup() -> bool {
+    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let mask = status.lines().find_map(|it| it.strip_prefix("SigIgn:"));
+    mask.and_then(|it| u128::from_str_radix(it.trim(), 16).ok()).is_some_and(|it| it & 1 == 1)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -34,7 +34,7 @@ use crate::stats::LoopStats;
 pub use replay::{DivergenceKind, Replay, ReplayDivergence, ReplayResult, finish, replay};
 
 /// The first line of a recording, with the format name and version.
-const MAGIC: &[u8] = b"stormglass.recording/3\n";
+const MAGIC: &[u8] = b"stormglass.recording/4\n";
 /// After the heartbeat, the body of each frame is one postcard-encoded [`Entry`].
 const FRAMES: FrameFormat = FrameFormat { checksum: crc32fast::hash, body_max: u32::MAX };
 
@@ -54,6 +54,9 @@ pub struct Header {
     pub mode: Mode,
     /// The `number_offset` of the node's previous process in this run, if its database records one.
     pub predecessor: Option<u64>,
+    /// The number of writes that the first local node had committed before this process. It shows
+    /// whether the previous process completed its last commit.
+    pub earlier_writes: u64,
     /// Configuration of the recorded instance.
     pub instance: InstanceConfig,
     /// Fingerprints of the secret keys that a [hosted](crate::host()) protocol used. A recording
@@ -100,6 +103,11 @@ pub enum Entry {
     Stalled(Stall),
     /// The counters at this time. They are recorded once per second, and at the end.
     Counted(SimTime, Box<LoopStats>),
+    /// The host refused to send some of the outputs that were released at this time, for lack of a
+    /// route or by a firewall rule.
+    Refused(SimTime),
+    /// The process has waited from the first time to the second for the reader of its indications.
+    Blocked(SimTime, SimTime),
 }
 
 impl Entry {
@@ -112,6 +120,8 @@ impl Entry {
             | Entry::Requested(at, ..)
             | Entry::Outputs(at, _)
             | Entry::Interrupted(at)
+            | Entry::Refused(at)
+            | Entry::Blocked(_, at)
             | Entry::Stalled(Stall { from: at, .. })
             | Entry::Counted(at, _) => Some(at),
             Entry::Header(_) | Entry::Started(_) | Entry::WorkloadStopped | Entry::Ended(..) => {

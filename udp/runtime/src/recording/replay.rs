@@ -9,6 +9,7 @@ use engine::sim::{AnyEngine, InputError, Output, SimOutcome, StopReason};
 use kernel::time::SimTime;
 
 use super::{Entry, RecordingReader, count_indications};
+use crate::event_loop::first_batch_len;
 
 /// A point at which a replay diverged from the recording.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -115,6 +116,8 @@ pub struct Replay {
     time: SimTime,
     outputs: u64,
     inputs: u64,
+    /// The number of writes among the recorded outputs so far.
+    writes: u64,
     /// Replayed outputs of the current loop iteration that have not been compared yet. The
     /// recording has one output entry per commit, so an iteration can span several entries.
     unmatched_outputs: VecDeque<Output>,
@@ -142,13 +145,14 @@ impl Replay {
             return Err(self.diverge(DivergenceKind::Input { position: self.inputs, reason }));
         }
         match entry {
-            Entry::Header(_) | Entry::Counted(..) => (),
+            Entry::Header(_) | Entry::Counted(..) | Entry::Refused(_) | Entry::Blocked(..) => (),
             Entry::Stalled(stall) => engine.stall(*stall),
             Entry::Outputs(at, outputs) => {
                 self.unmatched_outputs.extend(engine.outputs().drain(..));
                 for recorded in outputs {
                     self.compare(Some(recorded))?;
                 }
+                self.writes += count_writes(outputs);
                 engine.release(*at, count_indications(outputs));
             }
             Entry::Ended(..) => {
@@ -167,6 +171,25 @@ impl Replay {
             }
         }
         Ok(())
+    }
+
+    /// Releases the last batch of a process that was killed at the time `at`, if its commit has
+    /// completed. `committed` is the number of the process's writes that its successor has found.
+    ///
+    /// The inputs of a batch are recorded before its commit, so the replay has its outputs.
+    pub fn release_last_commit(
+        &mut self,
+        at: SimTime,
+        committed: u64,
+        engine: &mut AnyEngine<'static>,
+    ) {
+        self.unmatched_outputs.extend(engine.outputs().drain(..));
+        let outputs = self.unmatched_outputs.make_contiguous();
+        let batch = &outputs[..first_batch_len(outputs)];
+        let writes = count_writes(batch);
+        if writes > 0 && committed == self.writes + writes {
+            engine.release(at, count_indications(batch));
+        }
     }
 
     fn feed_input(
@@ -209,4 +232,8 @@ impl Replay {
     fn diverge(&self, kind: DivergenceKind) -> Box<ReplayDivergence> {
         Box::new(ReplayDivergence { time: self.time, kind })
     }
+}
+
+fn count_writes(outputs: &[Output]) -> u64 {
+    outputs.iter().filter(|it| matches!(it, Output::Wrote(..))).count() as u64
 }

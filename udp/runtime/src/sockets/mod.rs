@@ -160,10 +160,10 @@ impl Sockets {
                 self.stats.busy += 1;
                 return Ok(SendOutcome::Busy);
             }
-            ErrorClass::Unreachable | ErrorClass::Icmp => &mut losses.unreachable,
+            ErrorClass::Unreachable => &mut losses.unreachable,
             ErrorClass::Prohibited => &mut losses.prohibited,
             ErrorClass::TooLong => &mut losses.too_long,
-            ErrorClass::Interrupted | ErrorClass::Other => &mut losses.other,
+            ErrorClass::Interrupted | ErrorClass::Icmp | ErrorClass::Other => &mut losses.other,
         };
         *counter += 1;
         Ok(SendOutcome::Lost)

@@ -241,6 +241,12 @@ impl Store {
             + u64::try_from(pending).expect("the write count should fit in a u64")
     }
 
+    /// Returns the number of writes that the process has ever committed to this file.
+    #[must_use]
+    pub fn committed_writes(&self, node: NodeId) -> u64 {
+        self.metadata(node).next_write
+    }
+
     /// Replaces all writes of a process, including uncommitted ones, with a snapshot. Durable on
     /// return.
     ///

@@ -25,8 +25,8 @@ use crate::sim::value::ValueRef;
 use crate::trace::{EventId, FaultNumber};
 
 /// Maximum number of events per call of [`AnyEngine::advance`], so that the driver can poll its
-/// sockets in between.
-const MAX_EVENTS_PER_ADVANCE: usize = 4_096;
+/// sockets in between, even if the handlers are slow.
+const MAX_EVENTS_PER_ADVANCE: usize = 16;
 
 impl AnyEngine<'_> {
     /// Takes a metric snapshot as the clock passes each of the ascending `times`. Call it before
@@ -176,7 +176,8 @@ impl AnyEngine<'_> {
         self.advance_clock(stall.from.min(end));
         self.observe(event, ErasedObservation::Disrupted(stall.until, delayer));
         self.advance_clock(stall.until.min(end));
-        if stall.until <= end {
+        // A suspension only stops the clocks of deadlines, so no recovery starts at its end.
+        if stall.until <= end && stall.cause == StallCause::LateStart {
             self.faults.set_last_repair(stall.until, FaultNumber::UNCOUNTED);
             self.observe(event, ErasedObservation::Healed);
         }

@@ -13,6 +13,8 @@ pub(super) const NEVER: SimTime = SimTime::from_nanos(u64::MAX);
 pub(super) struct Timeline {
     /// The periods of all temporary faults.
     disruptions: Disruptions,
+    /// The periods in which some process was suspended.
+    suspensions: Disruptions,
     by_cause: BTreeMap<Delayer, Disruptions>,
     /// The last period of a node that is down has no end.
     downtimes: BTreeMap<NodeId, Disruptions>,
@@ -21,6 +23,9 @@ pub(super) struct Timeline {
 impl Timeline {
     pub(super) fn disrupt(&mut self, now: SimTime, until: SimTime, cause: Delayer) {
         self.disruptions.add(now, until);
+        if matches!(cause, Delayer::Suspension(_)) {
+            self.suspensions.add(now, until);
+        }
         self.by_cause.entry(cause).or_default().add(now, until);
     }
 
@@ -71,6 +76,38 @@ impl Timeline {
                 return start.after(limit);
             }
             start = next;
+        }
+    }
+
+    /// Returns the deadline of an obligation if a suspension only stops its clock, or `None` if the
+    /// run has no suspension. The arguments are as for [`Timeline::start`].
+    pub(super) fn stopped_deadline(
+        &self,
+        [since, opened_at]: [SimTime; 2],
+        limit: SimDuration,
+        nodes: [Option<NodeId>; 2],
+    ) -> Option<SimTime> {
+        self.suspensions.latest(NEVER)?;
+        let restarted = |start: SimTime, at: SimTime| {
+            let faults = self.by_cause.iter().filter(|it| !matches!(it.0, Delayer::Suspension(_)));
+            let downtimes = nodes.into_iter().filter_map(|node| self.downtimes.get(&node?));
+            let periods = faults.map(|(_, it)| it).chain(downtimes);
+            periods.map(|it| it.stable_since(at)).fold(start, SimTime::max)
+        };
+        let mut start = restarted(since, opened_at);
+        // A suspension can itself cause a lapse, such as a false suspicion. It is taken as the cause
+        // for as long again as it has lasted.
+        if let Some((from, until)) = self.suspensions.latest(opened_at)
+            && opened_at <= until.after(until.since(from))
+        {
+            start = start.max(until);
+        }
+        loop {
+            let deadline = self.suspensions.after_calm_time(start, limit);
+            match restarted(start, deadline) {
+                next if next == start => return Some(deadline),
+                next => start = next,
+            }
         }
     }
 

@@ -313,6 +313,9 @@ impl Judge {
         }
         let extension = self.tally.outcomes.extension.get_or_insert_default();
         extension.longest = extension.longest.max(at.since(since.at));
+        let lapse = [since.at, at.max(self.now.at)];
+        let stopped = self.timeline.stopped_deadline(lapse, self.limit, [Some(owner), None]);
+        extension.exceeds_suspensions |= stopped.is_some_and(|it| at > it);
         let period = [since.at, self.now.at];
         self.timeline.collect_delayers(period, [Some(owner), None], &mut extension.delayers);
         None
@@ -361,6 +364,9 @@ impl Judge {
         let extension = self.tally.outcomes.extension.get_or_insert_default();
         extension.longest = extension.longest.max(self.now.at.since(row.since.at));
         self.timeline.collect_delayers([start, self.now.at], nodes, &mut extension.delayers);
+        let times = [row.since.at, row.opened.at];
+        let stopped = self.timeline.stopped_deadline(times, self.limit, nodes);
+        extension.exceeds_suspensions |= stopped.is_some_and(|it| self.now.at > it);
     }
 
     fn deadline(&self, row: &Row, owner: NodeId) -> SimTime {

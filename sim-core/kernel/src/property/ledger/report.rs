@@ -53,6 +53,9 @@ pub struct Extension {
     pub longest: SimDuration,
     /// The reasons for the extensions.
     pub delayers: BTreeSet<Delayer>,
+    /// Whether an obligation was later than the suspensions of processes account for. It was in time
+    /// only if a suspension restarts a deadline, as other faults do.
+    pub exceeds_suspensions: bool,
 }
 
 /// The outcomes of the obligations of an assertion. Each owner of a trigger has one obligation.

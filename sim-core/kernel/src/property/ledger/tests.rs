@@ -8,8 +8,8 @@ use rand_chacha::rand_core::{Rng, SeedableRng};
 use crate::id::NodeId;
 use crate::port::Port;
 use crate::property::{
-    CheckResult, CrashKind, Moment, ObligationReport, Observation, Property, RunEnd, Source,
-    leads_to,
+    CheckResult, CrashKind, Delayer, Moment, ObligationReport, Observation, Property, RunEnd,
+    Source, leads_to,
 };
 use crate::time::{SimDuration, SimTime};
 
@@ -33,6 +33,7 @@ enum Step {
     Restart(NodeId),
     Omit(NodeId),
     Disrupt(u64),
+    Suspend(u64),
 }
 
 /// Derives the source of an obligation from its key.
@@ -134,10 +135,12 @@ fn check(steps: &[(u64, Step)], limit: u64) -> (CheckResult, ObligationReport) {
             Step::Crash(node, kind) => Observation::Crashed(*node, *kind),
             Step::Restart(node) => Observation::Recovered(*node),
             Step::Omit(node) => Observation::Omitted(*node),
-            Step::Disrupt(until) => Observation::Disrupted(
-                SimTime::from_nanos(*until),
-                crate::property::Delayer::Fault(0),
-            ),
+            Step::Disrupt(until) => {
+                Observation::Disrupted(SimTime::from_nanos(*until), Delayer::Fault(0))
+            }
+            Step::Suspend(until) => {
+                Observation::Disrupted(SimTime::from_nanos(*until), Delayer::Suspension(NodeId(1)))
+            }
         };
         let moment = Moment { at: SimTime::from_nanos(*at), event: at + 1 };
         assert_eq!(checker.observe(moment, &observation), Ok(()));
@@ -168,4 +171,42 @@ fn outcomes_match_a_naive_countdown() {
         totals = std::array::from_fn(|index| totals[index] + counts[index]);
     }
     assert!(totals.iter().all(|count| *count > 1_000), "each outcome should be common: {totals:?}");
+}
+
+/// An obligation exceeds the suspensions if the process ran for longer than the limit in a period
+/// without any other fault.
+#[test]
+fn a_suspension_only_stops_the_clock() {
+    let mut totals = [0; 2];
+    for seed in 0..5_000 {
+        let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+        let limit = u64::from(3 + below(rng, 10));
+        let met_at = u64::from(below(rng, 30));
+        let mut steps = vec![(0, Step::Open(0, NodeId(0)))];
+        let mut running = 0;
+        let mut longest = 0;
+        let mut now = 0;
+        while now < met_at {
+            running += 1;
+            longest = longest.max(running);
+            now += 1;
+            let until = now + 1 + u64::from(below(rng, 3));
+            match below(rng, 16) {
+                0..3 if until < met_at => steps.push((now, Step::Suspend(until))),
+                3 if until < met_at => {
+                    steps.push((now, Step::Disrupt(until)));
+                    running = 0;
+                }
+                _ => continue,
+            }
+            now = until;
+        }
+        steps.push((met_at, Step::Meet(0)));
+        let (_, report) = check(&steps, limit);
+        if let (0, Some(extension)) = (report.violated, report.extension) {
+            assert_eq!(extension.exceeds_suspensions, longest > limit, "within {limit}: {steps:?}");
+            totals[usize::from(longest > limit)] += 1;
+        }
+    }
+    assert!(totals.iter().all(|count| *count > 300), "each outcome should be common: {totals:?}");
 }
