@@ -296,25 +296,26 @@ def faults():
     return all([trial.result() for trial in trials])
 
 
-def check_loss(heartbeat, is_local):
+def check_loss(heartbeat, is_local, percent):
     fields = f"""protocol: Python("late.py", delay: 2.0, heartbeat: {heartbeat}), expect: ["eventually validity within 1s"],
         workload: [(at: 4s, node: 1, do: Multicast("m"))], links: Reliable"""
     with deploy(fields, seconds=9, nodes=5) as cluster:
         cluster.start_all()
-        rule = "numgen random mod 100 lt 20 drop"
+        rule = f"numgen random mod 100 lt {percent} drop"
         if is_local:
             for host in cluster.hosts:
                 enter(host, f"{OUTPUT_CHAIN}; nft add rule ip t output {rule}")
         else:
             cluster.firewall(f"add rule ip t forward {rule}")
         verdict = cluster.collect()["verdict"]
-    print(f"heartbeats every {heartbeat} s, loss in the {'hosts' if is_local else 'router'}: {verdict}", flush=True)
+    print(f"heartbeats every {heartbeat} s, {percent}% loss in the {'hosts' if is_local else 'router'}: {verdict}", flush=True)
     return verdict != "pass"
 
 
 def loss():
+    cases = [(0.1, False, 20), (1.0, False, 20), (0.1, True, 20), (1.0, True, 20), (0.1, True, 60)]
     with ProcessPoolExecutor(2) as pool:
-        trials = [pool.submit(check_loss, heartbeat, is_local) for heartbeat in (0.1, 1.0) for is_local in (False, True)]
+        trials = [pool.submit(check_loss, *case) for case in cases]
     return all([trial.result() for trial in trials])
 
 

@@ -23,6 +23,8 @@ const POSSIBLE_BELOW: f64 = 0.05;
 const SAMPLES_MIN: u64 = 2;
 /// The time that a long gap spans. It is a second, less the jitter of a timer.
 const LONG_GAP: SimDuration = SimDuration::from_millis(990);
+/// Refusals that resume within this time are taken as random loss.
+const RELAPSE_TIME: SimDuration = SimDuration::from_millis(1_500);
 
 /// The messages from one process to one node.
 #[derive(Default)]
@@ -123,13 +125,18 @@ pub(crate) struct Noise {
     /// The number of gaps with a refused send that have a single sample, and that have more.
     single_refusals: u64,
     longer_refusals: u64,
+    /// Whether a host refused a send soon after the same channel had recovered from a refusal.
+    has_relapsed: bool,
 }
 
 impl Noise {
     pub(crate) fn add(&mut self, channel: &Channel, host_drops: impl Fn(&Gap) -> HostDrops) {
         let is_single = |gap: &Gap| gap.lost.count == 1;
         self.lossy_channels += u32::from(channel.gaps.iter().any(is_single));
+        let mut recovered_by = None;
         for gap in channel.gaps.iter().filter(|it| host_drops(it).is_refused) {
+            self.has_relapsed |= recovered_by.is_some_and(|at| gap.first.since(at) < RELAPSE_TIME);
+            recovered_by = gap.recovered_by;
             match is_single(gap) {
                 true => self.single_refusals += 1,
                 false => self.longer_refusals += 1,
@@ -139,7 +146,7 @@ impl Noise {
 
     /// Returns whether refused sends prove outages. A firewall can also drop datagrams at random.
     const fn trusts_refusals(self) -> bool {
-        self.single_refusals <= self.longer_refusals
+        !self.has_relapsed && self.single_refusals <= self.longer_refusals
     }
 }
 
@@ -390,8 +397,9 @@ mod tests {
         for lost in 2..20 {
             let gap = 1..1 + lost;
             assert_eq!(certain_refusals(&[sparse(lost + 2, &[gap])]), 1);
-            let channels = Vec::from_iter((0..20).map(|_| generate(&mut rng, 0.2, 0..0)));
-            assert_eq!(certain_refusals(&channels), 0);
+            let loss = 0.04 * lost as f64;
+            let channels = Vec::from_iter((0..6).map(|_| generate(&mut rng, loss, 0..0)));
+            assert_eq!(certain_refusals(&channels), 0, "{loss}");
         }
     }
 

@@ -135,12 +135,14 @@ impl<'a> Network<'a> {
         let counts_full_sockets = self
             .process_at(receiver, gap.first)
             .is_some_and(|it| it.summary.stats.counts_kernel_drops);
+        let has_refused = |process: &RecordingFile, to: NodeId| {
+            process.summary.refusals.range((to, gap.first)..=(to, gap.last)).next().is_some()
+        };
         let mut senders = self.processes.get(&sender).into_iter().flatten();
         HostDrops {
             count: unsent.count + dropped.count,
             is_complete: unsent.is_complete && dropped.is_complete && counts_full_sockets,
-            is_refused: senders
-                .any(|it| it.summary.refusals.range(gap.first..=gap.last).next().is_some()),
+            is_refused: senders.any(|it| has_refused(it, receiver) || has_refused(it, NodeId::ALL)),
         }
     }
 

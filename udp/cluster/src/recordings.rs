@@ -106,8 +106,8 @@ pub(crate) struct Summary {
     /// The highest number of a message that it sent.
     pub(crate) last_message: u64,
     pub(crate) stalls: Vec<Stall>,
-    /// The release times of the messages of which its host refused some.
-    pub(crate) refusals: BTreeSet<SimTime>,
+    /// The receiver and the release time of the messages that its host refused.
+    pub(crate) refusals: BTreeSet<(NodeId, SimTime)>,
     /// The end of each period in which it waited for the reader of its output, by its start.
     pub(crate) blocked: BTreeMap<SimTime, SimTime>,
     /// The losses of its host, each up to some time. The times ascend.
@@ -158,7 +158,7 @@ impl Summary {
                 });
                 self.stats = *stats;
             }
-            Entry::Refused(_) => _ = self.refusals.insert(at),
+            Entry::Refused(_, receiver) => _ = self.refusals.insert((receiver, at)),
             Entry::Blocked(from, until) => _ = self.blocked.insert(from, until),
             Entry::Interrupted(_) => self.interrupted_at = Some(at),
             Entry::Ended(reason, idle_since) => {

@@ -6,6 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
+use std::{process, thread};
 
 use clap::Args;
 use cluster::{Deployment, PreviousRun, ScenarioFile, StartConditions, StopFlag, Supervisor};
@@ -94,6 +95,8 @@ fn parse_bind_address(text: &str) -> Result<(IpAddr, Option<u16>), &'static str>
 
 /// The time limit of a node that only serves standard input, unless the scenario states one.
 const SERVING_TIME: SimDuration = SimDuration::from_secs(365 * 24 * 3_600);
+/// The time that a node which has obeyed a signal has for its last notes.
+const FINAL_NOTES_TIME: Duration = Duration::from_secs(1);
 
 /// Runs one node.
 pub fn node(
@@ -202,6 +205,11 @@ fn addresses_with_bind(peers: &Peers, args: &NodeArgs) -> Result<Vec<SocketAddr>
             let version = if own.is_ipv4() { 4 } else { 6 };
             return Err(Error::usage(format!("--bind {ip}: the peers use IPv{version}")));
         }
+        if port == Some(0) {
+            return Err(Error::usage(
+                "--bind: peers cannot send to port 0; omit the port to use the one in the peer list",
+            ));
+        }
         *own = SocketAddr::new(ip, port.unwrap_or(own.port()));
     }
     Ok(addresses)
@@ -237,7 +245,7 @@ fn run_standalone(
         scenario,
         node: id,
         input,
-        output: Output::default(),
+        output: Output::start()?,
         now: SimTime::ZERO,
         drain: args.drain,
         stop,
@@ -263,11 +271,12 @@ fn run_standalone(
         }
         (result, _) => result?,
     };
-    // The blocked reader may also be that of standard error.
-    if let Some(exit) = interrupt::requested_exit()
-        && !udp::platform::wait_until_writable(&io::stderr(), Duration::from_millis(100))
-    {
-        return Ok(exit);
+    // The recording is complete, and standard error may be blocked too.
+    if let Some(exit) = interrupt::requested_exit() {
+        thread::spawn(move || {
+            thread::park_timeout(FINAL_NOTES_TIME);
+            process::exit(exit.code());
+        });
     }
     let counters = &outcome.outcome.counters;
     let counts = &outcome.loop_outcome.stats;
@@ -289,11 +298,10 @@ fn run_standalone(
             "warning: the node stopped before it had taken all operations from standard input",
         );
     }
-    if let count @ 1.. = listener.output.discarded {
-        out.eprintln(format_args!(
-            "warning: standard output is blocked, so the last {count} lines were not printed; the \
-             recording has these outputs"
-        ));
+    if listener.output.is_abandoned {
+        out.eprintln(
+            "warning: standard output is blocked, so only the recording has the last outputs",
+        );
     }
     if let Some(panic) = &outcome.panicked {
         let lines = Vec::from_iter(panic.message.lines().map(sanitize));

@@ -1,71 +1,82 @@
-//! The standard output of `udp node`. A reader that has stopped must not keep the node from obeying
-//! a signal, so no write blocks for long.
+//! The standard output of `udp node`. A thread writes it, because a reader that has stopped must not
+//! keep the node from obeying a signal.
 
-use std::collections::VecDeque;
 use std::fmt::Display;
 use std::io::{self, Write};
+use std::thread;
 use std::time::{Duration, Instant};
 
-use udp::platform::{ATOMIC_WRITE_MAX, wait_until_writable};
+use crossbeam_channel::{Receiver, Sender, bounded};
 
 use crate::output::console::escape_control_characters;
 
-/// The time for which one attempt waits for the reader.
+/// The time for which an attempt waits for the writer.
 const WAIT: Duration = Duration::from_millis(50);
-/// The time for which a node that is stopping waits for the reader.
+/// The time for which a node that is stopping waits for the writer.
 const PATIENCE: Duration = Duration::from_millis(500);
 
-/// The lines that have not been written yet.
-#[derive(Default)]
+/// The event loop's end of standard output.
 pub(super) struct Output {
-    lines: VecDeque<Vec<u8>>,
-    /// The time after which a node that is stopping discards what it cannot write immediately.
-    patience_end: Option<Instant>,
-    /// The number of lines that were discarded. No line follows them.
-    pub(super) discarded: usize,
+    /// The lines that the writer does not have yet.
+    lines: String,
+    batches: Sender<String>,
+    results: Receiver<io::Result<()>>,
+    /// The start of the write that is in progress.
+    writing_since: Option<Instant>,
+    /// Whether the node has stopped waiting for a write, and discards all further lines.
+    pub(super) is_abandoned: bool,
     /// The first error, other than a closed pipe.
     pub(super) error: Option<io::Error>,
 }
 
 impl Output {
-    pub(super) fn push(&mut self, line: impl Display) {
-        self.lines.push_back(escape_control_characters(format!("{line}\n"), false).into_bytes());
+    /// Starts the writer.
+    pub(super) fn start() -> io::Result<Output> {
+        let (batches, received) = bounded::<String>(1);
+        let (sender, results) = bounded(1);
+        let write = move || {
+            for batch in received {
+                let mut stdout = io::stdout().lock();
+                let result = stdout.write_all(batch.as_bytes()).and_then(|()| stdout.flush());
+                // Sending fails after the event loop has ended.
+                let _ = sender.send(result);
+            }
+        };
+        thread::Builder::new().name("output".to_owned()).spawn(write)?;
+        Ok(Output {
+            lines: String::new(),
+            batches,
+            results,
+            writing_since: None,
+            is_abandoned: false,
+            error: None,
+        })
     }
 
-    /// Writes lines for a short time, and returns whether none is left.
-    pub(super) fn flush(&mut self, is_stopping: bool) -> bool {
-        if self.lines.is_empty() {
-            return true;
+    pub(super) fn push(&mut self, line: impl Display) {
+        if !self.is_abandoned {
+            self.lines += &escape_control_characters(format!("{line}\n"), false);
         }
-        let now = Instant::now();
-        let has_patience = !is_stopping || now < *self.patience_end.get_or_insert(now + PATIENCE);
-        let end = if has_patience { now + WAIT } else { now };
-        let mut stdout = io::stdout().lock();
-        while let Some(line) = self.lines.front_mut() {
-            if self.discarded > 0
-                || !wait_until_writable(&stdout, end.saturating_duration_since(Instant::now()))
-            {
-                if has_patience {
-                    return false;
-                }
-                self.discarded += std::mem::take(&mut self.lines).len();
-                break;
-            }
-            let length = line.len().min(ATOMIC_WRITE_MAX);
-            let result = stdout.write_all(&line[..length]).and_then(|()| stdout.flush());
-            if let Err(error) = result
-                && error.kind() != io::ErrorKind::BrokenPipe
-            {
+    }
+
+    /// Waits briefly for the lines so far to be written, and returns whether that is done.
+    pub(super) fn flush(&mut self, is_stopping: bool) -> bool {
+        if !self.lines.is_empty() {
+            let batch = std::mem::take(&mut self.lines);
+            self.batches.send(batch).expect("the writer should outlive its channel");
+            self.writing_since = Some(Instant::now());
+        }
+        let Some(since) = self.writing_since else { return true };
+        // A suspension of the process can use up one wait.
+        match self.results.recv_timeout(WAIT).or_else(|_| self.results.recv_timeout(WAIT)) {
+            Ok(Err(error)) if error.kind() != io::ErrorKind::BrokenPipe => {
                 self.error.get_or_insert(error);
             }
-            line.drain(..length);
-            if line.is_empty() {
-                self.lines.pop_front();
-            }
+            Ok(_) => (),
+            Err(_) if is_stopping && since.elapsed() > PATIENCE => self.is_abandoned = true,
+            Err(_) => return false,
         }
-        if self.discarded == 0 {
-            self.patience_end = None;
-        }
+        self.writing_since = None;
         true
     }
 }

@@ -113,6 +113,8 @@ impl DistributedRun {
         for (assertion, verdict, result) in results(scenario, run) {
             let is_uncertain = match assertion.kind {
                 AssertionKind::Recovery { within, .. } => later_repair.saturating_mul(10) > within,
+                // A fault of the network would count in a simulation's metrics too.
+                AssertionKind::Metric { .. } => doubt == Doubt::BlockedOutput,
                 _ => verdict.is_some() && !is_violated(&excused, verdict),
             };
             if result.is_violation() && is_uncertain {

@@ -279,7 +279,9 @@ fn check_property(
         property::CheckResult::Held(detail) if is_cut_short => {
             (AssertionStatus::Pending, format!("{detail} so far"))
         }
-        property::CheckResult::Held(_) if exceeds_suspensions(&result) => {
+        property::CheckResult::Held(_) | property::CheckResult::DoesNotApply(_)
+            if exceeds_suspensions(&result) =>
+        {
             result.doubt = Some(Doubt::Suspension);
             (AssertionStatus::Pending, format!("undecided, because {}", Doubt::Suspension))
         }

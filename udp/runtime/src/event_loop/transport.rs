@@ -73,11 +73,11 @@ impl Transport {
         &self.sockets
     }
 
-    /// Returns the number of sends that the host has refused for lack of a route, or by a firewall
-    /// rule.
-    pub(super) fn refusals(&self) -> u64 {
-        let losses = self.sockets.stats().send_losses;
-        losses.unreachable + losses.prohibited
+    /// Returns the nodes to which the host has refused to send since the last call.
+    /// [`NodeId::ALL`] stands for the multicast group.
+    pub(super) fn take_refused(&mut self) -> Vec<NodeId> {
+        let addresses = std::mem::take(&mut self.sockets.refused).into_iter();
+        addresses.map(|it| self.outbox.node_at(it).unwrap_or(NodeId::ALL)).collect()
     }
 
     /// Returns whether the whole cluster is local.

@@ -171,26 +171,6 @@ pub fn wait_for_foreground_input() {
     }
 }
 
-/// The number of bytes that a [writable](wait_until_writable) stream takes without blocking. It is
-/// `PIPE_BUF`.
-pub const ATOMIC_WRITE_MAX: usize = if cfg!(target_os = "linux") { 4_096 } else { 512 };
-
-/// Waits until a write to `stream` would not block, and returns false after `timeout` or a signal.
-#[cfg(unix)]
-pub fn wait_until_writable(stream: &impl std::os::fd::AsFd, timeout: Duration) -> bool {
-    use rustix::event::{PollFd, PollFlags, Timespec, poll};
-    let timeout = Timespec::try_from(timeout).ok();
-    let result = poll(&mut [PollFd::new(stream, PollFlags::OUT)], timeout.as_ref());
-    // The write reports any other error.
-    !matches!(result, Ok(0) | Err(rustix::io::Errno::INTR))
-}
-
-/// Returns true, because this platform cannot poll a pipe.
-#[cfg(not(unix))]
-pub fn wait_until_writable<T>(_stream: &T, _timeout: Duration) -> bool {
-    true
-}
-
 /// Returns whether this process should survive SIGHUP, as under `nohup`.
 #[must_use]
 pub fn ignores_hangup() -> bool {

@@ -103,9 +103,9 @@ pub enum Entry {
     Stalled(Stall),
     /// The counters at this time. They are recorded once per second, and at the end.
     Counted(SimTime, Box<LoopStats>),
-    /// The host refused to send some of the outputs that were released at this time, for lack of a
-    /// route or by a firewall rule.
-    Refused(SimTime),
+    /// The host refused to send the messages to a node that were released at this time, for lack of a
+    /// route or by a firewall rule. [`NodeId::ALL`] stands for the multicast group.
+    Refused(SimTime, NodeId),
     /// The process has waited from the first time to the second for the reader of its indications.
     Blocked(SimTime, SimTime),
 }
@@ -120,7 +120,7 @@ impl Entry {
             | Entry::Requested(at, ..)
             | Entry::Outputs(at, _)
             | Entry::Interrupted(at)
-            | Entry::Refused(at)
+            | Entry::Refused(at, _)
             | Entry::Blocked(_, at)
             | Entry::Stalled(Stall { from: at, .. })
             | Entry::Counted(at, _) => Some(at),

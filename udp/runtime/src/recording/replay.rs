@@ -145,7 +145,7 @@ impl Replay {
             return Err(self.diverge(DivergenceKind::Input { position: self.inputs, reason }));
         }
         match entry {
-            Entry::Header(_) | Entry::Counted(..) | Entry::Refused(_) | Entry::Blocked(..) => (),
+            Entry::Header(_) | Entry::Counted(..) | Entry::Refused(..) | Entry::Blocked(..) => (),
             Entry::Stalled(stall) => engine.stall(*stall),
             Entry::Outputs(at, outputs) => {
                 self.unmatched_outputs.extend(engine.outputs().drain(..));

@@ -11,6 +11,7 @@ mod stats;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::io;
 use std::net::SocketAddr;
@@ -38,6 +39,9 @@ const READ_BUFFER: usize = 1 << 16;
 /// The sockets of one event loop: one per local node, and one for the multicast group if there is
 /// one.
 pub struct Sockets {
+    /// The destinations to which the host has refused to send, for lack of a route or by a firewall
+    /// rule. The caller takes them.
+    pub(crate) refused: BTreeSet<SocketAddr>,
     /// Sorted by node id, with the multicast socket first.
     sockets: Vec<Socket>,
     group: Option<SocketAddr>,
@@ -113,6 +117,7 @@ impl Sockets {
             granted = granted.min(platform::receive_buffer_size(&socket.udp)? as u64);
         }
         Ok(Sockets {
+            refused: BTreeSet::new(),
             poller: Poller::new(&mut sockets).map_err(poll_error)?,
             sockets,
             group,
@@ -147,8 +152,12 @@ impl Sockets {
                 Err(error) => break error,
             }
         };
+        let class = ErrorClass::from_error(&error);
+        if matches!(class, ErrorClass::Unreachable | ErrorClass::Prohibited) {
+            self.refused.insert(to);
+        }
         let losses = &mut self.stats.send_losses;
-        let counter = match ErrorClass::from_error(&error) {
+        let counter = match class {
             ErrorClass::Bug => return Err(error),
             ErrorClass::WouldBlock => {
                 self.poller.mark_blocked(index);

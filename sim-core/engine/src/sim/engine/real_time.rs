@@ -26,7 +26,7 @@ use crate::trace::{EventId, FaultNumber};
 
 /// Maximum number of events per call of [`AnyEngine::advance`], so that the driver can poll its
 /// sockets in between, even if the handlers are slow.
-const MAX_EVENTS_PER_ADVANCE: usize = 16;
+const MAX_EVENTS_PER_ADVANCE: usize = 4;
 
 impl AnyEngine<'_> {
     /// Takes a metric snapshot as the clock passes each of the ascending `times`. Call it before
@@ -88,14 +88,16 @@ impl AnyEngine<'_> {
         self.advance_clock(now.min(end));
         let until = self.scheduler.now();
         self.real_time.begin_catch_up(until);
-        for _ in 0..MAX_EVENTS_PER_ADVANCE {
+        for count in 0..=MAX_EVENTS_PER_ADVANCE {
             if let Some(reason) = self.exceeded_limit().or_else(|| self.poll_early_stop()) {
                 return Some(reason);
             }
             match self.scheduler.next_at() {
                 Some(at) if at <= until.as_nanos() => {
                     let requested = self.scheduler.next_requested_node();
-                    if requested.is_some_and(|node| self.has_unreleased_indications(node)) {
+                    if count == MAX_EVENTS_PER_ADVANCE
+                        || requested.is_some_and(|node| self.has_unreleased_indications(node))
+                    {
                         return None;
                     }
                     self.step();
