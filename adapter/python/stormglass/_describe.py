@@ -421,7 +421,7 @@ def _find_defaults(parts: Iterable[Part]) -> list[tuple[str, Any]]:
             value = part.settings.get(name, getattr(part.cls, name))
             is_finite = _is_setting(name, value) and (isinstance(value, str) or abs(value) < 2**63)
             values.setdefault(part.prefix + name, set()).add(value if is_finite else None)
-    return [(name, *it) for name, it in sorted(values.items()) if len(it) == 1]
+    return [(name, it.pop()) for name, it in sorted(values.items()) if len(it) == 1]
 
 
 def _is_setting(name: str, value: Any) -> bool:

@@ -21,7 +21,7 @@ from .properties import Property
 # The fields of a scenario whose keys are strings. Every other dictionary is a struct.
 _MAPS = ("params", "variants", "set", "groups", "vary", "theory", "names")
 _DEFAULT_NODES = 3
-_STRING = re.compile(r'''(?<![\w#])(?:r(#*)".*?"\1|"(?:[^"\\]|\\.)*")''', re.DOTALL)
+_STRING = re.compile(r"""(?<![\w#])(?:r(#*)".*?"\1|"(?:[^"\\]|\\.)*")""", re.DOTALL)
 
 
 @dataclass(frozen=True)
@@ -134,9 +134,9 @@ def _check_operation(text: str) -> str:
     """Returns an operation in scenario syntax, unless it could change other fields of the scenario."""
     rest, count = _STRING.sub("", text), 1
     while count:
-        rest, count = re.subn(r'''[(\[{][^()\[\]{}"'/]*[)\]}]''', "", rest)
+        rest, count = re.subn(r"""[(\[{][^()\[\]{}"'/]*[)\]}]""", "", rest)
     if not rest.strip().isidentifier():
-        raise ValueError(f"expected one operation, such as `Append(\"x\")`, but got {text!r}")
+        raise ValueError(f'expected one operation, such as `Append("x")`, but got {text!r}')
     return text
 
 

@@ -6,10 +6,10 @@ import random
 import pytest
 from values import canonical, generate_value
 
-from stormglass import Linearizability, Node, _state, _step, operation, term
+from stormglass import Linearizability, Node, _state, _step, operation
 from stormglass._describe import _plan
 from stormglass._runtime import Operation, Runtime
-from stormglass._scenario import literal
+from stormglass._scenario import literal, term
 from stormglass._values import Peers
 from stormglass.properties import _Cluster, _Routes
 from stormglass.testing import simulate
@@ -170,11 +170,11 @@ def test_linearizability_agrees_with_brute_force(monkeypatch):
 
 
 def test_an_operation_in_a_string_cannot_change_other_fields():
-    for operation in ['Put("a)]\\"", [1])', 'Put(r#"{"a": 1}"#)', "Read"]:
-        assert literal(operation, "do") == operation
+    for text in ['Put("a)]\\"", [1])', 'Put(r#"{"a": 1}"#)', "Read"]:
+        assert literal(text, "do") == text
         for closers, field in itertools.product(["", ")", ")]", ' // "\n)]'], ["size: 1", 'faults: [Kill("a"']):
             with pytest.raises(ValueError, match="expected one operation"):
-                literal(f"{operation}{closers}, {field}", "do")
+                literal(f"{text}{closers}, {field}", "do")
             name = f"key: 1{closers}, {field}, key"
             for value in [term.Put(**{name: 1}), getattr(term, name), {name: 1}]:
                 with pytest.raises(ValueError, match="expected a name"):

@@ -51,11 +51,11 @@ VERSION = """
     from typing import NamedTuple
     from stormglass import Node, operation
     class Kind(enum.Enum):
-        ADD = {number}
+        ADD = 1
     class Add:
         def version(self): return {number}
         class Kind(enum.Enum):
-            NESTED = {number}
+            NESTED = 1
     class Entry(NamedTuple):
         commands: list
         def version(self): return {number}
