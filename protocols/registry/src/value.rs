@@ -64,12 +64,25 @@ impl Value {
         value.serialize(serializer::TreeSerializer).expect("a payload should be serializable")
     }
 
-    /// Removes the `Either`s around a value.
+    /// Removes all `Either`s in a value, apart from those in the keys of maps.
     pub(crate) fn without_routing(self) -> Value {
         match self {
             Value::Record(Record { type_name: EITHER, contents: Some(contents), .. }) => {
                 contents.without_routing()
             }
+            Value::Record(record) => {
+                let contents = record.contents.map(|it| Box::new(it.without_routing()));
+                Value::Record(Record { contents, ..record })
+            }
+            Value::List(items) => {
+                Value::List(items.into_iter().map(Value::without_routing).collect())
+            }
+            Value::Map(entries) => Value::Map(
+                entries.into_iter().map(|(key, it)| (key, it.without_routing())).collect(),
+            ),
+            Value::Fields(fields) => Value::Fields(
+                fields.into_iter().map(|(name, it)| (name, it.without_routing())).collect(),
+            ),
             value => value,
         }
     }
@@ -131,7 +144,7 @@ impl Value {
         }
     }
 
-    /// Returns serde's JSON representation of the value, without its `Either`s.
+    /// Returns serde's JSON representation of the value.
     #[must_use]
     pub fn to_json(&self) -> serde_json::Value {
         match self {
@@ -145,9 +158,6 @@ impl Value {
             }
             Value::Fields(fields) => {
                 fields.iter().map(|(name, it)| (name.as_ref(), it.to_json())).collect()
-            }
-            Value::Record(Record { type_name: EITHER, contents: Some(contents), .. }) => {
-                contents.to_json()
             }
             Value::Record(Record { variant, contents, .. }) => match (*variant, contents) {
                 (Some(name), Some(contents)) => serde_json::json!({ name: contents.to_json() }),

@@ -9,7 +9,7 @@ use kernel::time::SimTime;
 
 use super::LoopError;
 use crate::clock::Clock;
-use crate::recording::{Entry, RecordingWriter};
+use crate::recording::{Entry, RecordingWriter, is_storage_output};
 use crate::store::{Store, StoreError};
 
 /// Maximum number of writes after a snapshot. Exceeding it triggers compaction.
@@ -54,7 +54,7 @@ impl Journal {
         }
     }
 
-    /// Makes the storage outputs of a batch durable, with one commit. [`first_batch_len`]
+    /// Makes the storage outputs of a batch durable, with one commit. [`first_batch_len`](crate::recording::first_batch_len)
     /// determines where a batch ends.
     pub(super) fn persist(&mut self, batch: &[Output]) -> Result<(), LoopError> {
         if self.store.is_some() && batch.iter().any(is_storage_output) {
@@ -118,25 +118,4 @@ impl Journal {
         }
         Ok(())
     }
-}
-
-/// Returns the length of the first batch of outputs. All writes of a batch are committed together,
-/// and its other outputs are released afterward (group commit).
-///
-/// A process that is killed in between keeps writes whose other outputs are lost. For a message,
-/// that is ordinary loss. The indications [still count](crate::recording::Replay::release_last_commit).
-pub(crate) fn first_batch_len(outputs: &[Output]) -> usize {
-    // The listener may end the process at a crash.
-    let is_barrier = |output: &Output| matches!(output, Output::Crashed(..));
-    // Outputs before the first write need not wait for it.
-    let barrier = match outputs.first().is_some_and(is_storage_output) {
-        true => outputs.iter().position(is_barrier).unwrap_or(outputs.len()),
-        false => 0,
-    };
-    barrier + outputs[barrier..].iter().take_while(|output| !is_storage_output(output)).count()
-}
-
-/// Returns whether this output must be durable before any later output is released.
-const fn is_storage_output(output: &Output) -> bool {
-    matches!(output, Output::Wrote(..) | Output::DiskLost(_) | Output::Restarted(..))
 }

@@ -300,6 +300,27 @@ pub fn count_indications(outputs: &[Output]) -> usize {
     outputs.iter().filter(|output| matches!(output, Output::Indicated(..))).count()
 }
 
+/// Returns the length of the first batch of outputs. All writes of a batch are committed together,
+/// and its other outputs are released afterward (group commit).
+///
+/// A process that is killed in between keeps writes whose other outputs are lost. For a message,
+/// that is ordinary loss. The indications [still count](Replay::release_last_commit).
+pub(crate) fn first_batch_len(outputs: &[Output]) -> usize {
+    // The listener may end the process at a crash.
+    let is_barrier = |output: &Output| matches!(output, Output::Crashed(..));
+    // Outputs before the first write need not wait for it.
+    let barrier = match outputs.first().is_some_and(is_storage_output) {
+        true => outputs.iter().position(is_barrier).unwrap_or(outputs.len()),
+        false => 0,
+    };
+    barrier + outputs[barrier..].iter().take_while(|output| !is_storage_output(output)).count()
+}
+
+/// Returns whether this output must be durable before any later output is released.
+pub(crate) const fn is_storage_output(output: &Output) -> bool {
+    matches!(output, Output::Wrote(..) | Output::DiskLost(_) | Output::Restarted(..))
+}
+
 fn error_with_path(path: &Path, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }

@@ -8,8 +8,7 @@ use std::{fmt, io};
 use engine::sim::{AnyEngine, InputError, Output, SimOutcome, StopReason};
 use kernel::time::SimTime;
 
-use super::{Entry, RecordingReader, count_indications};
-use crate::event_loop::first_batch_len;
+use super::{Entry, RecordingReader, count_indications, first_batch_len};
 
 /// A point at which a replay diverged from the recording.
 #[derive(Clone, Debug, PartialEq, Eq)]
