@@ -46,7 +46,8 @@ pub struct ReplicatedServer<S: Service, Q> {
     /// Index of the last log entry in the snapshot.
     snapshot_index: u64,
     leader: Option<NodeId>,
-    is_leader: bool,
+    /// The monotonic time at which this replica became the leader, while it is.
+    leader_since: Option<LocalTime>,
     /// Writes that were appended to the log and are waiting for their commit.
     pending_writes: BTreeMap<IdempotencyKey, Waiter>,
     /// Reads that are waiting for the log to confirm that they are safe to serve, by read ID.
@@ -74,7 +75,7 @@ impl<S: Service, Q> ReplicatedServer<S, Q> {
             state: ServerState::default(),
             snapshot_index: 0,
             leader: None,
-            is_leader: false,
+            leader_since: None,
             pending_writes: BTreeMap::new(),
             pending_reads: BTreeMap::new(),
             last_read_id: 0,
@@ -126,7 +127,7 @@ impl<S: Service, Q: AtLeast<FairLoss>> ReplicatedServer<S, Q> {
         request: S::Request,
         fx: &mut impl Effects<Self>,
     ) {
-        if !self.is_leader {
+        if self.leader_since.is_none() {
             fx.mark("call_redirected");
             return reply(waiter, key, CallResult::NotLeader(self.leader), fx);
         }
@@ -137,7 +138,7 @@ impl<S: Service, Q: AtLeast<FairLoss>> ReplicatedServer<S, Q> {
             return fx.request(Either::Left(LogRequest::Read(self.last_read_id)));
         }
         let now = fx.now();
-        let cutoff = self.cutoff(now);
+        let cutoff = self.cutoff(now, fx.monotonic());
         if let Some(result) = self.check_duplicate(&key, &cutoff, fx) {
             return reply(waiter, key, result, fx);
         }
@@ -155,13 +156,17 @@ impl<S: Service, Q: AtLeast<FairLoss>> ReplicatedServer<S, Q> {
         fx.request(Either::Left(LogRequest::Append(commit)));
     }
 
-    fn cutoff(&self, now: LocalTime) -> ExpiryCutoff {
+    /// Returns the leader's cutoff. The records of earlier leaders have the times of other clocks,
+    /// so none expires until this replica has led for a whole `ttl`.
+    fn cutoff(&self, now: LocalTime, monotonic: LocalTime) -> ExpiryCutoff {
         let no_retention = DedupRetention {
             ttl: SimDuration::ZERO,
             max_per_client: 0,
             late_retry: LateRetry::New,
         };
-        self.retention.unwrap_or(no_retention).cutoff(now)
+        let retention = self.retention.unwrap_or(no_retention);
+        let can_expire = self.leader_since.is_some_and(|it| monotonic.since(it) >= retention.ttl);
+        retention.cutoff(if can_expire { now } else { LocalTime::from_nanos(i64::MIN) })
     }
 
     /// Returns the result for a duplicate of an executed call, or `None` if the call is new.
@@ -187,11 +192,12 @@ impl<S: Service, Q: AtLeast<FairLoss>> ReplicatedServer<S, Q> {
     /// Handles a leader change. If this replica is no longer the leader, it responds to its pending
     /// writes with `CallResult::Unknown` and redirects its pending reads.
     fn on_leader(&mut self, leader: Option<NodeId>, fx: &mut impl Effects<Self>) {
-        self.is_leader = leader == Some(fx.me());
         self.leader = leader;
-        if self.is_leader {
+        if leader == Some(fx.me()) {
+            self.leader_since.get_or_insert(fx.monotonic());
             return;
         }
+        self.leader_since = None;
         for (key, waiter) in core::mem::take(&mut self.pending_writes) {
             reply(waiter, key, CallResult::Unknown, fx);
         }
@@ -215,7 +221,7 @@ impl<S: Service, Q: AtLeast<FairLoss>> ReplicatedServer<S, Q> {
             None => {
                 let executed = self.state.commit(commit);
                 let result = CallResult::Success(executed.reply.clone());
-                if self.is_leader {
+                if self.leader_since.is_some() {
                     fx.indicate(Executed {
                         effect: executed.effect.map(EffectNumber::into_shared),
                         ..executed

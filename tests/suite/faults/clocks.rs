@@ -93,3 +93,21 @@ fn some_walks_have_skewed_clocks_if_the_family_is_selected() {
     let without_clocks = walks(&[Delays, Losses, Pauses, Restarts]);
     assert!(!without_clocks.is_empty() && !without_clocks.iter().any(|it| is_skewed(&it)));
 }
+
+/// A reply is lost, and its leader crashes. The clocks differ by more than the lifetime of a key.
+#[test]
+fn a_new_leader_with_another_clock_expires_no_recent_key() {
+    for seed in 0..10 {
+        let text = format!(
+            r#"(name: "s", seed: {seed}, nodes: 4, protocol: ReplicatedService(retries: 1000),
+            network: (latency: Uniform(min: 1ms, max: 5ms)), stop: (at: 6s),
+            workload: [(every: 450ms, at: 1500ms, count: 2, node: 3, do: Call(Add))],
+            faults: [Skew(node: 1, by: 100s), Skew(node: 2, by: 200s),
+                OneWay(from: 0..=2, to: 3, at: 1900ms, for: 1s),
+                Crash(node: Marked("leader_elected"), at: 2s)])"#
+        );
+        let scenario = run::testing::parse(builtin::builtin_registry(), &text);
+        let run = run::evaluate(&scenario, run::RunOptions::default());
+        assert!(run.marks.get("key_expired").is_none_or(|it| it.count == 0), "{text}");
+    }
+}
