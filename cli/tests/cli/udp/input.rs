@@ -122,7 +122,7 @@ fn a_line_cannot_import_code() {
     assert!(!witness.exists());
 }
 
-/// Both streams share one pipe that nobody reads.
+/// Both streams share one pipe, which is never read.
 #[test]
 fn a_node_with_a_blocked_output_obeys_a_signal() {
     let workspace = TestWorkspace::new();

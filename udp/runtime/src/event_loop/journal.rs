@@ -54,8 +54,8 @@ impl Journal {
         }
     }
 
-    /// Makes the storage outputs of a batch durable, with one commit. [`first_batch_len`](crate::recording::first_batch_len)
-    /// determines where a batch ends.
+    /// Makes the storage outputs of a batch durable, with one commit.
+    /// [`first_batch_len`](crate::recording::first_batch_len) determines where a batch ends.
     pub(super) fn persist(&mut self, batch: &[Output]) -> Result<(), LoopError> {
         if self.store.is_some() && batch.iter().any(is_storage_output) {
             // Record the inputs that caused a write before the write becomes durable.
