@@ -27,7 +27,7 @@ from cosmic_ray.plugins import get_operator
 COURSE = Path(__file__).absolute().parent
 SOLUTIONS = {
     **{it.parents[1].name: it for it in sorted(COURSE.glob("*/solutions/correct.py"))},
-    **{it.parent.name: it for it in sorted(COURSE.parents[1].glob("playground/exercises/*/solution.py"))},
+    **{it.parent.name: it for it in sorted(COURSE.parents[1].glob("extensions/playground/exercises/*/solution.py"))},
 }
 # The changes that resemble a student's bugs. Most others, such as a shift instead of a sum, fail immediately.
 OPERATORS = [

@@ -7,8 +7,8 @@ use std::{env, fs};
 
 /// The directories whose items `stormglass` exports.
 const SOURCES: [&str; 7] = [
-    "adapter/determinism/src",
-    "adapter/rust/src",
+    "extensions/libc-interposer/src",
+    "extensions/hosted-rust/src",
     "cli/src",
     "protocols",
     "sim-core/kernel/src",

@@ -14,7 +14,7 @@ const KNOWN_CYCLES: &[&str] = &[
     // The rules of a recursive-descent parser call each other.
     "scenarios/format: expect::{bound, metric, outputs, parser}",
     // The host and its transport emit the effects of the layer that owns them.
-    "adapter/external: servers::{host, layer, transport}",
+    "extensions/programs: servers::{host, layer, transport}",
     // All replicated logs use the messages of `in_sync`, which uses their common settings.
     "protocols/messaging: partitioned_log::{in_sync, log_settings, protocol_spec, router}",
     // An entry creates configured protocols, and each of them contains its entry.
@@ -69,7 +69,7 @@ fn families() -> Vec<String> {
     let crates = entries.flatten().filter(|it| it.path().is_dir());
     crates
         .filter_map(|it| it.file_name().into_string().ok())
-        .filter(|it| it != "builtin" && it != "registry")
+        .filter(|it| it != "registry")
         .collect()
 }
 
@@ -162,27 +162,27 @@ fn crates_depend_only_on_lower_layers() {
     check("protocols/rpc", "kernel base links consensus");
     check("protocols/registry", "kernel engine links");
     // This crate is the slowest to compile, so an edit of a tool must not affect it.
-    check(
-        "protocols/builtin",
-        &format!("kernel registry external python {}", families().join(" ")),
-    );
+    check("cli/builtin", &format!("kernel registry external python {}", families().join(" ")));
     check("scenarios/library", "registry");
-    check("scenarios/history", "kernel base");
+    check("extensions/history-checker", "kernel base");
     check("scenarios/format", "kernel engine links registry");
     check("scenarios/run", "kernel engine links registry format");
     check("scenarios/search", "kernel engine registry format run");
     check("scenarios/sweep", "kernel engine stats allocator registry format run");
-    check("adapter/supervisor", "");
-    check("adapter/determinism", "kernel");
-    check("adapter/rust", "kernel engine");
-    check("adapter/external", "kernel base links adapter supervisor");
-    check("adapter/python", "kernel");
+    check("extensions/supervisor", "");
+    check("extensions/libc-interposer", "kernel");
+    check("extensions/hosted-rust", "kernel engine");
+    check("extensions/programs", "kernel base links adapter supervisor");
+    check("extensions/python", "kernel");
     check("udp/runtime", "kernel engine links");
     check("udp/cluster", "kernel engine registry format run udp");
     check("viz", "kernel engine stats");
-    check("playground/backend", "kernel engine registry format run search sweep viz");
+    check("extensions/playground/backend", "kernel engine registry format run search sweep viz");
     let tools = "registry format run search sweep history";
-    check("commands", &format!("kernel engine stats {tools} viz playground udp cluster external"));
+    check(
+        "cli/commands",
+        &format!("kernel engine stats {tools} viz playground udp cluster external"),
+    );
     for family in families() {
         check(&format!("protocols/{family}"), &format!("kernel {}", families().join(" ")));
     }
@@ -247,15 +247,15 @@ fn only_the_cli_prints() {
     let patterns = ["println!", "print!(", "std::env", "stdout()"];
     for directory in [
         "sim-core/engine/src",
-        "adapter/rust/src",
+        "extensions/hosted-rust/src",
         "sim-core/kernel/src",
         "protocols/registry/src",
         "scenarios/format/src",
         "scenarios/run/src",
         "scenarios/search/src",
         "scenarios/sweep/src",
-        "scenarios/history/src",
-        "protocols/builtin/src",
+        "extensions/history-checker/src",
+        "cli/builtin/src",
         "sim-core/stats/src",
         "udp/cluster/src",
         "viz/src",
@@ -279,15 +279,15 @@ fn only_the_cli_prints() {
 fn only_real_network_code_uses_sockets() {
     for directory in [
         "sim-core/engine/src",
-        "adapter/rust/src",
+        "extensions/hosted-rust/src",
         "sim-core/kernel/src",
         "protocols/registry/src",
         "scenarios/format/src",
         "scenarios/run/src",
         "scenarios/search/src",
         "scenarios/sweep/src",
-        "scenarios/history/src",
-        "protocols/builtin/src",
+        "extensions/history-checker/src",
+        "cli/builtin/src",
         "sim-core/stats/src",
         "viz/src",
     ] {
@@ -304,8 +304,8 @@ fn only_real_network_code_uses_sockets() {
 fn no_crate_has_unsafe_code() {
     assert!(manifest("").contains("unsafe_code = \"forbid\""));
     let others = "sim-core/kernel sim-core/engine protocols/registry scenarios/format \
-        scenarios/run scenarios/search scenarios/sweep scenarios/history udp/runtime udp/cluster \
-        protocols/builtin commands cli";
+        scenarios/run scenarios/search scenarios/sweep extensions/history-checker udp/runtime udp/cluster \
+        cli/builtin cli/commands cli";
     let families = families().into_iter().map(|it| format!("protocols/{it}"));
     for directory in others.split(' ').map(str::to_owned).chain(families) {
         let manifest = manifest(&directory);

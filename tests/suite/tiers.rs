@@ -4,8 +4,8 @@ use crate::imports::{root, rust_sources};
 
 /// Packages, and the directories of their tests that `.ci/slow` compiles.
 const SLOW_TIER: [(&str, &str); 6] = [
-    ("stormglass-history", "scenarios/history/src"),
-    ("stormglass-commands", "commands/src"),
+    ("stormglass-history", "extensions/history-checker/src"),
+    ("stormglass-commands", "cli/commands/src"),
     ("stormglass", "cli/tests/cli"),
     ("stormglass-format", "scenarios/format/src"),
     ("stormglass-tests", "tests/suite"),
@@ -18,7 +18,7 @@ fn every_ignored_test_is_in_a_tier() {
     for (package, _) in SLOW_TIER {
         assert!(script.contains(&format!("-p {package} ")), "{package}");
     }
-    let crates = "adapter cli commands protocols scenarios sim-core tests/adapter \
+    let crates = "cli extensions protocols scenarios sim-core tests/adapter \
         tests/allocations tests/suite udp viz/src viz/tests";
     let sources = crates.split(' ').flat_map(|it| rust_sources(&root().join(it)));
     for (path, text) in sources {
@@ -51,8 +51,15 @@ fn every_ignored_test_is_in_a_tier() {
 /// a crate whose examples `tests/api` runs.
 #[test]
 fn no_doctest_is_disabled() {
-    let crates =
-        ["adapter", "commands/src", "playground", "protocols", "scenarios", "sim-core", "udp"];
+    let crates = [
+        "cli/builtin",
+        "cli/commands/src",
+        "extensions",
+        "protocols",
+        "scenarios",
+        "sim-core",
+        "udp",
+    ];
     let collector = std::fs::read_to_string(root().join("tests/api/build.rs")).unwrap();
     let collected = Vec::from_iter(
         collector

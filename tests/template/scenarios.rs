@@ -1,23 +1,23 @@
-//! The template's snapshot test (`commands/template/tests/scenarios.rs`), with paths adjusted for
+//! The template's snapshot test (`cli/commands/template/tests/scenarios.rs`), with paths adjusted for
 //! this package.
 
 // These templates have the default style, like the crates that are generated from them.
 #[rustfmt::skip]
-#[path = "../../commands/template/ports/consensus/lib.rs"]
+#[path = "../../cli/commands/template/ports/consensus/lib.rs"]
 mod consensus;
 #[rustfmt::skip]
-#[path = "../../commands/template/ports/link/lib.rs"]
+#[path = "../../cli/commands/template/ports/link/lib.rs"]
 mod link;
 #[rustfmt::skip]
-#[path = "../../commands/template/ports/register/lib.rs"]
+#[path = "../../cli/commands/template/ports/register/lib.rs"]
 mod register;
 
 use stormglass::testing::runs;
 
 #[test]
 fn scenarios() {
-    insta::with_settings!({snapshot_path => "../../commands/template/tests/snapshots"}, {
-        for run in runs(&crate0::registry(), "../../commands/template/scenarios") {
+    insta::with_settings!({snapshot_path => "../../cli/commands/template/tests/snapshots"}, {
+        for run in runs(&crate0::registry(), "../../cli/commands/template/scenarios") {
             insta::assert_snapshot!(run.title().replace('/', "."), run.snapshot());
         }
     });
@@ -26,7 +26,7 @@ fn scenarios() {
 /// The two failures in the tutorial on stacking protocols.
 #[test]
 fn flooding_consensus_needs_its_rounds_and_an_accurate_detector() {
-    let text = include_str!("../../commands/template/ports/consensus/crate0.ron")
+    let text = include_str!("../../cli/commands/template/ports/consensus/crate0.ron")
         .replace("stop:", "expect_violation: [\"uniform_agreement\"], stop:");
     let slow = text
         .replace("Crash(node: 0, when: AfterSends(1))", "")
@@ -47,7 +47,7 @@ fn other_ports() {
         ("link", link::registry()),
         ("register", register::registry()),
     ] {
-        let directory = format!("../../commands/template/ports/{port}");
+        let directory = format!("../../cli/commands/template/ports/{port}");
         insta::with_settings!({snapshot_path => &directory}, {
             for run in runs(&registry, &directory) {
                 insta::assert_snapshot!(run.title(), run.snapshot());

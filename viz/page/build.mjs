@@ -8,7 +8,7 @@ import { bundled, hash, here } from "./bundle.mjs";
 
 /** Returns the exercises, each with its scenario and its code. */
 function readExercises() {
-  const read = (path) => readFileSync(`${here}../../playground/exercises/${path}`, "utf8");
+  const read = (path) => readFileSync(`${here}../../extensions/playground/exercises/${path}`, "utf8");
   return JSON.parse(read("index.json")).map((it) => ({
     ...it,
     text: read(`${it.name}/${it.name}.ron`),

@@ -10,7 +10,7 @@ const PYODIDE_FILES = ["pyodide.mjs", "pyodide.asm.mjs", "pyodide.asm.wasm", "py
 const site = process.argv[2];
 const read = (path) => readFileSync(here + path, "utf8");
 
-const directory = "../../adapter/python/stormglass/";
+const directory = "../../extensions/python/stormglass/";
 const modules = readdirSync(here + directory)
   .filter((name) => name.endsWith(".py"))
   .map((name) => [name.slice(0, -".py".length), read(directory + name)]);

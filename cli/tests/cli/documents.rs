@@ -134,7 +134,7 @@ fn anchor(heading: &str) -> String {
 /// Detects broken links after a file or heading is renamed.
 #[test]
 fn links_resolve_to_files_and_headings() {
-    let directories = ["", "examples", "tests/bench", "docs", "cli/tests/commands"];
+    let directories = ["", "extensions", "examples", "tests/bench", "docs", "cli/tests/commands"];
     let mut broken_links = Vec::new();
     let groups = ["protocols", "scenarios", "sim-core"].map(|it| repository_root().join(it));
     let crates = groups.into_iter().flat_map(|it| fs::read_dir(it).unwrap());
@@ -148,7 +148,7 @@ fn links_resolve_to_files_and_headings() {
             let (file, heading) = link.split_once('#').unwrap_or((link, ""));
             if let Some(name) = heading.strip_prefix("scenario=") {
                 let is_exercise =
-                    repository_root().join("playground/exercises").join(name).is_dir();
+                    repository_root().join("extensions/playground/exercises").join(name).is_dir();
                 let is_built_in = library::FILES.iter().any(|it| it.matches_name(name));
                 assert!(is_exercise || is_built_in, "{link}");
                 continue;

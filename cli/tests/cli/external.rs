@@ -262,14 +262,14 @@ fn generated_node_runs_and_is_never_overwritten() {
     project.expect("new node ../relay", 2, &["not a valid"]);
 }
 
-/// `adapter/python/tests` has the other tests of Python nodes. This one needs no Python package.
+/// `extensions/python/tests` has the other tests of Python nodes. This one needs no Python package.
 #[test]
 fn python_paths_start_at_the_scenario_file() {
     if !has_python() {
         return;
     }
-    let project = Project::with_python(&repository_file("commands/template/python/node.py"));
-    let scenario = repository_file("commands/template/python/scenario.ron");
+    let project = Project::with_python(&repository_file("cli/commands/template/python/node.py"));
+    let scenario = repository_file("cli/commands/template/python/scenario.ron");
     project.write("s.ron", &scenario);
     project.expect("run s.ron --check-determinism", 0, &["PASS   3 of 3"]);
     fs::create_dir(project.path().join("other")).expect("the directory should be writable");

@@ -211,8 +211,9 @@ fn searches_and_plots_only_the_named_python_class() {
         return;
     }
     let directory = temp_dir();
-    let code = include_str!("../../../playground/exercises/your-protocol/node.py");
-    let text = include_str!("../../../playground/exercises/your-protocol/your-protocol.ron");
+    let code = include_str!("../../../extensions/playground/exercises/your-protocol/node.py");
+    let text =
+        include_str!("../../../extensions/playground/exercises/your-protocol/your-protocol.ron");
     fs::write(directory.path().join("node.py"), code).unwrap();
     for name in ["other.py", "node4.py"] {
         fs::write(directory.path().join(name), format!("open('started', 'w')\n{code}")).unwrap();

@@ -73,7 +73,7 @@ fn layering_tutorial_quotes_its_template() {
             .replace("\r\n", "\n")
     };
     let page = read("docs/tutorial-layers.md");
-    let template = read("commands/template/ports/consensus/lib.rs");
+    let template = read("cli/commands/template/ports/consensus/lib.rs");
     for block in page.split("```rust\n").skip(1).filter_map(|it| it.split("```").next()) {
         assert!(template.contains(block), "the template lacks:\n{block}");
     }

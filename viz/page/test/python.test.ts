@@ -37,12 +37,12 @@ const directory = mkdtempSync(join(tmpdir(), "stormglass-python-"));
 after(() => rmSync(directory, { recursive: true }));
 
 const read = (path: string) => readFileSync(root + path, "utf8");
-const exercise = (name: string, file: string) => read(`playground/exercises/${name}/${file}`);
+const exercise = (name: string, file: string) => read(`extensions/playground/exercises/${name}/${file}`);
 const [SCENARIO, CODE] = ["your-protocol.ron", "node.py"].map((it) =>
   exercise("your-protocol", it),
 );
 const INDEX: { name: string; title: string; port?: string }[] = JSON.parse(
-  read("playground/exercises/index.json"),
+  read("extensions/playground/exercises/index.json"),
 );
 const EXERCISES = INDEX.filter((it) => !it.port);
 
@@ -358,7 +358,7 @@ testOn(serveSite, "course: every solution has its native fingerprint", async (ta
 const watched = join(directory, "watched");
 const WATCHED = relative(".", join(watched, "exercise-link.ron"));
 function serveExercise() {
-  cpSync(`${root}playground/exercises/exercise-link`, watched, { recursive: true });
+  cpSync(`${root}extensions/playground/exercises/exercise-link`, watched, { recursive: true });
   mkdirSync(join(watched, "helpers"));
   writeFileSync(join(watched, "helpers", "unused.py"), "");
   writeFileSync(

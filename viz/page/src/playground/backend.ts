@@ -1,4 +1,4 @@
-// The requests of `playground/backend`, and its three transports: web workers, the sandbox for Python, and the server of `view --live`.
+// The requests of `extensions/playground/backend`, and its three transports: web workers, the sandbox for Python, and the server of `view --live`.
 
 import { type Project, hasCode, mentionsPython } from "./project.ts";
 import { type Reply, type Result, parseResult } from "./replies.ts";

@@ -1,4 +1,4 @@
-// The starters and exercises of `playground/exercises`, and the task above the editor.
+// The starters and exercises of `extensions/playground/exercises`, and the task above the editor.
 
 import { byId, el } from "../dom.ts";
 import { withCode } from "../panel.ts";

@@ -1,4 +1,4 @@
-// The replies of `playground/backend`. Python code can forge those of the sandbox, so each reply is validated, and shown only as text.
+// The replies of `extensions/playground/backend`. Python code can forge those of the sandbox, so each reply is validated, and shown only as text.
 
 import * as v from "valibot";
 

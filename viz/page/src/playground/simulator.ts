@@ -1,4 +1,4 @@
-// The WebAssembly module of `playground/wasm`. It runs in a worker, and handles one request at a time.
+// The WebAssembly module of `extensions/playground/wasm`. It runs in a worker, and handles one request at a time.
 
 // The plotting library links wasm-bindgen for browser fonts, which the charts do not use.
 const unused = new Proxy(

@@ -5,7 +5,7 @@ export interface Start {
   assets: Record<string, ArrayBuffer>;
 }
 
-/** A request of `playground/backend` in JSON, and the user's Python files by their relative paths. */
+/** A request of `extensions/playground/backend` in JSON, and the user's Python files by their relative paths. */
 export interface Work {
   request: string;
   files: Record<string, string>;

@@ -1,4 +1,4 @@
-// The worker of the sandbox. It connects the simulator to Python by synchronous calls; `playground/wasm/src/pyodide.rs` is the other side.
+// The worker of the sandbox. It connects the simulator to Python by synchronous calls; `extensions/playground/wasm/src/pyodide.rs` is the other side.
 
 import { Simulator, toCrash } from "../playground/simulator.ts";
 import { Interpreter } from "./interpreter.ts";

@@ -2,7 +2,7 @@
 //!
 //! One interpreter hosts all objects of a thread, and is called through a `Channel`. The
 //! interpreter receives the package `stormglass` from this crate, so nothing needs to be installed.
-//! `adapter/README.md` lists the invariants.
+//! `extensions/README.md` lists the invariants.
 
 mod channel;
 mod host;

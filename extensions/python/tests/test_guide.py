@@ -33,7 +33,7 @@ def test_commands(project, repository, monkeypatch, page):
             project.write(name, block)
     assert count > 0
     project.write("late.py", LATE)
-    monkeypatch.setenv("MYPYPATH", str(repository / "adapter/python"))
+    monkeypatch.setenv("MYPYPATH", str(repository / "extensions/python"))
     files = " ".join(it.name for it in project.path.glob("*.py"))
     project.run(f"python -m mypy --cache-dir=.cache {files}")
 

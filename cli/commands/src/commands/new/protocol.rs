@@ -12,14 +12,14 @@ use crate::exit::Exit;
 use crate::output::console::Console;
 use crate::output::write::already_exists;
 
-/// A file of the crate `commands/template`.
+/// A file of the crate `cli/commands/template`.
 macro_rules! template {
     ($path:literal) => {
         ($path, include_str!(concat!("../../../template/", $path)))
     };
 }
 
-/// The protocol, the scenario and the snapshot in a directory of `commands/template/ports`.
+/// The protocol, the scenario and the snapshot in a directory of `cli/commands/template/ports`.
 macro_rules! port_files {
     ($port:literal) => {
         &[
