@@ -83,7 +83,7 @@ pub mod settings {
 
 /// Hosts code that was not written for Stormglass: a sans-IO state machine, or `async` functions.
 pub mod adapter {
-    pub use adapter::{
+    pub use hosted_rust::{
         Async, AsyncContext, AsyncProtocol, Context, Elapsed, File, Hosted, Indication, JoinHandle,
         Log, Packet, Request, StateMachine, Storage, host, select,
     };
@@ -134,13 +134,19 @@ pub mod udp {
 /// Seeded entropy and virtual clocks for third-party code.
 #[cfg(feature = "determinism")]
 pub mod determinism {
-    pub use determinism::LibcInterposer;
+    pub use libc_interposer::LibcInterposer;
 }
 
-/// Programs in any language as nodes.
-#[cfg(feature = "external")]
-pub mod external {
-    pub use builtin::external_registry as registry;
+/// Maelstrom programs and network servers as nodes.
+#[cfg(feature = "programs")]
+pub mod programs {
+    pub use builtin::programs_registry as registry;
+}
+
+/// Python classes as nodes.
+#[cfg(feature = "python")]
+pub mod python {
+    pub use builtin::python_registry as registry;
 }
 
 /// Support for `cargo test`: unit tests of one node, snapshots of traces, tests that control a run,

@@ -162,7 +162,7 @@ fn crates_depend_only_on_lower_layers() {
     check("protocols/rpc", "kernel base links consensus");
     check("protocols/registry", "kernel engine links");
     // This crate is the slowest to compile, so an edit of a tool must not affect it.
-    check("cli/builtin", &format!("kernel registry external python {}", families().join(" ")));
+    check("cli/builtin", &format!("kernel registry programs python {}", families().join(" ")));
     check("scenarios/library", "registry");
     check("extensions/history-checker", "kernel base");
     check("scenarios/format", "kernel engine links registry");
@@ -172,16 +172,16 @@ fn crates_depend_only_on_lower_layers() {
     check("extensions/supervisor", "");
     check("extensions/libc-interposer", "kernel");
     check("extensions/hosted-rust", "kernel engine");
-    check("extensions/programs", "kernel base links adapter supervisor");
+    check("extensions/programs", "kernel base links hosted-rust supervisor");
     check("extensions/python", "kernel");
     check("udp/runtime", "kernel engine links");
     check("udp/cluster", "kernel engine registry format run udp");
     check("viz", "kernel engine stats");
     check("extensions/playground/backend", "kernel engine registry format run search sweep viz");
-    let tools = "registry format run search sweep history";
+    let tools = "registry format run search sweep history-checker";
     check(
         "cli/commands",
-        &format!("kernel engine stats {tools} viz playground udp cluster external"),
+        &format!("kernel engine stats {tools} viz playground udp cluster programs"),
     );
     for family in families() {
         check(&format!("protocols/{family}"), &format!("kernel {}", families().join(" ")));

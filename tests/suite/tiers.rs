@@ -4,7 +4,7 @@ use crate::imports::{root, rust_sources};
 
 /// Packages, and the directories of their tests that `.ci/slow` compiles.
 const SLOW_TIER: [(&str, &str); 6] = [
-    ("stormglass-history", "extensions/history-checker/src"),
+    ("stormglass-history-checker", "extensions/history-checker/src"),
     ("stormglass-commands", "cli/commands/src"),
     ("stormglass", "cli/tests/cli"),
     ("stormglass-format", "scenarios/format/src"),

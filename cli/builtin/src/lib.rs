@@ -113,15 +113,14 @@ fn registry() -> Registry {
 }
 
 /// Returns the protocols whose nodes are external programs.
-#[cfg(feature = "external")]
+#[cfg(feature = "programs")]
 #[must_use]
 #[inline(never)]
-pub fn external_registry() -> Registry {
+pub fn programs_registry() -> Registry {
     Registry::new()
-        .with::<external::maelstrom::MaelstromSettings>()
-        .with::<external::ServersSettings>()
+        .with::<programs::maelstrom::MaelstromSettings>()
+        .with::<programs::ServersSettings>()
         .in_family(OWN_PROGRAMS)
-        .and(&python_registry())
 }
 
 /// Returns the protocol whose nodes are instances of a Python class.
@@ -135,7 +134,7 @@ pub fn python_registry() -> Registry {
         .with_cleanup(python::stop_interpreters)
 }
 
-#[cfg(feature = "python")]
+#[cfg(any(feature = "programs", feature = "python"))]
 const OWN_PROGRAMS: &str = "Your own programs";
 
 /// The enabled families.

@@ -19,7 +19,7 @@ use crate::commands::explain::ExplainArgs;
 use crate::commands::explore::ExploreArgs;
 use crate::commands::export::ExportArgs;
 use crate::commands::list::ListArgs;
-#[cfg(feature = "external")]
+#[cfg(feature = "programs")]
 use crate::commands::maelstrom::MaelstromArgs;
 use format::Trust;
 
@@ -92,7 +92,7 @@ const COMMAND_GROUPS: [(&str, &[&str]); 4] = [
         &[
             "check",
             "explore",
-            #[cfg(feature = "external")]
+            #[cfg(feature = "programs")]
             "maelstrom",
             "check-history",
         ],
@@ -382,7 +382,7 @@ See also:
     Explore(ExploreArgs),
     /// Test a program that speaks Maelstrom's protocol, in any language, in virtual time
     #[command(arg_required_else_help = true)]
-    #[cfg(feature = "external")]
+    #[cfg(feature = "programs")]
     Maelstrom(MaelstromArgs),
     /// Vary parameters, and compare and plot metrics such as message complexity
     #[command(arg_required_else_help = true)]
@@ -516,7 +516,7 @@ fn run_command(
         Command::Run(args) => commands::run::run(out, registry, received, args),
         Command::Check(args) => commands::check::check(out, registry, received, args),
         Command::Explore(args) => commands::explore::explore(out, registry, received, args),
-        #[cfg(feature = "external")]
+        #[cfg(feature = "programs")]
         Command::Maelstrom(args) => commands::maelstrom::maelstrom(out, registry, args),
         Command::Sweep(args) => commands::sweep::sweep(out, registry, received, args),
         Command::Merge(args) => commands::merge::merge(out, args),

@@ -6,7 +6,7 @@ use std::panic::resume_unwind;
 use std::path::{PathBuf, is_separator};
 use std::process::Command;
 
-use adapter::{Context, Log, StateMachine};
+use hosted_rust::{Context, Log, StateMachine};
 use kernel::prelude::*;
 use kernel::protocol_spec::{ExternalProgram, HostingError, Permit};
 use kernel::settings::Named;

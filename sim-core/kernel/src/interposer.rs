@@ -5,7 +5,7 @@ use super::env::ReadCounts;
 use super::time::LocalTime;
 
 /// An implementation of the operating system's entropy and clock functions. The
-/// `stormglass-determinism` crate provides one, and
+/// `stormglass-libc-interposer` crate provides one, and
 /// [`Hosting::interposed`](super::protocol_spec::Hosting::interposed) selects it.
 pub trait Interposer: Sync {
     /// Calls `handler` on this thread, with `inputs` in place of the operating system's entropy and

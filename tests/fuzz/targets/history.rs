@@ -3,7 +3,7 @@
 
 #![no_main]
 
-use history::{Model, Options, check};
+use history_checker::{Model, Options, check};
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|text: &str| {

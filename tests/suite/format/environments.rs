@@ -206,7 +206,7 @@ fn a_written_scenario_keeps_its_values_and_its_fingerprint(count: usize) {
 #[test]
 fn the_faults_of_servers_keep_their_values() {
     let original = run::testing::parse(
-        &stormglass::external::registry(),
+        &stormglass::programs::registry().and(&stormglass::python::registry()),
         r#"(name: "s", nodes: 2, network: (fifo: true),
         protocol: Servers(workload: GSet, servers: {"db": (command: "sleep 9")}, client: "sleep 9"),
         faults: [Kill(node: "db", at: 1s, for: 5ms), CorruptFile(node: 0, at: 2s, path: "wal"),

@@ -1,7 +1,8 @@
 //! The `stormglass` command without the scenario library.
 
-use stormglass::{Registry, builtin_registry, external};
+use stormglass::{Registry, builtin_registry, programs, python};
 
 fn main() {
-    stormglass::main(&Registry::new().and(builtin_registry()).and(&external::registry()))
+    let registry = Registry::new().and(builtin_registry());
+    stormglass::main(&registry.and(&programs::registry()).and(&python::registry()))
 }

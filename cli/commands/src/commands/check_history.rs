@@ -6,7 +6,9 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
-use history::{HistoryReport, InitialValue, Isolation, IsolationVerdict, TransactionReport};
+use history_checker::{
+    HistoryReport, InitialValue, Isolation, IsolationVerdict, TransactionReport,
+};
 use kernel::summary::pluralize;
 use registry::Registry;
 
@@ -100,7 +102,7 @@ pub fn check_history(
         .copied()
         .max_by_key(|(_, level)| *level)
         .unwrap_or(strongest);
-    match history::check_transactions(&text, level)
+    match history_checker::check_transactions(&text, level)
         .map_err(|error| Error::usage(format!("{path}, {error}")))?
     {
         Some(_) if args.model.is_some() || args.initial.is_some() || args.pairs.is_some() => {
@@ -117,26 +119,26 @@ pub fn check_history(
         }
     }
     let model = match args.model.unwrap_or(Model::Register) {
-        Model::Register => history::Model::Register,
-        Model::Queue => history::Model::Queue,
-        Model::Mutex => history::Model::Mutex,
-        Model::Set => history::Model::Set,
+        Model::Register => history_checker::Model::Register,
+        Model::Queue => history_checker::Model::Queue,
+        Model::Mutex => history_checker::Model::Mutex,
+        Model::Set => history_checker::Model::Set,
     };
-    if args.initial.is_some() && model != history::Model::Register {
+    if args.initial.is_some() && model != history_checker::Model::Register {
         let message =
             "`--initial` applies only to `--model register`; the other models start empty";
         return Err(Error::usage(message));
     }
-    let options = history::Options {
+    let options = history_checker::Options {
         model,
         initial: args.initial.clone(),
         pairs: args.pairs.map(|pairs| match pairs {
-            Pairs::KeyValue => history::PairMeaning::KeyValue,
-            Pairs::Value => history::PairMeaning::Value,
+            Pairs::KeyValue => history_checker::PairMeaning::KeyValue,
+            Pairs::Value => history_checker::PairMeaning::Value,
         }),
         memory: args.memory,
     };
-    let result = history::check(&text, &options)
+    let result = history_checker::check(&text, &options)
         .map_err(|error| Error::usage(format!("{path}, {error}")))?;
     let (report, exit) = format_verdict(&result);
     out.print(report);

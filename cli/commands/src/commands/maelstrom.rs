@@ -5,9 +5,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum, value_parser};
-use external::Mode;
-use external::maelstrom::{Topology, Workload};
 use format::Trust;
+use programs::Mode;
+use programs::maelstrom::{Topology, Workload};
 use registry::Registry;
 use run::storage::OutputPath;
 

@@ -9,7 +9,7 @@ pub(crate) mod explore;
 pub(crate) mod export;
 pub(crate) mod list;
 pub(crate) mod lsp;
-#[cfg(feature = "external")]
+#[cfg(feature = "programs")]
 pub(crate) mod maelstrom;
 pub(crate) mod merge;
 pub(crate) mod new;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use adapter::Context;
+use hosted_rust::Context;
 use kernel::prelude::*;
 use kernel::summary::summary;
 use serde_json::{Map, Value, json};

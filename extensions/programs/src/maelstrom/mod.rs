@@ -16,7 +16,7 @@ mod services;
 mod session;
 mod workload;
 
-use adapter::{Context, Packet, StateMachine, host};
+use hosted_rust::{Context, Packet, StateMachine, host};
 use kernel::prelude::*;
 use kernel::protocol_spec::{FinalPhase, Permit, RecoverySchedule};
 use macros::Settings;

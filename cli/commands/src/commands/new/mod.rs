@@ -1,6 +1,6 @@
 //! `stormglass new`: creates a scenario, a protocol crate or a Python node from a template.
 
-#[cfg(feature = "external")]
+#[cfg(feature = "python")]
 mod node;
 mod protocol;
 mod scenario;
@@ -40,7 +40,7 @@ pub enum NewCommand {
         stormglass: Option<String>,
     },
     /// Create a small protocol in Python, with a scenario
-    #[cfg(feature = "external")]
+    #[cfg(feature = "python")]
     Node {
         /// Name of the scenario and of its new directory
         name: String,
@@ -62,7 +62,7 @@ pub fn new(out: Console, registry: &Registry, command: &NewCommand) -> Result<Ex
         NewCommand::Protocol { name, port, stormglass } => {
             protocol::create_protocol_crate(out, registry, name, *port, stormglass.as_deref())
         }
-        #[cfg(feature = "external")]
+        #[cfg(feature = "python")]
         NewCommand::Node { name } => node::create_python_node(out, name),
     }
 }
