@@ -159,7 +159,7 @@ fn crates_depend_only_on_lower_layers() {
     check("protocols/base", "kernel");
     check("protocols/clocks", "kernel");
     check("protocols/links", "kernel base");
-    check("protocols/rpc", "kernel base links consensus");
+    check("protocols/rpc", "kernel base links");
     check("protocols/registry", "kernel engine links");
     // This crate is the slowest to compile, so an edit of a tool must not affect it.
     check("cli/builtin", &format!("kernel registry programs python {}", families().join(" ")));

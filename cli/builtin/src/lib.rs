@@ -94,12 +94,12 @@ fn registry() -> Registry {
         .with::<coordination::exclusion::MaekawaSettings>()
         .in_family("Coordination");
     #[cfg(feature = "rpc")]
-    let registry = registry
-        .with::<rpc::RetryRpcSettings>()
-        .with::<rpc::ReplicatedServiceSettings>()
-        .in_family("RPC and services");
+    let registry = registry.with::<rpc::RetryRpcSettings>().in_family("RPC and services");
     #[cfg(feature = "services")]
-    let registry = registry.with::<services::ServicesSettings>().in_family("RPC and services");
+    let registry = registry
+        .with::<services::ReplicatedServiceSettings>()
+        .with::<services::ServicesSettings>()
+        .in_family("RPC and services");
     #[cfg(feature = "messaging")]
     let registry = registry
         .with::<messaging::queue::QueueSettings>()

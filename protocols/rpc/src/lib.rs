@@ -16,8 +16,8 @@
 //!
 //! These guarantees hold between a client and a *single* [`Server`]. Servers do not share
 //! completion records, so a request that hedging or load balancing sends to a second server is
-//! executed again. A group of [`ReplicatedServer`]s acts as a single server, because it replicates
-//! both the state and the completion records through a log.
+//! executed again. The replicas of a `ReplicatedService`, in the crate `services`, act as a single
+//! server, because they replicate both the state and the completion records through a log.
 
 #![no_std]
 
@@ -36,8 +36,6 @@ mod policy;
 mod port;
 mod port_spec;
 pub mod property;
-mod replica;
-mod replicated_spec;
 mod retry_spec;
 mod server;
 mod server_state;
@@ -51,7 +49,7 @@ pub use backoff::{Backoff, Jitter};
 pub use breaker::{CircuitBreaker, Permit};
 pub use budget::RetryBudget;
 pub use client::Client;
-pub use message::{CallId, CallResult, Deadline, Frame, Message, StreamId, Timer};
+pub use message::{CallId, CallResult, Deadline, Frame, Message, StreamId, Timer, Waiter};
 pub use permille::permille;
 pub use policy::{
     CallPolicy, CircuitBreakerSettings, HedgingPolicy, LoadBalancing, RetryBudgetSettings,
@@ -60,12 +58,11 @@ pub use port::{
     Call, CallEvent, CallOutcome, ClientPort, EffectNumber, ErrorCause, Executed, FailureCause,
     IdempotencyKey, Rpc, ServerPort,
 };
-pub use replica::ReplicatedServer;
-pub use replicated_spec::ReplicatedServiceSettings;
 pub use retry_spec::RetryRpcSettings;
 pub use server::{Backends, FanOut, Server};
 pub use server_state::{
-    CallStatus, CommitRecord, DedupRetention, ExpiryCutoff, LateRetry, ServerState, Storage,
+    CallStatus, CommitRecord, DedupRetention, ExpiryCutoff, Idempotency, LateRetry, ServerState,
+    Storage,
 };
 pub use service::{
     Bank, BankReply, BankRequest, Combined, CombinedState, Counter, CounterReply, CounterRequest,

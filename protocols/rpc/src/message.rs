@@ -79,12 +79,15 @@ impl<R: fmt::Display> fmt::Display for CallResult<R> {
 
 /// An attempt that is waiting for a reply from the server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Waiter {
-    pub(super) caller: NodeId,
-    pub(super) call_id: CallId,
-    pub(super) attempt: u32,
+pub struct Waiter {
+    /// The node that sent the request.
+    pub caller: NodeId,
+    /// The call to which the attempt belongs.
+    pub call_id: CallId,
+    /// The number of the attempt within its call.
+    pub attempt: u32,
     /// The connection on which the request arrived, or `None` for a datagram.
-    pub(super) connection: Option<ConnectionId>,
+    pub connection: Option<ConnectionId>,
 }
 
 impl Waiter {
@@ -93,11 +96,7 @@ impl Waiter {
     }
 
     /// Builds the reply to this attempt.
-    pub(super) const fn reply<Q, R>(
-        &self,
-        key: IdempotencyKey,
-        result: CallResult<R>,
-    ) -> Message<Q, R> {
+    pub const fn reply<Q, R>(&self, key: IdempotencyKey, result: CallResult<R>) -> Message<Q, R> {
         Message::Reply { call_id: self.call_id, attempt: self.attempt, key, result }
     }
 }

@@ -348,14 +348,17 @@ impl<S: Service> Disk for ServerState<S> {
 
 /// The deduplication methods in scenarios.
 #[derive(Clone, Copy, Debug, macros::Settings)]
-pub(super) enum Idempotency {
+pub enum Idempotency {
+    /// Servers execute every request that arrives.
     Off,
+    /// Servers keep a completion record for each idempotency key.
     Keys(DedupRetention),
 }
 
 impl Idempotency {
     /// Returns how long servers keep completion records, or `None` if deduplication is off.
-    pub(super) const fn retention(self) -> Option<DedupRetention> {
+    #[must_use]
+    pub const fn retention(self) -> Option<DedupRetention> {
         match self {
             Idempotency::Off => None,
             Idempotency::Keys(retention) => Some(retention),

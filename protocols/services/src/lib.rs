@@ -9,6 +9,8 @@
 //! the data plane (`cache.rs`, `instance/replication.rs`) and `autoscaler.rs`.
 //!
 //! Fault model: crash-recovery. Only the table of a database is durable.
+//!
+//! [`ReplicatedServiceSettings`] is a separate protocol: one RPC service, replicated with Raft.
 
 #![no_std]
 
@@ -32,6 +34,7 @@ mod program;
 pub mod property;
 mod protocol_spec;
 mod queue;
+mod replicated;
 mod server_model;
 mod settings;
 mod step;
@@ -44,6 +47,7 @@ pub use data::{
 pub use message::{Control, Datagram};
 pub use port::{Indication, Invoke, Keys, ServiceGraph};
 pub use protocol_spec::ServicesSettings;
+pub use replicated::{ReplicatedServer, ReplicatedServiceSettings};
 pub use telemetry::{
     CacheAccess, CacheEvent, CallSpan, CallStatus, Capacity, Claim, Peak, ServerSpan, Usage,
 };

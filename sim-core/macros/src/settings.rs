@@ -64,7 +64,8 @@ fn expand_struct(input: &DeriveInput, fields: &Fields, options: &Options) -> Res
         read_with = quote! {
             impl #name {
                 /// Reads the parameters in another context than the default one.
-                pub(crate) fn read_with(reader: &mut dyn __settings::Reader, #argument) -> Self { #body }
+                #[doc(hidden)]
+                pub fn read_with(reader: &mut dyn __settings::Reader, #argument) -> Self { #body }
             }
         };
         body = quote!(Self::read_with(reader, #(#tokens)*));

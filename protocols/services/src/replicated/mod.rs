@@ -1,15 +1,16 @@
 //! `ReplicatedService`: an RPC service that is replicated with Raft.
 
+mod server;
+
 use base::linearizability::SequentialSpec;
 use consensus::raft::{Message as LogMessage, Raft, ReadMode, Settings as RaftConfig};
 use kernel::prelude::*;
 use links::{IdentityLink, SharedLink};
-
-use super::server_state::Idempotency;
-use super::{
-    CallPolicy, Client, CommitRecord, ExampleServices, LoadBalancing, Message, ReplicatedServer,
-    Rpc,
+use rpc::{
+    CallPolicy, Client, CommitRecord, ExampleServices, Idempotency, LoadBalancing, Message, Rpc,
 };
+
+pub use server::ReplicatedServer;
 
 type Request = <ExampleServices as SequentialSpec>::Request;
 

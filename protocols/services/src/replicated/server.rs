@@ -24,17 +24,15 @@ use core::marker::PhantomData;
 use consensus::replicated_log::{LogIndication, LogRequest, ReplicatedLog};
 use kernel::prelude::*;
 use kernel::wire;
-
-use super::message::{CallResult, Message, Waiter};
-use super::server_state::{
-    CallStatus, CommitRecord, DedupRetention, ExpiryCutoff, LateRetry, ServerState,
+use rpc::{
+    CallResult, CallStatus, CommitRecord, DedupRetention, EffectNumber, Executed, ExpiryCutoff,
+    IdempotencyKey, LateRetry, Message, ServerPort, ServerState, Service, Waiter,
 };
-use crate::{EffectNumber, Executed, IdempotencyKey, ServerPort, Service};
 
 /// One replica of a server for the service `S`, over links with the guarantee `Q`.
 ///
 /// Records the marks `duplicate_suppressed`, `key_expired`, `load_shed` and `rpc_message_rejected`,
-/// as a [single server](super::Server) does. Records `call_redirected` when it redirects a call
+/// as a [single server](rpc::Server) does. Records `call_redirected` when it redirects a call
 /// because it is not the leader.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ReplicatedServer<S: Service, Q> {
