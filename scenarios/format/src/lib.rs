@@ -14,117 +14,80 @@
 //! Tools edit the typed [`Environment`] of a scenario. [`Scenario::with`] validates the result, and
 //! [`Scenario::text`] writes it with serde.
 
-mod axis;
-mod byzantine;
-mod chaos;
-mod checks;
-mod churn;
-mod clocks;
-pub mod confidentiality;
-mod delay;
 pub mod editor;
-mod environment;
-mod examples;
 mod expect;
-mod fault_model;
-mod fault_value;
 mod faults;
-mod field_spans;
 mod library;
-mod links;
-mod metric_labels;
 mod modify;
-mod names;
 mod network;
-mod nodes;
 pub mod overlay;
-mod parse;
-mod partitions;
-mod permit;
-mod phases;
-mod protocol_settings;
+mod protocol;
 mod read;
-mod reduce;
-mod regions;
-mod resolved_settings;
-mod saved_failure;
 mod scenario;
-mod scripted;
-mod settings;
-mod shorthand;
-mod stop;
 mod sweep;
-mod sweep_assertions;
 mod syntax;
-mod topology;
-mod triggers;
-mod upgrade;
-mod upgrade_plan;
-mod versions;
+mod values;
 mod workload;
-mod write;
 
-pub use crate::syntax::amount::{Amount, Dimension};
-pub use crate::syntax::codes::{Code, Explanation, UnknownCode};
-pub use crate::syntax::diagnostic::{Diagnostic, Edits, Severity};
-pub use crate::syntax::expr::{Value, evaluate_formula};
-pub use crate::syntax::file::{
-    BUNDLE_MANIFEST, FAILURES_EXTENSION, is_inside, is_portable_file_name,
-};
-pub use crate::syntax::message_text::{closest_match, sanitize_input};
-pub use crate::syntax::node_names::NodeNames;
-pub use crate::syntax::parse_errors::BYTES_MAX;
-pub use crate::syntax::range::{check_range_notation, parse_range};
-pub use crate::syntax::rate::{Rate, RateError};
-pub use crate::syntax::render::{
-    DiagnosticStyle, render_diagnostic, render_diagnostic_json, render_diagnostic_line,
-};
-pub use crate::syntax::source_span::{PermittedProgram, SourceId, SourceSpan, Sources};
-pub use crate::syntax::units::{Offset, format_size, format_size_rounded, read_bytes};
-pub use crate::syntax::variation::{FreeSetting, Variation};
-pub use crate::syntax::vocabulary::{FieldDoc, Vocabulary, Word};
-pub use byzantine::BehaviorSpec;
-pub use chaos::{ChaosSettings, FaultFamily};
-pub use clocks::{Drift, Skew};
 pub use engine::sim::{FaultDuration, Loss, Repetition};
-pub use environment::{Environment, steps_without_node};
-pub use examples::examples;
 pub use expect::{
     Assertion, AssertionClass, AssertionKind, AssertionOrigin, Comparison, MetricError, MetricExpr,
     MetricSyntax, Statistic, SyntaxError, Threshold, TimeWindow,
 };
+pub use faults::byzantine::BehaviorSpec;
+pub use faults::chaos::{ChaosSettings, FaultFamily};
+pub use faults::clocks::{Drift, Skew};
 pub use faults::fault_kinds;
+pub use faults::triggers::{FaultEnd, FaultInfo, FaultStart, TriggerEvent, TriggerSpec};
+pub use faults::upgrade::{Downtime, Rollout, SettingChanges};
+pub use faults::versions::Versions;
 pub use faults::{
     DiskAfterCrash, DiskCapacity, FaultDefinition, FaultKind, FaultSpec, FileDamage, LostReceivers,
     ResumeOrder,
 };
-pub use field_spans::FieldSpans;
 pub use kernel::protocol_spec::Trust;
 pub use kernel::random::{Delay, Probability};
 pub use library::{library_sources, scenario_summary};
-pub use links::{AssumedGuarantee, LinkSpec};
-pub use modify::InvalidScenario;
+pub use network::links::{AssumedGuarantee, LinkSpec};
+pub use network::regions::Regions;
+pub use network::scripted::{DelayedMessage, MessageSelector};
 pub use network::{
     ChannelChanges, ChannelOverride, ChannelSpec, DEFAULT_QUEUE_BYTES, HostSpec, NetworkSpec,
     Routing, Timing,
 };
-pub use nodes::{NODES_MAX, NodeSet};
-pub use protocol_settings::parse_settings;
+pub use protocol::resolved::ResolvedSettings;
+pub use read::examples::examples;
 pub(crate) use read::file_value;
+pub use read::invalid::InvalidScenario;
+pub use read::protocol_settings::parse_settings;
 pub use read::{Overrides, ReadResult, Variant, describe, includes_point, read, validate};
-pub use reduce::ReductionLimits;
-pub use regions::Regions;
-pub use resolved_settings::ResolvedSettings;
-pub use scenario::{Scenario, StatedFaultModel, TraceLevel};
-pub use scripted::{DelayedMessage, MessageSelector};
-pub use stop::{StopConditions, StopWhen};
-pub use sweep::{PredictedValues, Prediction, Sweep, SweepAxis, SweepSeeds, axis_target};
-pub use sweep_assertions::{
+pub use scenario::environment::{Environment, steps_without_node};
+pub use scenario::stop::{StopConditions, StopWhen};
+pub use scenario::{Scenario, StatedFaultModel, TraceLevel, confidentiality};
+pub use sweep::assertions::{
     SweepAssertion, SweepAssertionKind, evaluate_expression, evaluate_threshold,
 };
-pub use triggers::{FaultEnd, FaultInfo, FaultStart, TriggerEvent, TriggerSpec};
-pub use upgrade::{Downtime, Rollout, SettingChanges};
-pub use versions::Versions;
+pub use sweep::{PredictedValues, Prediction, Sweep, SweepAxis, SweepSeeds, axis_target};
+pub use syntax::amount::{Amount, Dimension};
+pub use syntax::codes::{Code, Explanation, UnknownCode};
+pub use syntax::diagnostic::{Diagnostic, Edits, Severity};
+pub use syntax::expr::{Value, evaluate_formula};
+pub use syntax::file::{BUNDLE_MANIFEST, FAILURES_EXTENSION, is_inside, is_portable_file_name};
+pub use syntax::message_text::{closest_match, sanitize_input};
+pub use syntax::node_names::NodeNames;
+pub use syntax::parse_errors::BYTES_MAX;
+pub use syntax::range::{check_range_notation, parse_range};
+pub use syntax::rate::{Rate, RateError};
+pub use syntax::render::{
+    DiagnosticStyle, render_diagnostic, render_diagnostic_json, render_diagnostic_line,
+};
+pub use syntax::source_span::{PermittedProgram, SourceId, SourceSpan, Sources};
+pub use syntax::units::{Offset, format_size, format_size_rounded, read_bytes};
+pub use syntax::variation::{FreeSetting, Variation};
+pub use syntax::vocabulary::{FieldDoc, Vocabulary, Word};
+pub use values::field_spans::FieldSpans;
+pub use values::nodes::{NODES_MAX, NodeSet};
+pub use values::reduce::ReductionLimits;
 pub use workload::{Operation, RequestInterval, RequestSchedule, WorkloadEntry};
 
 #[cfg(test)]

@@ -12,6 +12,7 @@
 //! metrics. `metric_syntax.rs` has the grammar of a metric, and `metric.rs` resolves its names.
 
 mod bound;
+pub(crate) mod labels;
 mod metric;
 mod metric_syntax;
 mod outputs;

@@ -12,7 +12,6 @@ use super::bound::mask_metric;
 use super::outputs::{EXAMPLES, OutputParser, has_subject};
 use super::vocabulary::AssertionVocabulary;
 use super::{Assertion, AssertionKind, AssertionOrigin};
-use crate::nodes::resolve_name;
 use crate::syntax::amount::Dimension;
 use crate::syntax::context::Context;
 use crate::syntax::diagnostic::{Code, Diagnostic};
@@ -23,6 +22,7 @@ use crate::syntax::range::parse_ranges;
 use crate::syntax::raw::RawRon;
 use crate::syntax::source_span::SourceSpan;
 use crate::syntax::units::invalid_duration_diagnostic;
+use crate::values::nodes::resolve_name;
 
 /// Maximum total number of nodes in the `for nodes` prefixes of all assertions.
 const ASSERTED_NODES_MAX: u64 = 20_000_000;

@@ -4,7 +4,7 @@ use kernel::property::{PropertyInfo, Quiescence};
 use registry::metrics::MetricInfo;
 use registry::{ConfiguredProtocol, metrics};
 
-use crate::metric_labels::labeled_metric;
+use crate::expect::labels::labeled_metric;
 use crate::syntax::context::Context;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::message_text::{join_names, sanitize_input};

@@ -8,9 +8,9 @@ use kernel::time::SimDuration;
 use super::{
     ChannelChanges, ChannelOverride, ChannelSpec, DEFAULT_LATENCY, HostSpec, NetworkSpec, Timing,
 };
-use crate::delay::upper_bound;
-use crate::nodes::{NodeSet, renumber};
-use crate::reduce::{Reduce, Selector};
+use crate::values::delay::upper_bound;
+use crate::values::nodes::{NodeSet, renumber};
+use crate::values::reduce::{Reduce, Selector};
 
 impl Reduce for NetworkSpec {
     fn reduce(&mut self, selector: &mut Selector) {

@@ -6,10 +6,10 @@ use serde::ser::{SerializeStruct, SerializeStructVariant};
 use serde::{Serialize, Serializer};
 
 use super::{ChannelChanges, ChannelOverride, ChannelSpec, HostSpec, NetworkSpec};
-use crate::delay::Distribution;
-use crate::nodes::NodeSet;
 use crate::syntax::serialize::{Literal, OptionalFields, Quoted, unless};
 use crate::syntax::units::format_size;
+use crate::values::delay::Distribution;
+use crate::values::nodes::NodeSet;
 
 impl Serialize for NetworkSpec {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

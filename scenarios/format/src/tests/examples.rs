@@ -26,7 +26,7 @@ fn every_example_is_a_valid_scenario() {
 #[test]
 fn every_kind_of_fault_has_an_example() {
     for (name, _) in
-        fault_kinds().filter(|(name, _)| !crate::examples::SERVER_OPTIONS.contains(name))
+        fault_kinds().filter(|(name, _)| !crate::read::examples::SERVER_OPTIONS.contains(name))
     {
         let path = format!("scenario.faults.{name}");
         let (_, text) = examples().find(|(example_path, _)| *example_path == path).unwrap();

@@ -2,8 +2,8 @@
 
 use super::serialize::shortest_rate;
 use super::{RequestInterval, RequestSchedule, WorkloadEntry, mean_interval};
-use crate::nodes::{NodeSet, renumber};
-use crate::reduce::{Reduce, Selector};
+use crate::values::nodes::{NodeSet, renumber};
+use crate::values::reduce::{Reduce, Selector};
 
 /// The number of nodes that are tried in place of a random set.
 const CANDIDATE_NODES: u32 = 9;

@@ -9,10 +9,10 @@ use serde::ser::SerializeStruct;
 use serde::{Serialize, Serializer};
 
 use super::{RequestInterval, RequestSchedule, WorkloadEntry, mean_interval};
-use crate::delay::Distribution;
 use crate::syntax::expr::format_number;
 use crate::syntax::serialize::{OptionalFields, to_line, unless};
 use crate::syntax::units::format_size;
+use crate::values::delay::Distribution;
 
 impl Serialize for WorkloadEntry {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

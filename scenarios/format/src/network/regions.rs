@@ -1,0 +1,297 @@
+//! Declares `network.regions`, a matrix of inter-region latencies like those that cloud providers
+//! and measurement studies publish.
+
+use std::collections::BTreeMap;
+
+use kernel::time::SimDuration;
+use serde::ser::SerializeStruct;
+use serde::{Serialize, Serializer};
+
+use crate::overlay::duration_from_nanos;
+use crate::overlay::file::row;
+use crate::syntax::diagnostic::{Code, Diagnostic};
+use crate::syntax::fields::Fields;
+use crate::syntax::file::FileReference;
+use crate::syntax::file_form::file;
+use crate::syntax::forms::{Form, list};
+use crate::syntax::message_text::sanitize_input;
+use crate::syntax::scalars::{flag, positive_time, text};
+use crate::syntax::serialize::{OptionalFields, unless};
+
+const DEFAULT_UNIT: SimDuration = SimDuration::from_millis(1);
+
+/// Parses the regions and the placement of nodes in them. Returns `None` after reporting an error.
+pub(crate) fn parse_regions(f: &mut Fields<'_>) -> Option<Regions> {
+    let doc = "CSV file with the latencies between regions, relative to the scenario file. Without \
+        a header, regions are named after the row labels or numbered from 0.";
+    let table = f.field("matrix", file(), doc);
+    let doc = "Treat the values as round-trip times";
+    let round_trip = f.field("round_trip", flag().or(false), doc);
+    let doc = "Unit of plain numbers in the matrix. A cell may specify a different unit.";
+    let unit = f.field("unit", positive_time().or(DEFAULT_UNIT), doc);
+    let doc = "Region of each node in order, repeated as needed. By default, nodes are assigned \
+        round-robin to all regions.";
+    let placement = f.optional("of", list(text().spanned()), doc);
+    let path = &table.name.source_path;
+    if f.is_describing() || path.is_empty() {
+        return None;
+    }
+    let is_used = |name: &str| {
+        placement.iter().all(|names| names.is_empty() || names.iter().any(|(_, used)| used == name))
+    };
+    let (names, delays) = match parse_matrix(&table.text, unit, round_trip, is_used) {
+        Ok(parsed) => parsed,
+        Err((line, error)) => {
+            let title = format!("`{}`, line {line}: {error}", sanitize_input(path));
+            let error = Diagnostic::error(Code::S107, f.span_of("matrix"), title);
+            f.report(error.label("invalid latency matrix"));
+            return None;
+        }
+    };
+    let mut node_regions = Vec::new();
+    for (span, name) in placement.iter().flatten() {
+        let found = (0..).zip(&names).find(|(_, region_name)| *region_name == name);
+        let Some((number, _)) = found else {
+            let title = format!("unknown region `{}`", sanitize_input(name));
+            let error = Diagnostic::error(Code::S102, *span, title).label("not in the matrix");
+            f.report(error.suggest(name, names.iter().map(String::as_str)).quote_suggestion());
+            return None;
+        };
+        node_regions.push(number);
+    }
+    if node_regions.is_empty() {
+        node_regions = (0..).take(names.len()).collect();
+    }
+    // Published latency tables often have empty cells. An empty cell is an error only if both of
+    // its regions contain nodes.
+    let mut occupied_regions: Vec<usize> =
+        node_regions.iter().map(|region| *region as usize).collect();
+    occupied_regions.sort();
+    occupied_regions.dedup();
+    let mut pairs = occupied_regions
+        .iter()
+        .flat_map(|from| occupied_regions.iter().map(move |to| (*from, *to)));
+    if let Some((from, to)) =
+        pairs.find(|(from, to)| from != to && delays[from * names.len() + to].is_none())
+    {
+        let from = sanitize_input(&names[from]);
+        let to = sanitize_input(&names[to]);
+        let title =
+            format!("`{}`: the latency from `{from}` to `{to}` is missing", sanitize_input(path));
+        let error = Diagnostic::error(Code::S107, f.span_of("matrix"), title);
+        f.report(error.label("fill in this cell, or use `of` to place the nodes in other regions"));
+        return None;
+    }
+    let delays = delays.into_iter().map(Option::unwrap_or_default).collect();
+    let has_placement = placement.is_some();
+    Some(Regions {
+        names,
+        delays,
+        node_regions,
+        matrix: table.name,
+        round_trip,
+        unit,
+        has_placement,
+    })
+}
+
+/// The region names, and the latencies in row-major order. An empty cell is `None`.
+type Matrix = (Vec<String>, Vec<Option<SimDuration>>);
+
+/// Parses a latency table. An error is a line number and a message.
+///
+/// A region for which `is_used` returns `false` may lack its row or its column, and its cells may
+/// be invalid.
+fn parse_matrix(
+    text: &str,
+    unit: SimDuration,
+    round_trip: bool,
+    is_used: impl Fn(&str) -> bool,
+) -> Result<Matrix, (usize, String)> {
+    let text = text.trim_start_matches('\u{feff}');
+    let lines = (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty());
+    let first = lines.clone().next();
+    let delimiter = first.and_then(|(_, line)| row::find_delimiter(line, *b";\t,"));
+    let split = |(number, line)| match row::split_cells(line, delimiter.or(Some(b','))) {
+        Ok(cells) => Ok((number, cells)),
+        Err(error) => Err((number, error.to_owned())),
+    };
+    let mut rows: Vec<_> = lines.map(split).collect::<Result<_, _>>()?;
+    let Some((first_line, first)) = rows.first().cloned() else {
+        return Err((1, "the file is empty".to_owned()));
+    };
+    let is_latency =
+        |cell: &str| cell.is_empty() || parse_latency(cell, unit, round_trip).is_some();
+    let labels: Vec<String> = rows.iter().skip(1).map(|(_, row)| row[0].to_string()).collect();
+    // Region names can be numbers, so a header can look like a row of latencies. Such a header is
+    // recognized because it repeats the row labels in the first column.
+    let repeats_labels = !labels.is_empty() && first[1..].iter().eq(&labels);
+    let starts_with_latency = parse_latency(&first[0], unit, round_trip).is_some();
+    let has_header =
+        !first[1..].iter().all(|cell| is_latency(cell)) || repeats_labels && !starts_with_latency;
+    let has_empty_diagonal = (0..)
+        .zip(&rows)
+        .all(|(index, (_, row))| row.get(index).is_some_and(|cell| cell.is_empty()));
+    if repeats_labels && has_empty_diagonal && first.iter().all(|cell| is_latency(cell)) {
+        let error = "this row could be a header or latencies; write 0 on the diagonal";
+        return Err((first_line, error.to_owned()));
+    }
+    let has_labels = has_header || first.len() == rows.len() + 1;
+    let names: Vec<String> = if has_header {
+        rows.remove(0);
+        first[1..].iter().map(ToString::to_string).collect()
+    } else if has_labels {
+        rows.iter().map(|(_, row)| row[0].to_string()).collect()
+    } else if first.len() == rows.len() && first.iter().all(|cell| is_latency(cell)) {
+        (0..rows.len()).map(|index| index.to_string()).collect()
+    } else {
+        let error = "expected a square table of latencies, or a header with commas, as in \
+            `,us-east,eu-west`";
+        return Err((first_line, error.to_owned()));
+    };
+    let indexes: BTreeMap<&str, usize> = names.iter().map(String::as_str).zip(0..).collect();
+    if indexes.len() < names.len() {
+        return Err((first_line, "two regions have the same name".to_owned()));
+    }
+    // Allocate each row only when it is read. A small file with a wide header would otherwise
+    // allocate a huge matrix.
+    let mut delays: Vec<Vec<Option<SimDuration>>> = vec![Vec::new(); names.len()];
+    for (position, (line, row)) in rows.iter().enumerate() {
+        let (from, cells) = match indexes.get(&*row[0]) {
+            _ if !has_labels => (position, &row[..]),
+            Some(from) => (*from, &row[1..]),
+            None if !is_used(&row[0]) => continue,
+            None => {
+                return Err((
+                    *line,
+                    format!("region `{}` is not in the header", sanitize_input(&row[0])),
+                ));
+            }
+        };
+        if cells.len() != names.len() {
+            return Err((
+                *line,
+                format!("found {} latencies for {} regions", cells.len(), names.len()),
+            ));
+        }
+        if !delays[from].is_empty() {
+            return Err((*line, format!("region `{}` has two rows", sanitize_input(&names[from]))));
+        }
+        for (cell, to) in cells.iter().zip(&names) {
+            if !is_latency(cell) && is_used(&names[from]) && is_used(to) {
+                return Err((
+                    *line,
+                    format!("`{}` is not a non-negative duration", sanitize_input(cell)),
+                ));
+            }
+            delays[from].push(parse_latency(cell, unit, round_trip));
+        }
+    }
+    let is_missing = |index: &usize| delays[*index].is_empty() && is_used(&names[*index]);
+    if let Some(missing) = (0..names.len()).find(is_missing) {
+        let error = format!("the row for `{}` is missing", sanitize_input(&names[missing]));
+        return Err((text.lines().count(), error));
+    }
+    // Drop the columns that have no row.
+    let kept: Vec<usize> = (0..names.len()).filter(|index| !delays[*index].is_empty()).collect();
+    let delays = &delays;
+    let cells = kept.iter().flat_map(|from| kept.iter().map(move |to| delays[*from][*to]));
+    Ok((kept.iter().map(|index| names[*index].clone()).collect(), cells.collect()))
+}
+
+#[expect(clippy::cast_precision_loss, reason = "a unit is far below 2^53 ns")]
+fn parse_latency(cell: &str, unit: SimDuration, round_trip: bool) -> Option<SimDuration> {
+    let nanos = match cell.parse::<SimDuration>() {
+        Ok(span) => span.as_nanos() as f64,
+        Err(_) => cell.parse::<f64>().ok()? * unit.as_nanos() as f64,
+    };
+    duration_from_nanos(if round_trip { nanos / 2.0 } else { nanos })
+}
+
+/// A set of regions and the latencies between them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Regions {
+    /// The region names.
+    pub names: Vec<String>,
+    /// The matrix of one-way latencies, in row-major order with one row per source region.
+    pub delays: Vec<SimDuration>,
+    /// The region index of each node. The list repeats if there are more nodes than entries.
+    pub node_regions: Vec<u32>,
+    /// The file from which the names and the delays were read.
+    pub(crate) matrix: FileReference,
+    round_trip: bool,
+    unit: SimDuration,
+    /// Whether `of` lists the regions. If so, the rest of the matrix may be incomplete.
+    has_placement: bool,
+}
+
+impl Regions {
+    /// Removes one of `nodes` nodes. The others keep their regions.
+    pub(crate) fn remove_node(&mut self, removed: u32, nodes: u32) {
+        if removed + 1 < nodes {
+            let placement = (0..nodes).zip(self.node_regions.iter().cycle());
+            let others = placement.filter(|(node, _)| *node != removed);
+            self.node_regions = others.map(|(_, region)| *region).collect();
+            self.has_placement = true;
+        }
+    }
+}
+
+impl Serialize for Regions {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let Regions { names, delays: _, node_regions, matrix, round_trip, unit, has_placement } =
+            self;
+        let mut out = serializer.serialize_struct("Regions", 1)?;
+        out.serialize_field("matrix", &matrix.source_path)?;
+        out.optional("round_trip", unless(false, *round_trip))?;
+        out.optional("unit", unless(DEFAULT_UNIT, *unit))?;
+        if *has_placement {
+            out.list("of", node_regions.iter().map(|it| &names[*it as usize]))?;
+        }
+        out.end()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parses_latency_matrix() {
+        let text = ",a,b\na,0.4,92.1\nb,91.8,1s\n";
+        let us = SimDuration::from_micros;
+        let (names, delays) =
+            parse_matrix(text, SimDuration::from_millis(1), true, |_| true).unwrap();
+        assert_eq!(names, ["a", "b"]);
+        assert_eq!(delays, [us(200), us(46_050), us(45_900), us(500_000)].map(Some));
+        let parse_error =
+            |text| parse_matrix(text, SimDuration::from_millis(1), false, |_| true).unwrap_err();
+        assert_eq!(parse_error(",a,b\na,1,2"), (2, "the row for `b` is missing".to_owned()));
+        assert_eq!(parse_error(",a\na,-1"), (2, "`-1` is not a non-negative duration".to_owned()));
+        assert_eq!(parse_error(",a,b\na,0,1\na,0,2").0, 3);
+        let names =
+            |text| parse_matrix(text, SimDuration::from_millis(1), false, |_| true).unwrap().0;
+        assert_eq!(names("0,5\n5,0"), ["0", "1"]);
+        assert_eq!(names(",7,8\n7,0,5\n8,5,0"), ["7", "8"]);
+        assert_eq!(names("x,0,5\ny,5,0"), ["x", "y"]);
+        assert_eq!(names(",\"Washington, DC\"\n\"Washington, DC\",0"), ["Washington, DC"]);
+        assert!(parse_error(",5\n5,").1.contains("header or latencies"));
+        assert_eq!(parse_error(",a\nc,1").0, 2);
+    }
+
+    #[test]
+    fn a_wide_header_does_not_allocate_the_matrix() {
+        let header: String = (0..500_000).map(|index| format!(",r{index}")).collect();
+        let error =
+            parse_matrix(&header, SimDuration::from_millis(1), false, |_| true).unwrap_err();
+        assert_eq!(error, (1, "the row for `r0` is missing".to_owned()));
+    }
+
+    #[test]
+    fn a_table_without_regions_is_rejected() {
+        let (line, error) =
+            parse_matrix("\nregions\n", SimDuration::from_millis(1), false, |_| true).unwrap_err();
+        assert_eq!(line, 2);
+        assert!(error.starts_with("expected a square table"));
+    }
+}

@@ -1,0 +1,124 @@
+//! Limits the number of activations of `Churn` and of other repeating faults.
+
+use engine::sim::Repetition;
+use kernel::random::{Delay, DrawKey, Purpose};
+use kernel::time::SimDuration;
+use registry::metrics::{is_builtin, split_label};
+
+use crate::AssertionKind;
+use crate::faults::{FaultKind, FaultSpec};
+use crate::scenario::Scenario;
+use crate::syntax::diagnostic::{Code, Diagnostic};
+use crate::syntax::fields::Fields;
+
+/// Maximum number of activations of repeating faults per run. Those of `Churn` are scheduled before
+/// the run starts.
+const ACTIVATIONS_MAX: u64 = 1_000_000;
+
+/// Number of samples used to estimate the mean length of a churn cycle (one session plus one
+/// downtime).
+const SAMPLES: u64 = 4_096;
+
+/// The time for which a run can continue after `stop.at`, unless `stop.at` is longer.
+const CONTINUATION: SimDuration = SimDuration::from_secs(60);
+/// The same for a run with an interleaving, whose deadlines start later and are longer in a search.
+const CONTINUATION_AFTER_STEPS: SimDuration = SimDuration::from_secs(300);
+/// The number of activations that a run with few of them may schedule for its continuation.
+const CONTINUATION_ACTIVATIONS: u64 = 1_000;
+
+impl Scenario {
+    /// Returns the time until which a run can continue while operations or obligations are open.
+    pub fn horizon(&self) -> SimDuration {
+        let stop = self.stop.at;
+        let asserted = self.expect.iter().filter_map(|it| it.kind.metric());
+        let mut metrics = self.measure.iter().map(|it| it.metric.name).chain(asserted);
+        let has_deadline = self.expect.iter().any(|it| {
+            matches!(
+                it.kind,
+                AssertionKind::Eventually { .. }
+                    | AssertionKind::Outputs(_)
+                    | AssertionKind::Sometimes { .. }
+            )
+        });
+        if !has_deadline
+            && !self.has_final_phase()
+            && metrics.all(|it| is_builtin(split_label(it).0))
+        {
+            return stop;
+        }
+        let activations = self.faults.iter().map(|it| estimate_activations(it, self));
+        let affordable =
+            CONTINUATION_ACTIVATIONS.checked_div(activations.fold(0, u64::saturating_add));
+        let longest =
+            if self.interleaving.is_some() { CONTINUATION_AFTER_STEPS } else { CONTINUATION };
+        let wait = affordable.map_or(longest, |factor| stop.saturating_mul(factor).min(longest));
+        stop.saturating_add(wait.max(stop))
+    }
+}
+
+/// Rejects a scenario whose repeating faults fire too often to be scheduled.
+pub(crate) fn check_activation_limit(f: &mut Fields<'_>, scenario: &Scenario) {
+    let mut total: u64 = 0;
+    for fault in &scenario.faults {
+        let activations = estimate_activations(fault, scenario);
+        total = total.saturating_add(activations);
+        if total > ACTIVATIONS_MAX {
+            let title = format!("this fault fires about {activations} times per run");
+            let label = format!(
+                "exceeds the limit of {ACTIVATIONS_MAX} activations for all faults combined"
+            );
+            let help = "reduce `stop.at` or increase the time between activations";
+            let diagnostic = Diagnostic::error(Code::S105, fault.span, title).label(label);
+            return f.report(diagnostic.help(help, Vec::new()));
+        }
+    }
+}
+
+/// Estimates the number of activations of a repeating fault. Returns 0 for other faults.
+fn estimate_activations(fault: &FaultSpec, scenario: &Scenario) -> u64 {
+    let stop = scenario.stop.at;
+    let begin = fault.earliest_start();
+    let (end, period) = match (&fault.kind, fault.repetition) {
+        (FaultKind::Churn { session_length, downtime, .. }, _) => {
+            let end = fault.fixed_end().unwrap_or(stop).min(stop);
+            (
+                end,
+                mean_cycle(
+                    session_length,
+                    downtime,
+                    end.as_nanos().saturating_sub(begin.as_nanos()),
+                ),
+            )
+        }
+        // The activations of a partition do not multiply with the number of nodes.
+        (kind, Some(Repetition { every, until, count })) if !kind.traits().is_partition => {
+            let counted = count.map(|it| begin.saturating_add(every.saturating_mul(it)));
+            (until.into_iter().chain(counted).fold(stop, SimDuration::min), every.as_nanos())
+        }
+        _ => return 0,
+    };
+    let targets = fault.kind.node_sets();
+    let nodes = targets.first().map_or(1, |(_, set)| set.size(scenario.nodes));
+    let duration = end.as_nanos().saturating_sub(begin.as_nanos());
+    nodes.saturating_mul(duration / period.max(1))
+}
+
+/// Returns the mean time between two departures of a node, with each sample truncated at `horizon`
+/// nanoseconds.
+///
+/// For any pair of distributions, the expected number of departures within `horizon` is between
+/// `horizon / mean` and twice that value (Erickson 1973).
+fn mean_cycle(session_length: &Delay, downtime: &Delay, horizon: u64) -> u64 {
+    let (Ok(session_length), Ok(downtime)) = (session_length.sampler(), downtime.sampler()) else {
+        return horizon; // The invalid distribution has already been reported.
+    };
+    let key = DrawKey::new(0, Purpose::Fault);
+    let sum: u128 = (0..SAMPLES)
+        .map(|time| {
+            let draws = key.at(time, 0);
+            let cycle = session_length.sample(draws, 0).saturating_add(downtime.sample(draws, 1));
+            u128::from(cycle.as_nanos().min(horizon))
+        })
+        .sum();
+    u64::try_from(sum / u128::from(SAMPLES)).unwrap_or(horizon)
+}

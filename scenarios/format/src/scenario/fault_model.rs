@@ -1,0 +1,118 @@
+//! The fault model that a scenario claims. Searches and warnings follow the claim, and never the
+//! behavior of the code under test.
+
+use kernel::protocol_spec::{FaultAssumptions, FaultFamily, FaultModel, FaultTolerance};
+use links::LinkConfig;
+use registry::{LinkGuarantee, NodeKind};
+
+use crate::scenario::{Scenario, StatedFaultModel};
+use crate::syntax::choices::options;
+use crate::syntax::fields::Fields;
+use crate::syntax::scalars::integer;
+
+options! {
+    FAULT_MODELS: FaultModel = {
+        noun: "fault model",
+        example_template: "fault_model: ..",
+    }
+    /// Nodes may crash, and never restart
+    "CrashStop" => FaultModel::CrashStop,
+    /// Nodes may crash and restart with their stable storage
+    "CrashRecovery" => FaultModel::CrashRecovery,
+    /// Faulty nodes may behave arbitrarily
+    "Byzantine" => FaultModel::Byzantine,
+}
+
+pub(crate) fn parse_fault_model(f: &mut Fields<'_>) -> Option<StatedFaultModel> {
+    let form = FAULT_MODELS.form_with(|f| {
+        let doc = "Maximum number of faulty nodes. Default: the number that the protocol claims to \
+            tolerate.";
+        let range = 0..=if f.is_describing() { u32::MAX } else { f.cluster_size() };
+        StatedFaultModel {
+            model: *FAULT_MODELS.value_of(f.name()),
+            max_faulty: f.optional("faulty", integer(range), doc),
+        }
+    });
+    let doc = "Node failures that the protocol must tolerate, and that `check --chaos` injects. \
+        Default: the protocol's own claim.";
+    f.optional("fault_model", form, doc)
+}
+
+impl Scenario {
+    /// Returns the way in which nodes may fail: the scenario's `fault_model`, or else the
+    /// protocol's claim.
+    #[must_use]
+    pub fn fault_model(&self) -> FaultModel {
+        self.stated_fault_model.map_or_else(|| self.declared_fault_model(), |it| it.model)
+    }
+
+    /// Returns the model that the protocol declares. If it leaves the default, its types may imply
+    /// another one.
+    fn declared_fault_model(&self) -> FaultModel {
+        let entry = &self.protocol.entry;
+        let has_tolerance = || self.protocol.spec.fault_assumptions(self.nodes).tolerance.is_some();
+        match entry.info.fault_model {
+            FaultModel::CrashStop
+                if entry.required_links == LinkGuarantee::Authenticated && has_tolerance() =>
+            {
+                FaultModel::Byzantine
+            }
+            FaultModel::CrashStop if self.protocol.nodes == NodeKind::Native && entry.has_disk => {
+                FaultModel::CrashRecovery
+            }
+            // Interpreted code makes no claim, and an upgrade shows that it is meant to restart.
+            FaultModel::CrashStop
+                if self.protocol.nodes == NodeKind::Interpreted
+                    && self
+                        .faults
+                        .iter()
+                        .any(|it| it.kind.is_upgrade() && !it.is_initial_upgrade()) =>
+            {
+                FaultModel::CrashRecovery
+            }
+            model => model,
+        }
+    }
+
+    /// Returns whether the protocol or its links declare stable storage. The `Disk` type of
+    /// third-party code is its adapter's.
+    pub fn declares_disk(&self) -> bool {
+        self.protocol.nodes == NodeKind::Native && self.protocol.entry.has_disk
+            || matches!(self.links.layer(), Some(LinkConfig::Logged(_)))
+    }
+
+    /// Returns the limits on the faults of this cluster. The scenario's `fault_model` overrides
+    /// those of the protocol.
+    #[must_use]
+    pub fn fault_assumptions(&self) -> FaultAssumptions {
+        use FaultFamily::{Delays, Losses, Partitions, Pauses, TargetedDelays};
+        let mut assumptions = self.protocol.spec.fault_assumptions(self.nodes);
+        if self.protocol.entry.info.is_synchronous {
+            let reason = "it assumes a synchronous system, in which no node and no message is late";
+            for family in [Delays, TargetedDelays, Losses, Partitions, Pauses] {
+                assumptions = assumptions.exclude(family, reason);
+            }
+        }
+        let Some(StatedFaultModel { model, max_faulty }) = self.stated_fault_model else {
+            return assumptions;
+        };
+        assumptions.include(match model {
+            FaultModel::CrashStop => FaultFamily::Crashes,
+            FaultModel::CrashRecovery => FaultFamily::Restarts,
+            FaultModel::Byzantine => FaultFamily::Byzantine,
+        });
+        let has_byzantine_bound =
+            assumptions.tolerance.is_some() && self.declared_fault_model() == FaultModel::Byzantine;
+        let (max_faulty, rule) = match max_faulty {
+            Some(max_faulty) => (max_faulty, "the scenario's `fault_model`"),
+            None if model == FaultModel::Byzantine && !has_byzantine_bound => {
+                ((self.nodes - 1) / 3, "n > 3f")
+            }
+            None => return assumptions,
+        };
+        let faultable_nodes =
+            assumptions.tolerance.map_or(FaultTolerance::ANY_NODE, |it| it.faultable_nodes);
+        assumptions.tolerance = Some(FaultTolerance { max_faulty, rule, faultable_nodes });
+        assumptions
+    }
+}
