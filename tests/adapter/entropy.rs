@@ -59,7 +59,7 @@ impl ProtocolSpec for Interposed {
     type Links = FairLoss;
 
     fn hosting(&self) -> Hosting {
-        Hosting::interposed(&determinism::LibcInterposer)
+        Hosting::interposed(&libc_interposer::LibcInterposer)
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
@@ -100,7 +100,7 @@ fn real_time_outputs_do_not_depend_on_the_event_loop() {
             (0..hash_sets_per_iteration).for_each(|_| drop(HashSet::from([0])));
             engine.advance(SimTime::from_nanos(millis * 1_000_000));
         }
-        std::mem::take(engine.outputs())
+        std::mem::take(engine.real_time.outputs())
     };
     assert_eq!(outputs(0).len(), 12);
     assert_eq!(outputs(0), outputs(3));

@@ -194,8 +194,8 @@ impl<M: StateMachine> Context<M> {
     pub fn sync_in_background(&self, file: &File, timer: M::Timer) {
         let latency = {
             let env = &mut self.state().env;
-            env.reads.syncs += 1;
-            env.sync_latency
+            env.host.reads.syncs += 1;
+            env.host.sync_latency
         };
         self.start_timer(latency, timer, Some(file.sync_completion()));
     }
@@ -205,7 +205,7 @@ impl<M: StateMachine> Context<M> {
     #[must_use]
     pub fn elapsed(&self) -> Duration {
         let env = &mut self.state().env;
-        env.reads.monotonic += 1;
+        env.host.reads.monotonic += 1;
         env.monotonic.since(LocalTime::default()).into()
     }
 
@@ -213,7 +213,7 @@ impl<M: StateMachine> Context<M> {
     #[must_use]
     pub fn now(&self) -> LocalTime {
         let env = &mut self.state().env;
-        env.reads.wall += 1;
+        env.host.reads.wall += 1;
         env.now
     }
 

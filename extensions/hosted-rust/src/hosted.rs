@@ -64,7 +64,7 @@ impl<M: StateMachine> Protocol for Hosted<M> {
 impl<M: StateMachine> Hosted<M> {
     fn handle(&mut self, input: Input<M>, fx: &mut dyn Emit<Self>) {
         let env = fx.env();
-        let needs_thread = || env.is_real_time && self.settings.hosting().interposer.is_some();
+        let needs_thread = || env.host.is_real_time && self.settings.hosting().interposer.is_some();
         let execution = self.execution.get_or_insert_with(|| match needs_thread() {
             true => Execution::Separate(NodeThread::spawn()),
             false => Execution::Inline(Incarnation::new()),

@@ -72,8 +72,8 @@ impl<M: StateMachine> Incarnation<M> {
             }
         };
         cx.swap_env(env);
-        env.reads.wall += reads.wall;
-        env.reads.monotonic += reads.monotonic;
+        env.host.reads.wall += reads.wall;
+        env.host.reads.monotonic += reads.monotonic;
         cx.take_outputs(outputs);
     }
 }

@@ -6,7 +6,7 @@ use std::ffi::{CStr, c_int, c_long, c_uint, c_void};
 use std::sync::atomic::{AtomicPtr, Ordering};
 use std::{io, mem, ptr};
 
-use kernel::env::ReadCounts;
+use kernel::driver::ReadCounts;
 use kernel::interposer::SystemInputs;
 use kernel::time::LocalTime;
 use libc::{clockid_t, timespec};

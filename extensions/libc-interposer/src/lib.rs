@@ -28,7 +28,7 @@
 //! * The nodes of a simulation share their thread-local variables.
 //! * The entropy is predictable, even over real sockets. Never use it for real keys.
 
-use kernel::env::ReadCounts;
+use kernel::driver::ReadCounts;
 use kernel::interposer::{Interposer, SystemInputs};
 
 #[cfg(all(

@@ -260,11 +260,11 @@ impl<P: Port> Process<P> {
             .context
             .terminal
             .as_deref()
-            .or(env.is_real_time.then_some(&StandardError));
+            .or(env.host.is_real_time.then_some(&StandardError));
         let (step, effects) =
             self.object.step(event, clocks, nodes, &mut Environment { env, terminal })?;
-        env.reads.wall += u64::from(step.reads[0]);
-        env.reads.monotonic += u64::from(step.reads[1]);
+        env.host.reads.wall += u64::from(step.reads[0]);
+        env.host.reads.monotonic += u64::from(step.reads[1]);
         env.log.extend_from_slice(&step.log);
         let actions = Reader(&effects).list(|it| Action::read(it, nodes))?;
         actions.into_iter().try_for_each(|action| self.execute(action, fx))

@@ -27,9 +27,9 @@ use alloc::vec::Vec;
 use core::marker::PhantomData;
 
 use kernel::canonical::nominal_size;
-use kernel::env::Adversary;
+use kernel::driver::Adversary;
+use kernel::driver::SendQueues;
 use kernel::prelude::*;
-use kernel::protocol::SendQueues;
 use macros::payload;
 
 use super::arq::{MESSAGE_BYTES_MAX, TOO_LARGE};
@@ -221,7 +221,7 @@ impl<M: Payload, Q: AtLeast<Reliable>> FifoLink<M, Q> {
         }
         let sender_incarnation = self.incarnation;
         let max_queued = self.window;
-        if let Some(victim) = fx.env().adversary.forged_sender
+        if let Some(victim) = fx.env().host.adversary.forged_sender
             && to != me
         {
             let receiver_incarnation = self.outgoing(to, me).receiver_incarnation.unwrap_or(0);

@@ -2,7 +2,8 @@
 
 use alloc::vec::Vec;
 
-use kernel::env::{Env, LinkEvent, LinkMessage};
+use kernel::driver::{LinkEvent, LinkMessage};
+use kernel::env::Env;
 use kernel::prelude::*;
 
 use super::routing::{Hop, Layers};
@@ -21,7 +22,7 @@ impl<'a> Reporter<'a> {
         match input {
             Event::Request(Transmit { to, msg }) => {
                 let env = reporter.fx.env();
-                msg.set_number(env.link_log.as_ref().map(|log| log.first + log.events.len()));
+                msg.set_number(env.link.log.as_ref().map(|log| log.first + log.events.len()));
                 let receivers = to.receivers(env.me, &env.overlay).iter().collect();
                 reporter.report(LinkEvent::Sent(receivers, LinkMessage::new(msg)));
             }
@@ -32,7 +33,7 @@ impl<'a> Reporter<'a> {
     }
 
     fn report(&mut self, event: LinkEvent) {
-        if let Some(log) = &mut self.fx.env().link_log {
+        if let Some(log) = &mut self.fx.env().link.log {
             log.events.push(event);
         }
     }

@@ -32,7 +32,7 @@ impl Protocol for ActivateAdversary {
         match event {
             Event::Boot(_) => (),
             Event::Request(request) => {
-                fx.env().adversary.active = u64::MAX;
+                fx.env().host.adversary.active = u64::MAX;
                 fx.request(request);
             }
             Event::Indication(indication) => fx.indicate(indication),

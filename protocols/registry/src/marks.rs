@@ -1,6 +1,6 @@
 //! Protocol-independent marks, emitted by links, routing, Byzantine nodes and file storage.
 
-use kernel::env::Twin;
+use kernel::driver::Twin;
 use kernel::settings::MarkInfo;
 
 /// The mark of a restart at which writes that were not synced turn out to be lost or torn.

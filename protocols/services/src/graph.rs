@@ -171,7 +171,7 @@ impl Graph {
                 Some(Store::Database { .. }) if replicas > 1 => first + 1..first + replicas,
                 _ => first..first + replicas,
             },
-            draining: fx.env().draining.clone(),
+            draining: fx.env().host.draining.clone(),
             key,
         };
         let edge = self.services[caller].edge(endpoint.service);

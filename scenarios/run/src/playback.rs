@@ -110,7 +110,7 @@ pub fn inspect(
     drive(scenario, |engine| {
         let states = [input.saturating_sub(1), input].map(|event| {
             engine.run_to(event);
-            engine.format_state(node)
+            engine.nodes().format_state(node)
         });
         let statuses =
             property_assertions(scenario).zip(engine.verdicts()).map(|((index, ..), verdict)| {
@@ -205,7 +205,7 @@ impl<'a> Capture<'a> {
     }
 
     fn capture_summary(&mut self, engine: &AnyEngine<'_>, node: NodeId) {
-        let mut summary = engine.state_summary(node).unwrap_or_default();
+        let mut summary = engine.nodes().state_summary(node).unwrap_or_default();
         if let Some((end, _)) = summary.detail.char_indices().nth(DETAIL_CHARS_MAX) {
             summary.detail.replace_range(end.., "…");
         }
@@ -225,7 +225,7 @@ impl<'a> Capture<'a> {
             for node in nodes {
                 let text = match Policy::of(self.scenario).caches_states {
                     true => engine.format_state_cached(node),
-                    false => engine.format_state(node),
+                    false => engine.nodes().format_state(node),
                 };
                 let previous = self.states.entry(node).or_default();
                 self.state_bytes += text.len();
@@ -264,7 +264,8 @@ impl Inspector for Capture<'_> {
         let nodes: BTreeSet<NodeId> = if self.previous == 0 || self.target > self.previous + 1 {
             (0..self.scenario.nodes).map(NodeId).collect()
         } else {
-            let events = if excerpt.is_empty() { engine.recorded_events() } else { excerpt };
+            let events =
+                if excerpt.is_empty() { engine.event_log.recorded_events() } else { excerpt };
             let new = events[events.partition_point(|it| it.id <= self.previous)..]
                 .iter()
                 .take_while(|it| it.id <= now);

@@ -1,7 +1,7 @@
 //! The interface through which third-party code receives a node's clocks and seeded entropy instead
 //! of the operating system's.
 
-use super::env::ReadCounts;
+use super::driver::ReadCounts;
 use super::time::LocalTime;
 
 /// An implementation of the operating system's entropy and clock functions. The

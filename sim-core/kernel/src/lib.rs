@@ -7,6 +7,8 @@
 pub mod beside;
 pub mod canonical;
 pub mod disk;
+#[doc(hidden)]
+pub mod driver;
 pub mod either;
 pub mod env;
 pub mod histogram;

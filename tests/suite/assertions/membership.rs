@@ -202,7 +202,10 @@ fn churn_continues_in_later_incarnation() {
         engine.advance(next);
     }
     let crashed = Output::Crashed(node, FaultNumber(0));
-    assert!(engine.outputs().contains(&crashed), "the node should crash again after one second");
+    assert!(
+        engine.real_time.outputs().contains(&crashed),
+        "the node should crash again after one second"
+    );
 }
 
 /// SWIM members store state only for nodes that have already joined.

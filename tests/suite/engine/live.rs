@@ -48,7 +48,7 @@ pub(crate) fn run_parts(scenario: &Scenario, parts: Vec<InstanceConfig>) -> SimO
     let mut stop_reason = None;
     let stop_reason = loop {
         let release = |engine: &mut AnyEngine<'static>| {
-            let outputs = std::mem::take(engine.outputs());
+            let outputs = std::mem::take(engine.real_time.outputs());
             engine.release(
                 now,
                 outputs.iter().filter(|it| matches!(it, Output::Indicated(..))).count(),

@@ -124,7 +124,7 @@ impl Host {
     ) -> Host {
         // A machine mounts the scenario's directory even before it starts a program.
         require(settings.permit);
-        if fx.env().is_real_time {
+        if fx.env().host.is_real_time {
             abort("servers run only in a simulation; use `run`");
         }
         let me = fx.me();
@@ -137,7 +137,7 @@ impl Host {
         let last_fault = previous.as_ref().map(|_| "a power loss");
         // A disk that replaces a lost one has none of the earlier damage.
         let corruptions = Rc::new(Cell::new(if is_restart || fx.monotonic().as_nanos() > 0 {
-            fx.env().corruptions.len()
+            fx.env().host.corruptions.len()
         } else {
             0
         }));
@@ -159,7 +159,7 @@ impl Host {
             last_damage: None,
             marks: Vec::new(),
             requests: Vec::new(),
-            kills: fx.env().kills.begun,
+            kills: fx.env().host.kills.begun,
             last_fault,
             tick: None,
             settings,
@@ -196,7 +196,7 @@ impl Host {
     /// Applies the `CorruptFile` faults since the last event.
     fn corrupt_files(&mut self, fx: Fx<'_>) {
         let Hardware { machine, corruptions, last_corruption } = &self.hardware;
-        while let Some(fault) = fx.env().corruptions.get(corruptions.get()).cloned() {
+        while let Some(fault) = fx.env().host.corruptions.get(corruptions.get()).cloned() {
             corruptions.update(|it| it + 1);
             let line =
                 match machine.corrupt(Path::new(&fault.path), fault.truncates, random_seed(fx)) {
@@ -351,7 +351,7 @@ impl Host {
         if let Program::Ended(step) = &self.program {
             self.end_run(step);
         }
-        let kills = fx.env().kills;
+        let kills = fx.env().host.kills;
         if std::mem::replace(&mut self.kills, kills.begun) != kills.begun
             && !matches!(self.program, Program::Finished)
         {
@@ -364,7 +364,7 @@ impl Host {
             }
             Program::Starting(time) if time <= now => {
                 self.output = Output::default();
-                self.settings.switch_to(fx.env().version);
+                self.settings.switch_to(fx.env().host.version);
                 self.group = self.settings.group_of(fx.me());
                 let script = self.group.as_ref().map_or(&self.settings.client, |it| &it.command);
                 let node = fx.me();
@@ -393,14 +393,14 @@ impl Host {
         let clocks = Clocks {
             monotonic,
             wall: START_OF_RUN.saturating_add_signed(fx.now().as_nanos()),
-            sync_delay: fx.env().sync_latency.as_nanos(),
+            sync_delay: fx.env().host.sync_latency.as_nanos(),
         };
         let input = std::mem::take(&mut self.requests).join("\n");
         let mut step = process.step(clocks, Some(&*input).filter(|it| !it.is_empty()));
         if let StepEnd::Idle(next) = step.end {
             *deadline = next;
         }
-        fx.env().reads.syncs += step.syncs;
+        fx.env().host.reads.syncs += step.syncs;
         self.marks.extend((0..step.syncs).map(|_| "sync"));
         self.hardware
             .machine

@@ -17,9 +17,9 @@ use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
+use kernel::driver::SendQueues;
 use kernel::prelude::*;
 use kernel::property::Ignored;
-use kernel::protocol::SendQueues;
 
 use super::config::RetransmissionConfig;
 use super::frame::{Frame, TransmissionId, Watermark};
@@ -205,7 +205,7 @@ impl<M: Payload> Arq<M> {
         }
     }
 
-    /// See [`kernel::protocol::LinkState::retransmits_only_to`].
+    /// See [`kernel::driver::LinkState::retransmits_only_to`].
     pub(crate) fn retransmits_only_to(&self, is_selected: &dyn Fn(NodeId) -> bool) -> bool {
         self.endpoint.config.max_attempts.is_none()
             && self.messages.awaited_peers().all(is_selected)
@@ -245,7 +245,7 @@ impl<M: Payload> Arq<M> {
                 self.finish_message(to, seq, fx);
                 continue;
             };
-            let segments = encoded.segments(seq, buffer.base(), fx.env().packet_bytes);
+            let segments = encoded.segments(seq, buffer.base(), fx.env().host.packet_bytes);
             let large = self.large.get_or_insert_default();
             large.unacked.insert((to, seq), segments.len());
             for segment in segments {

@@ -53,7 +53,7 @@ impl Attack {
         transmit: Transmit<AnyMessage>,
         env: &mut Env,
     ) -> (Vec<&'static str>, Vec<Transmit<AnyMessage>>) {
-        let active = env.adversary.active;
+        let active = env.host.adversary.active;
         let honest = self.is_replayable(&transmit.msg).then(|| transmit.clone());
         let to = transmit.to;
         let mut marks = Vec::new();
@@ -71,7 +71,7 @@ impl Attack {
                 _ => rewrite(behavior, &mut sends, env),
             };
             if fired {
-                env.adversary.fired |= 1 << index;
+                env.host.adversary.fired |= 1 << index;
                 marks.extend(behavior.mark());
             }
         }

@@ -6,7 +6,7 @@ mod telemetry;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use kernel::env::Kills;
+use kernel::driver::Kills;
 use kernel::prelude::*;
 use kernel::property::Ignored;
 use kernel::protocol::StateSummary;
@@ -169,12 +169,12 @@ impl Instance {
         let fx = &mut fx;
         self.measure(fx.monotonic());
         // A kill precedes the other events of its instant, which its timer does not.
-        if self.kills != fx.env().kills && !matches!(event, Event::Boot(_)) {
+        if self.kills != fx.env().host.kills && !matches!(event, Event::Boot(_)) {
             self.update_lifecycle(fx);
         }
         match event {
             Event::Boot(boot) => {
-                self.kills = fx.env().kills;
+                self.kills = fx.env().host.kills;
                 let is_recovery = boot.is_recovery();
                 if is_recovery {
                     self.meter.booted_after = fx.now().since(fx.monotonic());
@@ -309,7 +309,7 @@ impl Instance {
 
     /// Stops or restarts the process if a fault or its autoscaler requires it.
     fn update_lifecycle(&mut self, fx: &mut impl Effects<Self>) {
-        let kills = fx.env().kills;
+        let kills = fx.env().host.kills;
         let is_new_kill = core::mem::replace(&mut self.kills, kills).begun != kills.begun;
         let mut must_be_down = kills.begun != kills.ended;
         if self.service().autoscaler != Some(fx.me()) {
@@ -344,7 +344,7 @@ impl Instance {
 
     /// Takes the settings and the handlers of the version in which the process starts.
     fn switch_version(&mut self, fx: &mut impl Effects<Self>) {
-        let version = fx.env().version;
+        let version = fx.env().host.version;
         if version != self.interpreter.graph.version {
             self.interpreter.graph = self.versions[version.0].clone();
             let service = self.service();

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use engine::trace::{StringId, Trace, ValueInfo};
-use kernel::env::LinkEvent;
+use kernel::driver::LinkEvent;
 use kernel::property::Moment;
 use kernel::time::SimTime;
 

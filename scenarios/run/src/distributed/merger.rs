@@ -128,7 +128,9 @@ impl<'a> Merger<'a> {
             }
         }
         if was_tracing && !self.is_tracing() {
-            self.traces.extend(self.parts.values_mut().filter_map(|it| it.engine.take_trace()));
+            self.traces.extend(
+                self.parts.values_mut().filter_map(|it| it.engine.event_log.end_recording()),
+            );
         }
         result
     }

@@ -74,7 +74,7 @@ pub(super) fn conclude(
         if continue_run(engine, scenario, variation, outcome, &mut conclusion.tables) {
             end = engine.continuation_end();
         }
-        engine.conclude_safety(&end, &mut outcome.verdicts);
+        engine.checkers().conclude_safety(&end, &mut outcome.verdicts);
     });
     if let Err(panic) = result {
         conclusion.panicked = Some(panic);

@@ -160,7 +160,7 @@ impl LiveRun {
 
     /// Returns the summary of a node's state, if its protocol provides one.
     pub fn summary(&self, node: NodeId) -> Option<StateSummary> {
-        self.engine.state_summary(node)
+        self.engine.nodes().state_summary(node)
     }
 
     /// Returns the number of messages that a node has sent.
@@ -170,12 +170,12 @@ impl LiveRun {
 
     /// Returns the size of a node's state in bytes, if it can be measured.
     pub fn state_size(&self, node: NodeId) -> Option<u64> {
-        self.engine.state_size(node)
+        self.engine.nodes().state_size(node)
     }
 
     /// Returns a copy of a node's state, if its protocol exports one.
     pub fn export_state(&self, node: NodeId) -> Option<String> {
-        self.engine.export_state(node)
+        self.engine.nodes().export_state(node)
     }
 
     /// Returns the number of the last event.

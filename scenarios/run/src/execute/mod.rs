@@ -300,7 +300,7 @@ fn start_measuring(engine: &mut AnyEngine<'_>, scenario: &Scenario, trace_limit:
         enable_recording(engine, scenario, (options, None));
     }
     window_boundaries(scenario).into_iter().for_each(|at| engine.start_window(at));
-    engine.schedule_snapshots(real_time_schedule(scenario));
+    engine.real_time.schedule_snapshots(real_time_schedule(scenario));
 }
 
 /// Returns the number of events that the trace of a real-time run has, unless a failure needs more.
@@ -489,7 +489,7 @@ fn simulate<'s>(
         enable_recording(engine, scenario, target);
     }
     if let Some(slot) = probes.checker_activity {
-        engine.publish_checker_activity(slot);
+        engine.checkers().publish_activity(slot);
     }
     if let Some(is_interrupted) = probes.is_interrupted {
         engine.stop_on_interrupt(is_interrupted);

@@ -11,7 +11,7 @@ use format::{
     LostReceivers, NodeSet, Repetition, ResumeOrder, Rollout, Scenario, SettingChanges, Skew,
     TriggerEvent, TriggerSpec,
 };
-use kernel::env::FileCorruption;
+use kernel::driver::FileCorruption;
 use kernel::id::NodeId;
 use kernel::random::{Delay, DrawKey, Draws, Purpose, Sampler};
 use kernel::time::SimDuration;

@@ -6,7 +6,7 @@ use std::ops::Range;
 use engine::trace::{FaultNumber, StringId, Trace, TraceEvent, TraceEventKind as Kind, ValueInfo};
 use format::{FaultKind, Scenario};
 use kernel::canonical::digest;
-use kernel::env::{LinkEvent, LinkMessage, Twin};
+use kernel::driver::{LinkEvent, LinkMessage, Twin};
 use kernel::id::NodeId;
 use links::Retransmit;
 use registry::marks;

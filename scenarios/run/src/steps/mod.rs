@@ -14,8 +14,8 @@ use engine::trace::{
 };
 use format::Scenario;
 #[cfg(doc)]
-use kernel::env::LinkEvent;
-use kernel::env::Twin;
+use kernel::driver::LinkEvent;
+use kernel::driver::Twin;
 use kernel::id::NodeId;
 use kernel::summary::first_word;
 use kernel::time::SimTime;

@@ -10,7 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use engine::sim::{Interleaving, InterleavingStep, StepAction, StepOrigin, recorded_steps};
 use engine::trace::{Trace, TraceEventKind};
 use format::{NodeSet, Scenario, steps_without_node};
-use kernel::env::{ChoiceValue, LinkEvent};
+use kernel::driver::LinkEvent;
+use kernel::env::ChoiceValue;
 use kernel::time::{SimDuration, SimTime};
 use run::Run;
 

@@ -54,7 +54,8 @@ impl EarlyStop {
     /// Starts the limit at the first violation, if there is one.
     pub(super) fn check_violations(&mut self, cluster: &dyn Cluster) {
         let Some(limit) = &self.limit else { return };
-        let violations = limit.checkers.iter().filter_map(|it| cluster.violating_event(*it));
+        let violations =
+            limit.checkers.iter().filter_map(|it| cluster.checkers().violating_event(*it));
         if let Some(first) = violations.min() {
             self.start_limit(EventId::new(first));
         }
@@ -81,7 +82,7 @@ impl EarlyStop {
         event: EventId,
     ) {
         let Some(limit) = &self.limit else { return };
-        if limit.checkers.iter().any(|it| cluster.has_missed_deadline(*it, end)) {
+        if limit.checkers.iter().any(|it| cluster.checkers_mut().has_missed_deadline(*it, end)) {
             self.start_limit(event);
         }
     }

@@ -15,7 +15,7 @@ use super::gauges::Gauges;
 use super::ids::EventCause;
 use super::outcome::{Counters, FaultCount, MarkCount, MessageCount};
 use super::samples::{Distribution, RecordedSample, Samples};
-use crate::trace::{EventId, FaultNumber, Recorder, Trace};
+use crate::trace::{EventId, FaultNumber, Recorder, Trace, TraceEvent};
 
 /// Event kinds as hashed into the fingerprint. Never change an existing discriminant; only append
 /// new ones.
@@ -67,7 +67,7 @@ impl EventKind {
 }
 
 /// The event numbers, fingerprint, counters and optional trace recorder of a run.
-pub(super) struct EventLog<'s> {
+pub struct EventLog<'s> {
     /// Offset of event and message numbers. The first number is `number_offset + 1`.
     number_offset: u64,
     /// Numbers of the latest event and the latest message.
@@ -124,13 +124,20 @@ impl<'s> EventLog<'s> {
 
     /// Stops recording and returns the trace. Returns `None` if no recorder kept the trace in
     /// memory.
-    pub(super) fn end_recording(&mut self) -> Option<Trace> {
+    pub fn end_recording(&mut self) -> Option<Trace> {
         self.recorder.take().and_then(Recorder::finish)
     }
 
-    /// Enables gauge tracking and returns the gauges.
-    pub(super) fn enable_gauges(&mut self) -> &mut Gauges {
-        self.gauges.get_or_insert_default()
+    /// Returns the events so far of a trace that is recorded in memory.
+    #[must_use]
+    pub fn recorded_events(&self) -> &[TraceEvent] {
+        self.recorder.as_ref().map_or(&[], Recorder::events)
+    }
+
+    /// Enables tracking of the gauges that nodes report. With `samples_memory`, each snapshot also
+    /// traverses the state of every node for the built-in `memory` gauge.
+    pub fn enable_gauges(&mut self, samples_memory: bool) {
+        self.gauges.get_or_insert_default().samples_memory = samples_memory;
     }
 
     /// Returns the gauges, if gauge tracking is enabled.
@@ -140,7 +147,7 @@ impl<'s> EventLog<'s> {
     }
 
     /// Enables the collection of samples.
-    pub(super) fn enable_samples(&mut self) {
+    pub fn enable_samples(&mut self) {
         self.samples.get_or_insert_default();
     }
 
@@ -278,7 +285,9 @@ impl<'s> EventLog<'s> {
         count.last = (moment, node);
     }
 
-    pub(super) fn marks(&self) -> &BTreeMap<&'static str, MarkCount> {
+    /// Returns the marks that nodes have recorded, by name.
+    #[must_use]
+    pub fn marks(&self) -> &BTreeMap<&'static str, MarkCount> {
         &self.marks
     }
 

@@ -217,7 +217,7 @@ impl fmt::Display for InputError {
 /// The engine's connection to a real-time driver. The default is that of a simulation, in which
 /// all nodes are local and there are no outputs.
 #[derive(Clone, Default)]
-pub(super) struct RealTime {
+pub struct RealTime {
     state: Option<RealTimeState>,
 }
 
@@ -335,9 +335,12 @@ impl RealTime {
         }
     }
 
-    /// Returns whether an indication of `node` waits for its release.
+    /// Returns whether an indication of `node` has not been [released](super::AnyEngine::release). A
+    /// request should wait for that. Otherwise the checkers observe the indication too early, because
+    /// it must precede the request.
     #[inline]
-    pub(super) fn holds_indication_of(&self, node: NodeId) -> bool {
+    #[must_use]
+    pub fn has_unreleased_indications(&self, node: NodeId) -> bool {
         self.state.as_ref().is_some_and(|state| state.unreleased.iter().any(|it| it.node == node))
     }
 
@@ -402,22 +405,26 @@ impl RealTime {
         }
     }
 
-    /// Sets the ascending times of the metric snapshots.
-    pub(super) fn schedule_snapshots(&mut self, times: Vec<SimTime>) {
+    /// Takes a metric snapshot as the clock passes each of the ascending `times`. Call it before the
+    /// instance starts.
+    pub fn schedule_snapshots(&mut self, times: Vec<SimTime>) {
         if let Some(state) = &mut self.state {
             state.snapshot_times = times;
         }
     }
 
     /// Stops the workload from issuing further requests.
-    pub(super) fn stop_workload(&mut self) {
+    pub fn stop_workload(&mut self) {
         if let Some(state) = &mut self.state {
             state.workload_stopped = true;
         }
     }
 
-    /// Returns the pending outputs, and panics in a simulation.
-    pub(super) fn outputs(&mut self) -> &mut Vec<Output> {
+    /// Returns the buffer of pending outputs. The driver is responsible for draining it.
+    ///
+    /// # Panics
+    /// Panics if the engine is not in real-time mode.
+    pub fn outputs(&mut self) -> &mut Vec<Output> {
         let state = self.state.as_mut().expect("the engine should be in real-time mode");
         &mut state.outputs
     }

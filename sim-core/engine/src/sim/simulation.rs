@@ -3,6 +3,7 @@
 use std::ops::{Deref, DerefMut};
 use std::rc::Rc;
 
+use kernel::driver::LinkState;
 use kernel::id::{NodeId, VersionId};
 use kernel::port::Req;
 use kernel::port_spec::PortSpec;
@@ -11,10 +12,10 @@ use kernel::protocol::Node;
 use kernel::protocol_spec::FinalPhase;
 use kernel::time::SimDuration;
 
+use super::cluster::{JobRequest, TypedCluster};
 use super::engine::{AnyEngine, Engine};
 use super::real_time::{InstanceConfig, RealTime};
 use super::setup::{Job, Repeat, Setup};
-use super::typed_cluster::{JobRequest, TypedCluster};
 use super::workload::JobSchedule;
 use crate::trace::FaultNumber;
 
@@ -27,6 +28,14 @@ use crate::trace::FaultNumber;
 /// retained because a node gets a new program when it restarts after a crash.
 pub struct Sim<'p, P: Node> {
     pub(super) engine: Engine<'p, TypedCluster<'p, P>>,
+}
+
+/// The engine's view of the link at the bottom of the program `P`.
+pub struct LinkProbe<P: Node> {
+    /// Returns whether a timer belongs to the link.
+    pub is_timer: fn(P::Timer) -> bool,
+    /// Returns the link.
+    pub state: fn(&P) -> Option<&dyn LinkState>,
 }
 
 impl<'p, P: Node> Sim<'p, P> {
@@ -75,9 +84,15 @@ impl<'p, P: Node> Sim<'p, P> {
     where
         P::Offers: PortSpec,
     {
-        self.engine.cluster.randomize = P::Offers::randomize;
-        self.engine.cluster.correlate = P::Offers::CORRELATE;
-        self.engine.cluster.is_metric_sample = P::Offers::is_metric_sample;
+        self.engine.cluster.values.randomize = P::Offers::randomize;
+        self.engine.cluster.values.correlate = P::Offers::CORRELATE;
+        self.engine.cluster.values.is_metric_sample = P::Offers::is_metric_sample;
+    }
+
+    /// Lets the engine recognize the retransmissions of a link that can never arrive.
+    pub fn watch_link(&mut self, probe: LinkProbe<P>) {
+        self.engine.cluster.values.is_link_timer = probe.is_timer;
+        self.engine.cluster.nodes.link_state = probe.state;
     }
 
     /// Schedules a single request to `node`.
@@ -107,7 +122,7 @@ impl<'p, P: Node> Sim<'p, P> {
             repeat.as_ref().is_none_or(Repeat::has_nonzero_interval),
             "the repeat interval of a job must be greater than zero"
         );
-        self.engine.cluster.add_job(JobRequest { request, nth_request });
+        self.engine.cluster.values.jobs.push(JobRequest { request, nth_request });
         (**self).add_job(JobSchedule { at, repeat, nodes });
     }
 
@@ -126,14 +141,14 @@ impl<'p, P: Node> Sim<'p, P> {
     /// Checks `property` during this run. For a liveness property, `within` is the time allowed to
     /// meet each obligation.
     pub fn watch(&mut self, property: Box<dyn Property<P::Offers>>, within: SimDuration) {
-        self.engine.cluster.watch(property, within);
+        self.engine.cluster.checkers.watch(property, within);
     }
 
     /// Adds a property that collects metrics. [`AnyEngine::snapshot`] can read the metrics during
     /// the run. Add all checkers before the first call of this method.
     pub fn measure(&mut self, property: Box<dyn Property<P::Offers>>) {
-        self.engine.cluster.watch(property, SimDuration::MAX);
-        self.engine.cluster.mark_as_metric();
+        self.engine.cluster.checkers.watch(property, SimDuration::MAX);
+        self.engine.cluster.checkers.mark_as_metric();
     }
 
     /// Checks the invariant `name` of the program or of one of its layers. Returns `false` if there
@@ -143,7 +158,7 @@ impl<'p, P: Node> Sim<'p, P> {
     /// An instance that runs only some nodes needs the [states](AnyEngine::put_global_state) of the
     /// others.
     pub fn watch_invariant(&mut self, name: &str) -> bool {
-        let exists = self.engine.cluster.watch_invariant(name);
+        let exists = self.engine.cluster.checkers.watch_invariant(P::invariants(), name);
         self.engine.inspects_handlers |= exists;
         exists
     }
@@ -154,7 +169,7 @@ impl<'p, P: Node> Sim<'p, P> {
     /// Panics if the node does not exist.
     #[must_use]
     pub fn node(&self, id: NodeId) -> &P {
-        self.engine.cluster.program(id)
+        self.engine.cluster.nodes.program(id)
     }
 
     /// Erases the protocol type and returns the boxed engine.

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use kernel::driver::LinkEvent;
 use kernel::env::ChoiceValue;
-use kernel::env::LinkEvent;
 use kernel::id::NodeId;
 use kernel::summary::summary;
 use kernel::time::{SimDuration, SimTime};
@@ -348,7 +348,7 @@ pub struct Trace {
     #[serde(skip)]
     pub link_events: Vec<(u64, NodeId, LinkEvent)>,
     /// The random choices of each step, by the ID of its input (0 at boot) and its node, as in
-    /// [`Env::choice_log`](kernel::env::Env::choice_log). Trailing zeros are omitted. Only a typed
+    /// [`ChoiceRecord::log`](kernel::env::ChoiceRecord::log). Trailing zeros are omitted. Only a typed
     /// recording has them.
     #[serde(skip)]
     pub choices: BTreeMap<(u64, NodeId), Vec<ChoiceValue>>,

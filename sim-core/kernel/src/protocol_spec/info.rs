@@ -24,7 +24,7 @@ pub struct ProtocolInfo {
     /// claims the crash-recovery model.
     pub fault_model: FaultModel,
     /// Pairs of a fault that a scenario must not inject and the suggested alternative. The default
-    /// lists `Kill`, which a protocol has to [implement](crate::env::Kills).
+    /// lists `Kill`, which a protocol has to [implement](crate::driver::Kills).
     pub unsupported_faults: &'static [(&'static str, &'static str)],
     /// A safety property that every scenario checks, even if it does not assert it. A search passes
     /// only if every run decides it.

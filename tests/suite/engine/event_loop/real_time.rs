@@ -82,7 +82,7 @@ fn request_is_queued_during_disk_write() {
     sim.advance(at(20));
     let [seven, eight] = [vec![7], vec![8]];
     assert_eq!(
-        std::mem::take(sim.outputs()),
+        std::mem::take(sim.real_time.outputs()),
         [
             Output::Wrote(node, seven.clone()),
             Output::Indicated(node, seven),
@@ -119,7 +119,7 @@ fn restarted_instance_injects_only_remaining_timed_faults() {
     sim.advance(at(6));
     sim.submit_request(at(6), node, &[7]).unwrap();
     let [wrote, indicated] = [Output::Wrote(node, vec![7]), Output::Indicated(node, vec![7])];
-    assert_eq!(std::mem::take(sim.outputs()), [wrote, indicated]);
+    assert_eq!(std::mem::take(sim.real_time.outputs()), [wrote, indicated]);
     sim.advance(at(9));
-    assert_eq!(std::mem::take(sim.outputs()), [Output::Crashed(node, FaultNumber(0))]);
+    assert_eq!(std::mem::take(sim.real_time.outputs()), [Output::Crashed(node, FaultNumber(0))]);
 }

@@ -288,6 +288,6 @@ fn compaction_does_not_duplicate_writes() {
     assert!(boot_state.snapshot.is_some(), "the writes should have been compacted into a snapshot");
     let mut second = engine();
     second.start(&[boot_state]).unwrap();
-    let disk: Option<Count> = kernel::wire::decode(&second.disk(node));
+    let disk: Option<Count> = kernel::wire::decode(&second.nodes().disk(node));
     assert_eq!(disk, Some(Count(WRITES_MAX + 2)));
 }

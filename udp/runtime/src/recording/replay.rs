@@ -147,7 +147,7 @@ impl Replay {
             Entry::Header(_) | Entry::Counted(..) | Entry::Refused(..) | Entry::Blocked(..) => (),
             Entry::Stalled(stall) => engine.stall(*stall),
             Entry::Outputs(at, outputs) => {
-                self.unmatched_outputs.extend(engine.outputs().drain(..));
+                self.unmatched_outputs.extend(engine.real_time.outputs().drain(..));
                 for recorded in outputs {
                     self.compare(Some(recorded))?;
                 }
@@ -155,7 +155,7 @@ impl Replay {
                 engine.release(*at, count_indications(outputs));
             }
             Entry::Ended(..) => {
-                self.unmatched_outputs.extend(engine.outputs().drain(..));
+                self.unmatched_outputs.extend(engine.real_time.outputs().drain(..));
                 self.compare(None)?;
             }
             input => {
@@ -182,7 +182,7 @@ impl Replay {
         committed: u64,
         engine: &mut AnyEngine<'static>,
     ) {
-        self.unmatched_outputs.extend(engine.outputs().drain(..));
+        self.unmatched_outputs.extend(engine.real_time.outputs().drain(..));
         let outputs = self.unmatched_outputs.make_contiguous();
         let batch = &outputs[..first_batch_len(outputs)];
         let writes = count_writes(batch);
@@ -207,7 +207,7 @@ impl Replay {
             Entry::Advanced(now) => _ = engine.advance(*now),
             Entry::Received(now, packet) => engine.receive(*now, packet)?,
             Entry::Requested(now, node, request) => engine.submit_request(*now, *node, request)?,
-            Entry::WorkloadStopped => engine.stop_workload(),
+            Entry::WorkloadStopped => engine.real_time.stop_workload(),
             _ => (),
         }
         Ok(())

@@ -51,8 +51,8 @@ impl<P: Protocol> Byzantine<P> {
 
     /// Creates a process with these Byzantine behaviors. `build` returns a copy of the protocol.
     ///
-    /// Behavior `i` is enabled while bit `i` of [`Adversary::active`](kernel::env::Adversary) is
-    /// set. When it fires, it sets bit `i` of [`Adversary::fired`](kernel::env::Adversary). Enabled
+    /// Behavior `i` is enabled while bit `i` of [`Adversary::active`](kernel::driver::Adversary) is
+    /// set. When it fires, it sets bit `i` of [`Adversary::fired`](kernel::driver::Adversary). Enabled
     /// behaviors apply in order, each to the output of the previous one.
     ///
     /// # Panics

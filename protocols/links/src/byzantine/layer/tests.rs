@@ -40,7 +40,7 @@ const HI: &str = "hi";
 fn new_harness(behaviors: Vec<ByzantineBehavior>) -> TestHarness<Process> {
     let mut harness = TestHarness::new(Byzantine::new(|| Honest, behaviors));
     harness.as_node(NodeId(0), 4);
-    harness.env().adversary.active = u64::MAX;
+    harness.env().host.adversary.active = u64::MAX;
     harness
 }
 
@@ -61,7 +61,7 @@ fn assert_sends(harness: &mut TestHarness<Process>, sent: Sent, marks: &[&str], 
     let sent: Vec<_> = sent.into_iter().map(|(to, msg)| (to, msg.into())).collect();
     assert_eq!(effects.collect::<Vec<(Group, Text)>>(), sent);
     assert_eq!(harness.marks(), marks);
-    assert_eq!(mem::take(&mut harness.env().adversary.fired), fired);
+    assert_eq!(mem::take(&mut harness.env().host.adversary.fired), fired);
 }
 
 fn equivocate(values: Option<[&str; 2]>, to: &[u32]) -> ByzantineBehavior {
@@ -79,10 +79,10 @@ fn silent(to: &[u32]) -> ByzantineBehavior {
 #[test]
 fn messages_are_unchanged_without_enabled_behaviors() {
     let mut honest = TestHarness::new(Byzantine::honest(Honest));
-    honest.env().adversary.active = 1;
+    honest.env().host.adversary.active = 1;
     assert_sends(multicast(&mut honest), vec![(Group::All, HI)], &[], 0);
     let mut disabled = new_harness(vec![silent(&[])]);
-    disabled.env().adversary.active = 2;
+    disabled.env().host.adversary.active = 2;
     assert_sends(multicast(&mut disabled), vec![(Group::All, HI)], &[], 0);
     let hi = Arrival { from: NodeId(2), msg: HI.into() };
     assert_eq!(honest.indication(hi.clone()).effects().len(), 1);
@@ -163,7 +163,7 @@ fn behaviors_apply_in_order() {
     let mut both = new_harness(vec![silent(&[1, 2]), equivocate(Some([HI, "ha!"]), &[2, 3])]);
     let marks = &["byzantine_silent", "byzantine_equivocated"];
     assert_sends(multicast(&mut both), vec![(to_node(0), HI), (to_node(3), "ha!")], marks, 3);
-    both.env().adversary.active = 2;
+    both.env().host.adversary.active = 2;
     let sent = vec![(to_node(0), HI), (to_node(1), HI), (to_node(2), "ha!"), (to_node(3), "ha!")];
     assert_sends(multicast(&mut both), sent, &["byzantine_equivocated"], 2);
 }

@@ -11,7 +11,8 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::fmt;
 
-use kernel::env::{Env, Twin};
+use kernel::driver::Twin;
+use kernel::env::Env;
 use kernel::prelude::*;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -78,8 +79,8 @@ impl Sides {
     /// Returns the sides of the first enabled `Twins` behavior, which thereby fires.
     fn of_enabled(attack: &Attack, env: &mut Env) -> Option<Sides> {
         attack.behaviors.iter().enumerate().find_map(|(index, behavior)| match behavior {
-            ByzantineBehavior::Twins { sides } if env.adversary.active >> index & 1 == 1 => {
-                env.adversary.fired |= 1 << index;
+            ByzantineBehavior::Twins { sides } if env.host.adversary.active >> index & 1 == 1 => {
+                env.host.adversary.fired |= 1 << index;
                 Some(Sides(sides.clone()))
             }
             _ => None,
@@ -154,7 +155,7 @@ where
             (Event::Indication(arrival), _) if arrival.from == env.me => Some(Twin::First),
             (Event::Indication(arrival), Some(sides)) => sides.receiver(arrival.from, env),
             (Event::Request(_), Some(_)) => {
-                env.adversary.is_alternative_request = self.next_request == Twin::Second;
+                env.host.adversary.is_alternative_request = self.next_request == Twin::Second;
                 let other = Twin::BOTH[1 - self.next_request as usize];
                 Some(core::mem::replace(&mut self.next_request, other))
             }

@@ -81,7 +81,7 @@ impl<M: Payload> Tcp<M> {
         self.connections.get(&id).map_or(0, |it| it.outgoing.len())
     }
 
-    /// See [`kernel::protocol::LinkState::retransmits_only_to`].
+    /// See [`kernel::driver::LinkState::retransmits_only_to`].
     pub(crate) fn retransmits_only_to(&self, is_selected: &dyn Fn(NodeId) -> bool) -> bool {
         self.settings.keeps_connections()
             && self.connections.values().all(|it| it.wakeup.is_none() || is_selected(it.peer))

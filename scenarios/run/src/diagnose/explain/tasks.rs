@@ -29,7 +29,7 @@ impl Explainer<'_> {
             engine.run_until(end);
             let mut tasks: Vec<(String, Vec<NodeId>)> = Vec::new();
             for node in nodes.filter(|it| engine.is_up(*it)) {
-                for task in engine.waiting_tasks(node) {
+                for task in engine.nodes().waiting_tasks(node) {
                     match tasks.iter_mut().find(|(other, _)| *other == task) {
                         Some((_, nodes)) if nodes.contains(&node) => (),
                         Some((_, nodes)) => nodes.push(node),

@@ -12,7 +12,7 @@ impl AnyEngine<'_> {
     /// that is due is not activity.
     #[inline]
     pub(super) fn is_active(&self) -> bool {
-        let has_no_traffic = self.cluster.occupied_slots() == self.timers.tombstones()
+        let has_no_traffic = self.cluster.values().occupied_slots() == self.timers.tombstones()
             && self.net.copies_in_flight() == 0;
         // A slot can also hold a value that a partition or a faulty disk retains.
         let has_events = self.scheduler.internal_events() > self.timers.tombstones()
@@ -31,8 +31,9 @@ impl AnyEngine<'_> {
     /// Reports the activity after the boot, and enables further reports if a checker needs them.
     pub(super) fn start_reporting_activity(&mut self) {
         let is_active = self.is_active();
-        let is_needed = !self.real_time.is_enabled()
-            && self.cluster.observe_activity(self.position(), is_active);
+        let now = self.position();
+        let is_needed =
+            !self.real_time.is_enabled() && self.checkers().observe_activity(now, is_active);
         self.reported_activity = is_needed.then_some(is_active);
     }
 
@@ -41,7 +42,8 @@ impl AnyEngine<'_> {
     pub(super) fn report_activity(&mut self) {
         let is_active = self.is_active();
         if self.reported_activity.replace(is_active) != Some(is_active) {
-            self.cluster.observe_activity(self.position(), is_active);
+            let now = self.position();
+            self.checkers().observe_activity(now, is_active);
         }
     }
 
@@ -60,7 +62,7 @@ impl AnyEngine<'_> {
     /// Returns whether the nodes have a link layer that is not under test.
     #[inline]
     pub(super) fn has_environment_links(&self) -> bool {
-        self.step.env.link_sends.is_some() && self.links.are_environment()
+        self.step.env.link.sends.is_some() && self.links.are_environment()
     }
 
     /// Returns whether some link is stalled, and all timers and messages in flight are futile.
@@ -109,7 +111,7 @@ impl AnyEngine<'_> {
     #[cold]
     pub(super) fn can_links_trigger(&self) -> bool {
         self.timers.armed_nodes().any(|node| {
-            let link = self.cluster.link_state(node);
+            let link = self.cluster.nodes().link_state(node);
             link.is_some_and(|link| {
                 self.faults.can_retransmissions_trigger(node, link, |it| self.processes.is_up(it))
             })
@@ -124,7 +126,7 @@ impl AnyEngine<'_> {
     }
 
     fn is_stalled(&self, node: NodeId) -> bool {
-        let Some(link) = self.cluster.link_state(node) else {
+        let Some(link) = self.cluster.nodes().link_state(node) else {
             return false;
         };
         // A flooded frame can take any path, and every node handles it.

@@ -40,12 +40,12 @@ impl AnyEngine<'_> {
         if !self.processes.has_any_flag(node, NodeFlags::DISK) {
             return WriteStatus::Durable;
         }
-        let size = self.cluster.value(ValueRef::Write(write)).size() as u64;
+        let size = self.cluster.values().get(ValueRef::Write(write)).size() as u64;
         let latency = match self.processes.start_write(node, ordinal, size) {
             Ok(latency) => latency,
             Err(fault) => {
                 // A write is a barrier for later effects, so a node must stop if a write fails.
-                self.cluster.free(ValueRef::Write(write));
+                self.cluster.values_mut().free(ValueRef::Write(write));
                 if let Some(recorder) = self.event_log.recorder() {
                     recorder.record_incomplete_write(cause.event);
                 }
@@ -56,7 +56,7 @@ impl AnyEngine<'_> {
         let Some((delay, fault)) = latency else {
             return WriteStatus::Durable;
         };
-        if !self.cluster.waits_for_device(write) {
+        if !self.cluster.values().waits_for_device(write) {
             return WriteStatus::Durable;
         }
         self.record_delay(fault, event, self.scheduler.now().after(delay));
@@ -70,7 +70,7 @@ impl AnyEngine<'_> {
     /// a crash.
     pub(super) fn complete_write(&mut self, node: NodeId, write: WriteSlot, cause: EventCause) {
         if !self.processes.is_up(node) {
-            self.cluster.free(ValueRef::Write(write));
+            self.cluster.values_mut().free(ValueRef::Write(write));
             return;
         }
         self.event_log.counters_mut().writes += 1;
@@ -96,7 +96,7 @@ impl AnyEngine<'_> {
     /// Applies a write to the simulated disk. In real-time mode, also emits the write so that the
     /// driver can persist it.
     fn apply_write(&mut self, node: NodeId, write: WriteSlot) {
-        let encode = || self.cluster.value(ValueRef::Write(write)).encode();
+        let encode = || self.cluster.values().get(ValueRef::Write(write)).encode();
         self.real_time.emit_output(|| Output::Wrote(node, encode()));
         self.cluster.apply_write(node, write);
     }
@@ -105,7 +105,7 @@ impl AnyEngine<'_> {
     pub(super) fn lose_writes(&mut self, node: NodeId, event: EventId) {
         let LostWrites { writes, faults } = self.processes.lose_writes(node);
         for write in writes {
-            self.cluster.free(ValueRef::Write(write));
+            self.cluster.values_mut().free(ValueRef::Write(write));
         }
         for fault in faults {
             self.record_fault_effect(fault, event);

@@ -47,7 +47,7 @@ impl AnyEngine<'_> {
         request: &[u8],
     ) -> Result<(), InputError> {
         self.ensure_local(node)?;
-        if !self.cluster.add_encoded_job(request) {
+        if !self.cluster.values_mut().add_encoded_job(request) {
             return Err(InputError::Malformed);
         }
         self.add_job(JobSchedule { at, repeat: None, nodes: vec![node] });

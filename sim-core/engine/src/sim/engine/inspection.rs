@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kernel::id::NodeId;
 use kernel::property::{MeasuredValue, RunEnd};
-use kernel::protocol::StateSummary;
 use kernel::time::SimTime;
 
 use super::AnyEngine;
@@ -34,7 +33,7 @@ pub struct Traffic {
 }
 
 impl AnyEngine<'_> {
-    /// Captures the [layers](AnyEngine::format_layers) of a node before and after it handles one of
+    /// Captures the formatted layers of a node before and after it handles one of
     /// the events `inputs`. For a restart, the first state is the one that the crash has lost.
     pub fn capture_states(&mut self, inputs: BTreeSet<u64>) {
         self.state_capture.get_or_insert_default().inputs = inputs;
@@ -49,23 +48,8 @@ impl AnyEngine<'_> {
     pub(super) fn capture_state(&mut self, node: NodeId, input: EventId) {
         let input = input.number();
         if let Some(capture) = self.state_capture.as_mut().filter(|it| it.inputs.contains(&input)) {
-            capture.states.entry(input).or_default().push(self.cluster.format_layers(node));
+            capture.states.entry(input).or_default().push(self.cluster.nodes().format_layers(node));
         }
-    }
-
-    /// Enables tracking of the gauges that nodes report.
-    pub fn watch_gauges(&mut self) {
-        self.event_log.enable_gauges();
-    }
-
-    /// Enables the collection of the samples that nodes record.
-    pub fn watch_samples(&mut self) {
-        self.event_log.enable_samples();
-    }
-
-    /// Enables the built-in `memory` gauge. Each snapshot then traverses the state of every node.
-    pub fn watch_memory(&mut self) {
-        self.event_log.enable_gauges().samples_memory = true;
     }
 
     /// Returns the counters and metrics collected so far. All events up to time `at` must have been
@@ -87,21 +71,10 @@ impl AnyEngine<'_> {
     /// operations, which only the end of a run needs.
     #[must_use]
     pub fn measurements_at(&self, at: SimTime) -> Vec<kernel::property::Measurement> {
-        let mut measurements = self.cluster.measure(&self.run_end_at(at, StopReason::Time, None));
+        let mut measurements =
+            self.cluster.checkers().measure(&self.run_end_at(at, StopReason::Time, None));
         measurements.retain(|it| !matches!(it.value, MeasuredValue::Windows(_)));
         measurements
-    }
-
-    /// Returns the events so far of a trace that is recorded in memory.
-    pub fn recorded_events(&mut self) -> &[crate::trace::TraceEvent] {
-        self.event_log.recorder().map_or(&[], |it| it.events())
-    }
-
-    /// Returns the pretty-printed state of each layer of a node, from top to bottom. It omits the
-    /// disk and the links.
-    #[must_use]
-    pub fn format_layers(&self, node: NodeId) -> Vec<String> {
-        self.cluster.format_layers(node)
     }
 
     /// Returns whether a node is a member of the cluster and has not crashed.
@@ -123,37 +96,12 @@ impl AnyEngine<'_> {
         self.traffic.get(node.index()).copied()
     }
 
-    /// Returns the size of a node's state and disk in bytes, as in the `memory` gauge. Returns
-    /// `None` if the state is opaque.
-    #[must_use]
-    pub fn state_size(&self, node: NodeId) -> Option<u64> {
-        (!self.cluster.is_opaque()).then(|| self.cluster.state_bytes(node))
-    }
-
-    /// Returns the summary of the topmost layer of a node that has one.
-    #[must_use]
-    pub fn state_summary(&self, node: NodeId) -> Option<StateSummary> {
-        self.cluster.layers(node).iter().find_map(|it| it.layer.state_summary())
-    }
-
-    /// Returns the [waiting tasks](kernel::protocol::Protocol::waiting_tasks) of a node's layers.
-    #[must_use]
-    pub fn waiting_tasks(&self, node: NodeId) -> Vec<String> {
-        self.cluster.layers(node).iter().flat_map(|it| it.layer.waiting_tasks()).collect()
-    }
-
-    /// Returns the exported state of the topmost layer of a node that has one.
-    #[must_use]
-    pub fn export_state(&self, node: NodeId) -> Option<String> {
-        self.cluster.layers(node).iter().find_map(|it| it.layer.export_state())
-    }
-
     /// Returns the verdicts that the checkers would give if the run were stopped now. The checkers
     /// are not modified.
     #[must_use]
     pub fn verdicts(&self) -> Vec<PropertyVerdict> {
         let run_end = self.run_end_at(self.scheduler.now(), StopReason::Events, None);
-        self.cluster.verdicts(&run_end)
+        self.cluster.checkers().verdicts(&run_end)
     }
 
     fn read_gauges(&mut self, at: SimTime) -> Vec<(&'static str, GaugeStats)> {
@@ -163,7 +111,7 @@ impl AnyEngine<'_> {
         if gauges.samples_memory {
             for node in (0..self.processes.len()).map(node_id) {
                 if self.real_time.is_local(node) && self.processes.is_up(node) {
-                    let bytes = self.cluster.state_bytes(node);
+                    let bytes = self.cluster.nodes().state_bytes(node);
                     gauges.set("memory", node, bytes, (at, None));
                 }
             }
@@ -174,7 +122,7 @@ impl AnyEngine<'_> {
     fn total_counters(&self) -> Counters {
         let counters = self.event_log.counters();
         Counters {
-            sends: match self.step.env.link_sends {
+            sends: match self.step.env.link.sends {
                 Some(_) => counters.sends,
                 None => counters.messages,
             },
@@ -219,7 +167,7 @@ impl AnyEngine<'_> {
         idle_since: Option<SimTime>,
     ) -> SimOutcome {
         let mut outcome = self.outcome_at_stop(stop_reason, idle_since);
-        self.conclude_safety(&outcome.end, &mut outcome.verdicts);
+        self.checkers().conclude_safety(&outcome.end, &mut outcome.verdicts);
         outcome
     }
 
@@ -240,7 +188,7 @@ impl AnyEngine<'_> {
             counters: self.total_counters(),
             marks: self.event_log.marks().clone(),
             faults: self.event_log.faults().to_vec(),
-            verdicts: self.cluster.verdicts_at_stop(&end),
+            verdicts: self.cluster.checkers_mut().verdicts_at_stop(&end),
             has_stalled_links: stop_reason == StopReason::Quiescent
                 && self.timers.has_only_link_timers(),
             has_workload_ended: !self.has_future_requests(end.at)

@@ -45,14 +45,14 @@ impl AnyEngine<'_> {
         }
         self.cluster.begin_step(node);
         self.capture_state(node, cause.event);
-        self.step.env.link_log = self.event_log.recorder().and_then(|it| it.start_link_log());
-        self.step.env.choice_log = self.step.env.link_log.is_some().then(Vec::new);
+        self.step.env.link.log = self.event_log.recorder().and_then(|it| it.start_link_log());
+        self.step.env.choice_record.log = self.step.env.link.log.is_some().then(Vec::new);
         match self.step_inputs {
             Some(_) => self.interpret_step(node, input, cause),
             None => self.interpret(node, input, cause),
         }
         if let (Some(log), Some(recorder)) =
-            (self.step.env.link_log.take(), self.event_log.recorder())
+            (self.step.env.link.log.take(), self.event_log.recorder())
         {
             recorder.record_link_events(cause.event, node, log.events);
         }
@@ -64,7 +64,7 @@ impl AnyEngine<'_> {
     /// Moves the logged choices of the handler that `input` started to the trace.
     pub(super) fn record_choices(&mut self, node: NodeId, input: EventId) {
         if let (Some(choices), Some(recorder)) =
-            (self.step.env.choice_log.take(), self.event_log.recorder())
+            (self.step.env.choice_record.log.take(), self.event_log.recorder())
         {
             recorder.record_choices(input, node, choices);
         }
@@ -223,7 +223,7 @@ impl AnyEngine<'_> {
             TraceEventKind::Deliver(text(indication))
         });
         self.observe(event, ErasedObservation::Indicated(node, slot));
-        self.cluster.free(indication);
+        self.cluster.values_mut().free(indication);
     }
 
     fn arm_timer(
@@ -249,9 +249,9 @@ impl AnyEngine<'_> {
         let armed = ArmedTimer { hash, cause: event, depth: cause.depth };
         let cluster = &self.cluster;
         let nodes = self.processes.len();
-        let is_same_timer = |other| cluster.is_same_timer(slot, other);
+        let is_same_timer = |other| cluster.values().is_same_timer(slot, other);
         self.timers.arm((node, nodes), slot, armed, is_same_timer);
-        if self.has_environment_links() && self.cluster.is_link_timer(slot) {
+        if self.has_environment_links() && self.cluster.values().is_link_timer(slot) {
             self.timers.assign_to_link(slot);
         }
         self.scheduler.push(at, node, ScheduledEvent::Timer(slot));
@@ -260,7 +260,7 @@ impl AnyEngine<'_> {
     /// Makes the node's lifecycle timer fire now, as a consequence of the latest event.
     pub(super) fn fire_lifecycle_timer(&mut self, node: NodeId) {
         if self.processes.is_up(node)
-            && let Some((slot, hash)) = self.cluster.create_lifecycle_timer()
+            && let Some((slot, hash)) = self.cluster.values_mut().create_lifecycle_timer()
         {
             let cause = EventCause { event: self.event_log.last_event(), depth: 0 };
             self.arm_timer(node, slot, hash, SimDuration::ZERO, cause);
@@ -269,14 +269,14 @@ impl AnyEngine<'_> {
 
     fn disarm_timer(&mut self, node: NodeId, slot: TimerSlot, hash: u64, cause: EventCause) {
         let cluster = &self.cluster;
-        let is_same_timer = |other| cluster.is_same_timer(slot, other);
+        let is_same_timer = |other| cluster.values().is_same_timer(slot, other);
         if self.timers.disarm(node, hash, is_same_timer) {
             let event = self.event(EventKind::Disarm, node, hash);
             self.trace_event(event, cause.event, node, |text| {
                 TraceEventKind::Disarm(text(ValueRef::Timer(slot)))
             });
         }
-        self.cluster.free(ValueRef::Timer(slot));
+        self.cluster.values_mut().free(ValueRef::Timer(slot));
     }
 
     fn mark(&mut self, node: NodeId, name: &'static str, cause: EventCause) {
@@ -305,7 +305,7 @@ impl AnyEngine<'_> {
         self.processes.expose_faults(node, self.scheduler.now(), is_keyed, &mut self.step.env);
         let result =
             catch_unwind(AssertUnwindSafe(|| self.cluster.handle(node, input, &mut self.step)));
-        let fired = self.step.env.adversary.fired;
+        let fired = self.step.env.host.adversary.fired;
         let has_panicked = match result {
             Err(payload) if fired == 0 || payload.is::<HostingError>() => resume_unwind(payload),
             result => result.is_err(),

@@ -60,7 +60,7 @@ impl AnyEngine<'_> {
         // The restart is the next event.
         self.capture_state(node, self.event_log.last_event() + 1);
         // Only the program is rebuilt. The node boots from its existing disk.
-        self.cluster.rebuild(node, self.processes.version(node));
+        self.cluster.nodes_mut().rebuild(node, self.processes.version(node));
         if disk_lost {
             self.lose_disk(node);
         }
@@ -93,7 +93,7 @@ impl AnyEngine<'_> {
     }
 
     pub(super) fn lose_disk(&mut self, node: NodeId) {
-        self.cluster.wipe_disk(node);
+        self.cluster.nodes_mut().wipe_disk(node);
         self.processes.reset_disk_usage(node);
         self.real_time.emit_output(|| Output::DiskLost(node));
     }
@@ -171,7 +171,7 @@ impl AnyEngine<'_> {
         };
         let version = self.processes.version(node);
         if incarnation > 0 || version != VersionId::INITIAL {
-            self.cluster.rebuild(node, version);
+            self.cluster.nodes_mut().rebuild(node, version);
         }
         if incarnation > 0 {
             self.real_time.record_restart(self.scheduler.now());

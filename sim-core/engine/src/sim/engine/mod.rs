@@ -47,7 +47,7 @@ use kernel::random::{DrawKey, Purpose};
 use kernel::time::SimTime;
 
 use super::closed_loop::ClosedLoops;
-use super::cluster::{Cluster, ErasedEvent, ErasedObservation, HandlerContext};
+use super::cluster::{Checkers, Cluster, ErasedEvent, ErasedObservation, HandlerContext, Nodes};
 use super::early_stop::EarlyStop;
 use super::event_log::{EventKind, EventLog};
 use super::faults::Faults;
@@ -89,7 +89,8 @@ pub struct Engine<'s, C: ?Sized> {
     pub(super) closed_loops: ClosedLoops,
     final_phase: Option<PendingFinalPhase>,
     faults: Faults,
-    pub(super) event_log: EventLog<'s>,
+    /// The counters, the marks and the trace.
+    pub event_log: EventLog<'s>,
     pub(super) step: HandlerContext,
     idle_period: IdlePeriod,
     /// Whether the system was active after the last step, if a checker needs to know.
@@ -119,7 +120,8 @@ pub struct Engine<'s, C: ?Sized> {
     /// The next measurement of `state_bytes` happens at this event number.
     next_memory_check: u64,
     early_stop: EarlyStop,
-    pub(super) real_time: RealTime,
+    /// The state that only real-time mode has.
+    pub real_time: RealTime,
     pub(super) run_state: RunState,
     /// Must be the last field, so that `&mut Engine<TypedCluster<P>>` can be unsized to
     /// `&mut AnyEngine`.
@@ -136,7 +138,7 @@ impl<'s, C> Engine<'s, C> {
         setup.limits.max_events = setup.limits.max_events.saturating_add(base);
         let choice_seed = real_time.instance().map_or(setup.seed, |it| it.choice_seed);
         let mut env = environment(&setup, choice_seed);
-        env.is_real_time = real_time.is_enabled();
+        env.host.is_real_time = real_time.is_enabled();
         let mut net = NetworkState::new(&setup.network, setup.seed, real_time.is_enabled());
         if setup.needs_envelopes() {
             net.disable_compact_unicasts();
@@ -187,16 +189,16 @@ impl<'s> AnyEngine<'s> {
         self.inspects_handlers |= recorder.records_link_events();
         self.event_log.start_recording(recorder);
     }
-}
 
-impl AnyEngine<'_> {
-    /// Makes the engine store the position of the running checker in `slot`, counting from 1, and 0
-    /// while none is running. Another thread can sample it to profile the checkers.
-    pub fn publish_checker_activity(
-        &mut self,
-        slot: std::sync::Arc<std::sync::atomic::AtomicUsize>,
-    ) {
-        self.cluster.publish_activity(slot);
+    /// Returns the programs and the disks of the nodes.
+    #[must_use]
+    pub fn nodes(&self) -> &dyn Nodes {
+        self.cluster.nodes()
+    }
+
+    /// Returns the checkers.
+    pub fn checkers(&mut self) -> &mut dyn Checkers {
+        self.cluster.checkers_mut()
     }
 
     /// Returns the time and number of the latest event. After a panic, this is the event whose
@@ -293,7 +295,7 @@ impl AnyEngine<'_> {
     /// Handles the queue entry of a timer. The timer fires unless it was canceled.
     fn fire_timer(&mut self, node: NodeId, slot: TimerSlot) {
         let Some(expired) = self.timers.expire(node, slot) else {
-            self.cluster.free(ValueRef::Timer(slot));
+            self.cluster.values_mut().free(ValueRef::Timer(slot));
             return;
         };
         self.event_log.counters_mut().timers += 1;
@@ -345,7 +347,7 @@ impl AnyEngine<'_> {
         };
         let cluster = &self.cluster;
         let make_kind = make_kind(&mut |value| {
-            recorder.intern_value(cluster.value(value), &|| cluster.describe(value))
+            recorder.intern_value(cluster.values().get(value), &|| cluster.values().describe(value))
         });
         recorder.record(TraceEvent {
             id: id.number(),
@@ -394,7 +396,7 @@ fn environment(setup: &Setup, choice_seed: u64) -> Env {
         ChoiceSource::Keyed { key: DrawKey::new(choice_seed, Purpose::Choice), choice_count: 0 };
     let mut env = Env::new(NodeId(0), setup.nodes, choices);
     env.overlay = setup.network.overlay.clone();
-    env.packet_bytes = setup.network.packet_capacity();
+    env.host.packet_bytes = setup.network.packet_capacity();
     env.late_joiners = late_joiners(&setup.faults).into_keys().collect();
     env
 }

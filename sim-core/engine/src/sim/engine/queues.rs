@@ -88,7 +88,7 @@ impl AnyEngine<'_> {
     /// all rates. The caller must discard the scheduled departures and packets.
     pub(super) fn flush_network(&mut self) {
         self.step.uplink = None;
-        self.step.env.uplink_backlog = SimDuration::ZERO;
+        self.step.env.host.uplink_backlog = SimDuration::ZERO;
         for id in self.net.remove_rates(self.scheduler.now()) {
             self.finish_transfer(id);
         }

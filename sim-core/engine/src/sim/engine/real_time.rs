@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use kernel::driver::SendQueues;
 use kernel::id::NodeId;
 use kernel::port::Group;
 use kernel::property::Delayer;
-use kernel::protocol::SendQueues;
 use kernel::time::{SimDuration, SimTime};
 
 use super::AnyEngine;
@@ -29,12 +29,6 @@ use crate::trace::{EventId, FaultNumber};
 const MAX_EVENTS_PER_ADVANCE: usize = 4;
 
 impl AnyEngine<'_> {
-    /// Takes a metric snapshot as the clock passes each of the ascending `times`. Call it before
-    /// [`AnyEngine::start`].
-    pub fn schedule_snapshots(&mut self, times: Vec<SimTime>) {
-        self.real_time.schedule_snapshots(times);
-    }
-
     /// Boots the local nodes from their persistent state.
     ///
     /// # Errors
@@ -49,7 +43,7 @@ impl AnyEngine<'_> {
         self.advance_clock(self.real_time.start_time());
         for boot_state in boot_states {
             self.ensure_local(boot_state.node)?;
-            if !self.cluster.restore(boot_state) {
+            if !self.cluster.nodes_mut().restore(boot_state) {
                 return Err(InputError::Malformed);
             }
             self.processes.restore_counters(boot_state);
@@ -82,7 +76,7 @@ impl AnyEngine<'_> {
     /// for messages that have already arrived.
     ///
     /// The batch ends before a request to a node that [has unreleased
-    /// indications](AnyEngine::has_unreleased_indications).
+    /// indications](crate::sim::RealTime::has_unreleased_indications).
     pub fn advance(&mut self, now: SimTime) -> Option<StopReason> {
         let end = SimTime::ZERO.after(self.limits.max_time);
         self.advance_clock(now.min(end));
@@ -96,7 +90,8 @@ impl AnyEngine<'_> {
                 Some(at) if at <= until.as_nanos() => {
                     let requested = self.scheduler.next_requested_node();
                     if count == MAX_EVENTS_PER_ADVANCE
-                        || requested.is_some_and(|node| self.has_unreleased_indications(node))
+                        || requested
+                            .is_some_and(|node| self.real_time.has_unreleased_indications(node))
                     {
                         return None;
                     }
@@ -126,18 +121,10 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Returns whether an indication of `node` has not been [released](AnyEngine::release). A
-    /// request should wait for that. Otherwise the checkers observe the indication too early, because
-    /// it must precede the request.
-    #[must_use]
-    pub fn has_unreleased_indications(&self, node: NodeId) -> bool {
-        self.real_time.holds_indication_of(node)
-    }
-
     /// Emits an indication, and keeps it for the checkers until it is released.
     #[cold]
     pub(super) fn emit_indication(&mut self, indication: UnreleasedIndication) {
-        let bytes = self.cluster.value(ValueRef::Indication(indication.slot)).encode();
+        let bytes = self.cluster.values().get(ValueRef::Indication(indication.slot)).encode();
         self.real_time.outputs().push(Output::Indicated(indication.node, bytes));
         self.real_time.hold(indication);
         // An output counts as a replay only at the instant of the restart.
@@ -149,7 +136,7 @@ impl AnyEngine<'_> {
     /// Keeps the order of a node's observations, before it gets a request or stops.
     #[inline]
     pub(super) fn observe_indications_before_change(&mut self, node: NodeId) {
-        if self.real_time.holds_indication_of(node) {
+        if self.real_time.has_unreleased_indications(node) {
             self.observe_unreleased_indications();
         }
     }
@@ -188,14 +175,9 @@ impl AnyEngine<'_> {
     /// Returns the outgoing messages that the links of the local nodes hold.
     #[must_use]
     pub fn send_queues(&self) -> SendQueues {
-        let queues = self.instance().local_nodes.iter().map(|node| self.cluster.send_queues(*node));
+        let queues =
+            self.instance().local_nodes.iter().map(|node| self.cluster.nodes().send_queues(*node));
         queues.fold(SendQueues::default(), SendQueues::and)
-    }
-
-    /// Returns whether a local node has emitted this mark.
-    #[must_use]
-    pub fn has_marked(&self, name: &str) -> bool {
-        self.event_log.marks().contains_key(name)
     }
 
     /// Removes the states of the nodes and the checkers, so that the next instance can check
@@ -236,7 +218,7 @@ impl AnyEngine<'_> {
         request: &[u8],
     ) -> Result<(), InputError> {
         self.ensure_local(node)?;
-        let request = self.cluster.decode_request(request);
+        let request = self.cluster.values_mut().decode_request(request);
         let (slot, hash) = request.ok_or(InputError::Malformed)?;
         self.advance_clock(now);
         if self.processes.is_busy_or_slow(node) {
@@ -245,11 +227,6 @@ impl AnyEngine<'_> {
             self.deliver_request(node, slot, hash);
         }
         Ok(())
-    }
-
-    /// Stops the workload from issuing further requests.
-    pub fn stop_workload(&mut self) {
-        self.real_time.stop_workload();
     }
 
     /// Returns the time of the next scheduled event.
@@ -261,23 +238,6 @@ impl AnyEngine<'_> {
     #[must_use]
     pub const fn limits(&self) -> (SimTime, bool) {
         (SimTime::ZERO.after(self.limits.max_time), self.limits.stop_when_quiescent)
-    }
-
-    /// Returns the buffer of pending outputs. The driver is responsible for draining it.
-    ///
-    /// # Panics
-    /// Panics if the engine is not in real-time mode.
-    pub fn outputs(&mut self) -> &mut Vec<Output> {
-        self.real_time.outputs()
-    }
-
-    /// Returns an encoded snapshot of a node's disk.
-    ///
-    /// # Panics
-    /// Panics if the node does not exist.
-    #[must_use]
-    pub fn disk(&self, node: NodeId) -> Vec<u8> {
-        self.cluster.disk(node)
     }
 
     /// Ends the run and returns its outcome. `idle_since` is the time at which the whole cluster
@@ -307,7 +267,7 @@ impl AnyEngine<'_> {
         if packet.delay > self.net.model().max_delay(from, to, fault_delay) {
             return Err(InputError::DelayTooLong);
         }
-        let body = self.cluster.decode_message(&packet.body);
+        let body = self.cluster.values_mut().decode_message(&packet.body);
         let body = body.ok_or(InputError::Malformed)?;
         self.advance_clock(now);
         let size = u32::try_from(packet.body.len()).unwrap_or(u32::MAX);
@@ -342,7 +302,7 @@ impl AnyEngine<'_> {
     pub(super) fn emit_packet(&mut self, to: NodeId, at: SimTime, slot: EnvelopeSlot) {
         let message = self.net.in_flight.get(slot);
         let offset = message.copy_index(to, &self.net.model().overlay);
-        let payload = self.cluster.value(ValueRef::Message(message.body));
+        let payload = self.cluster.values().get(ValueRef::Message(message.body));
         let key = (message.first_message, slot);
         let Some(body) = self.real_time.encode_cached(key, |it| payload.encode_into(it)) else {
             return;

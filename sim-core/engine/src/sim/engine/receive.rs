@@ -75,10 +75,10 @@ impl AnyEngine<'_> {
         input: ErasedEvent,
         cause: EventCause,
     ) {
-        let kind = self.cluster.value(ValueRef::Message(slot)).kind();
-        self.step.env.link_receipts = self.has_environment_links().then(Vec::new);
+        let kind = self.cluster.values().get(ValueRef::Message(slot)).kind();
+        self.step.env.link.receipts = self.has_environment_links().then(Vec::new);
         self.handle(node, input, cause);
-        let delivered = self.step.env.link_receipts.take();
+        let delivered = self.step.env.link.receipts.take();
         let triggered = self.faults.count_frame(node, kind);
         self.begin_faults(triggered, cause.event);
         for kind in delivered.as_deref().unwrap_or(&[kind]) {
@@ -126,7 +126,7 @@ impl AnyEngine<'_> {
             reason,
         });
         if copy.is_last_copy {
-            self.cluster.free(ValueRef::Message(copy.body));
+            self.cluster.values_mut().free(ValueRef::Message(copy.body));
         }
     }
 }

@@ -72,7 +72,7 @@ impl AnyEngine<'_> {
     /// case, [`AnyEngine::outcome_after_panic`] returns the partial results.
     pub fn run(&mut self) -> SimOutcome {
         let mut outcome = self.run_to_stop();
-        self.conclude_safety(&outcome.end, &mut outcome.verdicts);
+        self.checkers().conclude_safety(&outcome.end, &mut outcome.verdicts);
         outcome
     }
 
@@ -90,22 +90,18 @@ impl AnyEngine<'_> {
         self.outcome_at_stop(stop_reason, idle_since)
     }
 
-    /// Adds the verdicts on safety after the last event of a run or of its continuation.
-    pub fn conclude_safety(&mut self, end: &RunEnd, verdicts: &mut [PropertyVerdict]) {
-        self.cluster.conclude_safety(end, verdicts);
-    }
-
     /// Returns the hash of all events so far.
     #[must_use]
     pub fn fingerprint(&self) -> u64 {
-        self.event_log.fingerprint(self.step.env.choice_hash)
+        self.event_log.fingerprint(self.step.env.choice_record.hash)
     }
 
     /// Continues a run that has returned its outcome, with its workload and faults, up to
     /// [`Limits::horizon`](crate::sim::Limits) and the event `max_events`. The checkers observe
     /// every event, but open no new obligation. [`AnyEngine::run_until`] advances the run.
     pub fn continue_after_stop(&mut self, max_events: u64) {
-        self.cluster.stop_opening(self.stop_time());
+        let stop_time = self.stop_time();
+        self.checkers().stop_opening(stop_time);
         self.limits.max_time = self.limits.max_time.max(self.limits.horizon);
         self.limits.max_events = max_events;
         self.limits.stop_when_quiescent = true;
@@ -130,12 +126,13 @@ impl AnyEngine<'_> {
     /// Returns the metrics of a resumed run.
     #[must_use]
     pub fn measurements(&self) -> Vec<Measurement> {
-        self.cluster.measure(&self.continuation_end())
+        self.cluster.checkers().measure(&self.continuation_end())
     }
 
     /// Replaces the verdicts that were open at the stop time with those of the resumed run.
     pub fn update_verdicts(&mut self, verdicts: &mut [PropertyVerdict]) {
-        self.cluster.update_verdicts(&self.continuation_end(), verdicts);
+        let end = self.continuation_end();
+        self.checkers().update_verdicts(&end, verdicts);
     }
 
     /// Returns the state in which a resumed run would end now.
@@ -250,9 +247,9 @@ impl AnyEngine<'_> {
     /// Boots all nodes that are up. Stops early if their states exceed the memory limit.
     fn boot_all(&mut self) {
         let nodes = self.processes.len();
-        self.measure_state_size(self.cluster.built_count());
+        self.measure_state_size(self.cluster.nodes().built_count());
         let exceeds_memory =
-            self.cluster.built_count() < nodes || self.state_bytes > self.limits.max_memory;
+            self.cluster.nodes().built_count() < nodes || self.state_bytes > self.limits.max_memory;
         if exceeds_memory || self.interleaving_start() == Some(EventId::NONE) {
             return;
         }
@@ -351,7 +348,8 @@ impl AnyEngine<'_> {
         let fixed =
             self.step.env.overlay.memory_bytes() + self.processes.len() as u64 * BYTES_PER_NODE;
         let nodes = self.state_bytes.saturating_sub(fixed).saturating_mul(BYTES_PER_HASHED_BYTE);
-        self.state_bytes = nodes.saturating_add(fixed).saturating_add(self.cluster.checker_bytes());
+        self.state_bytes =
+            nodes.saturating_add(fixed).saturating_add(self.cluster.checkers().accounted_bytes());
         let events = self.event_log.last_event_number();
         let is_large = self.state_bytes > LARGE_STATE_BYTES;
         self.next_memory_check = events + events / if is_large { 16 } else { 4 };
@@ -364,7 +362,7 @@ impl AnyEngine<'_> {
 
     /// Returns the memory that the state of a node takes in this process.
     fn own_state_bytes(&self, node: NodeId) -> u64 {
-        if self.has_remote_states { 0 } else { self.cluster.state_bytes(node) }
+        if self.has_remote_states { 0 } else { self.cluster.nodes().state_bytes(node) }
     }
 
     /// Estimates the total size of the node states from the first `built_count` nodes.
@@ -420,7 +418,7 @@ impl AnyEngine<'_> {
             && self.net.held() == 0
             && self.processes.has_no_fault_state()
         {
-            let occupied = self.cluster.occupied_slots();
+            let occupied = self.cluster.values().occupied_slots();
             let stopped = self.timers.tombstones();
             assert!(
                 occupied == stopped,
@@ -495,11 +493,6 @@ impl<'s> AnyEngine<'s> {
     /// Ends this run soon after `is_interrupted` returns true.
     pub fn stop_on_interrupt(&mut self, is_interrupted: fn() -> bool) {
         self.early_stop.stop_on_interrupt(is_interrupted);
-    }
-
-    /// Stops recording, and returns the trace so far.
-    pub fn take_trace(&mut self) -> Option<Trace> {
-        self.event_log.end_recording()
     }
 
     /// Records the next `events` events of a run that a limit has ended, and that has returned its

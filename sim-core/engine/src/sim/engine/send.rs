@@ -57,7 +57,8 @@ impl AnyEngine<'_> {
                 return self.send(from, transmission, &receivers, cause);
             };
             let first = receivers.split_front(copies_before_fault);
-            let body = self.cluster.clone_value(ValueRef::Message(transmission.body)).message();
+            let body =
+                self.cluster.values_mut().duplicate(ValueRef::Message(transmission.body)).message();
             self.event_log.record_counted_copies(from, &first, cause, self.scheduler.now());
             self.send(from, &Transmission { body, ..*transmission }, &first, cause);
             // If the fault is a crash, the remaining receivers get no copy.
@@ -66,7 +67,7 @@ impl AnyEngine<'_> {
                 self.event_log.counters_mut().sends -= transmission
                     .link_sends
                     .min(self.net.model().overlay.count_neighbors(from, &receivers));
-                return self.cluster.free(ValueRef::Message(transmission.body));
+                return self.cluster.values_mut().free(ValueRef::Message(transmission.body));
             }
         }
     }
@@ -83,7 +84,7 @@ impl AnyEngine<'_> {
         let indices = receivers.indices();
         let copies = indices.end - indices.start;
         if copies == 0 {
-            return self.cluster.free(ValueRef::Message(body));
+            return self.cluster.values_mut().free(ValueRef::Message(body));
         }
         let now = self.scheduler.now();
         let network = &Rc::clone(self.net.model());
@@ -152,7 +153,7 @@ impl AnyEngine<'_> {
             self.begin_faults_after_sends(from, cause.event);
             if !self.processes.is_up(from) {
                 self.event_log.counters_mut().sends -= frame.link_sends;
-                return self.cluster.free(ValueRef::Message(frame.body));
+                return self.cluster.values_mut().free(ValueRef::Message(frame.body));
             }
         }
         let event = self.event_log.last_event() + 1;
@@ -223,7 +224,7 @@ impl AnyEngine<'_> {
     /// none.
     pub(super) fn set_expected_copies(&mut self, slot: EnvelopeSlot, copies: u32) {
         if let Some(body) = self.net.in_flight.set_remaining(slot, copies) {
-            self.cluster.free(ValueRef::Message(body));
+            self.cluster.values_mut().free(ValueRef::Message(body));
         }
     }
 
@@ -275,7 +276,8 @@ impl AnyEngine<'_> {
         };
         let cluster = &self.cluster;
         let value = ValueRef::Message(body);
-        let text = recorder.intern_value(cluster.value(value), &|| cluster.describe(value));
+        let text = recorder
+            .intern_value(cluster.values().get(value), &|| cluster.values().describe(value));
         for (offset, to) in (0..).zip(receivers.iter()) {
             recorder.record(TraceEvent {
                 id: (event + offset).number(),

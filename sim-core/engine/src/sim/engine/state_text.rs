@@ -2,11 +2,10 @@
 
 use std::fmt::Write;
 
+use kernel::driver::StatePart;
 use kernel::id::NodeId;
-use kernel::protocol::StatePart;
 
 use super::AnyEngine;
-use crate::sim::cluster::Cluster;
 
 /// Copies of the parts of one node's state, with their texts. Comparing a part is much faster than
 /// formatting it, and most steps leave some parts unchanged.
@@ -30,33 +29,12 @@ impl StateCache {
 }
 
 impl AnyEngine<'_> {
-    /// Returns the `Debug` text of a node's state, with one line for each stacked layer and one for
-    /// the disk, unless it is empty.
-    #[must_use]
-    pub fn format_state(&self, node: NodeId) -> String {
-        join_parts(&self.cluster, node, |_, part, text| _ = write!(text, "{part:?}"))
-    }
-
-    /// Like [`AnyEngine::format_state`], but formats only the layers that have changed since the
+    /// Like `format_state` of [`AnyEngine::nodes`], but formats only the layers that have changed since the
     /// last call for this node. The state must not be opaque.
     pub fn format_state_cached(&mut self, node: NodeId) -> String {
         let cache = self.state_caches.entry(node).or_default();
-        join_parts(&self.cluster, node, |index, part, text| text.push_str(cache.text(index, part)))
+        self.cluster
+            .nodes()
+            .join_parts(node, |index, part, text| text.push_str(cache.text(index, part)))
     }
-}
-
-/// Returns one line for each part of a node's state. `append` receives the part's index.
-fn join_parts(
-    cluster: &dyn Cluster,
-    node: NodeId,
-    mut append: impl FnMut(usize, &dyn StatePart, &mut String),
-) -> String {
-    let mut text = String::new();
-    let mut index = 0;
-    cluster.visit_state(node, &mut |label, part| {
-        text.extend([if index == 0 { "" } else { "\n" }, label]);
-        append(index, part, &mut text);
-        index += 1;
-    });
-    text
 }

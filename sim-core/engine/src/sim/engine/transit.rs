@@ -161,7 +161,7 @@ impl AnyEngine<'_> {
     /// Returns the scripted additional delay of a copy.
     fn scripted_delay(&mut self, extra_delay: &DelayedMessages, copy: Transit) -> SimDuration {
         let body = self.net.in_flight.get(copy.slot).body;
-        let message = self.cluster.value(ValueRef::Message(body));
+        let message = self.cluster.values().get(ValueRef::Message(body));
         self.net.scripted_delay(&extra_delay.copies, copy, message)
     }
 
@@ -205,9 +205,9 @@ impl AnyEngine<'_> {
     fn corrupt(&mut self, copy: Transit, fault: FaultNumber) -> Option<EnvelopeSlot> {
         let Transit { to, slot, .. } = copy;
         let original = self.net.in_flight.get(slot).clone();
-        let mut bytes = self.cluster.value(ValueRef::Message(original.body)).encode();
+        let mut bytes = self.cluster.values().get(ValueRef::Message(original.body)).encode();
         self.net.flip_bit(copy, &mut bytes);
-        let Some(body) = self.cluster.decode_message(&bytes) else {
+        let Some(body) = self.cluster.values_mut().decode_message(&bytes) else {
             self.event_log.counters_mut().corrupted += 1;
             let reason = DropReason::Corrupted(fault);
             self.drop_copy_as(EventKind::Undecodable, to, slot, reason);
@@ -334,7 +334,7 @@ impl AnyEngine<'_> {
     pub(super) fn release_copy(&mut self, to: NodeId, slot: EnvelopeSlot) {
         let copy = self.net.take_copy(slot, to);
         if copy.is_last_copy {
-            self.cluster.free(ValueRef::Message(copy.body));
+            self.cluster.values_mut().free(ValueRef::Message(copy.body));
         }
     }
 

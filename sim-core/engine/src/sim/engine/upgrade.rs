@@ -25,7 +25,7 @@ impl AnyEngine<'_> {
         }
         let version = self.change_version(node, index);
         if self.faults.definition(index).schedule.start == Trigger::Start {
-            self.cluster.rebuild(node, version);
+            self.cluster.nodes_mut().rebuild(node, version);
         }
         let at = self.scheduler.now();
         let change = VersionChange { node, at, version, fault: number };
@@ -68,7 +68,7 @@ impl AnyEngine<'_> {
         earlier.sort_by_key(|(start, ..)| *start);
         for (start, index, node) in earlier {
             let version = self.change_version(node, index);
-            self.cluster.rebuild(node, version);
+            self.cluster.nodes_mut().rebuild(node, version);
             let fault = self.faults.definition(index).number;
             let at = start.unwrap_or(self.scheduler.now());
             self.faults.versions.begin(VersionChange { node, at, version, fault }, 0);
@@ -99,12 +99,12 @@ impl AnyEngine<'_> {
             let event = self.event(EventKind::Drain, node, u64::from(fault));
             self.trace_upgrade(event, EventId::NONE, node, fault, "takes the node out of rotation");
         }
-        self.step.env.draining.push(node);
+        self.step.env.host.draining.push(node);
     }
 
     /// Returns a node to the rotation, unless another drain covers it.
     pub(super) fn end_drain(&mut self, node: NodeId) {
-        let draining = &mut self.step.env.draining;
+        let draining = &mut self.step.env.host.draining;
         if let Some(position) = draining.iter().position(|it| *it == node) {
             draining.remove(position);
         }

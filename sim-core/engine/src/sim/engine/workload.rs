@@ -67,7 +67,8 @@ impl AnyEngine<'_> {
 
     /// Issues a repetition (counting from 0) of a job to a node.
     pub(super) fn issue_job_request(&mut self, node: NodeId, job: JobIndex, repetition: u64) {
-        let (slot, hash) = self.cluster.create_request(job, repetition, self.workload.seed);
+        let (slot, hash) =
+            self.cluster.values_mut().create_request(job, repetition, self.workload.seed);
         self.issue_request(node, RequestOrigin { job: job.into(), repetition }, slot, hash);
     }
 
@@ -101,7 +102,7 @@ impl AnyEngine<'_> {
             self.trace_event(event, EventId::NONE, node, |summarize| {
                 TraceEventKind::Skip(summarize(request))
             });
-            return self.cluster.free(request);
+            return self.cluster.values_mut().free(request);
         }
         self.event_log.counters_mut().requests += 1;
         let event = self.event(EventKind::Request, node, hash);
@@ -134,7 +135,7 @@ impl AnyEngine<'_> {
         let loops = &mut self.closed_loops;
         match observation {
             ErasedObservation::Requested(node, _) | ErasedObservation::Indicated(node, _) => {
-                if let Some(correlation) = self.cluster.correlate(observation) {
+                if let Some(correlation) = self.cluster.values().correlate(observation) {
                     loops.on_exchange(node, correlation, &self.workload, &mut self.scheduler);
                 }
             }

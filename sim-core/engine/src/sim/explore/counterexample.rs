@@ -40,7 +40,8 @@ pub(super) fn counterexample(
     let mut durations = BTreeMap::new();
     for pending in &start.pending {
         if let PendingKind::Timer { duration, .. } = pending.kind {
-            durations.insert((pending.node, cluster.value(pending.value).encode()), duration);
+            durations
+                .insert((pending.node, cluster.values().get(pending.value).encode()), duration);
         }
     }
     for index in &path.transitions {
@@ -51,7 +52,7 @@ pub(super) fn counterexample(
         let node = node_id(transition.node);
         let local = &locals.states[state.locals[transition.node] as usize];
         let timer_key = |timer: u32| {
-            (node, locals.engine.cluster.value(locals.values[timer as usize]).encode())
+            (node, locals.engine.cluster.values().get(locals.values[timer as usize]).encode())
         };
         let message = |id: u32, action: fn(_) -> StepAction| {
             let message = locals.messages[id as usize];
@@ -142,11 +143,12 @@ fn postponed_loopback(locals: &Locals<'_, '_>, node: NodeId, value: u32) -> Inte
 fn describe(locals: &Locals<'_, '_>, id: u32) -> (String, Option<u32>) {
     let cluster = &locals.engine.cluster;
     let value = locals.values[id as usize];
-    let text = step_text(cluster.value(value));
+    let text = step_text(cluster.values().get(value));
     let others = locals
         .values
         .iter()
         .filter(|other| discriminant(*other) == discriminant(&value) && **other != value);
-    let is_ambiguous = others.into_iter().any(|other| step_text(cluster.value(*other)) == text);
-    (text, is_ambiguous.then(|| short_digest(cluster.value(value).hash())))
+    let is_ambiguous =
+        others.into_iter().any(|other| step_text(cluster.values().get(*other)) == text);
+    (text, is_ambiguous.then(|| short_digest(cluster.values().get(value).hash())))
 }

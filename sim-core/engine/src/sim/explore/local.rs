@@ -4,8 +4,9 @@ use std::hash::{BuildHasher, Hasher};
 use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
+use kernel::driver::ReadCounts;
 use kernel::env::ChoiceValue;
-use kernel::env::{ChoicePoint, ChoiceSource, ReadCounts};
+use kernel::env::{ChoicePoint, ChoiceSource};
 use kernel::id::NodeId;
 use kernel::protocol_spec::HostingError;
 use kernel::random::mix;
@@ -212,7 +213,7 @@ impl<'e, 's> Locals<'e, 's> {
         let mut in_flight = Vec::new();
         for &Group { node, clients, ref requests } in &start.clients {
             let intern = |request: &ValueRef| {
-                let copy = self.engine.cluster.clone_value(*request);
+                let copy = self.engine.cluster.values_mut().duplicate(*request);
                 self.intern_value(copy)
             };
             let requests = requests.iter().map(intern).collect();
@@ -220,7 +221,7 @@ impl<'e, 's> Locals<'e, 's> {
         }
         for (index, &saved) in start.processes.iter().enumerate() {
             let node = node_id(index);
-            self.engine.cluster.load_process(node, saved);
+            self.engine.cluster.nodes_mut().load_process(node, saved);
             let uptime = self.engine.processes.clock(node).monotonic(start.at).as_nanos();
             let mut state = LocalState {
                 node,
@@ -238,7 +239,7 @@ impl<'e, 's> Locals<'e, 's> {
                 loopback: Vec::new(),
             };
             for pending in start.pending.iter().filter(|pending| pending.node == node) {
-                let copy = self.engine.cluster.clone_value(pending.value);
+                let copy = self.engine.cluster.values_mut().duplicate(pending.value);
                 let value = self.intern_value(copy);
                 match pending.kind {
                     PendingKind::Message { from, .. } if from == node => state.loopback.push(value),
@@ -275,9 +276,9 @@ impl<'e, 's> Locals<'e, 's> {
         let distinct = Interner::from_iter(running.map(|it| (it.node, it.process)));
         let cluster = &mut self.engine.cluster;
         let print = |&(node, process): &(NodeId, u32)| {
-            cluster.load_process(node, process);
-            let mut layers = cluster.format_layers(node);
-            cluster.visit_state(node, &mut |label, part| {
+            cluster.nodes_mut().load_process(node, process);
+            let mut layers = cluster.nodes().format_layers(node);
+            cluster.nodes().visit_state(node, &mut |label, part| {
                 if !label.is_empty() {
                     layers.push(format!("Node {{\n{}: {part:?},\n}}", label.trim()));
                 }
@@ -339,7 +340,7 @@ impl<'e, 's> Locals<'e, 's> {
                 self.enumerate_choices(&state, value, &observed, clock)?
             }
             _ => {
-                self.engine.cluster.load_process(node, state.process);
+                self.engine.cluster.nodes_mut().load_process(node, state.process);
                 let outcome = self.apply(state, observed, &[], input == Input::Crash);
                 self.add_outcome(first, outcome, Witness::default());
             }
@@ -391,7 +392,7 @@ impl<'e, 's> Locals<'e, 's> {
                 ..Witness::default()
             };
             let Some(effects) = effects else {
-                self.engine.cluster.load_process(node, state.process);
+                self.engine.cluster.nodes_mut().load_process(node, state.process);
                 let mut outcome = self.apply(state.clone(), Vec::new(), &[], false);
                 outcome.violated = Some(Violated::Panic);
                 self.add_outcome(first, outcome, witness);
@@ -417,7 +418,7 @@ impl<'e, 's> Locals<'e, 's> {
             let is_first_boot = input.is_none() && observed.is_empty();
             let is_observed = input.is_none() || !observed.is_empty();
             for (done, end) in self.crash_points(&effects, is_observed, is_first_boot) {
-                self.engine.cluster.load_process(node, state.process);
+                self.engine.cluster.nodes_mut().load_process(node, state.process);
                 let outcome = self.apply(state.clone(), observed.to_vec(), &effects[..end], true);
                 witness.crash_after = Some(done);
                 self.add_outcome(first, outcome, witness.clone());
@@ -474,9 +475,10 @@ impl<'e, 's> Locals<'e, 's> {
         self.handler_calls += 1;
         let engine = &mut *self.engine;
         let node = state.node;
-        engine.cluster.load_process(node, state.process);
-        let input = input
-            .map(|(from, value)| (from, engine.cluster.clone_value(self.values[value as usize])));
+        engine.cluster.nodes_mut().load_process(node, state.process);
+        let input = input.map(|(from, value)| {
+            (from, engine.cluster.values_mut().duplicate(self.values[value as usize]))
+        });
         let event = match input {
             Some((from, ValueRef::Message(slot))) => {
                 ErasedEvent::Message { from, slot, is_last_copy: true }
@@ -490,7 +492,7 @@ impl<'e, 's> Locals<'e, 's> {
         context.env.monotonic = LocalTime::default().after(clock.since(state.booted_at));
         let choices = choices.iter().copied().map(ChoiceValue::Option);
         context.env.choices = ChoiceSource::enumerated(choices.collect());
-        context.env.reads = ReadCounts::default();
+        context.env.host.reads = ReadCounts::default();
         // The node's state is loaded again before its next use, so a panic cannot expose a broken
         // state.
         let result = catch_unwind(AssertUnwindSafe(|| engine.cluster.handle(node, event, context)));
@@ -501,7 +503,9 @@ impl<'e, 's> Locals<'e, 's> {
         });
         context.flush_link_sends();
         let effects = std::mem::take(&mut context.effects);
-        if !self.mode.has_clock && context.env.reads.wall + context.env.reads.monotonic > 0 {
+        if !self.mode.has_clock
+            && context.env.host.reads.wall + context.env.host.reads.monotonic > 0
+        {
             return Err(Abort::NeedsClock);
         }
         let ChoiceSource::Enumerated { points, .. } = &mut context.env.choices else {
@@ -564,7 +568,8 @@ impl<'e, 's> Locals<'e, 's> {
                 LocalEffect::SendToSelf(value) => state.loopback.push(value),
                 LocalEffect::Indicate(value) => observed.push(Observed::Indicated(node, value)),
                 LocalEffect::Persist(value) => {
-                    let copy = self.engine.cluster.clone_value(self.values[value as usize]);
+                    let copy =
+                        self.engine.cluster.values_mut().duplicate(self.values[value as usize]);
                     self.engine.cluster.apply_write(node, copy.write());
                 }
                 LocalEffect::Arm(timer, duration) => self.arm(&mut state, timer, duration),
@@ -576,7 +581,7 @@ impl<'e, 's> Locals<'e, 's> {
         }
         if crashes {
             state.clients.on_crash();
-            self.engine.cluster.rebuild(node, self.engine.processes.version(node));
+            self.engine.cluster.nodes_mut().rebuild(node, self.engine.processes.version(node));
             state.status = Status::Down;
             state.timers = Vec::new();
             state.loopback = Vec::new();
@@ -607,7 +612,7 @@ impl<'e, 's> Locals<'e, 's> {
                 }
                 Observed::Crashed(_) | Observed::Recovered(_) => continue,
             };
-            if let Some(correlation) = self.engine.cluster.correlate(erased) {
+            if let Some(correlation) = self.engine.cluster.values().correlate(erased) {
                 clients.correlate(correlation);
             }
         }
@@ -632,7 +637,7 @@ impl<'e, 's> Locals<'e, 's> {
 
     /// Takes ownership of a value and returns its ID.
     fn intern_value(&mut self, value: ValueRef) -> u32 {
-        let encoding = self.engine.cluster.value(value).encode();
+        let encoding = self.engine.cluster.values().get(value).encode();
         let bytes = BYTES_PER_ENTRY + (1 + BYTES_PER_HASHED_BYTE) * encoding.len() as u64;
         let (index, is_new) =
             self.encodings.insert_full((std::mem::discriminant(&value), encoding));
@@ -640,7 +645,7 @@ impl<'e, 's> Locals<'e, 's> {
             self.memory += bytes;
             self.values.push(value);
         } else {
-            self.engine.cluster.free(value);
+            self.engine.cluster.values_mut().free(value);
         }
         to_id(index)
     }
@@ -663,17 +668,17 @@ impl<'e, 's> Locals<'e, 's> {
     fn intern_process(&mut self, node: NodeId) -> u32 {
         let cluster = &mut self.engine.cluster;
         let mut hasher = foldhash::fast::FixedState::default().build_hasher();
-        cluster.hash_process(node, &mut hasher);
+        cluster.nodes().hash_process(node, &mut hasher);
         // Two versions can have equal states, because a protocol need not compare its settings.
         hasher.write_usize(self.engine.processes.version(node).0);
         let candidates = self.processes.entry(hasher.finish()).or_default();
         if let Some(saved) =
-            candidates.iter().find(|saved| cluster.equals_saved_process(node, **saved))
+            candidates.iter().find(|saved| cluster.nodes().equals_saved_process(node, **saved))
         {
             return *saved;
         }
-        self.memory += BYTES_PER_ENTRY + BYTES_PER_HASHED_BYTE * cluster.state_bytes(node);
-        let saved = cluster.save_process(node);
+        self.memory += BYTES_PER_ENTRY + BYTES_PER_HASHED_BYTE * cluster.nodes().state_bytes(node);
+        let saved = cluster.nodes_mut().save_process(node);
         candidates.push(saved);
         saved
     }

@@ -359,9 +359,9 @@ impl AnyEngine<'_> {
             self.processes.has_any_flag(*node, NodeFlags::ALTERS_STEPS)
                 || !self.processes.is_up(*node) && !crashed.contains_key(node)
         };
-        if self.cluster.is_opaque() {
+        if self.cluster.nodes().is_opaque() {
             return Err(ExploreError::OpaqueState);
-        } else if nodes.len() > MAX_NODES || self.cluster.built_count() < nodes.len() {
+        } else if nodes.len() > MAX_NODES || self.cluster.nodes().built_count() < nodes.len() {
             return Err(ExploreError::TooManyNodes);
         } else if network.overrides.iter().any(|it| it.model.fifo != is_fifo) {
             return Err(ExploreError::MixedOrdering);
@@ -384,9 +384,9 @@ impl AnyEngine<'_> {
         }
         let processes = nodes.map(|node| {
             if crashed.contains_key(&node) {
-                self.cluster.rebuild(node, self.processes.version(node));
+                self.cluster.nodes_mut().rebuild(node, self.processes.version(node));
             }
-            self.cluster.save_process(node)
+            self.cluster.nodes_mut().save_process(node)
         });
         Ok(Start {
             processes: processes.collect(),
@@ -395,7 +395,7 @@ impl AnyEngine<'_> {
             has_booted,
             is_fifo,
             violated: self.cluster.checkers().first_violation(),
-            checkers: self.cluster.checkers().save(),
+            checkers: self.cluster.checkers_mut().save(),
             pending,
             clients,
         })
@@ -408,7 +408,8 @@ impl AnyEngine<'_> {
             let mut requests = Vec::new();
             for n in 0..self.workload.count(job).min(MAX_REQUESTS as u64) {
                 let number = self.workload.request_number(job, node, n);
-                let (slot, _) = self.cluster.create_request(job, number, self.workload.seed);
+                let (slot, _) =
+                    self.cluster.values_mut().create_request(job, number, self.workload.seed);
                 requests.push(ValueRef::Request(slot));
             }
             groups.push(clients::Group { node, clients, requests });

@@ -56,7 +56,7 @@ impl Observers {
             steps: Memo::default(),
             coverage: Vec::new(),
         };
-        locals.engine.cluster.checkers().load(start.checkers);
+        locals.engine.cluster.checkers_mut().load(start.checkers);
         let moment = Moment { at: start.at, event: start.event };
         let initial = observers.intern(locals, moment)?;
         Ok((observers, start.violated.map_or(initial, Err)))
@@ -88,7 +88,7 @@ impl Observers {
     ) -> Result<CheckerStep, Abort> {
         let CheckerState { saved, mut last_moment, .. } = self.states[state as usize];
         let cluster = &mut locals.engine.cluster;
-        cluster.checkers().load(saved);
+        cluster.checkers_mut().load(saved);
         last_moment.at = last_moment.at.after(STEP_INTERVAL);
         let value = |id: u32| locals.values[id as usize];
         for observation in &locals.observations[observed as usize] {
@@ -127,11 +127,11 @@ impl Observers {
         if let Some(known) = self.identities.get_index_of(&identity.0) {
             return Ok(Ok(to_id(known)));
         }
-        let saved = cluster.checkers().save();
+        let saved = cluster.checkers_mut().save();
         let [(violated, results), (violated_if_quiescent, results_if_quiescent)] = [false, true]
             .map(|is_quiescent| {
-                cluster.checkers().load(saved);
-                let verdicts = cluster.finish(&RunEnd {
+                cluster.checkers_mut().load(saved);
+                let verdicts = cluster.checkers().verdicts(&RunEnd {
                     at: last_moment.at,
                     complete: true,
                     idle_since: is_quiescent.then_some(last_moment.at),

@@ -99,7 +99,7 @@ pub enum FaultEffect {
         /// dedicated timer thread. Otherwise it processes its backlog in FIFO order.
         timers_first: bool,
     },
-    /// Stops the node's application. See [`Kills`](kernel::env::Kills).
+    /// Stops the node's application. See [`Kills`](kernel::driver::Kills).
     Kill,
     /// Selects the version in which the node next starts. With [`Trigger::Start`], that is its
     /// first boot. Otherwise, a `Crash` or a `Kill` with the same number must follow.
@@ -109,10 +109,10 @@ pub enum FaultEffect {
         successors: Arc<[Option<VersionId>]>,
     },
     /// Takes a node out of the rotation of all callers. See
-    /// [`Env::draining`](kernel::env::Env::draining).
+    /// [`HostEnv::draining`](kernel::driver::HostEnv::draining).
     Drain(NodeId),
     /// Damages a file of the node. The protocol implements this.
-    CorruptFile(kernel::env::FileCorruption),
+    CorruptFile(kernel::driver::FileCorruption),
     /// Adds a processing time to every event, during which the node is busy. If several such faults
     /// overlap, the latest one applies.
     Slow {
@@ -136,7 +136,7 @@ pub enum FaultEffect {
     /// Makes the node Byzantine by activating one of its behaviors.
     Byzantine {
         /// Index of the behavior, which is its bit position in
-        /// [`Adversary`](kernel::env::Adversary).
+        /// [`Adversary`](kernel::driver::Adversary).
         behavior: u8,
     },
     /// Makes the node Byzantine by delaying all its outgoing messages.

@@ -19,23 +19,23 @@ pub(crate) struct UplinkForecast {
 }
 
 impl UplinkForecast {
-    /// Adds the copies of a message of `size` bytes to [`Env::uplink_backlog`].
+    /// Adds the copies of a message of `size` bytes to `env.host.uplink_backlog`.
     #[cold]
     pub(crate) fn add(&self, to: Group, size: u32, env: &mut Env) {
         let overlay = &self.network.overlay;
         let copies = overlay.count_neighbors(env.me, &to.receivers(env.me, overlay));
         let frames = if self.network.shared_medium { copies.min(1) } else { copies };
         let bytes = self.network.packets(size.into()).total_bytes;
-        let mut backlog = env.uplink_backlog.as_nanos();
+        let mut backlog = env.host.uplink_backlog.as_nanos();
         for _ in 0..frames {
             backlog = self.limit.finish_time(0, backlog, bytes).unwrap_or(backlog);
         }
-        env.uplink_backlog = SimDuration::from_nanos(backlog);
+        env.host.uplink_backlog = SimDuration::from_nanos(backlog);
     }
 }
 
 impl NetworkState {
-    /// Sets [`Env::uplink_backlog`] for a handler of `node`. Returns a forecast if its uplink is
+    /// Sets `env.host.uplink_backlog` for a handler of `node`. Returns a forecast if its uplink is
     /// limited.
     #[cold]
     pub(crate) fn expose_uplink(
@@ -45,7 +45,8 @@ impl NetworkState {
         env: &mut Env,
     ) -> Option<UplinkForecast> {
         let busy_until = self.channels.busy_until((node, NodeId::ALL));
-        env.uplink_backlog = SimDuration::from_nanos(busy_until.saturating_sub(now.as_nanos()));
+        env.host.uplink_backlog =
+            SimDuration::from_nanos(busy_until.saturating_sub(now.as_nanos()));
         let limit = self.model.uplinks.of(node)?;
         Some(UplinkForecast { network: Rc::clone(&self.model), limit })
     }

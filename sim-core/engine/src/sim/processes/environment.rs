@@ -1,7 +1,8 @@
 //! Exposes clock faults, brownouts, slow disks and Byzantine behaviors to a handler, and afterward
 //! determines which of these faults had an effect.
 
-use kernel::env::{Adversary, Env};
+use kernel::driver::Adversary;
+use kernel::env::Env;
 use kernel::id::NodeId;
 use kernel::time::SimTime;
 
@@ -35,7 +36,7 @@ impl Processes {
         let state = self.fault_state(node);
         env.monotonic = state.clock.monotonic(now);
         env.now = state.clock.wall(now);
-        env.adversary = Adversary {
+        env.host.adversary = Adversary {
             active: state.active_behaviors,
             fired: 0,
             is_alternative_request: false,
@@ -43,14 +44,14 @@ impl Processes {
             choice_count: state.adversary_choices,
             forged_sender: state.forged_senders.last().map(|(sender, _)| *sender),
         };
-        env.kills = state.kills;
-        env.version = state.version;
-        env.corruptions.clone_from(&state.corruptions);
-        env.reads = Default::default();
-        env.slowdown_permille = state.brownouts.last().map(|(permille, _)| *permille);
+        env.host.kills = state.kills;
+        env.host.version = state.version;
+        env.host.corruptions.clone_from(&state.corruptions);
+        env.host.reads = Default::default();
+        env.host.slowdown_permille = state.brownouts.last().map(|(permille, _)| *permille);
         if let Some((latency, _)) = state.disk.latency.last() {
             let draws = storage_key.at(u64::from(node.0), u64::from(ordinal));
-            env.sync_latency = latency.sample(draws, 1);
+            env.host.sync_latency = latency.sample(draws, 1);
         }
     }
 
@@ -58,10 +59,11 @@ impl Processes {
     /// fired.
     #[cold]
     pub(crate) fn take_fired_faults(&mut self, node: NodeId, env: &mut Env) -> FiredFaults {
-        let reads = env.reads;
-        let adversary = std::mem::take(&mut env.adversary);
-        (env.slowdown_permille, env.sync_latency, env.kills, env.version) = Default::default();
-        env.corruptions.clear();
+        let reads = env.host.reads;
+        let adversary = std::mem::take(&mut env.host.adversary);
+        (env.host.slowdown_permille, env.host.sync_latency, env.host.kills, env.host.version) =
+            Default::default();
+        env.host.corruptions.clear();
         let state = self.fault_state(node);
         state.adversary_choices = adversary.choice_count;
         let mut timing = Vec::new();

@@ -49,9 +49,9 @@ pub(super) struct FaultState {
     pub(super) taps: ActiveFaults<NodeBitSet>,
     /// Additional loss and delay on the channels from this node.
     pub(super) degradations: ActiveFaults<Degradation>,
-    pub(super) kills: kernel::env::Kills,
+    pub(super) kills: kernel::driver::Kills,
     pub(super) version: kernel::id::VersionId,
-    pub(super) corruptions: Vec<kernel::env::FileCorruption>,
+    pub(super) corruptions: Vec<kernel::driver::FileCorruption>,
     pub(super) clock: NodeClock,
     pub(super) disk: DiskFaults,
 }

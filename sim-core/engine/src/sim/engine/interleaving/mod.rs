@@ -349,7 +349,7 @@ impl AnyEngine<'_> {
             if let Some(index) = index
                 && step.origin.is_none()
             {
-                let text = step_text(self.cluster.value(state.pending.events[index].value));
+                let text = step_text(self.cluster.values().get(state.pending.events[index].value));
                 if step.text != text && step.text != first_word(&text) {
                     self.interleaving_outcome.changed.push((state.next_step, text));
                 }
@@ -408,7 +408,7 @@ impl AnyEngine<'_> {
                 PendingKind::Message { from, .. }
                     if outcome.longest_hold.is_none_or(|it| it.duration < duration) =>
                 {
-                    let kind = self.cluster.value(event.value).kind();
+                    let kind = self.cluster.values().get(event.value).kind();
                     outcome.longest_hold = Some(HeldMessage { from, to: node, kind, duration });
                 }
                 PendingKind::Timer { duration: timeout, .. }
@@ -549,7 +549,7 @@ impl AnyEngine<'_> {
                     let wait = if is_timed { event.remaining(now) } else { duration };
                     self.scheduler.push(next.after(wait), node, ScheduledEvent::Timer(slot));
                 }
-                PendingKind::Request { .. } => self.cluster.free(event.value),
+                PendingKind::Request { .. } => self.cluster.values_mut().free(event.value),
             }
         }
         self.schedule_final_phase();

@@ -227,7 +227,8 @@ impl AnyEngine<'_> {
             }
             self.workload.request_number(job, node, n)
         });
-        let (slot, hash) = self.cluster.create_request(job, repetition, self.workload.seed);
+        let (slot, hash) =
+            self.cluster.values_mut().create_request(job, repetition, self.workload.seed);
         let origin = RequestOrigin { job: job.into(), repetition };
         let is_closed_loop = of_client.is_some();
         (ValueRef::Request(slot), PendingKind::Request { origin, slot, hash, is_closed_loop })
@@ -254,7 +255,7 @@ impl AnyEngine<'_> {
         match event.kind {
             PendingKind::Timer { slot, .. } => self.fire_timer(event.node, slot),
             PendingKind::Message { copy, .. } => self.arrive(event.node, copy),
-            PendingKind::Request { .. } => self.cluster.free(event.value),
+            PendingKind::Request { .. } => self.cluster.values_mut().free(event.value),
         }
     }
 
@@ -279,7 +280,7 @@ impl AnyEngine<'_> {
         };
         let fitting = (0..events.len()).filter(|it| events[*it].fits(step));
         let candidates = fitting.filter(is_next).take(count);
-        let value = |index: usize| self.cluster.value(events[index].value);
+        let value = |index: usize| self.cluster.values().get(events[index].value);
         let is_exact = |index: &usize| {
             step.digest.is_none_or(|it| short_digest(value(*index).hash()) == it)
                 && step_text(value(*index)) == step.text
@@ -312,7 +313,7 @@ fn most_similar(
     step: &InterleavingStep,
 ) -> Option<usize> {
     let kind = first_word(&step.text);
-    let texts = candidates.map(|it| (it, step_text(cluster.value(events[it].value))));
+    let texts = candidates.map(|it| (it, step_text(cluster.values().get(events[it].value))));
     let mut of_kind = texts.filter(|(_, text)| first_word(text) == kind);
     let nearest = if kind == step.text {
         of_kind.next()

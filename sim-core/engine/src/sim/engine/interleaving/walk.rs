@@ -339,7 +339,7 @@ impl Walker {
     ) {
         let mut index = pending.weighed();
         while let Some(event) = pending.events.get_mut(index) {
-            let Digest { kind, hash, .. } = cluster.value(event.value).digest();
+            let Digest { kind, hash, .. } = cluster.values().get(event.value).digest();
             let value = self.weigh(event, kind);
             let queue = match event.kind {
                 PendingKind::Message { from, .. } if net.is_ordered(from, event.node) => {

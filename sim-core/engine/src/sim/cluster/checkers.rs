@@ -16,23 +16,77 @@ use kernel::property::{
 };
 use kernel::time::{SimDuration, SimTime};
 
-use super::cluster::SavedCheckers;
-use super::footprint::{BYTES_PER_HASHED_BYTE, accounted_size};
-use super::outcome::PropertyVerdict;
+use crate::sim::footprint::{BYTES_PER_HASHED_BYTE, accounted_size};
+use crate::sim::outcome::PropertyVerdict;
+
+/// The checkers and the metric collectors of a run, in the order in which they were added.
+pub trait Checkers {
+    /// Returns the estimated size of all checkers and metrics, in bytes.
+    fn accounted_bytes(&self) -> u64;
+
+    /// Returns the event at which a checker reported a violation, if it has.
+    fn violating_event(&self, checker: usize) -> Option<u64>;
+
+    /// Returns whether a checker has an obligation that is overdue at `end`.
+    fn has_missed_deadline(&mut self, checker: usize, end: &RunEnd) -> bool;
+
+    /// Returns the metrics and the verdicts on liveness at the stop time. The other verdicts are
+    /// pending until [`Checkers::conclude_safety`], because the run may continue.
+    fn verdicts_at_stop(&mut self, end: &RunEnd) -> Vec<PropertyVerdict>;
+
+    /// Opens no further obligations after the stop time `at`.
+    fn stop_opening(&mut self, at: SimTime);
+
+    /// Replaces the verdict of each property that was open at the stop time, as if the run ended
+    /// now.
+    fn update_verdicts(&mut self, end: &RunEnd, verdicts: &mut [PropertyVerdict]);
+
+    /// Adds the verdicts on safety, which cover every event.
+    fn conclude_safety(&mut self, end: &RunEnd, verdicts: &mut [PropertyVerdict]);
+
+    /// Reports that the system has become active or inactive. Returns whether a checker needs that.
+    fn observe_activity(&mut self, moment: Moment, is_active: bool) -> bool;
+
+    /// Returns the metrics as if the run ended now.
+    fn measure(&self, end: &RunEnd) -> Vec<Measurement>;
+
+    /// Returns the verdicts that the end of the run would give now, without modifying the
+    /// checkers.
+    fn verdicts(&self, end: &RunEnd) -> Vec<PropertyVerdict>;
+
+    /// Stores the position of the running checker in `slot` from now on, counting from 1, and 0 while
+    /// none is running. Another thread can sample it to profile the checkers.
+    fn publish_activity(&mut self, slot: Arc<AtomicUsize>);
+
+    /// Saves a copy of the property checkers, and returns the ID of the copy.
+    fn save(&mut self) -> u32;
+
+    /// Replaces the property checkers with a saved copy, and clears all violations.
+    fn load(&mut self, saved: u32);
+
+    /// Hashes the states of the property checkers.
+    fn hash_properties(&self, hasher: &mut dyn Hasher);
+
+    /// Returns the index of the first checker that has reported a violation.
+    fn first_violation(&self) -> Option<u32>;
+
+    /// Returns whether there are any global or pairwise invariants.
+    fn has_state_invariants(&self) -> bool;
+}
 
 /// The checkers of a run whose top-level port is `P`. Properties observe only the events at that
 /// port, not individual messages. Invariants are checked after every event.
-pub(super) struct Checkers<P: Port> {
+pub(in crate::sim) struct TypedCheckers<P: Port> {
     entries: Vec<CheckerEntry<P>>,
     /// Index of the first entry that collects metrics instead of checking a property.
     first_metric_index: usize,
     /// Copies of the property checkers, saved by an exploration.
     saved: Vec<Vec<Box<dyn Property<P>>>>,
-    pub(super) activity: Activity,
+    activity: Activity,
 }
 
 /// The slot in which a profiler sees which checker is running.
-pub(super) struct Activity(pub(super) Option<Arc<AtomicUsize>>);
+struct Activity(Option<Arc<AtomicUsize>>);
 
 impl Activity {
     /// Publishes the position of a checker, counting from 1, or 0 for none.
@@ -73,9 +127,9 @@ impl<P: Port> Clone for Check<P> {
     }
 }
 
-impl<P: Port> Checkers<P> {
+impl<P: Port> TypedCheckers<P> {
     pub(super) const fn new() -> Self {
-        Checkers {
+        TypedCheckers {
             entries: Vec::new(),
             first_metric_index: usize::MAX,
             saved: Vec::new(),
@@ -83,50 +137,28 @@ impl<P: Port> Checkers<P> {
         }
     }
 
-    /// Returns the estimated memory usage of all checkers and metrics, in bytes.
-    pub(super) fn accounted_bytes(&self) -> u64 {
-        let mut size = 0;
-        for entry in &self.entries {
-            if let Check::Property { property, .. } = &entry.check {
-                size += accounted_size(property);
-            }
-        }
-        BYTES_PER_HASHED_BYTE * size
-    }
-
-    pub(super) fn violating_event(&self, checker: usize) -> Option<u64> {
-        let (moment, _) = self.entries.get(checker)?.violation.as_ref()?;
-        Some(moment.event)
-    }
-
-    pub(super) fn has_missed_deadline(&mut self, checker: usize, end: &RunEnd) -> bool {
-        let Some(Check::Property { property, .. }) =
-            self.entries.get_mut(checker).map(|it| &mut it.check)
-        else {
-            return false;
-        };
-        // Only a ledger guarantees that no later event can undo the violation.
-        property.judge().is_some()
-            && matches!(property.fork().finish(end), CheckResult::Violated(_))
-    }
-
     pub(super) fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
 
-    pub(super) fn watch(&mut self, mut property: Box<dyn Property<P>>, within: SimDuration) {
+    pub fn watch(&mut self, mut property: Box<dyn Property<P>>, within: SimDuration) {
         property.set_limit(within);
         let initial = property.fork();
         self.add(Check::Property { property, initial }, within > SimDuration::ZERO);
     }
 
-    pub(super) fn watch_invariant(&mut self, invariant: Invariant) {
+    /// Checks the invariant `name`. Returns `false` if `known` has no such invariant.
+    pub fn watch_invariant(&mut self, known: Vec<Invariant>, name: &str) -> bool {
+        let Some(invariant) = known.into_iter().find(|it| it.info.name == name) else {
+            return false;
+        };
         self.add(Check::Invariant { invariant, evaluations: 0 }, false);
+        true
     }
 
     /// Marks the most recently added property as a metric collector, which can be read during the
     /// run.
-    pub(super) fn mark_as_metric(&mut self) {
+    pub fn mark_as_metric(&mut self) {
         self.first_metric_index = self.first_metric_index.min(self.entries.len() - 1);
     }
 
@@ -134,7 +166,7 @@ impl<P: Port> Checkers<P> {
         self.entries.push(CheckerEntry { check, has_limit, before: Vec::new(), violation: None });
     }
 
-    pub(super) fn fork(&self) -> Self {
+    fn fork(&self) -> Self {
         let mut entries = Vec::with_capacity(self.entries.len());
         for entry in &self.entries {
             entries.push(CheckerEntry {
@@ -144,7 +176,7 @@ impl<P: Port> Checkers<P> {
                 violation: entry.violation.clone(),
             });
         }
-        Checkers {
+        TypedCheckers {
             entries,
             first_metric_index: self.first_metric_index,
             saved: Vec::new(),
@@ -160,40 +192,6 @@ impl<P: Port> Checkers<P> {
             }
             entry.violation = None;
         }
-    }
-
-    /// See [`Cluster::stop_opening`](super::cluster::Cluster::stop_opening).
-    pub(super) fn stop_opening(&mut self, at: SimTime) {
-        for entry in self.entries.iter_mut().take(self.first_metric_index) {
-            if let Check::Property { property, .. } = &mut entry.check
-                && let Some(judge) = property.judge()
-            {
-                judge.stop_opening(at);
-            }
-        }
-    }
-
-    /// See [`Cluster::update_verdicts`](super::cluster::Cluster::update_verdicts).
-    pub(super) fn update_verdicts(&mut self, end: &RunEnd, verdicts: &mut [PropertyVerdict]) {
-        for (entry, verdict) in self.entries.iter_mut().zip(verdicts) {
-            if verdict.is_open || verdict.is_continued {
-                *verdict = PropertyVerdict { is_continued: true, ..entry.verdict(end) };
-            }
-        }
-    }
-
-    /// See [`Cluster::observe_activity`](super::cluster::Cluster::observe_activity).
-    pub(super) fn observe_activity(&mut self, moment: Moment, is_active: bool) -> bool {
-        let mut is_needed = false;
-        for entry in &mut self.entries {
-            if let Check::Property { property, .. } = &mut entry.check
-                && let Some(quiescence) = property.quiescence()
-            {
-                quiescence.observe_activity(moment, is_active);
-                is_needed = true;
-            }
-        }
-        is_needed
     }
 
     pub(super) fn notify_metrics(&mut self, moment: Moment, observation: &Observation<'_, P>) {
@@ -282,54 +280,6 @@ impl<P: Port> Checkers<P> {
         self.entries.iter().position(is_match).map(checker_id)
     }
 
-    /// Returns the metrics collected so far.
-    pub(super) fn measure(&self, end: &RunEnd) -> Vec<Measurement> {
-        let mut all = Vec::new();
-        for entry in &self.entries[self.first_metric_index.min(self.entries.len())..] {
-            if let Check::Property { property, .. } = &entry.check
-                && let CheckResult::Measured(measurements) = property.fork().finish(end)
-            {
-                all.extend(measurements);
-            }
-        }
-        all
-    }
-
-    pub(super) fn finish(&mut self, end: &RunEnd) -> Vec<PropertyVerdict> {
-        let mut verdicts = self.verdicts_at_stop(end);
-        self.conclude_safety(end, &mut verdicts);
-        verdicts
-    }
-
-    /// See [`Cluster::verdicts_at_stop`](super::cluster::Cluster::verdicts_at_stop).
-    pub(super) fn verdicts_at_stop(&mut self, end: &RunEnd) -> Vec<PropertyVerdict> {
-        let mut verdicts = Vec::with_capacity(self.entries.len());
-        for index in 0..self.entries.len() {
-            self.activity.set(index + 1);
-            verdicts.push(if self.is_safety(index) {
-                PropertyVerdict::at_end(CheckResult::Pending(String::new()))
-            } else {
-                self.entries[index].verdict(end)
-            });
-        }
-        self.activity.set(0);
-        verdicts
-    }
-
-    /// See [`Cluster::conclude_safety`](super::cluster::Cluster::conclude_safety).
-    pub(super) fn conclude_safety(&mut self, end: &RunEnd, verdicts: &mut [PropertyVerdict]) {
-        for (index, verdict) in verdicts.iter_mut().enumerate() {
-            self.activity.set(index + 1);
-            // A liveness property can also have a safety part.
-            let has_new_violation = self.entries[index].violation.is_some()
-                && !matches!(verdict.result, CheckResult::Violated(_));
-            if self.is_safety(index) || has_new_violation {
-                *verdict = self.entries[index].verdict(end);
-            }
-        }
-        self.activity.set(0);
-    }
-
     fn is_safety(&self, index: usize) -> bool {
         index < self.first_metric_index && !self.entries[index].has_limit
     }
@@ -350,7 +300,114 @@ impl<P: Port> CheckerEntry<P> {
     }
 }
 
-impl<P: Port> SavedCheckers for Checkers<P> {
+impl<P: Port> Checkers for TypedCheckers<P> {
+    fn accounted_bytes(&self) -> u64 {
+        let mut size = 0;
+        for entry in &self.entries {
+            if let Check::Property { property, .. } = &entry.check {
+                size += accounted_size(property);
+            }
+        }
+        BYTES_PER_HASHED_BYTE * size
+    }
+
+    fn violating_event(&self, checker: usize) -> Option<u64> {
+        let (moment, _) = self.entries.get(checker)?.violation.as_ref()?;
+        Some(moment.event)
+    }
+
+    fn has_missed_deadline(&mut self, checker: usize, end: &RunEnd) -> bool {
+        let Some(Check::Property { property, .. }) =
+            self.entries.get_mut(checker).map(|it| &mut it.check)
+        else {
+            return false;
+        };
+        // Only a ledger guarantees that no later event can undo the violation.
+        property.judge().is_some()
+            && matches!(property.fork().finish(end), CheckResult::Violated(_))
+    }
+
+    fn verdicts_at_stop(&mut self, end: &RunEnd) -> Vec<PropertyVerdict> {
+        let mut verdicts = Vec::with_capacity(self.entries.len());
+        for index in 0..self.entries.len() {
+            self.activity.set(index + 1);
+            verdicts.push(if self.is_safety(index) {
+                PropertyVerdict::at_end(CheckResult::Pending(String::new()))
+            } else {
+                self.entries[index].verdict(end)
+            });
+        }
+        self.activity.set(0);
+        verdicts
+    }
+
+    fn stop_opening(&mut self, at: SimTime) {
+        for entry in self.entries.iter_mut().take(self.first_metric_index) {
+            if let Check::Property { property, .. } = &mut entry.check
+                && let Some(judge) = property.judge()
+            {
+                judge.stop_opening(at);
+            }
+        }
+    }
+
+    fn update_verdicts(&mut self, end: &RunEnd, verdicts: &mut [PropertyVerdict]) {
+        for (entry, verdict) in self.entries.iter_mut().zip(verdicts) {
+            if verdict.is_open || verdict.is_continued {
+                *verdict = PropertyVerdict { is_continued: true, ..entry.verdict(end) };
+            }
+        }
+    }
+
+    fn conclude_safety(&mut self, end: &RunEnd, verdicts: &mut [PropertyVerdict]) {
+        for (index, verdict) in verdicts.iter_mut().enumerate() {
+            self.activity.set(index + 1);
+            // A liveness property can also have a safety part.
+            let has_new_violation = self.entries[index].violation.is_some()
+                && !matches!(verdict.result, CheckResult::Violated(_));
+            if self.is_safety(index) || has_new_violation {
+                *verdict = self.entries[index].verdict(end);
+            }
+        }
+        self.activity.set(0);
+    }
+
+    fn observe_activity(&mut self, moment: Moment, is_active: bool) -> bool {
+        let mut is_needed = false;
+        for entry in &mut self.entries {
+            if let Check::Property { property, .. } = &mut entry.check
+                && let Some(quiescence) = property.quiescence()
+            {
+                quiescence.observe_activity(moment, is_active);
+                is_needed = true;
+            }
+        }
+        is_needed
+    }
+
+    fn measure(&self, end: &RunEnd) -> Vec<Measurement> {
+        let mut all = Vec::new();
+        for entry in &self.entries[self.first_metric_index.min(self.entries.len())..] {
+            if let Check::Property { property, .. } = &entry.check
+                && let CheckResult::Measured(measurements) = property.fork().finish(end)
+            {
+                all.extend(measurements);
+            }
+        }
+        all
+    }
+
+    fn verdicts(&self, end: &RunEnd) -> Vec<PropertyVerdict> {
+        let mut copy = self.fork();
+        let mut verdicts = copy.verdicts_at_stop(end);
+        copy.conclude_safety(end, &mut verdicts);
+        verdicts
+    }
+
+    fn publish_activity(&mut self, slot: Arc<AtomicUsize>) {
+        self.activity = Activity(Some(slot));
+    }
+
     fn save(&mut self) -> u32 {
         let mut copies = Vec::new();
         for entry in &self.entries {

@@ -1,0 +1,133 @@
+//! The reports and queries through which a driver watches the link layer of a node.
+
+use core::fmt::Display;
+
+use serde::Serialize;
+
+use crate::canonical::{Digest, digest};
+use crate::id::NodeId;
+use crate::summary::{MAX_EXPLAINED_CHARS, summarize_into};
+
+/// The reports of the link layer about the current handler.
+#[derive(Clone, Debug, Default)]
+pub struct LinkReports {
+    /// The number of messages for other nodes that the protocol has passed to a link layer since
+    /// the last effect, or `None` if there is no link layer. The link layer increments this
+    /// counter, and the driver resets it.
+    pub sends: Option<u64>,
+    /// Whether the link layer is handling a send of the protocol to other nodes.
+    pub is_sending: bool,
+    /// The kinds of the messages from other nodes that the link layer has delivered during this
+    /// handler, or `None` if the driver does not count them.
+    pub receipts: Option<Vec<&'static str>>,
+    /// The events that the link layer has reported during this handler, or `None` if the driver
+    /// does not record them.
+    pub log: Option<LinkLog>,
+}
+
+/// The events that the link layer reports during one handler.
+#[derive(Clone, Debug, Default)]
+pub struct LinkLog {
+    /// The number of the first event. The events of a run are numbered from 0.
+    pub first: usize,
+    /// The events in order.
+    pub events: Vec<LinkEvent>,
+}
+
+/// An event at a link layer. These events tell the link's effects from the protocol's, and relate
+/// each frame to the protocol's messages.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LinkEvent {
+    /// The protocol sent a message to these nodes.
+    Sent(Vec<NodeId>, LinkMessage),
+    /// The link sent a frame.
+    Transmitted {
+        /// The number of receivers, each of which has a send event in the trace.
+        copies: usize,
+        /// The messages in the frame, each as the number of its [`LinkEvent::Sent`].
+        messages: Vec<usize>,
+        /// The index of the segment and the number of segments, if the frame has only a part of its
+        /// message.
+        segment: Option<(u32, u32)>,
+        /// Whether the receivers forward the frame to its destination.
+        is_flooded: bool,
+    },
+    /// The protocol received a message from this node.
+    Received(NodeId, LinkMessage),
+    /// The link set or canceled its timer.
+    TimerChanged,
+    /// The timer of the link fired.
+    Timeout,
+    /// The link wrote to stable storage, which precedes the protocol's writes in the same step.
+    Persisted,
+    /// The link recorded a mark.
+    Marked(&'static str),
+}
+
+/// A message of the protocol, without the frames of its link.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LinkMessage {
+    /// The summary.
+    pub text: String,
+    /// The hash and the kind.
+    pub digest: Digest,
+}
+
+impl LinkMessage {
+    /// Summarizes and hashes a message.
+    #[must_use]
+    pub fn new(message: &(impl Display + Serialize)) -> LinkMessage {
+        let mut text = String::new();
+        summarize_into(&mut text, message, MAX_EXPLAINED_CHARS);
+        LinkMessage { text, digest: digest(message) }
+    }
+}
+
+/// The link at the bottom of a node. The engine inspects it to recognize retransmissions that can
+/// never arrive.
+pub trait LinkState {
+    /// Returns whether the link's timer serves only to retransmit, without a limit, to peers that
+    /// `is_selected` accepts.
+    fn retransmits_only_to(&self, is_selected: &dyn Fn(NodeId) -> bool) -> bool;
+
+    /// Returns whether other nodes forward the link's frames.
+    fn is_flooding(&self) -> bool;
+
+    /// Returns whether a retransmission can emit this mark, at any node.
+    fn marks_retransmissions_with(&self, mark: &str) -> bool;
+}
+
+/// The outgoing messages that the links of a node hold.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct SendQueues {
+    /// The number of messages that have been transmitted, but not acknowledged.
+    pub unacknowledged: u64,
+    /// The number of messages that wait for their first transmission.
+    pub waiting: u64,
+    /// Whether a queue is at least half full. The other half is for the messages that the protocol
+    /// sends without a request.
+    pub is_congested: bool,
+}
+
+impl SendQueues {
+    /// Returns the state of one queue that holds at most `capacity` waiting messages.
+    #[must_use]
+    pub const fn one(waiting: usize, capacity: u64) -> SendQueues {
+        let waiting = waiting as u64;
+        SendQueues {
+            unacknowledged: 0,
+            waiting,
+            is_congested: waiting > 0 && waiting >= capacity / 2,
+        }
+    }
+
+    /// Returns the state of both sets of queues.
+    #[must_use]
+    pub const fn and(self, other: SendQueues) -> SendQueues {
+        SendQueues {
+            unacknowledged: self.unacknowledged + other.unacknowledged,
+            waiting: self.waiting + other.waiting,
+            is_congested: self.is_congested || other.is_congested,
+        }
+    }
+}
