@@ -52,3 +52,11 @@ apt_install() {
   "${apt[@]}" update -qq >&2
   "${apt[@]}" install -qq --yes --no-install-recommends "$@" >&2
 }
+
+# Runs npm with the given arguments for the trace viewer, and then for the playground.
+npm_pages() {
+  local page
+  for page in viz/page extensions/playground/page; do
+    (cd "$page" && npm --silent "$@") || return
+  done
+}

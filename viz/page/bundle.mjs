@@ -1,11 +1,9 @@
-// Helpers of the build scripts.
+// Helpers of the build scripts. Paths are relative to the working directory, so that other packages
+// can build pages on top of the trace viewer.
 
 import { createHash } from "node:crypto";
-import { readFileSync, readdirSync } from "node:fs";
+import { readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { build } from "esbuild";
-
-/** The directory of this package. */
-export const here = new URL(".", import.meta.url).pathname;
 
 /** Returns the minified bundle of a script or a style sheet. `constants` has the values of its declared constants. */
 export async function bundled(file, constants = {}) {
@@ -13,7 +11,7 @@ export async function bundled(file, constants = {}) {
     Object.entries(constants).map(([name, value]) => [name, JSON.stringify(value)]),
   );
   const options = {
-    entryPoints: [here + file],
+    entryPoints: [file],
     bundle: true,
     minify: true,
     write: false,
@@ -28,14 +26,11 @@ export async function bundled(file, constants = {}) {
   );
   // The licenses of the bundled libraries require their notices in every copy.
   const libraries = Object.keys(metafile.inputs).flatMap(
-    (path) => /node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? [],
+    (path) => /.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? [],
   );
-  const license = (library) =>
-    readdirSync(here + library).find((name) => name.startsWith("LICENSE"));
+  const license = (library) => readdirSync(library).find((name) => name.startsWith("LICENSE"));
   const notices = new Set(
-    libraries.map(
-      (library) => `\n/*\n${readFileSync(`${here}${library}/${license(library)}`, "utf8")}*/`,
-    ),
+    libraries.map((library) => `\n/*\n${readFileSync(`${library}/${license(library)}`, "utf8")}*/`),
   );
   const text = outputFiles[0].text.trim() + [...notices].join("");
   if (/<\/(script|style)|<!--/i.test(text))
@@ -45,3 +40,17 @@ export async function bundled(file, constants = {}) {
 
 /** Returns the source of a Content Security Policy that allows this script or style sheet. */
 export const hash = (text) => `'sha256-${createHash("sha256").update(text).digest("base64")}'`;
+
+/**
+ * Writes `page.html` with the given parts to `target`. With `--check` on the command line, fails if
+ * `target` is out of date instead.
+ */
+export function writePage(target, parts) {
+  const template = readFileSync(new URL("page.html", import.meta.url), "utf8");
+  const page = template.replace(/\{(js|css|policy|markup)\}/g, (_, part) => parts[part]);
+  if (!process.argv.includes("--check")) writeFileSync(target, page);
+  else if (readFileSync(target, "utf8") !== page) {
+    console.error(`${target} is out of date: run \`npm run build\` in ${process.cwd()}`);
+    process.exit(1);
+  }
+}

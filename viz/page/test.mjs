@@ -1,10 +1,11 @@
-// Bundles and runs the tests, because Node cannot run TypeScript directly. Relative paths resolve against the test sources.
+// Bundles and runs the tests of the package in the working directory, because Node cannot run
+// TypeScript directly. Relative paths resolve against the test sources.
 
 import { spawnSync } from "node:child_process";
 import { mkdirSync, readdirSync, rmSync } from "node:fs";
 import { build } from "esbuild";
 
-const here = new URL(".", import.meta.url).pathname;
+const here = `${process.cwd()}/`;
 const built = `${here}test/built/`;
 mkdirSync(built, { recursive: true });
 const tests = readdirSync(`${here}test`).filter((name) => name.endsWith(".test.ts"));

@@ -87,9 +87,6 @@ pub struct MetricSeries {
     pub points: Vec<(f64, f64)>,
 }
 
-/// The playground: the trace viewer with an editor. It needs a backend.
-pub static PLAYGROUND: &str = include_str!("../assets/playground.html");
-
 /// The HTML template.
 const TEMPLATE: &str = include_str!("../assets/run.html");
 /// The placeholder for the run data.

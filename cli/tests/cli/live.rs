@@ -1,4 +1,4 @@
-//! `view --live`, through HTTP. `viz/page/test` tests the page.
+//! `view --live`, through HTTP. `extensions/playground/page/test` tests the page.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write};

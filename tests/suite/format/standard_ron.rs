@@ -37,7 +37,7 @@ fn files(directory: &Path, extension: &str) -> Vec<(PathBuf, String)> {
 #[test]
 fn every_shipped_file_is_standard() {
     // The root itself is where users try out their own scenarios.
-    for directory in ["cli", "examples", "extensions", "protocols", "scenarios", "tests", "viz"] {
+    for directory in ["cli", "examples", "extensions", "protocols", "scenarios", "tests"] {
         let found = files(&root().join(directory), "ron");
         assert!(!found.is_empty(), "{directory}");
         for (path, text) in found {

@@ -2,8 +2,8 @@
 //!
 //! Each request carries the whole scenario, and the backend keeps no state. The host, which is a
 //! web worker or a child process, can therefore be terminated to cancel any request.
-//! `viz/page/src/playground/backend.ts` has the types of the results. Positions in the text count
-//! UTF-16 code units, as in JavaScript.
+//! `extensions/playground/page/src/backend.ts` has the types of the results. Positions in the text
+//! count UTF-16 code units, as in JavaScript.
 //!
 //! No request contains code. A protocol reads its files from the host's file system.
 
@@ -25,6 +25,10 @@ use action::Action;
 use document::Document;
 
 pub use loaded_run::{LoadedRun, failure_time};
+
+/// The playground's web page: the trace viewer with an editor. It is built from
+/// `extensions/playground/page`.
+pub static PAGE: &str = include_str!("../assets/playground.html");
 
 /// The built-in scenarios with which the gallery starts, if the registry has them.
 const FEATURED: [&str; 9] = [

@@ -1,5 +1,5 @@
-//! The playground's backend with the built-in protocols. `viz/page/src/playground/simulator.ts` is
-//! its host.
+//! The playground's backend with the built-in protocols. Its host is
+//! `extensions/playground/page/src/simulator.ts`.
 //!
 //! With the feature `python`, it also runs Python protocols in the host's interpreter. That build
 //! must unwind, because a Python exception ends a run as a panic does.

@@ -1,4 +1,5 @@
-//! The channel to the interpreter of the sandbox. `viz/page/src/sandbox/worker.ts` is the other side.
+//! The channel to the interpreter of the sandbox. The other side is
+//! `extensions/playground/page/src/sandbox/worker.ts`.
 
 use std::path::Path;
 

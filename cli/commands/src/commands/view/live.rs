@@ -139,7 +139,7 @@ impl LiveServer {
                 "plain",
                 "use the address that `view --live` printed".to_owned(),
             ),
-            Some("") => (StatusCode::OK, "html", viz::view::PLAYGROUND.to_owned()),
+            Some("") => (StatusCode::OK, "html", playground::PAGE.to_owned()),
             Some(path) => match self.route(request, path) {
                 Ok(body) => (StatusCode::OK, "plain", body),
                 Err(error) => (StatusCode::BAD_REQUEST, "plain", error.to_string()),

@@ -1,6 +1,6 @@
 // The worker of the sandbox. It connects the simulator to Python by synchronous calls; `extensions/playground/wasm/src/pyodide.rs` is the other side.
 
-import { Simulator, toCrash } from "../playground/simulator.ts";
+import { Simulator, toCrash } from "../simulator.ts";
 import { Interpreter } from "./interpreter.ts";
 import type { Start, Work } from "./messages.ts";
 

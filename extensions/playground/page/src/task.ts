@@ -1,6 +1,6 @@
 // Long work, of which one piece runs at a time, and the status line.
 
-import { byId, querySelector } from "../dom.ts";
+import { byId, querySelector } from "../../../../viz/page/src/dom.ts";
 
 /** The controls of a request. Aborting the signal ends its worker or process. */
 export interface Job {

@@ -1,6 +1,6 @@
 // The chart of messages against the number of nodes.
 
-import { byId, el } from "../dom.ts";
+import { byId, el } from "../../../../viz/page/src/dom.ts";
 import { call } from "./backend.ts";
 import type { Project } from "./project.ts";
 import type { Analysis } from "./replies.ts";

@@ -1,7 +1,7 @@
 // The list of exercises, built-in scenarios and drafts.
 
-import { byId, el } from "../dom.ts";
-import { withCode } from "../panel.ts";
+import { byId, el } from "../../../../viz/page/src/dom.ts";
+import { withCode } from "../../../../viz/page/src/panel.ts";
 import { drafts, openBuiltIn, restore } from "./address.ts";
 import { call, isLive } from "./backend.ts";
 import { exercises, findExercise } from "./exercises.ts";

@@ -1,7 +1,7 @@
 // The starters and exercises of `extensions/playground/exercises`, and the task above the editor.
 
-import { byId, el } from "../dom.ts";
-import { withCode } from "../panel.ts";
+import { byId, el } from "../../../../viz/page/src/dom.ts";
+import { withCode } from "../../../../viz/page/src/panel.ts";
 import { type Project, hasCode, newProject } from "./project.ts";
 
 /** The entries of `index.json` with their files. A starter has a `port`, and an exercise has a `summary`. */

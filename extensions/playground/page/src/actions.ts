@@ -1,9 +1,9 @@
 // The menu of actions on a node or a message. Each action is an edit of the scenario.
 
-import { formatDuration, formatMs, nodeName } from "../describe.ts";
-import { byId, el } from "../dom.ts";
-import { type FaultInterval, NONE } from "../run.ts";
-import { type Picked, timelineOf } from "../timeline.ts";
+import { formatDuration, formatMs, nodeName } from "../../../../viz/page/src/describe.ts";
+import { byId, el } from "../../../../viz/page/src/dom.ts";
+import { type FaultInterval, NONE } from "../../../../viz/page/src/run.ts";
+import { type Picked, timelineOf } from "../../../../viz/page/src/timeline.ts";
 import type { Action } from "./backend.ts";
 import type { Controls } from "./replies.ts";
 

@@ -1,7 +1,7 @@
 // The tabs that show one pane at a time on a phone. A wider window shows the panes side by side.
 
-import { byId } from "../dom.ts";
-import { showPane } from "../stage.ts";
+import { byId } from "../../../../viz/page/src/dom.ts";
+import { showPane } from "../../../../viz/page/src/stage.ts";
 
 const PANES = ["side", "main", "source"] as const;
 type Pane = (typeof PANES)[number];

@@ -8,7 +8,7 @@ import type { AddressInfo } from "node:net";
 import { extname } from "node:path";
 
 /** The root of the repository. */
-export const root = new URL("../../../", import.meta.url).pathname;
+export const root = new URL("../../../../", import.meta.url).pathname;
 /** The native command. */
 export const command = process.env.STORMGLASS ?? "";
 /** Returns a file of the static site. */

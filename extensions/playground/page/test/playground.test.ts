@@ -297,7 +297,7 @@ testBoth("a phone shows one pane at a time", async (tab) => {
 });
 
 testBoth("a long run opens at its problem, with metrics and waterfalls", async (tab) => {
-  await visit(tab, link(readFileSync(`${root}viz/page/test/cache-outage.ron`, "utf8")));
+  await visit(tab, link(readFileSync(new URL("cache-outage.ron", import.meta.url), "utf8")));
   await tab.click("#charts-tab");
   assert.match(await tab.innerText("#charts"), /success_ratio/);
   const extent = await tab.innerText("#extent");

@@ -21,7 +21,7 @@ import {
   lineNumbers,
 } from "@codemirror/view";
 import { classHighlighter } from "@lezer/highlight";
-import { byId, el } from "../dom.ts";
+import { byId, el } from "../../../../viz/page/src/dom.ts";
 import { call, isLive } from "./backend.ts";
 import { createCodeView } from "./code_view.ts";
 import { type Project, isFileName } from "./project.ts";

@@ -1,6 +1,6 @@
 // The controls for the variant and the protocol in the header, and for the seed and the parameters above the editor.
 
-import { byId, el } from "../dom.ts";
+import { byId, el } from "../../../../viz/page/src/dom.ts";
 import type { Analysis } from "./replies.ts";
 
 /** Maximum number of parameters that get a control. */

@@ -3,15 +3,15 @@
 // Usage: `node sandbox.mjs DIRECTORY`. The directory must already have `stormglass.wasm`.
 
 import { copyFileSync, readFileSync, readdirSync, statSync, writeFileSync } from "node:fs";
-import { bundled, hash, here } from "./bundle.mjs";
+import { bundled, hash } from "../../../viz/page/bundle.mjs";
 
 const PYODIDE_FILES = ["pyodide.mjs", "pyodide.asm.mjs", "pyodide.asm.wasm", "python_stdlib.zip"];
 
 const site = process.argv[2];
-const read = (path) => readFileSync(here + path, "utf8");
+const read = (path) => readFileSync(path, "utf8");
 
-const directory = "../../extensions/python/stormglass/";
-const modules = readdirSync(here + directory)
+const directory = "../../python/stormglass/";
+const modules = readdirSync(directory)
   .filter((name) => name.endsWith(".py"))
   .map((name) => [name.slice(0, -".py".length), read(directory + name)]);
 const worker = await bundled("src/sandbox/worker.ts", {
@@ -26,8 +26,7 @@ writeFileSync(
   `<!DOCTYPE html><meta charset="utf-8"><meta http-equiv="Content-Security-Policy" content="${policy}"><script>${script}</script>\n`,
 );
 
-for (const name of PYODIDE_FILES)
-  copyFileSync(`${here}node_modules/pyodide/${name}`, `${site}/${name}`);
+for (const name of PYODIDE_FILES) copyFileSync(`node_modules/pyodide/${name}`, `${site}/${name}`);
 writeFileSync(
   `${site}/pyodide-lock.json`,
   JSON.stringify({ ...JSON.parse(read("node_modules/pyodide/pyodide-lock.json")), packages: {} }),

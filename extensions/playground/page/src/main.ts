@@ -1,12 +1,12 @@
 // The playground's entry point. Every action changes the project in the editor, and every change starts a new run.
 
-import { decode } from "../data.ts";
-import { byId, el } from "../dom.ts";
-import { stepStart } from "../history.ts";
-import { Page, type PageHost } from "../page.ts";
-import { copyToClipboard, verdictLabel } from "../panel.ts";
-import { Run } from "../run.ts";
-import { showPane } from "../stage.ts";
+import { decode } from "../../../../viz/page/src/data.ts";
+import { byId, el } from "../../../../viz/page/src/dom.ts";
+import { stepStart } from "../../../../viz/page/src/history.ts";
+import { Page, type PageHost } from "../../../../viz/page/src/page.ts";
+import { copyToClipboard, verdictLabel } from "../../../../viz/page/src/panel.ts";
+import { Run } from "../../../../viz/page/src/run.ts";
+import { showPane } from "../../../../viz/page/src/stage.ts";
 import { hideActions, showActions } from "./actions.ts";
 import {
   type RecordedRun,

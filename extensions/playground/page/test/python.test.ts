@@ -37,7 +37,8 @@ const directory = mkdtempSync(join(tmpdir(), "stormglass-python-"));
 after(() => rmSync(directory, { recursive: true }));
 
 const read = (path: string) => readFileSync(root + path, "utf8");
-const exercise = (name: string, file: string) => read(`extensions/playground/exercises/${name}/${file}`);
+const exercise = (name: string, file: string) =>
+  read(`extensions/playground/exercises/${name}/${file}`);
 const [SCENARIO, CODE] = ["your-protocol.ron", "node.py"].map((it) =>
   exercise("your-protocol", it),
 );

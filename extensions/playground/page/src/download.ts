@@ -1,7 +1,7 @@
 // Downloads a project as files that the command runs.
 
 import { strToU8, zipSync } from "fflate";
-import { el } from "../dom.ts";
+import { el } from "../../../../viz/page/src/dom.ts";
 import { type Project, hasCode } from "./project.ts";
 
 /** Downloads the scenario as `NAME.ron`. With code, it downloads an archive, which also has the scenario that was searched. */

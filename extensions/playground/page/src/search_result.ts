@@ -1,7 +1,7 @@
 // The result of the latest search, above the verdict of the run.
 
-import { byId, el } from "../dom.ts";
-import { withCode } from "../panel.ts";
+import { byId, el } from "../../../../viz/page/src/dom.ts";
+import { withCode } from "../../../../viz/page/src/panel.ts";
 import type { Result } from "./replies.ts";
 
 const HEADLINES: Record<string, string> = {

@@ -1,7 +1,7 @@
 // Runs requests with Python code in a frame that has no origin and no network access. `src/sandbox` is the inside of that frame.
 
-import { el } from "../dom.ts";
-import type { Start, Work } from "../sandbox/messages.ts";
+import { el } from "../../../../viz/page/src/dom.ts";
+import type { Start, Work } from "./sandbox/messages.ts";
 import type { Project, ReceivedLink } from "./project.ts";
 import { type Reply, parseReply } from "./replies.ts";
 import type { Job } from "./task.ts";

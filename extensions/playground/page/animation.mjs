@@ -1,4 +1,5 @@
-// Records the README's animation: `node animation.mjs URL ../pictures/playground.gif`. Requires Chromium and ImageMagick.
+// Records the README's animation: `node animation.mjs URL ../../../viz/pictures/playground.gif`.
+// Requires Chromium and ImageMagick.
 
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
