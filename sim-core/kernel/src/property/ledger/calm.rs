@@ -3,10 +3,27 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::id::NodeId;
-use crate::property::{Delayer, Disruptions};
+use crate::property::{Deadline, Delayer, Disruptions};
 use crate::time::{SimDuration, SimTime};
 
 pub(super) const NEVER: SimTime = SimTime::from_nanos(u64::MAX);
+
+/// The nodes whose downtime postpones the deadline of an obligation.
+#[derive(Clone, Copy)]
+pub(super) struct Participants {
+    pub(super) owner: Option<NodeId>,
+    pub(super) source: Option<NodeId>,
+}
+
+impl Participants {
+    pub(super) const fn only(owner: NodeId) -> Participants {
+        Participants { owner: Some(owner), source: None }
+    }
+
+    fn iter(self) -> impl Iterator<Item = NodeId> {
+        self.owner.into_iter().chain(self.source)
+    }
+}
 
 /// The temporary faults and the downtimes of a run.
 #[derive(Clone, Debug, Default)]
@@ -52,13 +69,8 @@ impl Timeline {
     }
 
     /// Returns the time from which an obligation counts that was opened at `opened_at`, for a
-    /// trigger at `since`. `nodes` are its owner and its source.
-    pub(super) fn start(
-        &self,
-        since: SimTime,
-        opened_at: SimTime,
-        nodes: [Option<NodeId>; 2],
-    ) -> SimTime {
+    /// trigger at `since`.
+    pub(super) fn start(&self, since: SimTime, opened_at: SimTime, nodes: Participants) -> SimTime {
         self.affecting(nodes).map(|it| it.stable_since(opened_at)).fold(since, SimTime::max)
     }
 
@@ -67,7 +79,7 @@ impl Timeline {
         &self,
         mut start: SimTime,
         limit: SimDuration,
-        nodes: [Option<NodeId>; 2],
+        nodes: Participants,
     ) -> SimTime {
         loop {
             let calm = self.affecting(nodes).map(|it| it.first_calm_period(start, limit));
@@ -83,14 +95,15 @@ impl Timeline {
     /// run has no suspension. The arguments are as for [`Timeline::start`].
     pub(super) fn stopped_deadline(
         &self,
-        [since, opened_at]: [SimTime; 2],
+        since: SimTime,
+        opened_at: SimTime,
         limit: SimDuration,
-        nodes: [Option<NodeId>; 2],
+        nodes: Participants,
     ) -> Option<SimTime> {
         self.suspensions.latest(NEVER)?;
         let restarted = |start: SimTime, at: SimTime| {
             let faults = self.by_cause.iter().filter(|it| !matches!(it.0, Delayer::Suspension(_)));
-            let downtimes = nodes.into_iter().filter_map(|node| self.downtimes.get(&node?));
+            let downtimes = nodes.iter().filter_map(|node| self.downtimes.get(&node));
             let periods = faults.map(|(_, it)| it).chain(downtimes);
             periods.map(|it| it.stable_since(at)).fold(start, SimTime::max)
         };
@@ -111,24 +124,37 @@ impl Timeline {
         }
     }
 
-    /// Returns the reason why the calm period that starts at `start` did not start earlier.
-    pub(super) fn delayer_until(
+    /// Returns the deadline `at` of a trigger at `since` with its origin, unless it never expires.
+    pub(super) fn explain_deadline(
         &self,
-        start: SimTime,
-        nodes: [Option<NodeId>; 2],
-    ) -> Option<Delayer> {
+        since: SimTime,
+        at: SimTime,
+        limit: SimDuration,
+        nodes: Participants,
+    ) -> Option<Deadline> {
+        if at == NEVER {
+            return None;
+        }
+        let calm_since = SimTime::from_nanos(at.as_nanos() - limit.as_nanos());
+        let delayer = if calm_since > since { self.delayer_until(calm_since, nodes) } else { None };
+        Some(Deadline { at, calm_since, delayer })
+    }
+
+    /// Returns the reason why the calm period that starts at `start` did not start earlier.
+    fn delayer_until(&self, start: SimTime, nodes: Participants) -> Option<Delayer> {
         let ends_then = |periods: &Disruptions| periods.stable_since(start) == start;
         let fault = self.by_cause.iter().find(|(_, periods)| ends_then(periods));
         let was_down = |node: &NodeId| self.downtimes.get(node).is_some_and(ends_then);
-        let downtime = || nodes.into_iter().flatten().find(was_down).map(Delayer::Downtime);
+        let downtime = || nodes.iter().find(was_down).map(Delayer::Downtime);
         fault.map(|(cause, _)| *cause).or_else(downtime)
     }
 
     /// Adds the reasons why the time from `start` to `end` was not calm.
     pub(super) fn collect_delayers(
         &self,
-        [start, end]: [SimTime; 2],
-        nodes: [Option<NodeId>; 2],
+        start: SimTime,
+        end: SimTime,
+        nodes: Participants,
         delayers: &mut BTreeSet<Delayer>,
     ) {
         for (cause, periods) in &self.by_cause {
@@ -140,12 +166,12 @@ impl Timeline {
         if !self.disruptions.overlaps(start, end) {
             let was_down =
                 |node: &NodeId| self.downtimes.get(node).is_some_and(|it| it.overlaps(start, end));
-            delayers.extend(nodes.into_iter().flatten().filter(was_down).map(Delayer::Downtime));
+            delayers.extend(nodes.iter().filter(was_down).map(Delayer::Downtime));
         }
     }
 
-    fn affecting(&self, nodes: [Option<NodeId>; 2]) -> impl Iterator<Item = &Disruptions> {
-        let downtimes = nodes.into_iter().filter_map(|node| self.downtimes.get(&node?));
+    fn affecting(&self, nodes: Participants) -> impl Iterator<Item = &Disruptions> {
+        let downtimes = nodes.iter().filter_map(|node| self.downtimes.get(&node));
         downtimes.chain([&self.disruptions])
     }
 }

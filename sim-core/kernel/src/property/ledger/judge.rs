@@ -1,15 +1,25 @@
-//! The rule that decides each obligation. It depends on no key type, so it is compiled once.
+//! The rule that decides each obligation.
+//!
+//! An obligation ends when it is met, waived or superseded, or when the run ends. Its deadline is
+//! the end of the first calm period that is as long as the time limit. Whichever way it ends, it is
+//! violated if that deadline has passed. The [`Timeline`] keeps the whole past, so no timer is
+//! needed: [`Judge::close`] computes the deadline when the obligation ends, and [`Judge::examine`]
+//! does so for those that are still open.
+//!
+//! Nothing here depends on the type of a key, so it is compiled once for all checkers.
 
 use std::hash::{Hash, Hasher};
 
 use super::ObligationReport;
-use super::calm::{NEVER, Timeline};
-use super::row::{Owners, Row, Source};
+use super::calm::{NEVER, Participants, Timeline};
+use super::missed::Missed;
+use super::row::{Owners, Row};
+use super::tally::Tally;
+use super::waivers::Waivers;
 use crate::id::NodeId;
 use crate::port::Port;
 use crate::property::{
-    CheckResult, Deadline, FailurePattern, Moment, NodeFault, Observation, RunEnd, Scope, Wait,
-    Waiver,
+    CheckResult, FailurePattern, Moment, Observation, RunEnd, Scope, Wait, Waiver,
 };
 use crate::time::{SimDuration, SimTime};
 
@@ -19,9 +29,7 @@ use crate::time::{SimDuration, SimTime};
 pub struct Judge {
     limit: SimDuration,
     pub(super) scope: Scope,
-    /// The names of an owner and of a source.
-    roles: [&'static str; 2],
-    pub(super) failures: FailurePattern,
+    pub(super) waivers: Waivers,
     timeline: Timeline,
     pub(super) now: Moment,
     /// The stop time, once the run continues only to decide the open obligations.
@@ -44,34 +52,12 @@ pub(super) enum Outcome {
     Superseded,
 }
 
-/// The owners of one trigger that missed their deadline.
-#[derive(Clone, Debug)]
-pub(super) struct Missed {
-    pub(super) since: Moment,
-    pub(super) owners: Vec<NodeId>,
-    pub(super) source: Option<NodeId>,
-    /// The wait of the first owner.
-    pub(super) wait: Wait,
-}
-
-/// The outcomes so far.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Tally {
-    pub(super) opened: u64,
-    pub(super) completed: u64,
-    pub(super) violated_triggers: u64,
-    /// The cause of the first trigger that waivers closed.
-    pub(super) first_waiver: Option<Waiver>,
-    outcomes: ObligationReport,
-}
-
 impl Judge {
     pub(super) fn new(roles: [&'static str; 2]) -> Judge {
         Judge {
             limit: SimDuration::MAX,
             scope: Scope::All,
-            roles,
-            failures: FailurePattern::new(),
+            waivers: Waivers::new(roles),
             timeline: Timeline::default(),
             now: Moment::START,
             closed_at: None,
@@ -116,16 +102,16 @@ impl Judge {
     }
 
     pub(in crate::property) fn is_correct(&self, node: NodeId) -> bool {
-        self.failures.is_correct(node)
+        self.waivers.failures.is_correct(node)
     }
 
     pub(super) fn can_own(&self, node: NodeId) -> bool {
-        self.failures.is_correct(node) && self.scope.includes(node)
+        self.is_correct(node) && self.scope.includes(node)
     }
 
     pub(super) fn observe<P: Port>(&mut self, observation: &Observation<'_, P>) {
         let now = self.now.at;
-        self.failures.observe(self.now, observation);
+        self.waivers.failures.observe(self.now, observation);
         match *observation {
             Observation::Disrupted(until, fault) => self.timeline.disrupt(now, until, fault),
             Observation::Crashed(node, _) => self.timeline.begin_downtime(node, now),
@@ -133,103 +119,35 @@ impl Judge {
             _ => (),
         }
     }
+}
 
-    /// Returns the reason why a source cannot support an obligation, if there is one.
-    pub(super) fn source_waiver(&self, source: Source) -> Option<Waiver> {
-        let fault = self.failures.fault(source.node()?)?;
-        let is_waived = !matches!(source, Source::Honest(_)) || fault == NodeFault::Byzantine;
-        is_waived.then_some(Waiver::Failure(self.roles[1], fault))
-    }
-
-    fn owner_waiver(&self, owners: &Owners, owner: NodeId) -> Option<Waiver> {
-        let fault = self.failures.fault(owner)?;
-        let is_waived = !matches!(owners, Owners::System(_)) || fault == NodeFault::Byzantine;
-        is_waived.then_some(Waiver::Failure(self.roles[0], fault))
-    }
-
-    /// Returns the reason why a new row is waived immediately, if there is one.
-    pub(super) fn initial_waiver(&self, row: &Row) -> Option<Waiver> {
-        let of_owner = || match row.owners {
-            Owners::One(owner) | Owners::System(owner) => self.owner_waiver(&row.owners, owner),
-            Owners::Many(_) => None,
-        };
-        self.source_waiver(row.source).or_else(of_owner)
-    }
-
-    pub(super) fn waive_unopened(&mut self, row: &Row, waiver: Waiver) {
-        self.tally.waive(waiver, row.owners.len());
-        self.tally.first_waiver.get_or_insert(waiver);
-    }
-
-    /// Stops counting the waivers of an orphaned row that `successor` opens again.
-    pub(super) fn adopt(&mut self, orphan: &Row, successor: &Row) {
-        let Some(waiver) = orphan.orphaned_by else {
-            return;
-        };
-        let owners = orphan.owners.to_vec();
-        let count = owners.into_iter().filter(|it| successor.owners.contains(*it)).count() as u64;
-        let Tally { opened, outcomes, .. } = &mut self.tally;
-        *opened -= count;
-        outcomes.waived -= count;
-        outcomes.waivers.entry(waiver).and_modify(|it| *it -= count);
-        outcomes.waivers.retain(|_, it| *it > 0);
-    }
-
-    pub(super) fn count_met(&mut self) {
-        if !self.is_closed() {
-            self.tally.opened += 1;
-            self.tally.outcomes.met += 1;
-            self.tally.completed += 1;
-        }
-    }
-
-    /// Applies the failure of `node` to a row, and returns the obligations that were overdue by
-    /// then. `has_crashed` is set if the failure is a crash.
-    pub(super) fn apply_failure(
+/// Obligations that end during the run.
+impl Judge {
+    /// Counts the outcome of one obligation. Returns the violation if the obligation is overdue.
+    pub(super) fn close(
         &mut self,
         row: &mut Row,
-        node: NodeId,
-        has_crashed: bool,
-    ) -> Vec<Missed> {
-        let waiver_of = |source: Source| {
-            let has_lost_state = has_crashed && source == Source::Volatile(node);
-            let restart = has_lost_state.then_some(Waiver::Restart(self.roles[1]));
-            if source.node() == Some(node) { self.source_waiver(source).or(restart) } else { None }
-        };
-        row.successors.retain(|(source, _)| waiver_of(*source).is_none());
-        let mut missed = Vec::new();
-        if let Some(waiver) = waiver_of(row.source) {
-            if row.successors.is_empty() {
-                let missed = self.close_all(row, Outcome::Waived(waiver));
-                row.orphaned_by = missed.is_none().then_some(waiver);
-                return Vec::from_iter(missed);
+        owner: NodeId,
+        outcome: Outcome,
+    ) -> Option<Missed> {
+        let now = self.now.at;
+        // Faults only postpone a deadline, so most obligations need no look at the timeline.
+        if now > row.since.at.after(self.limit) {
+            if now > self.deadline(row, owner) {
+                self.tally.violate(1, row.has_violated);
+                row.has_violated = true;
+                let met = (outcome == Outcome::Met).then_some(self.now);
+                return Some(self.missed(row, vec![owner], met));
             }
-            missed = self.replace_source(row);
+            self.record_extension(row, owner);
         }
-        if !row.is_closed
-            && row.owners.contains(node)
-            && let Some(waiver) = self.owner_waiver(&row.owners, node)
-        {
-            missed.extend(self.close(row, node, Outcome::Waived(waiver)));
-            if row.owners.remove(node) {
-                self.close_trigger(row, Some(waiver));
-            }
+        match outcome {
+            Outcome::Met => self.record_met(row),
+            Outcome::Waived(waiver) => self.tally.waive(waiver, 1),
+            // Its replacement counts instead.
+            Outcome::Superseded => self.tally.obligations.opened -= 1,
         }
-        missed
-    }
-
-    /// Lets the next source take over, and closes the obligations that were overdue by then.
-    fn replace_source(&mut self, row: &mut Row) -> Vec<Missed> {
-        let mut missed = Vec::new();
-        for owner in row.owners.to_vec() {
-            if self.now.at > self.deadline(row, owner) {
-                missed.extend(self.close(row, owner, Outcome::Superseded));
-                row.is_closed = row.owners.remove(owner);
-            }
-        }
-        (row.source, row.since) = row.successors.remove(0);
-        row.opened = row.since;
-        missed
+        None
     }
 
     /// Closes all obligations of a row, and returns those that are overdue.
@@ -258,115 +176,39 @@ impl Judge {
     pub(super) fn close_trigger(&mut self, row: &mut Row, waiver: Option<Waiver>) {
         row.is_closed = true;
         if row.has_met {
-            self.tally.completed += 1;
+            self.tally.completed_triggers += 1;
         } else if let Some(waiver) = waiver {
             self.tally.first_waiver.get_or_insert(waiver);
         }
     }
 
-    /// Counts the outcome of one obligation, which is a violation if the obligation is overdue.
-    ///
-    /// The timeline keeps the whole past, so this decides the same as a timer at each deadline.
-    pub(super) fn close(
-        &mut self,
-        row: &mut Row,
-        owner: NodeId,
-        outcome: Outcome,
-    ) -> Option<Missed> {
-        let now = self.now.at;
-        if now > row.since.at.after(self.limit) {
-            if now > self.deadline(row, owner) {
-                self.tally.violate(&[owner], row.has_violated);
-                row.has_violated = true;
-                let met = (outcome == Outcome::Met).then_some(self.now);
-                return Some(self.missed(row, vec![owner], met));
-            }
-            self.record_extension(row, owner);
+    /// Counts an obligation that was met before it was opened.
+    pub(super) fn count_met(&mut self) {
+        if !self.is_closed() {
+            self.tally.obligations.opened += 1;
+            self.tally.obligations.met += 1;
+            self.tally.completed_triggers += 1;
         }
-        match outcome {
-            Outcome::Met => self.record_met(row),
-            Outcome::Waived(waiver) => self.tally.waive(waiver, 1),
-            // Its replacement counts instead.
-            Outcome::Superseded => self.tally.opened -= 1,
-        }
-        None
-    }
-
-    pub(super) fn is_overdue(&self, since: SimTime, at: SimTime, owner: NodeId) -> bool {
-        let start = self.timeline.start(since, at.max(self.now.at), [Some(owner), None]);
-        at > start.after(self.limit)
-    }
-
-    /// See [`Ledger::refute`](super::Ledger::refute).
-    pub(super) fn refute(&mut self, since: Moment, at: SimTime, owner: NodeId) -> Option<Missed> {
-        if at <= since.at.after(self.limit) || self.is_closed() || !self.can_own(owner) {
-            return None;
-        }
-        if self.is_overdue(since.at, at, owner) {
-            self.tally.opened += 1;
-            self.tally.violate(&[owner], false);
-            let nodes = [Some(owner), None];
-            let calm_since = self.timeline.start(since.at, at.max(self.now.at), nodes);
-            let deadline = self.explain_deadline(since, calm_since.after(self.limit), nodes);
-            let wait = Wait { start: since, deadline, met: None, lapse: Some(self.now) };
-            return Some(Missed { since, owners: vec![owner], source: None, wait });
-        }
-        let extension = self.tally.outcomes.extension.get_or_insert_default();
-        extension.longest = extension.longest.max(at.since(since.at));
-        let lapse = [since.at, at.max(self.now.at)];
-        let stopped = self.timeline.stopped_deadline(lapse, self.limit, [Some(owner), None]);
-        extension.exceeds_suspensions |= stopped.is_some_and(|it| at > it);
-        let period = [since.at, self.now.at];
-        self.timeline.collect_delayers(period, [Some(owner), None], &mut extension.delayers);
-        None
     }
 
     fn record_met(&mut self, row: &mut Row) {
         row.has_met = true;
-        let outcomes = &mut self.tally.outcomes;
-        outcomes.met += 1;
+        self.tally.obligations.met += 1;
         let repair = self.timeline.stable_since(self.now.at);
         if repair > SimTime::ZERO && row.opened.at <= repair && repair < self.now.at {
-            outcomes.recovery = outcomes.recovery.max(Some((repair, self.now.at.since(repair))));
+            self.tally.recover(repair, self.now.at);
         }
     }
 
-    fn missed(&self, row: &Row, owners: Vec<NodeId>, met: Option<Moment>) -> Missed {
-        let deadline = self.deadline(row, owners[0]);
-        let wait = Wait {
-            start: row.since,
-            deadline: self.explain_deadline(row.since, deadline, row.participants(owners[0])),
-            met,
-            lapse: (row.opened != row.since).then_some(row.opened),
-        };
-        Missed { since: row.opened, owners, source: row.source.node(), wait }
-    }
-
-    /// Returns the deadline `at` with its origin, unless it never expires.
-    fn explain_deadline(
-        &self,
-        trigger: Moment,
-        at: SimTime,
-        nodes: [Option<NodeId>; 2],
-    ) -> Option<Deadline> {
-        if at == NEVER {
-            return None;
-        }
-        let calm_since = SimTime::from_nanos(at.as_nanos() - self.limit.as_nanos());
-        let is_moved = calm_since > trigger.at;
-        let delayer = if is_moved { self.timeline.delayer_until(calm_since, nodes) } else { None };
-        Some(Deadline { at, calm_since, delayer })
-    }
-
+    /// Records why an obligation that ends now is in time, although it has exceeded the limit.
     fn record_extension(&mut self, row: &Row, owner: NodeId) {
+        let (since, opened, now) = (row.since.at, row.opened.at, self.now.at);
         let nodes = row.participants(owner);
-        let start = self.timeline.start(row.since.at, row.opened.at, nodes).min(row.opened.at);
-        let extension = self.tally.outcomes.extension.get_or_insert_default();
-        extension.longest = extension.longest.max(self.now.at.since(row.since.at));
-        self.timeline.collect_delayers([start, self.now.at], nodes, &mut extension.delayers);
-        let times = [row.since.at, row.opened.at];
-        let stopped = self.timeline.stopped_deadline(times, self.limit, nodes);
-        extension.exceeds_suspensions |= stopped.is_some_and(|it| self.now.at > it);
+        let extension = self.tally.extend(now.since(since));
+        let start = self.timeline.start(since, opened, nodes).min(opened);
+        self.timeline.collect_delayers(start, now, nodes, &mut extension.delayers);
+        let stopped = self.timeline.stopped_deadline(since, opened, self.limit, nodes);
+        extension.exceeds_suspensions |= stopped.is_some_and(|it| now > it);
     }
 
     fn deadline(&self, row: &Row, owner: NodeId) -> SimTime {
@@ -375,6 +217,110 @@ impl Judge {
         self.timeline.deadline(start, self.limit, nodes)
     }
 
+    /// Describes the violation by `owners`, with the deadline of the first of them.
+    fn missed(&self, row: &Row, owners: Vec<NodeId>, met: Option<Moment>) -> Missed {
+        let deadline = self.deadline(row, owners[0]);
+        let nodes = row.participants(owners[0]);
+        let wait = Wait {
+            start: row.since,
+            deadline: self.timeline.explain_deadline(row.since.at, deadline, self.limit, nodes),
+            met,
+            lapse: (row.opened != row.since).then_some(row.opened),
+        };
+        Missed { since: row.opened, owners, source: row.source.node(), wait }
+    }
+}
+
+/// Failures of owners and sources.
+impl Judge {
+    /// Applies the failure of `node` to a row, and returns the obligations that were overdue by
+    /// then. `has_crashed` is set if the failure is a crash.
+    pub(super) fn apply_failure(
+        &mut self,
+        row: &mut Row,
+        node: NodeId,
+        has_crashed: bool,
+    ) -> Vec<Missed> {
+        let waiver_of = |source| self.waivers.of_failed_source(source, node, has_crashed);
+        row.successors.retain(|(source, _)| waiver_of(*source).is_none());
+        let mut missed = Vec::new();
+        if let Some(waiver) = waiver_of(row.source) {
+            if row.successors.is_empty() {
+                let missed = self.close_all(row, Outcome::Waived(waiver));
+                row.orphaned_by = missed.is_none().then_some(waiver);
+                return Vec::from_iter(missed);
+            }
+            missed = self.replace_source(row);
+        }
+        if !row.is_closed
+            && row.owners.contains(node)
+            && let Some(waiver) = self.waivers.of_owner(&row.owners, node)
+        {
+            missed.extend(self.close(row, node, Outcome::Waived(waiver)));
+            if row.owners.remove(node) {
+                self.close_trigger(row, Some(waiver));
+            }
+        }
+        missed
+    }
+
+    /// Lets the next source take over, and closes the obligations that were overdue by then.
+    fn replace_source(&mut self, row: &mut Row) -> Vec<Missed> {
+        let mut missed = Vec::new();
+        for owner in row.owners.to_vec() {
+            if self.now.at > self.deadline(row, owner) {
+                missed.extend(self.close(row, owner, Outcome::Superseded));
+                row.is_closed = row.owners.remove(owner);
+            }
+        }
+        (row.source, row.since) = row.successors.remove(0);
+        row.opened = row.since;
+        missed
+    }
+
+    /// Stops counting the waivers of an orphaned row that `successor` opens again.
+    pub(super) fn adopt(&mut self, orphan: &Row, successor: &Row) {
+        if let Some(waiver) = orphan.orphaned_by {
+            let owners = orphan.owners.to_vec();
+            let reopened = owners.into_iter().filter(|it| successor.owners.contains(*it));
+            self.tally.forget_waived(waiver, reopened.count() as u64);
+        }
+    }
+}
+
+/// Conditions that are found to be false only afterward, and so have no row.
+impl Judge {
+    /// See [`Ledger::is_overdue`](super::Ledger::is_overdue).
+    pub(super) fn is_overdue(&self, since: SimTime, at: SimTime, owner: NodeId) -> bool {
+        let start = self.timeline.start(since, at.max(self.now.at), Participants::only(owner));
+        at > start.after(self.limit)
+    }
+
+    /// See [`Ledger::refute`](super::Ledger::refute).
+    pub(super) fn refute(&mut self, since: Moment, at: SimTime, owner: NodeId) -> Option<Missed> {
+        if at <= since.at.after(self.limit) || self.is_closed() || !self.can_own(owner) {
+            return None;
+        }
+        let nodes = Participants::only(owner);
+        let lapse = at.max(self.now.at);
+        let deadline = self.timeline.start(since.at, lapse, nodes).after(self.limit);
+        if at > deadline {
+            self.tally.obligations.opened += 1;
+            self.tally.violate(1, false);
+            let deadline = self.timeline.explain_deadline(since.at, deadline, self.limit, nodes);
+            let wait = Wait { start: since, deadline, met: None, lapse: Some(self.now) };
+            return Some(Missed { since, owners: vec![owner], source: None, wait });
+        }
+        let extension = self.tally.extend(at.since(since.at));
+        self.timeline.collect_delayers(since.at, self.now.at, nodes, &mut extension.delayers);
+        let stopped = self.timeline.stopped_deadline(since.at, lapse, self.limit, nodes);
+        extension.exceeds_suspensions |= stopped.is_some_and(|it| at > it);
+        None
+    }
+}
+
+/// The end of the run.
+impl Judge {
     /// Counts the obligations of a row that is open at the end of a run. Returns those that are
     /// violated, and the owners of the others.
     pub(super) fn examine(
@@ -387,11 +333,11 @@ impl Judge {
             |owner: &NodeId| end.idle_since.is_some() || end.has_passed(self.deadline(row, *owner));
         let (owners, open): (Vec<_>, Vec<_>) =
             row.owners.to_vec().into_iter().partition(is_violated);
-        tally.outcomes.open += open.len() as u64;
+        tally.obligations.open += open.len() as u64;
         if owners.is_empty() {
             return (None, open);
         }
-        tally.violate(&owners, row.has_violated);
+        tally.violate(owners.len() as u64, row.has_violated);
         (Some(self.missed(row, owners, None)), open)
     }
 
@@ -453,52 +399,6 @@ impl Hash for Judge {
 
 impl Judge {
     fn logical_state(&self) -> (&FailurePattern, bool) {
-        (&self.failures, self.tally.completed > 0)
-    }
-}
-
-impl Missed {
-    /// Orders violations by their use in a report: missing results first, then the oldest.
-    pub(super) const fn rank(&self) -> (bool, Moment) {
-        (self.wait.met.is_some(), self.since)
-    }
-
-    /// Adds a later violation of the same trigger.
-    pub(super) fn merge(&mut self, other: Missed) {
-        match (self.wait.met, other.wait.met) {
-            (Some(_), _) => *self = other,
-            (None, None) => {
-                self.owners.extend(other.owners);
-                self.owners.sort();
-                self.owners.dedup();
-            }
-            (None, Some(_)) => (),
-        }
-    }
-
-    /// Records that an owner, or every owner, has obtained the result after its waiver.
-    pub(super) fn record_result(&mut self, owner: Option<NodeId>, moment: Moment) {
-        let is_last = owner.is_none_or(|owner| self.owners == [owner]);
-        if is_last {
-            self.wait.met.get_or_insert(moment);
-        } else {
-            self.owners.retain(|it| Some(*it) != owner);
-        }
-    }
-}
-
-impl Tally {
-    fn waive(&mut self, waiver: Waiver, count: u64) {
-        self.outcomes.waived += count;
-        *self.outcomes.waivers.entry(waiver).or_default() += count;
-    }
-
-    fn violate(&mut self, owners: &[NodeId], is_trigger_counted: bool) {
-        self.outcomes.violated += owners.len() as u64;
-        self.violated_triggers += u64::from(!is_trigger_counted);
-    }
-
-    pub(super) fn report(&self) -> ObligationReport {
-        ObligationReport { opened: self.opened, ..self.outcomes.clone() }
+        (&self.waivers.failures, self.tally.completed_triggers > 0)
     }
 }

@@ -3,11 +3,17 @@
 //! The ledger implements *bounded response* properties (Manna and Pnueli 1992; Alur and Henzinger
 //! 1993): every trigger must be followed by a response within a time limit. The guide states the
 //! rule under "Verdicts".
+//!
+//! A [`Ledger`] stores one `Row` for each open trigger. Its [`Judge`] decides the obligations of a
+//! row, using the deadlines of `calm.rs` and the failures of `waivers.rs`.
 
 mod calm;
 mod judge;
+mod missed;
 mod report;
 mod row;
+mod tally;
+mod waivers;
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -19,7 +25,8 @@ use crate::port::Port;
 use crate::summary::pluralize;
 use crate::time::SimTime;
 pub use judge::Judge;
-use judge::{Missed, Outcome};
+use judge::Outcome;
+use missed::{Missed, keep_worst};
 pub use report::{Extension, ObligationReport, ObligationStatus, OpenTrigger, Unmet};
 pub use row::Source;
 use row::{Owners, Row};
@@ -94,10 +101,10 @@ impl<K: Clone + Ord, D: Clone> Ledger<K, D> {
         }
     }
 
-    /// Meets an obligation if it is open, and opens the next one, for a result that must keep recurring.
+    /// Meets an obligation if it is open, and opens the next one, for a result that must keep
+    /// recurring.
     ///
-    /// Such an obligation is always
-    /// open, so it keeps a run from passing only until the first deadline.
+    /// Such an obligation is always open, so it keeps a run from passing only until the first deadline.
     pub fn renew(&mut self, key: K, owner: NodeId, source: Source, data: D) {
         self.judge.is_recurring = true;
         if self.is_open(&key) {
@@ -114,7 +121,7 @@ impl<K: Clone + Ord, D: Clone> Ledger<K, D> {
         let Some((row, _)) = self.rows.get_mut(key) else {
             return false;
         };
-        if self.judge.source_waiver(source).is_none() {
+        if self.judge.waivers.of_source(source).is_none() {
             row.successors.push((source, self.judge.now));
         }
         true
@@ -194,13 +201,16 @@ impl<K: Clone + Ord, D: Clone> Ledger<K, D> {
         if self.judge.is_closed() && !self.judge.is_replacing || row.owners.len() == 0 {
             return;
         }
-        let waiver = self.judge.initial_waiver(&row);
+        let waiver = self.judge.waivers.of_new_row(&row);
         let Entry::Vacant(entry) = self.rows.entry(key) else {
             return;
         };
-        self.judge.tally.opened += row.owners.len();
+        self.judge.tally.obligations.opened += row.owners.len();
         match waiver {
-            Some(waiver) => self.judge.waive_unopened(&row, waiver),
+            Some(waiver) => {
+                self.judge.tally.waive(waiver, row.owners.len());
+                self.judge.tally.first_waiver.get_or_insert(waiver);
+            }
             None => {
                 if let Some(orphan) = self.orphans.remove(entry.key()) {
                     self.judge.adopt(&orphan, &row);
@@ -292,7 +302,7 @@ impl<K: Clone + Ord, D: Clone> Ledger<K, D> {
                 unmet.push(OpenRow { key, data, row, owners: open, status });
             }
         }
-        let mut report = tally.report();
+        let mut report = tally.obligations.clone();
         report.faulty_nodes = self.failures().faulty_count();
         report.list_oldest(unmet.len(), &|index| unmet[index].row.since, &|index| {
             let OpenRow { key, data, row, ref owners, status } = unmet[index];
@@ -311,7 +321,7 @@ impl<K: Clone + Ord, D: Clone> Ledger<K, D> {
             let violation = Violation { wait: Some(Box::new(wait)), ..violation };
             return (CheckResult::Violated(violation), report);
         }
-        let result = self.judge.conclude(held(tally.completed), &tally, end);
+        let result = self.judge.conclude(held(tally.completed_triggers), &tally, end);
         // A recurring obligation is always open, but its result cannot recur in an inactive system.
         let keeps_recurring = self.judge.is_recurring
             && end.inactive_since.is_none()
@@ -349,7 +359,7 @@ impl<K: Ord, D> Ledger<K, D> {
     /// Returns the node faults up to and including the current observation.
     #[must_use]
     pub const fn failures(&self) -> &FailurePattern {
-        &self.judge.failures
+        &self.judge.waivers.failures
     }
 
     /// Returns whether a node can own obligations, because it is correct and in the scope.
@@ -399,22 +409,6 @@ struct OpenRow<'a, K, D> {
     row: &'a Row,
     owners: Vec<NodeId>,
     status: ObligationStatus,
-}
-
-/// Keeps the violation that explains a failure best.
-fn keep_worst<K: Clone + Ord, D: Clone>(
-    worst: &mut Option<(K, D, Missed)>,
-    key: &K,
-    data: &D,
-    missed: Missed,
-) {
-    match worst {
-        Some((known, _, earlier)) if known == key && earlier.since == missed.since => {
-            earlier.merge(missed);
-        }
-        Some((_, _, earlier)) if earlier.rank() <= missed.rank() => (),
-        _ => *worst = Some((key.clone(), data.clone(), missed)),
-    }
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use std::hash::{Hash, Hasher};
 
+use super::calm::Participants;
 use crate::id::NodeId;
 use crate::property::node_set::NodeSet;
 use crate::property::{Ignored, Moment, Waiver};
@@ -71,6 +72,7 @@ impl Owners {
     }
 }
 
+/// The obligations of one trigger, one for each owner.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Row {
     pub(super) owners: Owners,
@@ -105,7 +107,7 @@ impl Row {
     }
 
     /// Returns the owner and the source if the obligation has to wait while they are down.
-    pub(super) const fn participants(&self, owner: NodeId) -> [Option<NodeId>; 2] {
+    pub(super) const fn participants(&self, owner: NodeId) -> Participants {
         let owner = match self.owners {
             Owners::System(_) => None,
             Owners::One(_) | Owners::Many(_) => Some(owner),
@@ -114,7 +116,7 @@ impl Row {
             Source::Honest(_) => None,
             source => source.node(),
         };
-        [owner, source]
+        Participants { owner, source }
     }
 }
 
