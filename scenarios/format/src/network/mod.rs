@@ -31,6 +31,7 @@ use crate::syntax::scalars::{
 };
 use crate::syntax::source_span::SourceSpan;
 use crate::values::delay::delay_distribution;
+use crate::values::field_spans::FieldSpans;
 use crate::values::nodes::{NodeSet, nodes};
 
 /// The strategy for routing messages on a topology.
@@ -236,8 +237,19 @@ pub const DEFAULT_QUEUE_BYTES: u64 = 64 << 10;
 /// The smallest MTU that IPv4 allows, in bytes (RFC 791, section 3.2).
 const MTU_MIN: u64 = 68;
 
-/// Parses the fields of `network`.
-pub(crate) fn parse_network(f: &mut Fields<'_>) -> NetworkSpec {
+/// Parses `network`, and records the locations of its fields in `spans`.
+pub(crate) fn parse_network(f: &mut Fields<'_>, spans: &mut FieldSpans) -> NetworkSpec {
+    let network = structure(|f| {
+        spans.loss = f.span_if_present("loss");
+        spans.duplicate = f.span_if_present("duplicate");
+        spans.corrupt = f.span_if_present("corrupt");
+        spans.late = f.span_if_present("late");
+        parse_network_fields(f)
+    });
+    f.field("network", network, "Network model: latency, loss, duplication and bandwidth")
+}
+
+fn parse_network_fields(f: &mut Fields<'_>) -> NetworkSpec {
     let default_changes = parse_channel(f, true);
     let may_be_limited = f.has("bandwidth");
     let default_channel = default_changes.apply_to(&ChannelSpec::DEFAULT);

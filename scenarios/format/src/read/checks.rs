@@ -9,19 +9,49 @@ use crate::faults::triggers::TriggerSpec;
 use crate::faults::{FaultKind, FaultSpec};
 use crate::network::Routing;
 use crate::network::links::{LinkSpec, links_brief};
+use crate::read::churn::check_activation_limit;
 use crate::scenario::Scenario;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
 use crate::syntax::message_text::{join_names, sanitize_input};
 use crate::syntax::source_span::SourceSpan;
-use crate::syntax::units::format_size;
+use crate::syntax::units::{format_size, format_size_rounded};
 use crate::workload::RequestSchedule;
 
 /// Routing stores every edge, and a complete graph of this size has a million.
 const ROUTED_COMPLETE_NODES_MAX: u32 = 1_024;
 
+/// Reports the errors and warnings that involve several fields.
+pub(super) fn check_scenario(f: &mut Fields<'_>, scenario: &Scenario) {
+    // An interleaving issues requests regardless of their times.
+    if scenario.interleaving.is_none() {
+        warn_if_after_stop(f, scenario, f.span_of("stop"));
+    }
+    warn_if_stages_overlap(f, scenario);
+    check_memory_limit(f, scenario);
+    check_activation_limit(f, scenario);
+    check_reachability(f, scenario);
+    check_mtu(f, scenario);
+    check_edge_bandwidths(f, scenario);
+    check_message_kinds(f, scenario);
+    check_payload_memory(f, scenario);
+}
+
+/// Rejects a cluster that would exceed the memory limit even if its nodes had no protocol state.
+fn check_memory_limit(f: &mut Fields<'_>, scenario: &Scenario) {
+    let required = scenario.minimum_memory();
+    let limit = scenario.stop.memory;
+    if required > limit {
+        let title =
+            format!("{} nodes exceed the memory limit of {}", scenario.nodes, format_size(limit));
+        let label = format!("`stop.memory` must be at least {}", format_size_rounded(required));
+        let diagnostic = Diagnostic::error(Code::S105, f.span_of("stop"), title);
+        f.report_with_cluster_size(diagnostic.label(label));
+    }
+}
+
 /// Rejects an `mtu` that has no effect.
-pub(crate) fn check_mtu(f: &mut Fields<'_>, scenario: &Scenario) {
+fn check_mtu(f: &mut Fields<'_>, scenario: &Scenario) {
     if scenario.network.mtu.is_some() && scenario.mtu().is_none() {
         let label = match scenario.protocol.entry.info.has_own_transport {
             true => format!("{} has its own transport", scenario.protocol_name),
@@ -34,7 +64,7 @@ pub(crate) fn check_mtu(f: &mut Fields<'_>, scenario: &Scenario) {
 }
 
 /// Rejects a `bandwidth` for pairs of nodes of which none is an edge of the routed network.
-pub(crate) fn check_edge_bandwidths(f: &mut Fields<'_>, scenario: &Scenario) {
+fn check_edge_bandwidths(f: &mut Fields<'_>, scenario: &Scenario) {
     if !scenario.has_detours() {
         return;
     }
@@ -62,7 +92,7 @@ pub(crate) fn check_edge_bandwidths(f: &mut Fields<'_>, scenario: &Scenario) {
 
 /// Rejects a workload whose distinct payloads exceed the memory limit, because the checkers keep
 /// all of them.
-pub(crate) fn check_payload_memory(f: &mut Fields<'_>, scenario: &Scenario) {
+fn check_payload_memory(f: &mut Fields<'_>, scenario: &Scenario) {
     let mut total = 0_u64;
     for entry in &scenario.workload {
         let Some(size) = entry.size else { continue };
@@ -84,7 +114,7 @@ pub(crate) fn check_payload_memory(f: &mut Fields<'_>, scenario: &Scenario) {
 }
 
 /// Warns about workload entries and faults that are scheduled after the run ends.
-pub(crate) fn warn_if_after_stop(f: &mut Fields<'_>, scenario: &Scenario, stop: SourceSpan) {
+fn warn_if_after_stop(f: &mut Fields<'_>, scenario: &Scenario, stop: SourceSpan) {
     let end = scenario.stop.at;
     let line = f.cx.sources.position(stop).0;
     let has_stop_field = f.has("stop");
@@ -135,7 +165,7 @@ pub(crate) fn warn_if_after_stop(f: &mut Fields<'_>, scenario: &Scenario, stop: 
 
 /// Warns about each upgrade that starts before an earlier one has ended, unless both have only one
 /// target.
-pub(crate) fn warn_if_stages_overlap(f: &Fields<'_>, scenario: &Scenario) {
+fn warn_if_stages_overlap(f: &Fields<'_>, scenario: &Scenario) {
     let nodes = scenario.faultable_nodes();
     let upgrades = scenario.faults.iter().filter_map(|it| Some((it, it.upgrade_times(nodes)?)));
     let upgrades = Vec::from_iter(upgrades);
@@ -163,7 +193,7 @@ pub(crate) fn warn_if_stages_overlap(f: &Fields<'_>, scenario: &Scenario) {
 }
 
 /// Checks that the topology and the routing let the protocol reach the nodes that it addresses.
-pub(crate) fn check_reachability(f: &mut Fields<'_>, scenario: &Scenario) {
+fn check_reachability(f: &mut Fields<'_>, scenario: &Scenario) {
     let graph = &scenario.overlay;
     let span = f.span_of("topology");
     if graph.is_complete() {
@@ -191,7 +221,7 @@ pub(crate) fn check_reachability(f: &mut Fields<'_>, scenario: &Scenario) {
 }
 
 /// Reports faults that make the network lose messages, which contradicts assumed links.
-pub(crate) fn check_lossy_faults(f: &Fields<'_>, links: LinkSpec, faults: &[FaultSpec]) {
+pub(super) fn check_lossy_faults(f: &Fields<'_>, links: LinkSpec, faults: &[FaultSpec]) {
     if links.is_assumed() {
         for fault in faults.iter() {
             if matches!(&fault.kind, FaultKind::Degrade { loss, .. } if !loss.is_never()) {
@@ -209,7 +239,7 @@ pub(crate) fn check_lossy_faults(f: &Fields<'_>, links: LinkSpec, faults: &[Faul
 }
 
 /// Rejects a message kind that a script or a Byzantine behavior names but that no message has.
-pub(crate) fn check_message_kinds(f: &mut Fields<'_>, scenario: &Scenario) {
+fn check_message_kinds(f: &mut Fields<'_>, scenario: &Scenario) {
     let network = &scenario.network;
     let spans = &scenario.spans;
     let late = network.delayed_messages.iter().map(|it| (spans.late, &it.message.kind, true));

@@ -1,12 +1,15 @@
 //! Reads a scenario file: checks the syntax, applies overrides, and selects one variant or
 //! validates all of them.
 
-pub(crate) mod checks;
-pub(crate) mod churn;
+mod checks;
+mod churn;
+mod cluster;
 pub(crate) mod examples;
+mod expectations;
 pub(crate) mod invalid;
+mod name;
 mod overrides;
-pub(crate) mod parse;
+mod parse;
 pub(crate) mod protocol_settings;
 mod variants;
 
@@ -122,7 +125,7 @@ pub fn describe(registry: &[RegistryEntry]) -> Vec<FieldDoc> {
     let cx = Context::new(&sources, source, true);
     let mut fields =
         Fields::open_top_level(&cx, Node::default(), sources.full_span(source), STRUCT_NAME);
-    crate::read::parse::parse_scenario(&mut fields, None, &[], registry);
+    parse::parse_scenario(&mut fields, None, &[], registry);
     cx.docs.map(std::cell::RefCell::into_inner).unwrap_or_default()
 }
 
@@ -154,7 +157,7 @@ pub fn includes_point(
     let uses_nodes = cx.params.borrow().get("n").is_none()
         && crate::syntax::lexer::referenced_names(condition).contains(&"n");
     if uses_nodes && fields.has("nodes") {
-        crate::read::parse::parse_node_count(&mut fields);
+        cluster::parse_node_count(&mut fields);
     }
     let sweep_source = top_level_fields(raw)
         .into_iter()
@@ -300,7 +303,7 @@ fn read_scenario<'s>(
         node.apply(RelativeOverride { path, raw: *value });
     }
     let mut fields = Fields::open_top_level(cx, node, raw.span, STRUCT_NAME);
-    let parsed = crate::read::parse::parse_scenario(
+    let parsed = parse::parse_scenario(
         &mut fields,
         selected_variant.map(|(name, _)| name),
         &extra_assertions,

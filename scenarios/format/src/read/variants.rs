@@ -1,7 +1,7 @@
 //! Scenario variants: named sets of overrides in a scenario file.
 
 use super::OwnedOverride;
-use crate::read::parse::{is_valid_directory_name, reserved_name_label};
+use crate::read::name::{is_valid_directory_name, reserved_name_label};
 use crate::syntax::context::Context;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::message_text::{join_names_or_none, sanitize_input};

@@ -7,9 +7,11 @@ use serde::{Serialize, Serializer};
 
 use crate::syntax::choices::options;
 use crate::syntax::fields::Fields;
+use crate::syntax::forms::structure;
 use crate::syntax::scalars::{integer, size, time};
 use crate::syntax::serialize::{OptionalFields, unless};
 use crate::syntax::units::format_size;
+use crate::values::field_spans::FieldSpans;
 
 /// The conditions that end a run. The run ends as soon as one of them is met.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,7 +68,20 @@ const fn default_event_limits(nodes: NodeKind) -> (u64, Option<u64>) {
     }
 }
 
-pub(crate) fn parse_stop_conditions(f: &mut Fields<'_>, nodes: NodeKind) -> StopConditions {
+/// Parses `stop`, and records the location of `stop.at` in `spans`.
+pub(crate) fn parse_stop(
+    f: &mut Fields<'_>,
+    nodes: NodeKind,
+    spans: &mut FieldSpans,
+) -> StopConditions {
+    let conditions = structure(|f| {
+        spans.stop_at = f.span_if_present("at");
+        parse_conditions(f, nodes)
+    });
+    f.field("stop", conditions, "Stop conditions. The run ends as soon as one is met.")
+}
+
+fn parse_conditions(f: &mut Fields<'_>, nodes: NodeKind) -> StopConditions {
     let default = StopConditions::default_for(nodes);
     let at = time().or(default.at);
     let when = STOP_CONDITIONS.choice().or(default.when);

@@ -145,16 +145,14 @@ impl<'s> Context<'s> {
         let encloses = |span: &SourceSpan| {
             span.source == at.source && span.start <= at.start && at.end <= span.end
         };
+        // Conflicts and unknown nodes have the right form.
+        let has_right_form = matches!(diagnostic.code, Code::S106 | Code::S120);
         if diagnostic.severity == Severity::Error
             && (diagnostic.help.is_none() || diagnostic.code == Code::S104)
-// Conflicts and unknown nodes have the right form.
-&& !matches!(diagnostic.code, Code::S106 | Code::S120)
+            && !has_right_form
             && self.diagnostic_count() < DIAGNOSTICS_MAX
-            && let Some((_, example)) = self
-                .examples
-                .borrow()
-                .iter()
-                .rfind(|(span, _)| encloses(span))
+            && let Some((_, example)) =
+                self.examples.borrow().iter().rfind(|(span, _)| encloses(span))
         {
             diagnostic = diagnostic.note(format!("example: {example}"));
         }

@@ -1,5 +1,6 @@
 //! The locations of top-level fields, for diagnostics after parsing.
 
+use crate::syntax::fields::Fields;
 use crate::syntax::source_span::SourceSpan;
 
 /// The source locations of selected scenario fields. `None` means that the field was omitted.
@@ -21,4 +22,16 @@ pub struct FieldSpans {
     pub interleaving: Option<SourceSpan>,
     /// The location of `stop.at`.
     pub stop_at: Option<SourceSpan>,
+}
+
+impl FieldSpans {
+    /// Locates the top-level fields. The parsers of `network` and `stop` add their own.
+    pub(crate) fn of_top_level(f: &Fields<'_>, protocol_field: &str) -> FieldSpans {
+        FieldSpans {
+            protocol: f.span_if_present(protocol_field),
+            links: f.span_if_present("links"),
+            interleaving: f.span_if_present("interleaving"),
+            ..FieldSpans::default()
+        }
+    }
 }
