@@ -36,7 +36,6 @@ impl Protocol for Chat {
             Event::Boot(_) => (),
             Event::Request(text) => fx.send(Group::Others, text),
             Event::Indication(arrival) => fx.indicate(arrival),
-            Event::Timer(never) => match never {},
         }
     }
 }

@@ -170,7 +170,6 @@ impl Protocol for TicketNode {
                     fx.indicate(Ticket(n));
                 }
             },
-            Event::Timer(never) => match never {},
         }
     }
 

@@ -85,8 +85,5 @@ pub fn is_requested() -> bool {
 
 /// Returns `Break` after Ctrl-C. Used as a progress callback.
 pub fn poll() -> ControlFlow<()> {
-    match is_requested() {
-        true => ControlFlow::Break(()),
-        false => ControlFlow::Continue(()),
-    }
+    if is_requested() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
 }

@@ -313,14 +313,15 @@ pub fn check_executable(program: &str, directory: &Path) -> Result<(), Error> {
 
 /// Fails if the scenario runs in real time, because searching and shrinking repeat runs.
 pub fn require_reproducible(scenario: &Scenario) -> Result<(), Error> {
-    match scenario.protocol.nodes.is_reproducible() {
-        true => Ok(()),
-        false => Err(Error::usage(format!(
+    if scenario.protocol.nodes.is_reproducible() {
+        Ok(())
+    } else {
+        Err(Error::usage(format!(
             "{}: the nodes run in real time, so a failure cannot be reproduced or minimized; use \
-             `{} run`, or `mode: Supervised` on Linux (see docs/external-nodes.md)",
+         `{} run`, or `mode: Supervised` on Linux (see docs/external-nodes.md)",
             scenario.name,
             program_name()
-        ))),
+        )))
     }
 }
 

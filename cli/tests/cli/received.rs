@@ -106,9 +106,10 @@ impl Project {
 
 fn scenario(protocol: &str) -> String {
     // A workload would make the run outlast the time in which a program must respond to `init`.
-    let workload = match protocol.starts_with("Maelstrom") {
-        true => "",
-        false => r#"(at: "1ms", node: 0, do: Multicast("x"))"#,
+    let workload = if protocol.starts_with("Maelstrom") {
+        ""
+    } else {
+        r#"(at: "1ms", node: 0, do: Multicast("x"))"#
     };
     format!(
         r#"(name: "s", nodes: 2, protocol: {protocol}, links: FairLoss, workload: [{workload}],

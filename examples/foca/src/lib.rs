@@ -104,10 +104,11 @@ impl StateMachine for Node {
             cx.set_timer(delay, timer);
         }
         for peer in cx.peers() {
-            match self.foca.iter_members().any(|member| member.id().0 == peer) {
-                true if self.suspects.remove(&peer) => cx.indicate(Restore(peer)),
-                false if self.suspects.insert(peer) => cx.indicate(Suspect(peer)),
-                _ => (),
+            let is_member = self.foca.iter_members().any(|member| member.id().0 == peer);
+            if is_member && self.suspects.remove(&peer) {
+                cx.indicate(Restore(peer));
+            } else if !is_member && self.suspects.insert(peer) {
+                cx.indicate(Suspect(peer));
             }
         }
     }

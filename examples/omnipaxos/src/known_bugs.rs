@@ -32,10 +32,13 @@ pub fn on_message(
             sync.decided_snapshot = Some(Complete(Commands(commands)));
         }
         Some(Delta(_)) => cx.mark("delta_snapshot"),
-        None if matches!(last_kept(), Some(LogEntry::StopSign(..))) => match workarounds {
-            true => sync.sync_idx -= 1,
-            false => cx.mark("sync_after_stop_sign"),
-        },
+        None if matches!(last_kept(), Some(LogEntry::StopSign(..))) => {
+            if workarounds {
+                sync.sync_idx -= 1;
+            } else {
+                cx.mark("sync_after_stop_sign");
+            }
+        }
         _ => (),
     }
 }
@@ -46,9 +49,6 @@ pub fn on_retry(instance: &mut Instance, workarounds: bool, cx: &Context<Node>) 
     let replies = instance.get_ui_states().heartbeats;
     let mut leaders = replies.iter().filter(|it| it.happy && it.ballot == it.leader);
     if leaders.any(|it| it.ballot < instance.get_promise()) {
-        match workarounds {
-            true => instance.try_become_leader(),
-            false => cx.mark("promise_above_leader"),
-        }
+        if workarounds { instance.try_become_leader() } else { cx.mark("promise_above_leader") }
     }
 }

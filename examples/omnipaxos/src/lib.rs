@@ -55,8 +55,7 @@ impl StateMachine for Node {
     fn start(settings: &OmniPaxos, cx: &Context<Self>) -> Node {
         let members = (1..=settings.initial_members(cx.nodes()).into()).collect();
         let config = settings.cluster_config(1, members);
-        let prefix = Vec::new();
-        let store = Store::open(cx.storage(), Epoch { config, prefix }, settings);
+        let store = Store::open(cx.storage(), Epoch { config, prefix: Vec::new() }, settings);
         cx.tick_every(SimDuration::from_millis(10));
         Node {
             settings: settings.clone(),

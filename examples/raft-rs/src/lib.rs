@@ -220,9 +220,10 @@ impl Node {
             }
             let raft = &mut self.raw.raft;
             if raft.state == StateRole::Leader && !raft.promotable() {
-                match self.settings.step_down {
-                    true => raft.become_follower(raft.term, 0),
-                    false => cx.mark("leader_removed"),
+                if self.settings.step_down {
+                    raft.become_follower(raft.term, 0)
+                } else {
+                    cx.mark("leader_removed")
                 }
             }
             self.pending
@@ -237,8 +238,7 @@ impl Node {
 }
 
 fn restored(index: u64) -> LogIndication<Text> {
-    let state = Vec::new();
-    LogIndication::Restored { index, state }
+    LogIndication::Restored { index, state: Vec::new() }
 }
 
 /// Returns the ID of a node in raft-rs, which reserves 0.

@@ -65,9 +65,12 @@ impl<M: StateMachine> Hosted<M> {
     fn handle(&mut self, input: Input<M>, fx: &mut dyn Emit<Self>) {
         let env = fx.env();
         let needs_thread = || env.host.is_real_time && self.settings.hosting().interposer.is_some();
-        let execution = self.execution.get_or_insert_with(|| match needs_thread() {
-            true => Execution::Separate(NodeThread::spawn()),
-            false => Execution::Inline(Incarnation::new()),
+        let execution = self.execution.get_or_insert_with(|| {
+            if needs_thread() {
+                Execution::Separate(NodeThread::spawn())
+            } else {
+                Execution::Inline(Incarnation::new())
+            }
         });
         match execution {
             Execution::Inline(incarnation) => incarnation.handle(input, env, &mut self.outputs),

@@ -69,9 +69,10 @@ impl ProgramSettings {
     fn command(&self, seed: u64) -> Command {
         // Platforms differ in whether they resolve a relative program before or after they change
         // the directory.
-        let mut command = match self.program.contains(is_separator) {
-            true => Command::new(self.directory.join(&self.program)),
-            false => Command::new(&self.program),
+        let mut command = if self.program.contains(is_separator) {
+            Command::new(self.directory.join(&self.program))
+        } else {
+            Command::new(&self.program)
         };
         let inherited = INHERITED_VARIABLES.map(|name| Some((name, std::env::var_os(name)?)));
         command

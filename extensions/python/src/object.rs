@@ -221,9 +221,10 @@ impl Hash for Object {
 /// Formats the attributes like the fields of a struct.
 impl fmt::Debug for Object {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.has_started() {
-            true => f.write_str(self.query("fields").as_deref().unwrap_or("Unavailable")),
-            false => f.write_str("Stopped"),
+        if self.has_started() {
+            f.write_str(self.query("fields").as_deref().unwrap_or("Unavailable"))
+        } else {
+            f.write_str("Stopped")
         }
     }
 }

@@ -77,7 +77,6 @@ impl PythonSettings {
                 Some((name.0.into(), read_attribute(reader, *name, default)?.into()))
             })
             .collect();
-        let context = HostContext::default();
         Some(PythonSettings {
             program,
             attributes,
@@ -85,7 +84,7 @@ impl PythonSettings {
             nodes,
             busy_timeout,
             permit: None,
-            context,
+            context: HostContext::default(),
         })
     }
 

@@ -183,9 +183,10 @@ impl Value {
 fn nested<'de, D: Deserializer<'de>, T: Deserialize<'de>>(deserializer: D) -> Result<T, D::Error> {
     thread_local!(static DEPTH: Cell<u32> = const { Cell::new(0) });
     let depth = DEPTH.replace(DEPTH.get() + 1);
-    let result = match depth < DEPTH_MAX {
-        true => T::deserialize(deserializer),
-        false => Err(D::Error::custom("a value is nested too deeply")),
+    let result = if depth < DEPTH_MAX {
+        T::deserialize(deserializer)
+    } else {
+        Err(D::Error::custom("a value is nested too deeply"))
     };
     DEPTH.set(depth);
     result

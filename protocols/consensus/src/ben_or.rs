@@ -178,7 +178,6 @@ impl<Q: AtLeast<Reliable>> Protocol for BenOr<Q> {
                 }
             }
             Event::Indication(Arrival { from, msg }) => self.on_message(from, msg, fx),
-            Event::Timer(never) => match never {},
         }
     }
 }
@@ -339,8 +338,7 @@ mod tests {
     }
 
     fn broadcast_effect(msg: Message) -> Effect<Process> {
-        let to = Group::All;
-        Effect::Request(Transmit { to, msg })
+        Effect::Request(Transmit { to: Group::All, msg })
     }
 
     #[test]
@@ -382,8 +380,7 @@ mod tests {
         assert_eq!(joined, [broadcast_effect(report(1, Bit::One))]);
         assert_eq!(harness.request(Propose(Bit::Zero)).effects(), []);
         let disk = ();
-        let incarnation = 1;
-        harness.boot_with(Boot { disk, incarnation });
+        harness.boot_with(Boot { disk, incarnation: 1 });
         assert_eq!(receive(&mut harness, 2, report(1, Bit::One)), []);
     }
 

@@ -81,7 +81,6 @@ impl<C: Payload> Protocol for RequestIds<C> {
                 }
                 LogIndication::Readable(read_id) => LogIndication::Readable(read_id),
             }),
-            Event::Timer(never) => match never {},
         }
     }
 }

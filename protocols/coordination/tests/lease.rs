@@ -35,7 +35,6 @@ impl Protocol for Mutant {
             Event::Request(request) => fx.request(request),
             Event::Indication(_) if self.0 == Bug::MissesGrant && fx.me() == NodeId(2) => {}
             Event::Indication(indication) => fx.indicate(indication),
-            Event::Timer(never) => match never {},
         }
     }
 }

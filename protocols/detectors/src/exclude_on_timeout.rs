@@ -87,7 +87,6 @@ impl<Q: AtLeast<Reliable>> Protocol for PerfectDetector<Q> {
                 }
                 fx.arm(Period, self.period);
             }
-            Event::Request(never) => match never {},
             Event::Indication(Arrival { from, msg }) => match msg {
                 HeartbeatMessage::HeartbeatRequest => {
                     if !fx.is_initial_member(from) && self.joined.insert(from) {
@@ -240,8 +239,10 @@ mod tests {
         harness.boot().timer(Period).indication(reply(1)).effects();
         assert_eq!(harness.timer(Period).effects(), [request_effect(1), REARM_TIMER]);
         let from = NodeId(2);
-        let msg = HeartbeatMessage::HeartbeatRequest;
-        harness.indication(Arrival { from, msg }).indication(reply(1)).effects();
+        harness
+            .indication(Arrival { from, msg: HeartbeatMessage::HeartbeatRequest })
+            .indication(reply(1))
+            .effects();
         assert_eq!(
             harness.timer(Period).effects(),
             [request_effect(1), request_effect(2), REARM_TIMER]

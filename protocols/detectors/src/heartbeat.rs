@@ -130,7 +130,6 @@ impl<P: TimeoutPolicy> Protocol for HeartbeatDetector<P> {
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(boot) => self.on_boot(boot.incarnation, fx),
-            Event::Request(never) => match never {},
             Event::Indication(Arrival { from, msg }) => self.on_heartbeat(from, msg, fx),
             Event::Timer(Timer::Heartbeat) => self.send_heartbeat(fx),
             Event::Timer(Timer::Timeout(node)) => self.on_timeout(node, fx),

@@ -56,7 +56,6 @@ impl Protocol for EventuallyPerfectDetector {
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => self.on_boot(fx),
-            Event::Request(never) => match never {},
             Event::Indication(Arrival { from, msg: HeartbeatMessage::HeartbeatRequest }) => {
                 fx.send(from, HeartbeatMessage::HeartbeatReply)
             }

@@ -63,7 +63,6 @@ impl Protocol for Mutant {
                     fx.arm('s', MS(50));
                 }
             }
-            Event::Request(never) => match never {},
             Event::Indication(indication) => match self.0 {
                 Bug::MissesCrash if is_buggy_node => (),
                 Bug::SuspectsLate if is_buggy_node => fx.arm('l', MS(1_000)),

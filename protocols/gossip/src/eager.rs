@@ -89,7 +89,6 @@ impl<P: Payload> Protocol for EagerProbabilistic<P> {
                 let remaining = msg.rounds.saturating_sub(1).min(self.rounds);
                 self.deliver_and_gossip(msg.data, remaining, fx);
             }
-            Event::Timer(never) => match never {},
         }
     }
 }

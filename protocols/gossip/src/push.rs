@@ -70,7 +70,6 @@ impl<P: Payload> Protocol for PushGossip<P> {
                 self.on_update(Data { id, payload }, fx);
             }
             Event::Indication(Arrival { msg, .. }) => self.on_update(msg, fx),
-            Event::Timer(never) => match never {},
         }
     }
 }

@@ -87,7 +87,6 @@ impl Protocol for LowerMutant {
                 fx.request(transmit);
             }
             Event::Indication(arrival) => fx.indicate(arrival),
-            Event::Timer(never) => match never {},
         }
     }
 }

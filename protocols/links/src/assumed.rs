@@ -33,7 +33,6 @@ impl<M: Payload, Q: Guarantee> Protocol for AssumedLink<M, Q> {
             Event::Boot(_) => (),
             Event::Request(transmit) => fx.request(transmit),
             Event::Indication(arrival) => fx.indicate(arrival),
-            Event::Timer(never) => match never {},
         }
     }
 }

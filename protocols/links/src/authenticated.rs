@@ -122,7 +122,6 @@ impl<M: Payload> Protocol for Authenticator<M> {
                     fx.mark("forgery_rejected");
                 }
             }
-            Event::Timer(never) => match never {},
         }
     }
 }
@@ -195,8 +194,7 @@ mod tests {
 
     /// Returns the frames that `from` sends for a multicast of `msg`, indexed by receiver.
     fn sealed_frames(from: u32, msg: u8) -> Vec<Sealed<u8>> {
-        let to = Group::All;
-        let sent = new_harness(from).request(Transmit { to, msg }).effects();
+        let sent = new_harness(from).request(Transmit { to: Group::All, msg }).effects();
         let body = |effect| match effect {
             Effect::Request(Transmit { msg, .. }) => msg,
             other => panic!("{other:?}"),
@@ -310,10 +308,9 @@ mod tests {
             harness.as_node(owner, 3).boot();
             harness
         };
-        let to = Group::All;
         let from = NodeId(1);
         let mut sender = boot(pre_shared_keyring(1, &[2, 1, 0]));
-        let sent = sender.request(Transmit { to, msg: 7 }).effects();
+        let sent = sender.request(Transmit { to: Group::All, msg: 7 }).effects();
         assert_eq!(sent.len(), 3);
         for (node, effect) in (0..).zip(sent) {
             let Effect::Request(Transmit { msg, .. }) = effect else {
@@ -343,8 +340,7 @@ mod tests {
     fn skips_receivers_without_a_key() {
         let mut harness = TestHarness::new(Authenticator::<u8>::new(pre_shared_keyring(1, &[2])));
         harness.as_node(NodeId(1), 3).boot();
-        let to = Group::All;
-        let sent = harness.request(Transmit { to, msg: 7 }).effects();
+        let sent = harness.request(Transmit { to: Group::All, msg: 7 }).effects();
         assert_eq!(sent.len(), 1);
         assert_eq!(harness.marks(), ["no_key", "no_key"]);
     }

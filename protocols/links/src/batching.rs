@@ -85,9 +85,10 @@ impl<M: Payload> Protocol for BatchingLink<M> {
             Event::Request(Transmit { to, msg }) => {
                 let me = fx.me();
                 for to in to.receivers(me, &fx.env().overlay) {
-                    match to == me {
-                        true => fx.send(me, Batch(vec![msg.clone()])),
-                        false => self.enqueue(to, msg.clone(), fx),
+                    if to == me {
+                        fx.send(me, Batch(vec![msg.clone()]))
+                    } else {
+                        self.enqueue(to, msg.clone(), fx)
                     }
                 }
             }

@@ -91,7 +91,6 @@ impl<M: Payload> Protocol for EliminateDuplicates<M> {
                     fx.indicate(Arrival { from, msg: msg.msg });
                 }
             }
-            Event::Timer(never) => match never {},
         }
     }
 }

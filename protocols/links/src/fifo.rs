@@ -189,7 +189,6 @@ impl<M: Payload, Q: AtLeast<Reliable>> Protocol for FifoLink<M, Q> {
                     self.on_peer_incarnation(from, peer_incarnation, fx)
                 }
             },
-            Event::Timer(never) => match never {},
         }
     }
 
@@ -396,8 +395,7 @@ mod tests {
     fn sequence_numbers_are_per_receiver() {
         let mut harness = new_harness(0);
         harness.request(transmit_to_peer(7)).effects();
-        let to = Group::Others;
-        let effects = harness.request(Transmit { to, msg: 8 }).effects();
+        let effects = harness.request(Transmit { to: Group::Others, msg: 8 }).effects();
         assert_eq!(
             effects,
             [send_effect(PEER, seq(0, 0, 1, 8)), send_effect(NodeId(2), seq(0, 0, 0, 8))]

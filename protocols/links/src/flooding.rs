@@ -169,7 +169,6 @@ impl<M: Payload, Q: Guarantee> Protocol for Flooding<M, Q> {
             }
             Event::Request(Transmit { to, msg }) => self.on_transmit(to, msg, fx),
             Event::Indication(Arrival { from, msg: copy }) => self.on_copy(from, copy, fx),
-            Event::Timer(never) => match never {},
         }
     }
 }

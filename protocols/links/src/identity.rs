@@ -30,7 +30,6 @@ impl<M: Payload, Q: Guarantee> Protocol for IdentityLink<M, Q> {
             Event::Boot(_) => (),
             Event::Request(transmit) => fx.request(transmit),
             Event::Indication(arrival) => fx.indicate(arrival),
-            Event::Timer(never) => match never {},
         }
     }
 }

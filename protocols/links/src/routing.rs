@@ -102,6 +102,5 @@ fn handle_direct(event: Event<RoutingLayer>, fx: &mut impl Effects<RoutingLayer>
             Hop::Direct(msg) => fx.indicate(Arrival { from, msg }),
             Hop::Flooded(_) => fx.mark(WRONG_ROUTING_MODE),
         },
-        Event::Timer(never) => match never {},
     }
 }

@@ -38,7 +38,6 @@ impl<N: Payload, M: Payload, Q: Guarantee> Protocol for SharedLink<N, M, Q> {
                 Some(arrival) => fx.indicate(arrival),
                 None => fx.mark("link_wrong_role"),
             },
-            Event::Timer(never) => match never {},
         }
     }
 }

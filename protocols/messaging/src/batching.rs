@@ -172,10 +172,7 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
         let limit = batching.max_messages as usize;
         let count = self.unsent.iter().take(limit).take_while(fits).count();
         let is_full = count == limit || count < self.unsent.len();
-        match self.linger_elapsed || is_full {
-            true => count.max(1),
-            false => 0,
-        }
+        if self.linger_elapsed || is_full { count.max(1) } else { 0 }
     }
 
     fn has_change(&self, id: MessageId) -> bool {

@@ -27,8 +27,7 @@ pub(super) fn booted<P: Protocol>(layer: P) -> TestHarness<P> {
 /// Boots the second incarnation of `layer` from `disk`.
 pub(super) fn restarted<P: Protocol>(layer: P, disk: P::Disk) -> TestHarness<P> {
     let mut harness = TestHarness::new(layer);
-    let incarnation = 1;
-    harness.boot_with(Boot { disk, incarnation });
+    harness.boot_with(Boot { disk, incarnation: 1 });
     harness
 }
 

@@ -77,7 +77,6 @@ impl<P: Payload, G: AtLeast<BestEffort>> Protocol for UniformAllAck<P, G> {
             }
             // A perfect failure detector never revokes a suspicion.
             Event::Indication(Either::Right(DetectorEvent::Restore(_))) => (),
-            Event::Timer(never) => match never {},
         }
     }
 }

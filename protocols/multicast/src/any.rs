@@ -203,10 +203,7 @@ mod tests {
     /// relayed.
     #[test]
     fn runs_the_selected_algorithm() {
-        let send_effect = |msg| {
-            let to = Group::All;
-            Effect::<AnyReliable>::Request(Transmit { to, msg })
-        };
+        let send_effect = |msg| Effect::<AnyReliable>::Request(Transmit { to: Group::All, msg });
         let deliver_effect =
             Effect::<AnyReliable>::Indicate(Deliver { origin: NodeId(1), payload: 7 });
         let copy = Either::Right(data_message());

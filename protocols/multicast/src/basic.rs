@@ -43,7 +43,6 @@ impl<P: Payload, Q: AtLeast<Reliable>> Protocol for BestEffortMulticast<P, Q> {
             Event::Indication(Arrival { from, msg }) => {
                 fx.indicate(Deliver { origin: from, payload: msg })
             }
-            Event::Timer(never) => match never {},
         }
     }
 }

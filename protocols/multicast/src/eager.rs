@@ -96,7 +96,6 @@ impl<P: Payload> Protocol for EagerMulticast<P> {
             Event::Indication(Deliver { origin: from, payload: data }) => {
                 self.on_data(from, data, fx)
             }
-            Event::Timer(never) => match never {},
         }
     }
 }

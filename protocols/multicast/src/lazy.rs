@@ -82,7 +82,6 @@ impl<P: Payload, G: AtLeast<BestEffort>> Protocol for LazyMulticast<P, G> {
             }
             // A perfect failure detector never revokes a suspicion.
             Event::Indication(Either::Right(DetectorEvent::Restore(_))) => (),
-            Event::Timer(never) => match never {},
         }
     }
 }

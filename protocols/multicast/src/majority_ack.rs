@@ -61,7 +61,6 @@ impl<P: Payload, G: AtLeast<BestEffort>> Protocol for UniformMajorityAck<P, G> {
             Event::Indication(Deliver { origin: from, payload: data }) => {
                 self.on_data(from, data, fx)
             }
-            Event::Timer(never) => match never {},
         }
     }
 }

@@ -36,7 +36,6 @@ impl Protocol for ActivateAdversary {
                 fx.request(request);
             }
             Event::Indication(indication) => fx.indicate(indication),
-            Event::Timer(never) => match never {},
         }
     }
 }

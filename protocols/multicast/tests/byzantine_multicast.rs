@@ -58,9 +58,10 @@ impl Cluster<'_> {
         setup.fault_count =
             u32::try_from(self.byzantine_nodes.len()).expect("the value should fit in a u32");
         let mut sim = Sim::new(setup, |node: NodeId| {
-            let node_behaviors = match self.byzantine_nodes.contains(&node.0) {
-                true => vec![self.behavior.clone()],
-                false => vec![],
+            let node_behaviors = if self.byzantine_nodes.contains(&node.0) {
+                vec![self.behavior.clone()]
+            } else {
+                vec![]
             };
             Byzantine::new(&protocol, node_behaviors).over(AssumedLink::<_, Authenticated>::new())
         });
@@ -240,7 +241,6 @@ impl Protocol for FabricatingLayer {
                 }
                 fx.indicate(indication);
             }
-            Event::Timer(never) => match never {},
         }
     }
 }

@@ -90,7 +90,6 @@ impl Protocol for Mutant {
                     self.held.take().into_iter().for_each(|held| fx.indicate(held));
                 }
             },
-            Event::Timer(never) => match never {},
         }
     }
 }

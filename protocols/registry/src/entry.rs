@@ -152,11 +152,12 @@ impl RegistryEntry {
         }
         let Some(declared) = declarations else { return };
         for metric in declared.metrics {
-            match metrics::is_builtin(metric.name)
+            if metrics::is_builtin(metric.name)
                 || self.metrics.iter().any(|it| it.name == metric.name)
             {
-                true => report("metric", metric.name),
-                false => self.metrics.push(*metric),
+                report("metric", metric.name)
+            } else {
+                self.metrics.push(*metric)
             }
         }
         for mark in

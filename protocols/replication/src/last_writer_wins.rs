@@ -87,7 +87,6 @@ impl<V: Payload, Q: AtLeast<FairLoss>> Protocol for LastWriterWins<V, Q> {
                 fx.indicate(Reply::Value(id, self.values()))
             }
             Event::Indication(Arrival { msg, .. }) => self.on_update(msg, fx),
-            Event::Timer(never) => match never {},
         }
     }
 }
@@ -298,8 +297,7 @@ mod tests {
 
     fn send_effect(timestamp: Timestamp, value: u8) -> Effect<Replica> {
         let msg = Update { timestamp, value };
-        let to = Group::Others;
-        Effect::Request(Transmit { to, msg })
+        Effect::Request(Transmit { to: Group::Others, msg })
     }
 
     fn write_ack_effect(value: u8) -> Effect<Replica> {

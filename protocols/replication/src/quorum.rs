@@ -231,7 +231,6 @@ impl<V: Payload, Q: AtLeast<Reliable>> Protocol for QuorumRegister<V, Q> {
                 }
                 self.on_message(from, msg, fx);
             }
-            Event::Timer(never) => match never {},
         }
     }
 }
@@ -452,8 +451,7 @@ mod tests {
     }
 
     fn broadcast_effect(msg: Message) -> Effect<Replica> {
-        let to = Group::All;
-        Effect::Request(Transmit { to, msg })
+        Effect::Request(Transmit { to: Group::All, msg })
     }
 
     #[test]

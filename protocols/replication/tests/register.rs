@@ -57,7 +57,6 @@ impl Protocol for Mutant {
             Event::Indication(Reply::Changed(_))
                 if self.bug == Bug::SuppressesUpdates && fx.me() == NodeId(2) => {}
             Event::Indication(indication) => fx.indicate(indication),
-            Event::Timer(never) => match never {},
         }
     }
 }

@@ -144,7 +144,6 @@ impl<S: Service, Q: AtLeast<FairLoss>> Protocol for Server<S, Q> {
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(boot) => self.executor.boot(boot, fx),
-            Event::Request(never) => match never {},
             Event::Indication(arrival) if self.accepts(arrival.from, &arrival.msg, fx.nodes()) => {
                 self.executor.on_message(arrival, None, |_| Ok(Phase::Cpu), fx);
             }

@@ -54,9 +54,10 @@ impl<S: Service> ServerState<S> {
             return CallStatus::New;
         };
         if key.incarnation != session.incarnation {
-            return match key.incarnation > session.incarnation {
-                true => CallStatus::New,
-                false => CallStatus::Expired,
+            return if key.incarnation > session.incarnation {
+                CallStatus::New
+            } else {
+                CallStatus::Expired
             };
         }
         match session.records.get(&(key.seq, key.subcall)) {

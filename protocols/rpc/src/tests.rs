@@ -405,8 +405,7 @@ fn restart(
         }
     }
     harness.layer = Server::new(instant_capacity(), retention(), storage);
-    let incarnation = 1;
-    harness.boot_with(Boot { disk, incarnation });
+    harness.boot_with(Boot { disk, incarnation: 1 });
 }
 
 #[test]

@@ -123,12 +123,18 @@ impl Mutant {
             (Bug::OmitsOutcome, Either::Left(CallEvent::Finished { .. })) => (),
             (Bug::SkipsAddTwo, Either::Right(executed)) if is_add_two(&executed.request) => (),
             (Bug::SkipsAddTwo, Either::Left(CallEvent::Finished { key, attempts, .. })) => {
-                let outcome = CallOutcome::Unknown;
-                fx.indicate(Either::Left(CallEvent::Finished { key, outcome, attempts }));
+                fx.indicate(Either::Left(CallEvent::Finished {
+                    key,
+                    outcome: CallOutcome::Unknown,
+                    attempts,
+                }));
             }
             (Bug::ReportsRejection, Either::Left(CallEvent::Finished { key, attempts, .. })) => {
-                let outcome = CallOutcome::Rejected;
-                fx.indicate(Either::Left(CallEvent::Finished { key, outcome, attempts }));
+                fx.indicate(Either::Left(CallEvent::Finished {
+                    key,
+                    outcome: CallOutcome::Rejected,
+                    attempts,
+                }));
             }
             (Bug::DelaysOutcome, indication @ Either::Left(CallEvent::Finished { .. })) => {
                 let index = u32::try_from(self.delayed_outcomes.len())
@@ -320,9 +326,10 @@ fn random_faults(seed: u64) -> String {
     }
     for crash in 0..rng.random_range(0..4) {
         let duration_ms = rng.random_range(1..=400);
-        let trigger = match rng.random() {
-            true => format!("at: \"{}ms\"", 600 * crash + rng.random_range(0..600)),
-            false => format!("when: AfterEffects({})", rng.random_range(1..=120)),
+        let trigger = if rng.random() {
+            format!("at: \"{}ms\"", 600 * crash + rng.random_range(0..600))
+        } else {
+            format!("when: AfterEffects({})", rng.random_range(1..=120))
         };
         write!(text, "Crash(node: 0, {trigger}, for: \"{duration_ms}ms\"), ")
             .expect("writing to a String cannot fail");

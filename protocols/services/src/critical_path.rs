@@ -386,9 +386,10 @@ impl<'a> CallTree<'a> {
         // The time of the earlier attempts is attributed to their parts if those are most of it.
         let served = attempts.iter().rev().skip(1).filter_map(|it| it.served);
         let served_ns: u64 = served.map(|it| it.span.total.as_nanos()).sum();
-        let retries = match 2 * served_ns >= span.retries.as_nanos() {
-            true => String::new(),
-            false => format!("in the earlier attempts and the backoff of {edge}"),
+        let retries = if 2 * served_ns >= span.retries.as_nanos() {
+            String::new()
+        } else {
+            format!("in the earlier attempts and the backoff of {edge}")
         };
         // The rest of a lone successful attempt is the time of its request and its response.
         let transit = match attempts[..] {

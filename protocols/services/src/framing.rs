@@ -52,7 +52,6 @@ impl Protocol for Framing {
             Event::Boot(_) => (),
             Event::Request(request) => self.on_request(request, fx),
             Event::Indication(event) => self.on_event(event, fx),
-            Event::Timer(never) => match never {},
         }
     }
 }
@@ -176,9 +175,10 @@ impl Framing {
             if size >= FRAME_SIZE {
                 write(id, FRAME_SIZE, Message::Frame(Frame::Data(stream)), fx);
             }
-            match size > FRAME_SIZE {
-                true => backlog.push_front((size - FRAME_SIZE, msg)),
-                false => write(id, size % FRAME_SIZE, msg, fx),
+            if size > FRAME_SIZE {
+                backlog.push_front((size - FRAME_SIZE, msg))
+            } else {
+                write(id, size % FRAME_SIZE, msg, fx)
             }
             if !backlog.is_empty() {
                 connection.streams.push_back((stream, backlog));

@@ -272,9 +272,10 @@ impl<'a> Run<'a, '_> {
                 }
             }
             Op::Publish { coalesce, is_error } => {
-                let shared = match is_error {
-                    true => self.task.error(),
-                    false => CallResult::Success(Reply::Data(self.task.data.shared())),
+                let shared = if *is_error {
+                    self.task.error()
+                } else {
+                    CallResult::Success(Reply::Data(self.task.data.shared()))
                 };
                 let followers = self.state.followers.remove(&(
                     self.task.program,
@@ -419,10 +420,10 @@ impl<'a> Run<'a, '_> {
     }
 
     fn cache_command(&self, entry: &CacheEntry, command: Command) -> CacheCommand {
-        let (item, value) = match entry.is_per_call {
-            true => (CacheItem::Call(self.job.key), self.task.data.clone()),
-
-            false => (CacheItem::Row(self.job.request.key), self.task.data.shared()),
+        let (item, value) = if entry.is_per_call {
+            (CacheItem::Call(self.job.key), self.task.data.clone())
+        } else {
+            (CacheItem::Row(self.job.request.key), self.task.data.shared())
         };
         CacheCommand {
             prefix: entry.prefix,

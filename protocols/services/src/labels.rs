@@ -140,9 +140,10 @@ fn service_label(metrics: &dyn LabeledValues, service: &str) -> Label {
         let nodes =
             (0..NODES_MAX).filter_map(|index| metrics.value(metric, &format!("{service}.{index}")));
         let max = nodes.fold(mean, f64::max);
-        let imbalance = match max - mean >= IMBALANCE_MAX {
-            true => format!(" (max {}%)", rounded(100.0 * max)),
-            false => String::new(),
+        let imbalance = if max - mean >= IMBALANCE_MAX {
+            format!(" (max {}%)", rounded(100.0 * max))
+        } else {
+            String::new()
         };
         label.lines.push(format!("{text} {}%{imbalance}", rounded(100.0 * mean)));
         label.is_unhealthy |= max >= UTILIZATION_MAX;

@@ -223,9 +223,10 @@ impl<'a> Capture<'a> {
         }
         if self.playback.states_end.is_none() {
             for node in nodes {
-                let text = match Policy::of(self.scenario).caches_states {
-                    true => engine.format_state_cached(node),
-                    false => engine.nodes().format_state(node),
+                let text = if Policy::of(self.scenario).caches_states {
+                    engine.format_state_cached(node)
+                } else {
+                    engine.nodes().format_state(node)
                 };
                 let previous = self.states.entry(node).or_default();
                 self.state_bytes += text.len();

@@ -498,9 +498,10 @@ fn status(
     coverage: &PropertyCoverage,
 ) -> ExploredStatus {
     let is_liveness = matches!(assertion.kind, AssertionKind::Eventually { .. });
-    let evidence = match is_liveness {
-        true => &coverage.quiescent_states,
-        false => (&coverage.all_states).max(&coverage.quiescent_states),
+    let evidence = if is_liveness {
+        &coverage.quiescent_states
+    } else {
+        (&coverage.all_states).max(&coverage.quiescent_states)
     };
     let is_stopped = exploration.end == ExplorationEnd::Stopped;
     let inconclusive = |reason: &str| ExploredStatus::Inconclusive(reason.to_owned());

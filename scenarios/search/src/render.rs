@@ -288,9 +288,10 @@ impl SearchResult {
         let widths = rows.iter().map(|it| width(&it.subject));
         let aligned = widths.filter(|it| *it <= SUBJECT_WIDTH).max().unwrap_or_default();
         for Row { is_failure, subject, detail, footer } in rows {
-            let sign = match is_failure {
-                true => front_end.emphasize(Emphasis::Failure, "✘"),
-                false => front_end.emphasize(Emphasis::Warning, "?"),
+            let sign = if is_failure {
+                front_end.emphasize(Emphasis::Failure, "✘")
+            } else {
+                front_end.emphasize(Emphasis::Warning, "?")
             };
             if width(&subject) <= SUBJECT_WIDTH {
                 text += &columns(&format!("{sign} {subject:aligned$}"), 2 + aligned, &detail);
@@ -386,9 +387,10 @@ impl SearchResult {
             rows.push(Row::doubt(&format!("\"{name}\""), "not satisfied in any run".to_owned()));
         }
         for goal in &self.report.unreached_goals {
-            let detail = match goal.is_violation {
-                true => "not violated in any run, although that is expected",
-                false => "not satisfied in any run",
+            let detail = if goal.is_violation {
+                "not violated in any run, although that is expected"
+            } else {
+                "not satisfied in any run"
             };
             rows.push(Row::doubt(&goal.assertion, detail));
         }
@@ -430,8 +432,9 @@ fn width(text: &str) -> usize {
 
 /// Returns a line with two columns, or moves the right one below the left one if they do not fit.
 fn columns(left: &str, left_width: usize, right: &str) -> String {
-    match left_width + 3 + width(right) <= WIDTH {
-        true => format!("{left}   {right}\n"),
-        false => format!("{}\n{}", left.trim_end(), wrap("    ", right, "    ")),
+    if left_width + 3 + width(right) <= WIDTH {
+        format!("{left}   {right}\n")
+    } else {
+        format!("{}\n{}", left.trim_end(), wrap("    ", right, "    "))
     }
 }

@@ -187,9 +187,10 @@ impl Trial {
         }
         if let Some(message) = run.hosting_error() {
             self.inconclusive = Some(message.to_owned());
-            match Policy::of(scenario).tolerates_errors {
-                true => self.doubt("simulation", DoubtKind::Error, String::new),
-                false => self.has_hosting_error = true,
+            if Policy::of(scenario).tolerates_errors {
+                self.doubt("simulation", DoubtKind::Error, String::new)
+            } else {
+                self.has_hosting_error = true
             }
         }
     }

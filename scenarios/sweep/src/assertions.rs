@@ -224,12 +224,11 @@ impl Evaluator<'_> {
 
     fn undecided(&self, point: &SweepPoint<'_>) -> SweepAssertionResult {
         let runs = pluralize(self.doubtful_runs(point) as u64, "run");
-        let reason = match point.numbers(UNFINISHED).is_empty() {
-            true => {
-                "reached `stop.at` without becoming idle; add `when: Never` to `stop` if that is \
-                 intended"
-            }
-            false => "had operations that did not finish",
+        let reason = if point.numbers(UNFINISHED).is_empty() {
+            "reached `stop.at` without becoming idle; add `when: Never` to `stop` if that is \
+             intended"
+        } else {
+            "had operations that did not finish"
         };
         let place = Some(point.name(self.description)).filter(|it| !it.is_empty());
         let place = place.map_or(String::new(), |it| format!(" at {it}"));

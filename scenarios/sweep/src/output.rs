@@ -37,9 +37,8 @@ pub fn write_results(directory: &OutputPath, merged: &MergedSweep) -> io::Result
     let projected = groups.flat_map(|group| {
         let is_complete = group[0].names().eq(columns.iter().copied());
         let columns = &columns;
-        group.iter().map(move |row| match is_complete {
-            true => Cow::Borrowed(row),
-            false => Cow::Owned(row.project(columns)),
+        group.iter().map(move |row| {
+            if is_complete { Cow::Borrowed(row) } else { Cow::Owned(row.project(columns)) }
         })
     });
     let mut file = directory.join("runs.jsonl").create()?;

@@ -263,9 +263,12 @@ fn annotate_with_point(
 ) -> Vec<Diagnostic> {
     let values: Vec<String> =
         point.iter().map(|(name, value)| format!("{name} = {value}")).collect();
-    let note = |diagnostic: Diagnostic| match values.is_empty() {
-        true => diagnostic,
-        false => diagnostic.note(format!("at {}", values.join(", "))),
+    let note = |diagnostic: Diagnostic| {
+        if values.is_empty() {
+            diagnostic
+        } else {
+            diagnostic.note(format!("at {}", values.join(", ")))
+        }
     };
     diagnostics.into_iter().map(note).collect()
 }

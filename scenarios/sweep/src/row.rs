@@ -208,9 +208,10 @@ impl RunRow {
     /// column names. If this row's names are equal, the row reuses them. If they differ, they
     /// replace `names`.
     pub(super) fn share_names(mut self, names: &mut Arc<PackedStrings>) -> RunRow {
-        match self.names == *names {
-            true => self.names = Arc::clone(names),
-            false => *names = Arc::clone(&self.names),
+        if self.names == *names {
+            self.names = Arc::clone(names)
+        } else {
+            *names = Arc::clone(&self.names)
         }
         self
     }
@@ -261,9 +262,10 @@ impl RunRow {
         let has_plain_names = !needs_escaping(self.names.concatenated());
         for (name, value) in self.names().zip(self.values.iter()) {
             json.push(if json.is_empty() { '{' } else { ',' });
-            match has_plain_names {
-                true => quote_plain(&mut json, name),
-                false => quote(&mut json, name),
+            if has_plain_names {
+                quote_plain(&mut json, name)
+            } else {
+                quote(&mut json, name)
             }
             json.push(':');
             json.push_str(value);
@@ -394,9 +396,10 @@ fn needs_escaping(text: &str) -> bool {
 
 /// Appends `text` as a JSON string.
 fn quote(json: &mut String, text: &str) {
-    match needs_escaping(text) {
-        true => json.push_str(&serde_json::Value::from(text).to_string()),
-        false => quote_plain(json, text),
+    if needs_escaping(text) {
+        json.push_str(&serde_json::Value::from(text).to_string())
+    } else {
+        quote_plain(json, text)
     }
 }
 
@@ -434,16 +437,14 @@ impl UnmetAssertions {
             let (names, name) = match (deferrable_goal(result), result.class) {
                 (Some(goal), _) => (&mut all.unreached, goal),
                 (None, kind) => {
-                    let names = match result.is_violation() {
-                        true => &mut all.violated,
-                        false => &mut all.inconclusive,
+                    let names = if result.is_violation() {
+                        &mut all.violated
+                    } else {
+                        &mut all.inconclusive
                     };
                     let is_property =
                         matches!(kind, AssertionClass::Always | AssertionClass::Eventually);
-                    let name = match is_property {
-                        true => &result.subject,
-                        false => &result.text,
-                    };
+                    let name = if is_property { &result.subject } else { &result.text };
                     (names, name.clone())
                 }
             };

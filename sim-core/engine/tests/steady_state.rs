@@ -39,8 +39,6 @@ impl Protocol for Forwarder {
         let hops = match event {
             Event::Boot(_) => 0,
             Event::Indication(Arrival { msg, .. }) => msg.0 + 1,
-            Event::Request(never) => match never {},
-            Event::Timer(never) => match never {},
         };
         let to = fx.pick("next", NODES);
         fx.send(NodeId(to), Hops(hops));

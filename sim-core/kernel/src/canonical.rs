@@ -226,14 +226,10 @@ impl Serialize for MessagePart<'_> {
         impl Serialize for Contents<'_> {
             fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
                 let MessagePart { bytes, size, kind } = self.0;
-                match serializer.is_human_readable() {
-                    true => serializer.serialize_newtype_variant(
-                        CACHED_MARKER,
-                        size,
-                        kind,
-                        &Bytes(bytes),
-                    ),
-                    false => serializer.serialize_bytes(bytes),
+                if serializer.is_human_readable() {
+                    serializer.serialize_newtype_variant(CACHED_MARKER, size, kind, &Bytes(bytes))
+                } else {
+                    serializer.serialize_bytes(bytes)
                 }
             }
         }

@@ -333,9 +333,10 @@ impl Invariant {
     /// Returns the layers that this invariant applies to.
     fn matching_layers<'f, 'a>(&self, all_layers: &'f [NodeLayer<'a>]) -> Cow<'f, [NodeLayer<'a>]> {
         let applies = |entry: &NodeLayer<'_>| self.applies_to(entry.layer);
-        match all_layers.iter().all(applies) {
-            true => Cow::Borrowed(all_layers),
-            false => all_layers.iter().copied().filter(applies).collect(),
+        if all_layers.iter().all(applies) {
+            Cow::Borrowed(all_layers)
+        } else {
+            all_layers.iter().copied().filter(applies).collect()
         }
     }
 

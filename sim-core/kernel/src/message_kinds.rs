@@ -79,8 +79,7 @@ impl SearchState {
             if variant_count == 0 || self.depth == MAX_DEPTH {
                 return None;
             }
-            let variant = 0;
-            self.choices.push(ChosenVariant { variant, variant_count });
+            self.choices.push(ChosenVariant { variant: 0, variant_count });
         }
         self.depth += 1;
         Some(self.choices[self.depth - 1].variant)

@@ -52,12 +52,10 @@ pub fn first_word(summary: &str) -> &str {
 #[must_use]
 pub fn node_list(nodes: &[NodeId]) -> String {
     let listed = &nodes[..nodes.len().min(MAX_LISTED_NODES)];
-    let text = match listed.len() == 1 || listed.iter().any(|it| it.name().is_some()) {
-        true => listed.iter().map(|it| it.named().to_string()).collect::<Vec<_>>().join(", "),
-        false => format!(
-            "nodes {}",
-            listed.iter().map(|it| it.0.to_string()).collect::<Vec<_>>().join(", ")
-        ),
+    let text = if listed.len() == 1 || listed.iter().any(|it| it.name().is_some()) {
+        listed.iter().map(|it| it.named().to_string()).collect::<Vec<_>>().join(", ")
+    } else {
+        format!("nodes {}", listed.iter().map(|it| it.0.to_string()).collect::<Vec<_>>().join(", "))
     };
     match nodes.len() - listed.len() {
         0 => text,

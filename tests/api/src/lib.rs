@@ -27,7 +27,6 @@ impl Protocol for Process {
             Event::Boot(_) => return,
             Event::Request(Multicast(text)) => Message { origin: fx.me(), text },
             Event::Indication(Arrival { msg, .. }) => msg,
-            Event::Timer(never) => match never {},
         };
         if self.delivered.insert(message.clone()) {
             fx.send(Group::Others, message.clone());

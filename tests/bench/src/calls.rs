@@ -2,7 +2,9 @@
 //! next number after a response, and repeats the number after a timeout. This module has the
 //! parameters and the version for Stormglass.
 
-use engine::sim::{Repetition, Schedule, Target, FaultEffect, Fault, FaultDuration, NetworkPartition, Sim, Trigger};
+use engine::sim::{
+    Fault, FaultDuration, FaultEffect, NetworkPartition, Repetition, Schedule, Sim, Target, Trigger,
+};
 use engine::trace::FaultNumber;
 use kernel::prelude::*;
 
@@ -47,7 +49,10 @@ pub fn simulation(seconds: u64) -> Sim<'static, Echo> {
         number: FaultNumber(0),
         target: Target::Network,
         effect: FaultEffect::Partition(NetworkPartition::Isolated([SERVER].into_iter().collect())),
-        schedule: Schedule { repetition: Some(repetition), ..Schedule::once(Trigger::Start, length) },
+        schedule: Schedule {
+            repetition: Some(repetition),
+            ..Schedule::once(Trigger::Start, length)
+        },
     }];
     setup.fault_count = 1;
     Sim::new(setup, |_| Echo(0))

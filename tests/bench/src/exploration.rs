@@ -111,9 +111,10 @@ impl Model {
             _ => return,
         };
         for to in receivers {
-            match to == me {
-                true => self.handle(state, me, Some((me, message)), send),
-                false => send(to, message),
+            if to == me {
+                self.handle(state, me, Some((me, message)), send)
+            } else {
+                send(to, message)
             }
         }
     }
@@ -144,11 +145,9 @@ impl Protocol for Paxos {
     }
 
     fn invariants() -> Vec<Invariant> {
-        let rule = |nodes: &[NodeView<'_, Self>]| match agree(
-            nodes.iter().filter_map(|node| node.state()?.1.decided),
-        ) {
-            true => Ok(()),
-            false => Err("different decisions".to_owned()),
+        let rule = |nodes: &[NodeView<'_, Self>]| {
+            let decisions = nodes.iter().filter_map(|node| node.state()?.1.decided);
+            if agree(decisions) { Ok(()) } else { Err("different decisions".to_owned()) }
         };
         vec![Invariant::global::<Self>("agreement", "No two nodes decide differently.", rule)]
     }

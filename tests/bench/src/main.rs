@@ -146,10 +146,8 @@ fn plan(arguments: &Arguments) -> Vec<(Workload, Load, Vec<Subject>)> {
     let selected = |name: &str, prefixes: &[String]| {
         prefixes.is_empty() || prefixes.iter().any(|prefix| name.starts_with(prefix))
     };
-    let load = |workload: &Workload| match arguments.quick {
-        true => workload.quick,
-        false => Some(workload.load),
-    };
+    let load =
+        |workload: &Workload| if arguments.quick { workload.quick } else { Some(workload.load) };
     let all = ALL.iter().filter(|w| selected(w.name, &arguments.only));
     all.filter_map(|workload| {
         let load = load(workload)?;

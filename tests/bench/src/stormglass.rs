@@ -5,7 +5,9 @@ use std::fmt;
 
 use consensus::raft::{Raft, ReadMode, Settings};
 use consensus::replicated_log::LogRequest;
-use engine::sim::{Schedule, Target, FaultEffect, Fault, FaultDuration, Job, Repeat, Setup, Sim, Trigger};
+use engine::sim::{
+    Fault, FaultDuration, FaultEffect, Job, Repeat, Schedule, Setup, Sim, Target, Trigger,
+};
 use engine::trace::FaultNumber;
 use gossip::{Fanout, PushGossip};
 use kernel::prelude::*;
@@ -113,8 +115,8 @@ fn with_leader(nodes: u32, commands: u32) -> Setup {
     let slow = |node| Fault {
         number: FaultNumber(0),
         target: Target::Node(node),
-effect: FaultEffect::ClockDrift { ppm: -900_000 },
-schedule: Schedule::once(Trigger::Start, FaultDuration::Until(ELECTED)),
+        effect: FaultEffect::ClockDrift { ppm: -900_000 },
+        schedule: Schedule::once(Trigger::Start, FaultDuration::Until(ELECTED)),
     };
     setup.faults = (1..nodes).map(NodeId).map(slow).collect();
     setup.fault_count = 1;
@@ -198,8 +200,6 @@ impl Protocol for Forward {
             Event::Indication(Arrival { msg: Hops(n), .. }) => {
                 self.forward(Hops(n.wrapping_add(1)), fx);
             }
-            Event::Request(never) => match never {},
-            Event::Timer(never) => match never {},
         }
     }
 }

@@ -172,8 +172,7 @@ mod tests {
             let mut random = Random::new(pending);
             let mut push = |wheel: &mut Wheel, queue: &mut EventQueue, now: u64, handle: u32| {
                 let at = now + random.below(spread);
-                let node = 0;
-                let entry = QueueEntry { at, node, handle };
+                let entry = QueueEntry { at, node: 0, handle };
                 wheel.push(entry);
                 queue.push(entry);
             };

@@ -84,9 +84,12 @@ impl Line {
 
     /// Returns the limited queues of a path, with their rates.
     fn path(&self, from: usize, to: usize) -> Vec<(Queue, f64)> {
-        let edges = (from.min(to)..from.max(to)).map(|it| match from < to {
-            true => (Queue::Edge(it, it + 1), self.edges[it]),
-            false => (Queue::Edge(it + 1, it), self.edges[it]),
+        let edges = (from.min(to)..from.max(to)).map(|it| {
+            if from < to {
+                (Queue::Edge(it, it + 1), self.edges[it])
+            } else {
+                (Queue::Edge(it + 1, it), self.edges[it])
+            }
         });
         let ends =
             [(Queue::Uplink(from), self.uplinks[from]), (Queue::Downlink(to), self.downlinks[to])];

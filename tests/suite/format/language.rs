@@ -48,9 +48,8 @@ fn every_constructor_takes_positional_arguments_before_named_ones() {
         // This entry lists the operations of a protocol.
         parameters.retain(|it| *it != "do");
         let errors = |positional: usize| -> BTreeMap<String, String> {
-            let argument = |(index, name)| match index < positional {
-                true => format!("Zq{index}"),
-                false => format!("{name}: Zq{index}"),
+            let argument = |(index, name)| {
+                if index < positional { format!("Zq{index}") } else { format!("{name}: Zq{index}") }
             };
             let arguments: Vec<String> = parameters.iter().enumerate().map(argument).collect();
             let text = embed(&field.path, &format!("{option}({})", arguments.join(", ")));

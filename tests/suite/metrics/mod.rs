@@ -50,7 +50,6 @@ impl Protocol for Recorder {
                 fx.gauge("length", msg.as_str().len() as u64);
                 fx.indicate(Deliver { origin: from, payload: msg });
             }
-            Event::Timer(never) => match never {},
         }
     }
 }

@@ -34,10 +34,7 @@ pub fn all<T>(items: impl IntoIterator<Item = T>, mut check: impl FnMut(T) -> Ve
 
 /// Returns `Holds` if all items satisfy `predicate`, and `Violated` otherwise.
 pub fn always<T>(items: impl IntoIterator<Item = T>, predicate: impl FnMut(T) -> bool) -> Verdict {
-    match items.into_iter().all(predicate) {
-        true => Verdict::Holds,
-        false => Verdict::Violated,
-    }
+    if items.into_iter().all(predicate) { Verdict::Holds } else { Verdict::Violated }
 }
 
 /// The index, time and node of an observation in a history.

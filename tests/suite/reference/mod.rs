@@ -367,12 +367,10 @@ impl Comparison {
                 if Some(offline) == online && !is_hidden {
                     *counts.entry(offline).or_default() += 1;
                 } else {
-                    let class = match Some(offline) == online {
-                        true => format!("{} {}: no scope has the violation", key[0], key[1]),
-                        false => format!(
-                            "{} {}: reference {offline:?}, online {online:?}",
-                            key[0], key[1]
-                        ),
+                    let class = if Some(offline) == online {
+                        format!("{} {}: no scope has the violation", key[0], key[1])
+                    } else {
+                        format!("{} {}: reference {offline:?}, online {online:?}", key[0], key[1])
                     };
                     let example = || (0, case.report(diff.clone(), info, *within));
                     self.disagreements.entry(class).or_insert_with(example).0 += 1;

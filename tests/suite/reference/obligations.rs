@@ -120,9 +120,10 @@ impl History<'_> {
                 || (self.end.inactive_since.is_some() && since <= self.end.at);
             !is_at_rest && !self.covers(since.after(self.within))
         });
-        match is_too_short && condition(END).is_some() {
-            true => while_false.max(Verdict::Pending),
-            false => while_false,
+        if is_too_short && condition(END).is_some() {
+            while_false.max(Verdict::Pending)
+        } else {
+            while_false
         }
     }
 

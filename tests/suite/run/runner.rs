@@ -65,7 +65,6 @@ impl Protocol for Buggy {
                 }
                 fx.indicate(Deliver { origin: from, payload: msg });
             }
-            Event::Timer(never) => match never {},
         }
     }
 }

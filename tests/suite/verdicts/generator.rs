@@ -251,16 +251,15 @@ impl Generator {
             r#"Uniform(min: "1ms", max: "8ms")"#,
             r#"Uniform(min: "1ms", max: "18ms")"#,
         ]);
-        let errors = match self.has_assumed_links {
-            true => "",
-            false => self.choose(&["", "", "", ", loss: 0.15", ", duplicate: 0.2"]),
+        let errors = if self.has_assumed_links {
+            ""
+        } else {
+            self.choose(&["", "", "", ", loss: 0.15", ", duplicate: 0.2"])
         };
-        let timing = match self.rng.random_ratio(1, 12) {
-            true => format!(
-                r#", timing: PartiallySynchronous(gst: {}, bound: "20ms")"#,
-                self.time(10..150)
-            ),
-            false => String::new(),
+        let timing = if self.rng.random_ratio(1, 12) {
+            format!(r#", timing: PartiallySynchronous(gst: {}, bound: "20ms")"#, self.time(10..150))
+        } else {
+            String::new()
         };
         format!("network: (latency: {latency}{errors}){timing}")
     }

@@ -81,9 +81,10 @@ fn a_program_that_hangs_fails_until_it_is_fixed() {
             return Err("the saved failure passes with the bug".to_owned());
         }
         project.write("node.py", NODE);
-        match project.pass(&replay)?.contains("passes now") {
-            true => Ok(()),
-            false => Err("the saved failure does not pass with the fix".to_owned()),
+        if project.pass(&replay)?.contains("passes now") {
+            Ok(())
+        } else {
+            Err("the saved failure does not pass with the fix".to_owned())
         }
     });
 }

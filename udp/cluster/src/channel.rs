@@ -137,10 +137,7 @@ impl Noise {
         for gap in channel.gaps.iter().filter(|it| host_drops(it).is_refused) {
             self.has_relapsed |= recovered_by.is_some_and(|at| gap.first.since(at) < RELAPSE_TIME);
             recovered_by = gap.recovered_by;
-            match is_single(gap) {
-                true => self.single_refusals += 1,
-                false => self.longer_refusals += 1,
-            }
+            if is_single(gap) { self.single_refusals += 1 } else { self.longer_refusals += 1 }
         }
     }
 

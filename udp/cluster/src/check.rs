@@ -284,9 +284,10 @@ impl CheckedRun {
             FaultModel::CrashRecovery => "",
             _ => "; a restart is outside the protocol's fault model",
         };
-        let skipped = match scenario.workload.is_empty() {
-            true => "",
-            false => ", and skipped the requests that were due while it was down",
+        let skipped = if scenario.workload.is_empty() {
+            ""
+        } else {
+            ", and skipped the requests that were due while it was down"
         };
         let mut events = Vec::new();
         for recording in recordings {

@@ -238,14 +238,11 @@ impl RecordingFile {
             sources.add_with_trust(scenario_path.display().to_string(), &header.scenario, trust);
         let read_result = read(sources, source, &Overrides::default(), registry.entries());
         let scenario = read_result.scenario.ok_or_else(|| {
-            let problem = match read_result.unloaded_files.is_empty() {
-                true => {
-                    "cannot load the recorded scenario (was it recorded by a different program?)"
-                }
-                false => {
-                    "the recorded scenario would start a program; if you trust it, pass \
-                     `--allow-programs`"
-                }
+            let problem = if read_result.unloaded_files.is_empty() {
+                "cannot load the recorded scenario (was it recorded by a different program?)"
+            } else {
+                "the recorded scenario would start a program; if you trust it, pass \
+                 `--allow-programs`"
             };
             let text = format!("{}: {problem}", self.path.display());
             io::Error::new(io::ErrorKind::InvalidData, text)

@@ -223,9 +223,10 @@ impl ClockSync {
         }
         let now = (self.read_clock)();
         let is_mismatched = probe.scenario != self.scenario;
-        match is_mismatched {
-            true => self.mismatched.insert(probe.from),
-            false => self.mismatched.remove(&probe.from),
+        if is_mismatched {
+            self.mismatched.insert(probe.from)
+        } else {
+            self.mismatched.remove(&probe.from)
         };
         match (probe.kind, self.estimate) {
             (ProbeKind::Request { .. }, Some((epoch, alignment))) => self.outbound.push(Probe {
@@ -260,10 +261,7 @@ impl ClockSync {
 
     fn adopt(&mut self, epoch: i64, alignment: Alignment, now: i64) {
         if self.estimate.replace((epoch, alignment)).is_none() {
-            self.final_at = match epoch > now {
-                true => epoch - SETUP_TIME,
-                false => now + SETUP_TIME,
-            };
+            self.final_at = if epoch > now { epoch - SETUP_TIME } else { now + SETUP_TIME };
         }
     }
 }

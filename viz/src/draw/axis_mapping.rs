@@ -301,12 +301,14 @@ impl AxisMapping {
             let value = pow10(exponent);
             let labeled = (exponent - first) % stride == 0;
             if exponent >= first && (labeled || stride < 6) {
-                let label = match labeled {
-                    true if use_exponents => format_power_of_ten(floor_log10(
+                let label = if !labeled {
+                    String::new()
+                } else if use_exponents {
+                    format_power_of_ten(floor_log10(
                         self.number_format.to_display_unit(value) * (1.0 + 1e-9),
-                    )),
-                    true => self.number_format.format_value(value, 3),
-                    false => String::new(),
+                    ))
+                } else {
+                    self.number_format.format_value(value, 3)
                 };
                 self.ticks.push(Tick { value, label });
             }

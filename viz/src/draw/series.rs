@@ -120,11 +120,9 @@ fn axis_mappings(chart: &Chart, all_series: &[Series]) -> (AxisMapping, AxisMapp
     let xs = points().chain(with_gaps).map(|point| point.x).chain(curves().map(|(x, _)| *x));
     // The interval of a fraction may extend beyond 0 or 1, but the axis should not.
     let is_fraction = chart.y.unit == Unit::Fraction;
-    let clamp_fraction =
-        |point: &Point, end: f64| match is_fraction && (0.0..=1.0).contains(&point.y) {
-            true => end.clamp(0.0, 1.0),
-            false => end,
-        };
+    let clamp_fraction = |point: &Point, end: f64| {
+        if is_fraction && (0.0..=1.0).contains(&point.y) { end.clamp(0.0, 1.0) } else { end }
+    };
     let ys = points()
         .flat_map(|point| {
             [point.y, clamp_fraction(point, point.low), clamp_fraction(point, point.high)]

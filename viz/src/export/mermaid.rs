@@ -24,9 +24,10 @@ pub fn render(trace: &Trace, events: &[&TraceEvent]) -> String {
     nodes.remove(&NodeId::ALL);
     for node in &nodes {
         let name = trace.node_name(*node);
-        let _ = match trace.roles.is_empty() {
-            true => writeln!(output, "    participant {node}"),
-            false => writeln!(output, "    participant {node} as {}", escape(&name)),
+        let _ = if trace.roles.is_empty() {
+            writeln!(output, "    participant {node}")
+        } else {
+            writeln!(output, "    participant {node} as {}", escape(&name))
         };
     }
     let completed_messages: BTreeSet<u64> = events
@@ -49,10 +50,7 @@ pub fn render(trace: &Trace, events: &[&TraceEvent]) -> String {
                 (format!("{from}->>{node}"), summary.to_owned())
             }
             (TraceEventKind::Drop { reason, .. }, Some(peer)) => {
-                let (from, to) = match reason.is_at_receiver() {
-                    true => (peer, node),
-                    false => (node, peer),
-                };
+                let (from, to) = if reason.is_at_receiver() { (peer, node) } else { (node, peer) };
                 (format!("{from}-x{to}"), format!("{summary} ({})", reason.as_str()))
             }
             (
@@ -105,14 +103,13 @@ mod tests {
         let text = StringId(0);
         let to = NodeId(1);
         let from = NodeId(0);
-        let sent = SimTime::ZERO;
         let reason = DropReason::Lost(FaultNumber::UNCOUNTED);
         let events = [
             (0, TraceEventKind::Send { msg: 1, to, text }),
             (0, TraceEventKind::Send { msg: 2, to, text }),
             (0, TraceEventKind::Send { msg: 3, to, text }),
             (0, TraceEventKind::Drop { msg: 2, peer: to, text, reason }),
-            (1, TraceEventKind::Recv { msg: 1, from, sent, text }),
+            (1, TraceEventKind::Recv { msg: 1, from, sent: SimTime::ZERO, text }),
             (u32::MAX, TraceEventKind::Fault(FaultNumber(0))),
         ];
         let event = |(id, (node, kind)): (u64, (u32, TraceEventKind))| TraceEvent {

@@ -181,7 +181,6 @@ mod tests {
         let text = StringId(0);
         let n0 = NodeId(0);
         let n1 = NodeId(1);
-        let sent = SimTime::ZERO;
         let event = |id, cause, node, kind| TraceEvent {
             id,
             cause,
@@ -194,7 +193,12 @@ mod tests {
             events: vec![
                 event(1, 0, n0, TraceEventKind::Request(text)),
                 event(2, 1, n0, TraceEventKind::Send { msg: 1, to: n1, text }),
-                event(3, 2, n1, TraceEventKind::Recv { msg: 1, from: n0, sent, text }),
+                event(
+                    3,
+                    2,
+                    n1,
+                    TraceEventKind::Recv { msg: 1, from: n0, sent: SimTime::ZERO, text },
+                ),
                 event(4, 3, n1, TraceEventKind::Send { msg: 2, to: n0, text }),
                 event(5, 4, n1, TraceEventKind::Drop { msg: 2, peer: n0, text, reason }),
             ],

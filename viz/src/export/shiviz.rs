@@ -56,13 +56,12 @@ mod tests {
         let text = StringId(0);
         let from = NodeId(0);
         let to = NodeId(1);
-        let sent = SimTime::ZERO;
         let trace = Trace {
             events: vec![
                 event(1, 0, TraceEventKind::Request(text)),
                 event(2, 0, TraceEventKind::Send { msg: 1, to, text }),
                 event(3, 0, TraceEventKind::Fault(FaultNumber(0))),
-                event(4, 1, TraceEventKind::Recv { msg: 1, from, sent, text }),
+                event(4, 1, TraceEventKind::Recv { msg: 1, from, sent: SimTime::ZERO, text }),
             ],
             strings: vec!["hello".into()],
             ..Trace::default()

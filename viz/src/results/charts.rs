@@ -146,10 +146,8 @@ impl<'a> Plot<'a> {
         };
         let x = in_all(&|sweep| sweep.quantity(spec.x.unwrap_or(default_x)))?;
         let y = in_all(&|sweep| sweep.metric(spec.y.unwrap_or(cost)))?;
-        let along = match x.is_parameter {
-            true => x.clone(),
-            false => in_all(&|sweep| sweep.quantity(default_x))?,
-        };
+        let along =
+            if x.is_parameter { x.clone() } else { in_all(&|sweep| sweep.quantity(default_x))? };
         Ok(Plot { sweeps, spec, x, y, along })
     }
 
@@ -185,9 +183,10 @@ impl<'a> Plot<'a> {
         let mut points = Vec::new();
         for case in cases {
             let position = case.numeric_parameter(&self.along)?;
-            let x = match self.x.is_parameter {
-                true => Some(position),
-                false => Mean::from_samples(&case.numbers(&self.x.column)).map(|it| it.value),
+            let x = if self.x.is_parameter {
+                Some(position)
+            } else {
+                Mean::from_samples(&case.numbers(&self.x.column)).map(|it| it.value)
             };
             let theory = case.numbers(&format!("theory_{}", self.y.column));
             points.extend(x.map(|x| {

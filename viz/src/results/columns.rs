@@ -93,9 +93,10 @@ impl Results {
         }
         let scenario = self.info.scenario.clone();
         let metric = column.label.clone();
-        Err(match self.is_measured(name) {
-            true => ResultsError::NoValue { scenario, metric },
-            false => ResultsError::NotMeasured { scenario, metric },
+        Err(if self.is_measured(name) {
+            ResultsError::NoValue { scenario, metric }
+        } else {
+            ResultsError::NotMeasured { scenario, metric }
         })
     }
 

@@ -123,9 +123,10 @@ fn run_notes(series: &Named<Vec<Case<'_>>>) -> Vec<String> {
 fn link_overhead(cases: &[&Case<'_>], is_per_request: bool) -> Option<String> {
     let percent = |case: &&Case<'_>| {
         let sum = |column| case.numbers(column).iter().sum::<f64>();
-        let (added, sends) = match is_per_request {
-            true => (sum("link_overhead"), sum("messages_per_request")),
-            false => (sum("messages") - sum("sends"), sum("sends")),
+        let (added, sends) = if is_per_request {
+            (sum("link_overhead"), sum("messages_per_request"))
+        } else {
+            (sum("messages") - sum("sends"), sum("sends"))
         };
         (sends > 0.0).then(|| 100.0 * added / sends)
     };
@@ -160,9 +161,12 @@ fn describe_each(
             entry(&mut groups, description).push(name);
         }
     }
-    let groups = groups.into_iter().map(|(description, names)| match names.len() == series.len() {
-        true => description,
-        false => format!("{description} for {}", names.join(" and ")),
+    let groups = groups.into_iter().map(|(description, names)| {
+        if names.len() == series.len() {
+            description
+        } else {
+            format!("{description} for {}", names.join(" and "))
+        }
     });
     Some(groups.collect::<Vec<_>>().join("; ")).filter(|text| !text.is_empty())
 }

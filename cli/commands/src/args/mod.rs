@@ -63,9 +63,10 @@ pub struct Seed {
 
 fn parse_seed(text: &str) -> Result<Seed, &'static str> {
     let is_random = text == "random";
-    let value = match is_random {
-        true => 1 + std::hash::RandomState::new().hash_one(()) % (SearchPlan::DISTINCT_SEEDS - 1),
-        false => text.parse().map_err(|_| "expected an integer or `random`")?,
+    let value = if is_random {
+        1 + std::hash::RandomState::new().hash_one(()) % (SearchPlan::DISTINCT_SEEDS - 1)
+    } else {
+        text.parse().map_err(|_| "expected an integer or `random`")?
     };
     Ok(Seed { value, is_random })
 }

@@ -50,10 +50,7 @@ pub fn diff(
         Some(pair) => format_difference(out, traces, pair, [&args.first, &args.second]),
     });
     out.print(text);
-    Ok(match traces[0] == traces[1] {
-        true => Exit::Success,
-        false => Exit::Violated,
-    })
+    Ok(if traces[0] == traces[1] { Exit::Success } else { Exit::Violated })
 }
 
 fn format_title(out: Console, loaded_run: &LoadedRun) -> String {

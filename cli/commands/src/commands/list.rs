@@ -208,10 +208,8 @@ fn format_faults(reference: &Reference, layout: TableLayout) -> String {
 fn format_properties(registry: &Registry, layout: TableLayout) -> String {
     let listings = property_listings(registry);
     let row = |property: &PropertyListing| {
-        let labels = match layout.wrap {
-            true => property.labels.join(", "),
-            false => property.info.number.to_owned(),
-        };
+        let labels =
+            if layout.wrap { property.labels.join(", ") } else { property.info.number.to_owned() };
         [property.info.name, property.operator(), &labels, property.info.description]
             .map(str::to_owned)
     };

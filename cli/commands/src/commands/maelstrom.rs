@@ -336,9 +336,10 @@ impl MaelstromArgs {
             _ => format!(r#"at: "{}s""#, self.time_limit + FINAL_SECONDS),
         };
         // Faults refer to nodes by number, so the size is a parameter only without them.
-        let (size_param, size) = match self.nemesis.is_empty() {
-            true => (format!(r#""n": {nodes}, "#), r#""n + 1""#.to_owned()),
-            false => (String::new(), (nodes + 1).to_string()),
+        let (size_param, size) = if self.nemesis.is_empty() {
+            (format!(r#""n": {nodes}, "#), r#""n + 1""#.to_owned())
+        } else {
+            (String::new(), (nodes + 1).to_string())
         };
         let assertions: Vec<String> = self.assertions().iter().map(quote).collect();
         let rate = self.rate;
@@ -365,9 +366,10 @@ impl MaelstromArgs {
     /// Returns the program. As in Maelstrom, a file in the working directory needs no `./`.
     fn program(&self) -> String {
         let path = Path::new(&self.bin);
-        match path.components().count() == 1 && path.is_file() {
-            true => format!("./{}", self.bin),
-            false => self.bin.clone(),
+        if path.components().count() == 1 && path.is_file() {
+            format!("./{}", self.bin)
+        } else {
+            self.bin.clone()
         }
     }
 

@@ -242,10 +242,8 @@ pub fn sanitize(text: &str) -> Cow<'_, str> {
     if text.chars().all(is_printable) {
         return Cow::Borrowed(text);
     }
-    let escape = |c: char| match is_printable(c) {
-        true => c.to_string(),
-        false => c.escape_unicode().to_string(),
-    };
+    let escape =
+        |c: char| if is_printable(c) { c.to_string() } else { c.escape_unicode().to_string() };
     Cow::Owned(text.chars().map(escape).collect())
 }
 

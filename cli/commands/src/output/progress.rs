@@ -55,11 +55,10 @@ impl Progress {
         let interval = if self.prints_lines { LINE_INTERVAL } else { STATUS_INTERVAL };
         if self.last_printed.elapsed() >= interval {
             self.last_printed = Instant::now();
-            match self.prints_lines {
-                true => {
-                    print_line(format!("{}, {} s", status(), self.start_time.elapsed().as_secs()))
-                }
-                false => self.bar.set_message(status()),
+            if self.prints_lines {
+                print_line(format!("{}, {} s", status(), self.start_time.elapsed().as_secs()))
+            } else {
+                self.bar.set_message(status())
             }
         }
     }

@@ -149,10 +149,8 @@ impl Reference {
             .map(|option| {
                 let is_abbreviated =
                     options.len() > MAX_OPTIONS_WITH_SIGNATURES && path == "scenario.faults";
-                let signature = match is_abbreviated {
-                    true => option.clone(),
-                    false => self.signature(path, option),
-                };
+                let signature =
+                    if is_abbreviated { option.clone() } else { self.signature(path, option) };
                 (signature, option)
             })
             .collect();
@@ -399,9 +397,12 @@ impl Reference {
         let mut pieces: Vec<String> = doc
             .options
             .iter()
-            .map(|option| match doc.options.len() > MAX_OPTIONS_WITH_SIGNATURES {
-                true => format!("{option} |"),
-                false => format!("{} |", self.signature(&doc.path, option)),
+            .map(|option| {
+                if doc.options.len() > MAX_OPTIONS_WITH_SIGNATURES {
+                    format!("{option} |")
+                } else {
+                    format!("{} |", self.signature(&doc.path, option))
+                }
             })
             .collect();
         match pieces.last_mut() {

@@ -82,9 +82,10 @@ pub fn format_found(out: Console, name: &str, run: u64, minimized: &MinimizedSce
     let text =
         format!("run {run} violates {}{}, {label}:", failure.property, failure.describe_needs());
     let title = out.style(Style::Bold, name);
-    match name.chars().count() + 3 + text.chars().count() <= WIDTH {
-        true => format!("{title}   {text}\n"),
-        false => format!("{title}\n  {}\n", wrap_note(&text)),
+    if name.chars().count() + 3 + text.chars().count() <= WIDTH {
+        format!("{title}   {text}\n")
+    } else {
+        format!("{title}\n  {}\n", wrap_note(&text))
     }
 }
 

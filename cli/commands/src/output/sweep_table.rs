@@ -145,9 +145,10 @@ impl<'a> PointTable<'a> {
         let has_interval =
             metric == self.description.cost && self.points.iter().any(|it| varies(it, metric));
         self.add_column(&column.label, |point| {
-            let mut cell = match has_interval {
-                true => format_estimate(mean(point, metric), &unit),
-                false => format_mean(point, metric, &unit),
+            let mut cell = if has_interval {
+                format_estimate(mean(point, metric), &unit)
+            } else {
+                format_mean(point, metric, &unit)
             };
             if point.rows.iter().any(|row| row.is_cut_short()) {
                 cell.push('*');

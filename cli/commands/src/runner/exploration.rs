@@ -114,14 +114,16 @@ fn format_header(
     let count = |count: u8, one: &str, many: &str| {
         format!("{count} {}", if count == 1 { one } else { many })
     };
-    let losses = match exploration.is_reduced && !scenario.links.is_assumed() {
-        true => "any number of losses (at no extra cost)".to_owned(),
-        false => count(bounds.losses, "loss", "losses"),
+    let losses = if exploration.is_reduced && !scenario.links.is_assumed() {
+        "any number of losses (at no extra cost)".to_owned()
+    } else {
+        count(bounds.losses, "loss", "losses")
     };
     let unused_timers =
-        match exploration.end == ExplorationEnd::Complete && !exploration.reached_timer_bound {
-            true => " (no execution needs more)",
-            false => "",
+        if exploration.end == ExplorationEnd::Complete && !exploration.reached_timer_bound {
+            " (no execution needs more)"
+        } else {
+            ""
         };
     let start =
         if from > 0 { format!("seed {} after event {from}", scenario.seed) } else { String::new() };

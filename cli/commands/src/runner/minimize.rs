@@ -37,9 +37,10 @@ pub fn minimize(scenario: &Scenario, failure: &Failure, out: Console) -> Minimiz
     let deadline = shrink_deadline(None, scenario);
     let minimized = shrink(scenario, failure, ShrinkOptions::default(), &|| {
         with_progress(&Progress::increment);
-        match deadline.is_some_and(|deadline| Instant::now() > deadline) {
-            true => ControlFlow::Break(()),
-            false => interrupt::poll(),
+        if deadline.is_some_and(|deadline| Instant::now() > deadline) {
+            ControlFlow::Break(())
+        } else {
+            interrupt::poll()
         }
     });
     with_progress(&|progress| progress.finish());
@@ -71,9 +72,12 @@ pub fn failure_path(
         1 => format!("{words}.ron"),
         _ => format!("{words}-{number}.ron"),
     });
-    let is_free = |path: &OutputPath| match path.exists() {
-        true => fs::read_to_string(path).is_ok_and(|text| is_same(path, text)),
-        false => !original_path(path).exists(),
+    let is_free = |path: &OutputPath| {
+        if path.exists() {
+            fs::read_to_string(path).is_ok_and(|text| is_same(path, text))
+        } else {
+            !original_path(path).exists()
+        }
     };
     names.map(|name| dir.join(name)).find(is_free).unwrap_or_else(|| dir.clone())
 }

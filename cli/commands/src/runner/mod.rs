@@ -308,15 +308,18 @@ impl FinishedRun {
         if report.verdict != Verdict::Pass && is_reproducible && !args.is_typed_run {
             footer.push(("reproduce", report.reproduce.clone()));
         }
-        let name =
-            saved.as_ref().ok().map(|saved| match title_width.is_some() || args.has_more_runs {
-                true => RunName::directory(&saved.path),
-                false => RunName::latest(&args.runs_dir),
-            });
+        let name = saved.as_ref().ok().map(|saved| {
+            if title_width.is_some() || args.has_more_runs {
+                RunName::directory(&saved.path)
+            } else {
+                RunName::latest(&args.runs_dir)
+            }
+        });
         if let (Ok(saved), Some(name)) = (saved, &name) {
-            footer.push(match saved.has_trace {
-                true => ("view", name.command("view")),
-                false => ("saved", saved.path.display().to_string()),
+            footer.push(if saved.has_trace {
+                ("view", name.command("view"))
+            } else {
+                ("saved", saved.path.display().to_string())
             });
         }
         let wall_time = out.is_terminal().then_some(self.wall_time);

@@ -28,12 +28,13 @@ pub fn long_report(out: Console, root: &Path, run: &str) -> Result<String, Error
 /// Checks that re-executing the saved run `name` has reproduced it.
 pub fn check_reproduced(root: &Path, name: &str, run: &Run) -> Result<(), Error> {
     let (report, _) = run_directory::read_report(root, name).map_err(Error::read)?;
-    match report.fingerprint == format_fingerprint(run.fingerprint) {
-        true => Ok(()),
-        false => Err(Error::usage(format!(
+    if report.fingerprint == format_fingerprint(run.fingerprint) {
+        Ok(())
+    } else {
+        Err(Error::usage(format!(
             "this plot repeats the run in the simulator, which does not reproduce `{name}`; it ran \
-             over UDP or with another build"
-        ))),
+         over UDP or with another build"
+        )))
     }
 }
 

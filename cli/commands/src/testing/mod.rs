@@ -57,9 +57,8 @@ fn silence_protocol_panics() {
     static INSTALL: Once = Once::new();
     INSTALL.call_once(|| {
         let previous = take_hook();
-        set_hook(Box::new(move |panic| match is_simulating() {
-            true => record_panic_location(panic),
-            false => previous(panic),
+        set_hook(Box::new(move |panic| {
+            if is_simulating() { record_panic_location(panic) } else { previous(panic) }
         }));
     });
 }

@@ -42,9 +42,10 @@ fn call_store(state: &Mutex<State>, me: &Value, mut body: Value) -> Value {
 fn execute(state: &Mutex<State>, me: &Value, mut steps: Vec<Value>) -> Vec<Value> {
     let is_read_only = steps.iter().all(|step| step[0] == "r");
     loop {
-        let old = match is_read_only && std::env::args().any(|it| it == "--bug") {
-            true => state.lock().unwrap().cached.clone(),
-            false => call_store(state, me, json!({"type": "read"}))["value"].take(),
+        let old = if is_read_only && std::env::args().any(|it| it == "--bug") {
+            state.lock().unwrap().cached.clone()
+        } else {
+            call_store(state, me, json!({"type": "read"}))["value"].take()
         };
         let mut new = old.clone();
         new["version"] = (old["version"].as_u64().unwrap_or(0) + 1).into();

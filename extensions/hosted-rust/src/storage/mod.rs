@@ -50,9 +50,10 @@ impl PageCache {
     }
 
     fn ensure_exists(&self, name: &str) -> io::Result<()> {
-        match self.files.names.contains_key(name) {
-            true => Ok(()),
-            false => Err(io::Error::new(ErrorKind::NotFound, format!("there is no file `{name}`"))),
+        if self.files.names.contains_key(name) {
+            Ok(())
+        } else {
+            Err(io::Error::new(ErrorKind::NotFound, format!("there is no file `{name}`")))
         }
     }
 

@@ -119,9 +119,10 @@ impl Backend<'_> {
             }
         };
         document.text = text.ok_or("the text has no place for this change; edit it by hand")?;
-        match self.load(&document)?.1.identity() == before.identity() {
-            true => Err("this does not change the scenario".to_owned()),
-            false => Ok(document.text.into()),
+        if self.load(&document)?.1.identity() == before.identity() {
+            Err("this does not change the scenario".to_owned())
+        } else {
+            Ok(document.text.into())
         }
     }
 }

@@ -107,9 +107,10 @@ impl Backend<'_> {
         {
             let assumed =
                 changed.with_in_variant("links", &format!("Assumed({})", required.name()))?;
-            changed = match scenario.links.is_assumed() && self.load(&assumed).is_ok() {
-                true => assumed,
-                false => changed.with_in_variant("links", required.name())?,
+            changed = if scenario.links.is_assumed() && self.load(&assumed).is_ok() {
+                assumed
+            } else {
+                changed.with_in_variant("links", required.name())?
             };
         }
         self.load(&changed)?;

@@ -31,9 +31,10 @@ impl Backend<'_> {
         let opens_at = at_ns.map(SimTime::from_nanos).or_else(|| failure_time(&scenario, &report));
         (self.send)(&Reply::Progress("Recording events", 0, None));
         crate::time_series::measure_plotted(&mut scenario, &[], run.metrics.events);
-        let playback = match run.metrics.events <= WINDOW_EVENTS as u64 {
-            true => playback(&scenario, None),
-            false => Some(excerpt(&scenario, opens_at.unwrap_or(SimTime::ZERO), WINDOW_EVENTS)),
+        let playback = if run.metrics.events <= WINDOW_EVENTS as u64 {
+            playback(&scenario, None)
+        } else {
+            Some(excerpt(&scenario, opens_at.unwrap_or(SimTime::ZERO), WINDOW_EVENTS))
         };
         let mut playback =
             playback.filter(|it| it.fingerprint == run.fingerprint).ok_or_else(|| {

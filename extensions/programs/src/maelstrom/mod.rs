@@ -165,9 +165,10 @@ impl StateMachine for MaelstromNode {
     type Timer = Timer;
 
     fn start(settings: &MaelstromSettings, cx: &Context<Self>) -> Self {
-        MaelstromNode(match settings.roles().accepts_requests(cx.me()) {
-            true => Role::Server(Box::new(Server::start(settings, cx))),
-            false => Role::Services(Services::default()),
+        MaelstromNode(if settings.roles().accepts_requests(cx.me()) {
+            Role::Server(Box::new(Server::start(settings, cx)))
+        } else {
+            Role::Services(Services::default())
         })
     }
 

@@ -30,12 +30,11 @@ impl Supervisor {
                 let is_shared = operation & FUTEX_PRIVATE_FLAG == 0;
                 let limit = if is_requeue || is_shared { usize::MAX } else { value as usize };
                 let count = self.wake_futex_waiters(limit, |waiter, other, value| {
-                    match waiter.process.id == thread.process.id {
-                        true => other == address,
-                        false => {
-                            is_shared
-                                && (other == address || waiter.id.read(other, value.len()) != value)
-                        }
+                    if waiter.process.id == thread.process.id {
+                        other == address
+                    } else {
+                        is_shared
+                            && (other == address || waiter.id.read(other, value.len()) != value)
                     }
                 });
                 return Outcome::Return(count);

@@ -212,12 +212,12 @@ fn write_all(
 ) -> Option<Outcome> {
     let bytes = Transfer::of(thread).gather(thread);
     while let Some(rest @ [_, ..]) = bytes.get(thread.transferred..) {
-        let result = match is_pipe {
-            true if file.is_ready(POLLOUT) => {
-                rustix::io::write(&file, &rest[..rest.len().min(PIPE_BUF)])
-            }
-            true => Err(Errno::AGAIN),
-            false => rustix::net::send(&file, rest, SendFlags::DONTWAIT | SendFlags::NOSIGNAL),
+        let result = if !is_pipe {
+            rustix::net::send(&file, rest, SendFlags::DONTWAIT | SendFlags::NOSIGNAL)
+        } else if file.is_ready(POLLOUT) {
+            rustix::io::write(&file, &rest[..rest.len().min(PIPE_BUF)])
+        } else {
+            Err(Errno::AGAIN)
         };
         match result {
             Ok(length) => thread.transferred += length,

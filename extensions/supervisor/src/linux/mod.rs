@@ -324,9 +324,10 @@ impl Supervisor {
         for other in self.threads.iter_mut().filter(|it| matches!(it.state, State::Spinning)) {
             other.wait.deadline.get_or_insert(self.now + if is_spinning { SPIN_PAUSE } else { 0 });
         }
-        match retries && !self.on_system_call(&mut thread) {
-            true => self.threads.push_back(thread),
-            false => self.run(thread, is_spinning),
+        if retries && !self.on_system_call(&mut thread) {
+            self.threads.push_back(thread)
+        } else {
+            self.run(thread, is_spinning)
         }
         true
     }

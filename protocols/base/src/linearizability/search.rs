@@ -384,10 +384,12 @@ impl<'a, S: SequentialSpec> Search<'a, S> {
         let Some(level) = self.stack.last_mut() else {
             return;
         };
-        match is_new(&mut self.seen, &level.linearized, &configuration) {
-            true if first => level.expand(self.history, self.mode, configuration),
-            true => level.deferred.push_back(configuration),
-            false => (),
+        if is_new(&mut self.seen, &level.linearized, &configuration) {
+            if first {
+                level.expand(self.history, self.mode, configuration);
+            } else {
+                level.deferred.push_back(configuration);
+            }
         }
     }
 
@@ -477,11 +479,10 @@ impl Level {
     ) {
         let is_relaxed = mode == SearchMode::Relaxed;
         let may_be_next = |group: &usize| {
-            let used = match is_relaxed {
-                true if configuration.used[0] >= history.pending_count => return false,
-                true => 0,
-                false => configuration.used[*group],
-            };
+            if is_relaxed && configuration.used[0] >= history.pending_count {
+                return false;
+            }
+            let used = if is_relaxed { 0 } else { configuration.used[*group] };
             let begun = history.pending[*group].invoked_at(used);
             begun.is_some_and(|begun| begun <= self.horizon)
         };

@@ -196,9 +196,10 @@ impl<'h> Inference<'h> {
         }
         let mut sorted = values.to_vec();
         sorted.sort();
-        match sorted.is_sorted_by(|a, b| a < b) {
-            true => Ok(()),
-            false => anomaly("duplicate-elements", &[reader], key, "T1 read one value twice"),
+        if sorted.is_sorted_by(|a, b| a < b) {
+            Ok(())
+        } else {
+            anomaly("duplicate-elements", &[reader], key, "T1 read one value twice")
         }
     }
 

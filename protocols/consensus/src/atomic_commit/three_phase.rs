@@ -434,9 +434,8 @@ mod tests {
     #[test]
     fn restarted_process_only_requests_decision() {
         let mut harness = boot_process(2);
-        let disk = TransactionLog::default();
-        let incarnation = 1;
-        let requests = harness.boot_with(Boot { disk, incarnation }).effects();
+        let requests =
+            harness.boot_with(Boot { disk: TransactionLog::default(), incarnation: 1 }).effects();
         assert_eq!(requests.last(), Some(&send_effect(Group::Others, StateRequest)));
         assert_eq!(receive(&mut harness, 1, StateRequest), []);
         let effects = receive(&mut harness, 1, Decision(TransactionOutcome::Abort));

@@ -414,10 +414,9 @@ mod tests {
         assert_eq!(harness.timer(TwoPhaseTimer::Timeout).effects(), []);
         assert_eq!(harness.marks(), ["blocked"]);
         let mut disk = TransactionLog::default();
-        let incarnation = 1;
         disk.apply(TransactionLogRecord::Voted);
         let mut harness = new_harness(1);
-        assert_eq!(harness.boot_with(Boot { disk, incarnation }).effects(), []);
+        assert_eq!(harness.boot_with(Boot { disk, incarnation: 1 }).effects(), []);
         assert_eq!(receive(&mut harness, 1, Prepare), [vote]);
         let effects = receive(&mut harness, 1, Decision(TransactionOutcome::Commit));
         assert_eq!(effects.last(), Some(&send_effect(NodeId(1), Ack)));
@@ -426,10 +425,9 @@ mod tests {
 
     #[test]
     fn restarted_coordinator_without_decision_aborts() {
-        let disk = TransactionLog::default();
-        let incarnation = 1;
         let mut harness = new_harness(0);
-        let effects = harness.boot_with(Boot { disk, incarnation }).effects();
+        let effects =
+            harness.boot_with(Boot { disk: TransactionLog::default(), incarnation: 1 }).effects();
         assert_eq!(effects[2], Effect::Indicate(Decide(TransactionOutcome::Abort)));
         assert_eq!(effects[3], send_effect(Group::Others, Decision(TransactionOutcome::Abort)));
     }

@@ -52,8 +52,7 @@ fn prepare(signer: u32, proposal: &Proposal<char>) -> Message<char> {
 }
 
 fn broadcast(msg: Message<char>) -> Effect<Replica> {
-    let to = Group::Others;
-    Effect::Request(Transmit { to, msg })
+    Effect::Request(Transmit { to: Group::Others, msg })
 }
 
 /// Drives backup 1 until it has prepared `command` at the given sequence number.
@@ -74,9 +73,8 @@ fn commits_after_quorum_of_commit_messages() {
     assert_eq!(receive(&mut harness, 2, Message::Commit(expected_proposal.clone())), []);
     assert_eq!(receive(&mut harness, 2, Message::Commit(expected_proposal.clone())), []);
     let committed = receive(&mut harness, 3, Message::Commit(expected_proposal));
-    let index = 1;
     let command = 'a';
-    let expected = Effect::Indicate(LogIndication::Committed { index, command });
+    let expected = Effect::Indicate(LogIndication::Committed { index: 1, command });
     assert!(committed.contains(&expected), "{committed:?}");
 }
 

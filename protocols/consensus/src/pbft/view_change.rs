@@ -194,9 +194,10 @@ impl<C: Payload> Pbft<C> {
         self.last_assigned = max_s.max(self.low_watermark());
         self.has_broadcast_pending = false;
         self.indicate_primary(fx);
-        match self.pending_requests.is_empty() {
-            true => fx.disarm(ViewChangeTimer),
-            false => fx.arm(ViewChangeTimer, self.current_timeout()),
+        if self.pending_requests.is_empty() {
+            fx.disarm(ViewChangeTimer)
+        } else {
+            fx.arm(ViewChangeTimer, self.current_timeout())
         }
         if let Some(stable) = stable {
             self.adopt_stable_checkpoint(stable, fx);

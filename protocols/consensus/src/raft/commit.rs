@@ -35,9 +35,10 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
             return;
         }
         let match_indexes: Vec<u64> = match_indexes.collect();
-        let index = match self.settings.has_bug(Bug::CommitsMostCommonIndex) {
-            true => most_common_index(&match_indexes),
-            false => majority_index(match_indexes),
+        let index = if self.settings.has_bug(Bug::CommitsMostCommonIndex) {
+            most_common_index(&match_indexes)
+        } else {
+            majority_index(match_indexes)
         };
         // An entry from an earlier term can still be overwritten, even if a majority has stored it
         // (paper, Figure 8).

@@ -66,9 +66,10 @@ fn election_safety<C: Payload, Q: AtLeast<FairLoss>>(
     a: &Raft<C, Q>,
     b: &Raft<C, Q>,
 ) -> InvariantResult {
-    match a.is_leader() && b.is_leader() && a.current_term() == b.current_term() {
-        true => Err(format!("both are leaders in term {}", a.current_term())),
-        false => Ok(()),
+    if a.is_leader() && b.is_leader() && a.current_term() == b.current_term() {
+        Err(format!("both are leaders in term {}", a.current_term()))
+    } else {
+        Ok(())
     }
 }
 
@@ -116,11 +117,10 @@ fn leader_append_only<C: Payload, Q>(
         first if first > old.last_included_index => new.position(index) == Some(old.last),
         first => new.checksum(first, index) == old.checksum,
     };
-    match is_kept {
-        true => Ok(()),
-        false => {
-            Err(format!("the leader overwrote or deleted one of the entries up to index {index}"))
-        }
+    if is_kept {
+        Ok(())
+    } else {
+        Err(format!("the leader overwrote or deleted one of the entries up to index {index}"))
     }
 }
 
@@ -258,10 +258,7 @@ fn match_index_never_decreases<C, Q>(
 }
 
 fn check_never_decreases(name: impl Display, before: u64, after: u64) -> InvariantResult {
-    match after < before {
-        true => Err(format!("{name} decreased from {before} to {after}")),
-        false => Ok(()),
-    }
+    if after < before { Err(format!("{name} decreased from {before} to {after}")) } else { Ok(()) }
 }
 
 /// Returns the first index up to `last` at which the logs differ or either log has no entry. Skips

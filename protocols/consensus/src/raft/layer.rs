@@ -88,10 +88,7 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         let members = self.settings.members.unwrap_or(fx.nodes());
         self.persistent.log.set_initial_members((0..members).map(NodeId).collect());
         self.restore_snapshot(fx);
-        match campaigns {
-            true => self.on_election_timeout(fx),
-            false => self.reset_election_timer(fx),
-        }
+        if campaigns { self.on_election_timeout(fx) } else { self.reset_election_timer(fx) }
     }
 
     /// Dispatches a message to its handler.

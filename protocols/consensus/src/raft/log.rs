@@ -221,9 +221,10 @@ impl<C: Clone + Serialize> RaftLog<C> {
     /// last included entry, retain the entries after it. Otherwise discard the entire log.
     pub fn compact(&mut self, snapshot: Snapshot) {
         let last = snapshot.last_included;
-        let suffix = match self.position(last.index) == Some(last) {
-            true => self.entries_after(last.index, u32::MAX).to_vec(),
-            false => Vec::new(),
+        let suffix = if self.position(last.index) == Some(last) {
+            self.entries_after(last.index, u32::MAX).to_vec()
+        } else {
+            Vec::new()
         };
         self.snapshot = snapshot;
         self.entries.clear();

@@ -35,13 +35,13 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         if !may_change {
             return fx.mark("change_postponed");
         }
-        match is_addition {
-            // The configuration already satisfies the request. Append it again unchanged, because
-            // the requester retries until it sees a configuration entry commit.
-            _ if is_redundant => (),
-            true => members.push(node),
-            false => members.retain(|member| *member != node),
+        if !is_addition {
+            members.retain(|member| *member != node);
+        } else if !is_redundant {
+            members.push(node);
         }
+        // A redundant request appends the configuration again unchanged, because the requester
+        // retries until it sees a configuration entry commit.
         if !members.is_empty() {
             if !is_redundant {
                 fx.mark("membership_changed");

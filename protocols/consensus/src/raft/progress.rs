@@ -55,9 +55,10 @@ impl FollowerProgress {
     pub fn on_success(&mut self, index: u64) {
         self.match_index = self.match_index.max(index);
         self.snapshot_offset = 0;
-        self.next_index = match self.is_probing {
-            true => self.match_index + 1,
-            false => self.next_index.max(self.match_index + 1),
+        self.next_index = if self.is_probing {
+            self.match_index + 1
+        } else {
+            self.next_index.max(self.match_index + 1)
         };
         self.is_probing = false;
     }
@@ -65,9 +66,10 @@ impl FollowerProgress {
     /// Lowers `next_index` after a rejection, using the follower's hint. Returns `false` if the
     /// rejection is stale or changes nothing.
     pub fn on_rejection(&mut self, rejected_index: u64, reject_hint: u64) -> bool {
-        let is_stale = match self.is_probing {
-            true => rejected_index + 1 != self.next_index,
-            false => rejected_index <= self.match_index,
+        let is_stale = if self.is_probing {
+            rejected_index + 1 != self.next_index
+        } else {
+            rejected_index <= self.match_index
         };
         let next_index = rejected_index.min(reject_hint + 1).max(self.match_index + 1);
         // A follower that has lost its disk rejects the same probe forever. To avoid a busy loop, a

@@ -60,9 +60,10 @@ impl ProtocolSpec for RaftSettings {
         const WITH_ALL_MEMBERS: &[Variation] = &[SAMPLE_COMMANDS, CHANGES];
         const WITH_NON_MEMBERS: &[Variation] = &[SAMPLE_COMMANDS.forfeits(LIVENESS), CHANGES];
         let removes = workload.iter().any(|it| matches!(it, LogRequest::Remove(_)));
-        match removes || self.members.is_some() {
-            true => Some(WITH_NON_MEMBERS),
-            false => Some(WITH_ALL_MEMBERS),
+        if removes || self.members.is_some() {
+            Some(WITH_NON_MEMBERS)
+        } else {
+            Some(WITH_ALL_MEMBERS)
         }
     }
 

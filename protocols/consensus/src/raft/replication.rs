@@ -308,9 +308,10 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         }
         // Figure 2, AppendEntries RPC, receiver rule 5: if `leader_commit` > `commit_index`, set
         // `commit_index` to the minimum of `leader_commit` and the index of the last new entry.
-        match self.settings.has_bug(Bug::CopiesCommitIndex) {
-            true => self.copy_leader_commit(leader_commit, fx),
-            false => self.commit_to(leader_commit.min(last_new_index), fx),
+        if self.settings.has_bug(Bug::CopiesCommitIndex) {
+            self.copy_leader_commit(leader_commit, fx)
+        } else {
+            self.commit_to(leader_commit.min(last_new_index), fx)
         }
         AppendResult::Success(last_new_index)
     }

@@ -19,9 +19,10 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
     /// Replaces the committed entries up to `last_index` with a snapshot of `state`.
     pub(super) fn compact(&mut self, last_index: u64, state: Vec<u8>, fx: &mut impl Effects<Self>) {
         let log = &self.persistent.log;
-        let last_index = match self.settings.has_bug(Bug::CompactsUncommitted) {
-            true => log.last().index,
-            false => last_index.min(self.commit_index),
+        let last_index = if self.settings.has_bug(Bug::CompactsUncommitted) {
+            log.last().index
+        } else {
+            last_index.min(self.commit_index)
         };
         if let Some(last_included) =
             log.position(last_index).filter(|last_included| *last_included != log.last_included())

@@ -55,7 +55,6 @@ impl Protocol for Mutant {
                 }
                 _ => fx.indicate(decision),
             },
-            Event::Timer(never) => match never {},
         }
     }
 }

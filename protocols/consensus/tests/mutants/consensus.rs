@@ -53,7 +53,6 @@ impl Protocol for Mutant {
                 Bug::DecidesOtherValue if is_buggy_node => fx.indicate(Decide(3 - decision.0)),
                 _ => fx.indicate(decision),
             },
-            Event::Timer(never) => match never {},
         }
     }
 }

@@ -89,7 +89,6 @@ impl Protocol for CentralServer {
             }
             Event::Request(_) => (),
             Event::Indication(Arrival { from, msg }) => self.on_message(from, msg, fx),
-            Event::Timer(never) => match never {},
         }
     }
 }
@@ -178,8 +177,7 @@ mod tests {
 
     fn grant_to(to: u32) -> Effect<CentralServer> {
         let to = Group::One(NodeId(to));
-        let msg = Message::Grant;
-        Effect::Request(Transmit { to, msg })
+        Effect::Request(Transmit { to, msg: Message::Grant })
     }
 
     #[test]
@@ -201,7 +199,6 @@ mod tests {
         let grant = arrival_from(1, Message::Grant);
         let effects = harness.boot().indication(grant).effects();
         let to = Group::One(NodeId(1));
-        let msg = Message::Release;
-        assert_eq!(effects, [Effect::Request(Transmit { to, msg })]);
+        assert_eq!(effects, [Effect::Request(Transmit { to, msg: Message::Release })]);
     }
 }

@@ -88,7 +88,6 @@ impl Protocol for LamportExclusion {
             Event::Request(ExclusionRequest::Enter) => self.on_enter(fx),
             Event::Request(ExclusionRequest::Exit) => self.on_exit(fx),
             Event::Indication(Arrival { from, msg }) => self.on_message(from, msg, fx),
-            Event::Timer(never) => match never {},
         }
     }
 }

@@ -91,7 +91,6 @@ impl Protocol for RicartAgrawala {
                 Message::Request(_) => fx.mark("exclusion_message_rejected"),
                 Message::Reply => self.on_reply(from, fx),
             },
-            Event::Timer(never) => match never {},
         }
     }
 }
@@ -211,14 +210,12 @@ mod tests {
 
     fn reply(from: u32) -> Arrival<Message> {
         let from = NodeId(from);
-        let msg = Message::Reply;
-        Arrival { from, msg }
+        Arrival { from, msg: Message::Reply }
     }
 
     fn reply_to(to: u32) -> TestEffect {
         let to = Group::One(NodeId(to));
-        let msg = Message::Reply;
-        Effect::Request(Transmit { to, msg })
+        Effect::Request(Transmit { to, msg: Message::Reply })
     }
 
     /// Process 0 sends its request at Lamport time 1. The request of process 1 has the same time

@@ -429,9 +429,10 @@ impl<Q: AtLeast<Reliable>> LeaseManager<Q> {
     fn grant(&mut self, to: NodeId, request_id: RequestId, fx: &mut impl Effects<Self>) {
         self.manager.lease = LeaseState::Granted(to, request_id);
         fx.arm(Timer::TermExpired, self.settings.term);
-        let grant = match self.settings.use_wall_clock {
-            true => Message::GrantUntil(request_id, fx.now().after(self.settings.term)),
-            false => Message::Grant(request_id),
+        let grant = if self.settings.use_wall_clock {
+            Message::GrantUntil(request_id, fx.now().after(self.settings.term))
+        } else {
+            Message::Grant(request_id)
         };
         fx.send(to, grant);
     }

@@ -83,7 +83,6 @@ impl Protocol for ChandyLamport {
                 }
                 Message::Marker(snapshot) => self.on_marker(from, snapshot, fx),
             },
-            Event::Timer(never) => match never {},
         }
     }
 }

@@ -244,8 +244,7 @@ mod tests {
         ];
         let mut metrics = DetectorMetrics::default();
         let mistakes = observations.iter().zip(1..).map(|(observation, event)| {
-            let at = SimTime::ZERO;
-            assert_eq!(metrics.observe(Moment { at, event }, observation), Ok(()));
+            assert_eq!(metrics.observe(Moment { at: SimTime::ZERO, event }, observation), Ok(()));
             metrics.mistakes.len()
         });
         assert_eq!(mistakes.collect::<Vec<_>>(), [0, 0, 0, 0, 0, 1]);
@@ -286,8 +285,7 @@ mod tests {
         ];
         let mut metrics = DetectorMetrics::default();
         for (observation, event) in observations.iter().zip(1..) {
-            let at = SimTime::ZERO;
-            assert_eq!(metrics.observe(Moment { at, event }, observation), Ok(()));
+            assert_eq!(metrics.observe(Moment { at: SimTime::ZERO, event }, observation), Ok(()));
         }
         assert_eq!(
             (metrics.mistakes.len(), metrics.detection.totals()[0].durations.count()),

@@ -31,10 +31,7 @@ impl MembershipList {
     pub(super) fn record(&self, member: NodeId, is_initial_member: bool) -> MemberRecord {
         let initial = || MemberRecord {
             incarnation: Incarnation::default(),
-            state: match is_initial_member {
-                true => MemberState::Alive,
-                false => MemberState::Left,
-            },
+            state: if is_initial_member { MemberState::Alive } else { MemberState::Left },
         };
         let stored_record = self.records.get(&member).copied();
         stored_record.unwrap_or_else(initial)

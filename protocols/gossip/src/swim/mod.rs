@@ -238,7 +238,6 @@ impl Protocol for Swim {
                 self.incarnation.refutations = u32::from(!fx.is_initial_member(me));
                 self.on_period(fx);
             }
-            Event::Request(never) => match never {},
             Event::Indication(Arrival { from, msg }) => self.on_message(from, msg, fx),
             Event::Timer(Timer::Period) => self.on_period(fx),
             Event::Timer(Timer::PingTimeout) => self.on_ping_timeout(fx),

@@ -61,9 +61,10 @@ impl ReceiveWindow {
     /// Inserts a sequence number whose status is [`SeqStatus::New`].
     fn insert(&mut self, seq: u64) {
         let (word, bit) = bit_position(seq);
-        match seq == self.watermark && seq < u64::MAX {
-            true => self.watermark += 1,
-            false => self.bits.get_or_insert_default()[word] |= bit,
+        if seq == self.watermark && seq < u64::MAX {
+            self.watermark += 1
+        } else {
+            self.bits.get_or_insert_default()[word] |= bit
         }
         self.advance_watermark();
     }

@@ -69,7 +69,6 @@ impl<M: Payload> Protocol for TcpLink<M> {
                 }
             }
             Event::Indication(event) => self.on_socket_event(event, fx),
-            Event::Timer(never) => match never {},
         }
     }
 }

@@ -60,9 +60,10 @@ impl RetransmissionTimer {
 
     /// Returns the current retransmission timeout.
     pub(super) fn rto(&self) -> SimDuration {
-        let rto = match self.rtt.has_sample() {
-            true => self.rtt.rto().saturating_add(RTO_MARGIN),
-            false => INITIAL_RTO,
+        let rto = if self.rtt.has_sample() {
+            self.rtt.rto().saturating_add(RTO_MARGIN)
+        } else {
+            INITIAL_RTO
         };
         rto.saturating_mul(1 << self.backoffs.min(16)).min(MAX_RTO)
     }

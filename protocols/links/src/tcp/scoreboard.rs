@@ -121,10 +121,12 @@ impl Scoreboard {
         now: LocalTime,
     ) -> bool {
         let (order, rtt) = self.latest;
-        let reordering_window = match self.has_reordering {
-            true => srtt,
-            false if is_recovering || self.sacked >= DUPLICATE_THRESHOLD => SimDuration::ZERO,
-            false => SimDuration::from_nanos(srtt.as_nanos() / 4),
+        let reordering_window = if self.has_reordering {
+            srtt
+        } else if is_recovering || self.sacked >= DUPLICATE_THRESHOLD {
+            SimDuration::ZERO
+        } else {
+            SimDuration::from_nanos(srtt.as_nanos() / 4)
         };
         let before = self.pipe;
         self.deadline = None;

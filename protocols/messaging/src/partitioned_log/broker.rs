@@ -162,7 +162,6 @@ impl<Q: AtLeast<FairLoss>> Protocol for Broker<Q> {
                     self.report_counts(self.store.counts(), fx);
                 }
             }
-            Event::Request(never) => match never {},
             Event::Indication(Arrival { from, msg }) => match msg {
                 Either::Left(ProducerMessage::Publish { id, publish })
                     if id.producer.node == from =>
@@ -489,9 +488,10 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         fx: &mut impl Effects<Self>,
     ) {
         let group = self.settings.groups.group_of(member);
-        match self.claims.owner(group) == Some((member, token)) {
-            true => self.serve_fetch(group, from, fx),
-            false => Self::fence(member, token, from.partition, fx),
+        if self.claims.owner(group) == Some((member, token)) {
+            self.serve_fetch(group, from, fx)
+        } else {
+            Self::fence(member, token, from.partition, fx)
         }
     }
 

@@ -14,8 +14,7 @@ pub(super) struct CapturedEffects<'a, P: Protocol> {
 
 impl<'a, P: Protocol> CapturedEffects<'a, P> {
     pub(super) const fn new(env: &'a mut Env) -> Self {
-        let effects = Vec::new();
-        CapturedEffects { effects, env }
+        CapturedEffects { effects: Vec::new(), env }
     }
 }
 

@@ -221,7 +221,6 @@ impl<Q: AtLeast<FairLoss>> Protocol for LogConsumer<Q> {
                 }
                 self.on_heartbeat(fx);
             }
-            Event::Request(never) => match never {},
             Event::Indication(Arrival { from, msg: Either::Right(msg) })
                 if from == self.settings.broker =>
             {
@@ -287,9 +286,10 @@ fn check_bounded_buffer<Q: AtLeast<FairLoss>>(
 /// Communication with the broker.
 impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
     fn on_heartbeat(&mut self, fx: &mut impl Effects<Self>) {
-        match self.has_left {
-            true => self.request_details(fx),
-            false => self.send_heartbeat_and_retry(fx),
+        if self.has_left {
+            self.request_details(fx)
+        } else {
+            self.send_heartbeat_and_retry(fx)
         }
         fx.arm(LogConsumerTimer::Heartbeat, self.settings.heartbeat_interval);
     }
@@ -664,11 +664,12 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
             self.produce(partition, fx);
         }
         if self.commits_without_output(partition) {
-            match self.settings.has_partition_leaders {
+            if self.settings.has_partition_leaders {
                 // The partition leader has not received the `Leave` message, so the consumer
                 // rejects its own commit.
-                true => fx.mark("commit_rejected"),
-                false => self.commit(partition, fx),
+                fx.mark("commit_rejected")
+            } else {
+                self.commit(partition, fx)
             }
         }
         self.has_left = false;
@@ -693,9 +694,10 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
                     return self.rejoin(partition, fx);
                 }
                 self.reset_poll_timer(fx);
-                match self.produces_output(partition) {
-                    true => self.produce(partition, fx),
-                    false => self.finish_batch(partition, fx),
+                if self.produces_output(partition) {
+                    self.produce(partition, fx)
+                } else {
+                    self.finish_batch(partition, fx)
                 }
             } else if self.event_awaiting_details().is_some() {
                 return self.request_details(fx);

@@ -109,7 +109,6 @@ impl<Q: AtLeast<FairLoss>> Protocol for QuorumBroker<Q> {
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),
-            Event::Request(never) => match never {},
             Event::Indication(Either::Left(indication)) => match indication {
                 LogIndication::Leader { term, leader } => self.on_leader(term, leader, fx),
                 LogIndication::Committed { index, command } => {

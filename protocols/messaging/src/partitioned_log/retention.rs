@@ -80,8 +80,7 @@ impl Retention {
         // Report the removals before the write. A crash can then cause a duplicate report, but
         // never a missing one.
         for (LogRecord { id, .. }, reason) in removed {
-            let failures = 0;
-            fx.indicate(MessageEvent::Removed { id, reason, failures });
+            fx.indicate(MessageEvent::Removed { id, reason, failures: 0 });
         }
         changes
     }

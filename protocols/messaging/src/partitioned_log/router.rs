@@ -73,7 +73,6 @@ impl<N: Payload, Q: AtLeast<FairLoss>> Protocol for LeaderRouter<N, Q> {
             }
             Event::Request(transmit) => self.route(transmit.msg, fx),
             Event::Indication(arrival) => self.on_message(arrival, fx),
-            Event::Timer(never) => match never {},
         }
     }
 }
@@ -151,7 +150,6 @@ impl<Q: AtLeast<FairLoss>> Protocol for ConsumerLink<Q> {
                 fx.send(to, Partitioned { partition, msg });
             }
             Event::Indication(arrival) => fx.indicate(arrival.map(|partitioned| partitioned.msg)),
-            Event::Timer(never) => match never {},
         }
     }
 }

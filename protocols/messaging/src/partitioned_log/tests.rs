@@ -165,8 +165,7 @@ fn group_without_offset_follows_reset_policy() {
     let from_start = [(1, assign(1, &[position(0, 0)]))];
     assert_eq!(join_with_policy(OffsetReset::Earliest).0, from_start);
     let generation = generation(1);
-    let partition = 0;
-    let no_offset = GroupMessage::NoOffset { generation, partition };
+    let no_offset = GroupMessage::NoOffset { generation, partition: 0 };
     assert_eq!(join_with_policy(OffsetReset::None).0, [(1, no_offset)]);
     let (assigned, mut harness) = join_with_policy(OffsetReset::Latest);
     assert_eq!(assigned, [(1, assign(1, &[position(0, 2)]))]);
@@ -497,8 +496,7 @@ fn slow_consumer_leaves_and_rejoins() {
     assert_eq!(sent_messages(harness.timer(LogConsumerTimer::Heartbeat).effects()), []);
     let on_completion = sent_messages(harness.timer(LogConsumerTimer::ProcessingDone).effects());
     let from = position(0, 0);
-    let end = 1;
-    let commits = GroupMessage::Commit { generation, from, end };
+    let commits = GroupMessage::Commit { generation, from, end: 1 };
     let rejoin = GroupMessage::Poll {
         incarnation: 0,
         generation: Generation::default(),

@@ -178,9 +178,9 @@ fn recovering_consumer_may_repeat_only_its_own_effect() {
             Observation::Recovered(node),
             Observation::Indicated(node, &report),
         ]);
-        let at = SimTime::ZERO;
         let mut events = all.iter().zip(0..);
-        let holds = events.all(|(it, event)| checker.observe(Moment { at, event }, it).is_ok());
+        let holds = events
+            .all(|(it, event)| checker.observe(Moment { at: SimTime::ZERO, event }, it).is_ok());
         assert_eq!(holds, expected);
     }
 }
@@ -238,8 +238,7 @@ fn counts_must_sum_to_number_of_records() {
     let with = |counts: [u64; 2]| {
         let counted = (1..).zip(counts).map(|(node, count)| {
             let key = Text::from("ann");
-            let group = 0;
-            (NodeId(node), MessageEvent::Counted { key, count, group, partition: None })
+            (NodeId(node), MessageEvent::Counted { key, count, group: 0, partition: None })
         });
         let both = [published(0), published(1), accepted(0), accepted(1)];
         let history: Vec<_> =
@@ -291,9 +290,7 @@ fn a_byzantine_producer_need_not_commit_its_change() {
 fn counts_that_a_takeover_loses_are_not_exact() {
     let request = MessagingRequest::Publish(Publish::with_key("ann"));
     let key = Text::from("ann");
-    let count = 1;
-    let group = 0;
-    let counted = (NodeId(0), MessageEvent::Counted { key, count, group, partition: None });
+    let counted = (NodeId(0), MessageEvent::Counted { key, count: 1, group: 0, partition: None });
     let history = [published(0), accepted(0), counted, took_over(1, 1, None)];
     let mut facts = observations(&history);
     facts.insert(0, Observation::Requested(PRODUCER, &request));
@@ -318,8 +315,7 @@ fn partitioned(seq: u32, partition: u32) -> (NodeId, MessageEvent) {
 fn replay_does_not_excuse_duplicates_before_its_offset() {
     let with_start = |start_offset| {
         let replay = Replay::for_all_groups(start_offset);
-        let partition = None;
-        let replayed = (NodeId(0), MessageEvent::Replayed { id: id(9), replay, partition });
+        let replayed = (NodeId(0), MessageEvent::Replayed { id: id(9), replay, partition: None });
         violated(&[read(1, 0, 0, 4), replayed, read(1, 0, 0, 4)])
     };
     assert_eq!(with_start(4), [""; 0]);

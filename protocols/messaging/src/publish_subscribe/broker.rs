@@ -127,7 +127,6 @@ impl<Q: AtLeast<FairLoss>> Protocol for Broker<Q> {
                 self.store = boot.disk;
                 self.notify_all(0, fx);
             }
-            Event::Request(never) => match never {},
             Event::Indication(Arrival { from, msg }) => match msg {
                 Message::Request { id, request } if id.producer.node == from => {
                     self.on_request(id, request, fx);
@@ -212,9 +211,10 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
                         self.write(SessionChange::Retained(event.clone()), fx);
                     }
                     // A duplicate event does not count toward a watch.
-                    let watchers = match self.store.has_published(id) {
-                        true => BTreeSet::new(),
-                        false => self.triggered_watchers(&event.topic, fx),
+                    let watchers = if self.store.has_published(id) {
+                        BTreeSet::new()
+                    } else {
+                        self.triggered_watchers(&event.topic, fx)
                     };
                     if self.settings.qos == QoS::AtMostOnce {
                         let subscribers = self.store.subscribers(&event.topic).into_iter();
@@ -223,9 +223,10 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
                         }
                         return;
                     }
-                    let change = match skipped.is_empty() {
-                        true => SessionChange::Published(event.clone()),
-                        false => SessionChange::PublishedExcept(event.clone(), skipped),
+                    let change = if skipped.is_empty() {
+                        SessionChange::Published(event.clone())
+                    } else {
+                        SessionChange::PublishedExcept(event.clone(), skipped)
                     };
                     self.write(change, fx);
                     for node in watchers {

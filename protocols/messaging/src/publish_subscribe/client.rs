@@ -220,9 +220,10 @@ impl<Q: AtLeast<FairLoss>> Client<Q> {
         };
         fx.disarm(RequestRetryTimer(id));
         match request {
-            Some(Request::Publish { .. }) => fx.indicate(match is_accepted {
-                true => Indication::Accepted(id),
-                false => Indication::Rejected(id),
+            Some(Request::Publish { .. }) => fx.indicate(if is_accepted {
+                Indication::Accepted(id)
+            } else {
+                Indication::Rejected(id)
             }),
             Some(Request::Subscribe(pattern)) => fx.indicate(Indication::Subscribed(pattern)),
             Some(Request::Unsubscribe(pattern)) => fx.indicate(Indication::Unsubscribed(pattern)),

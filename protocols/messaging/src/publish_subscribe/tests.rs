@@ -274,8 +274,7 @@ fn subscribe() -> Request {
 
 fn publish() -> Request {
     let topic = "a".into();
-    let retain = false;
-    Request::Publish { topic, retain }
+    Request::Publish { topic, retain: false }
 }
 
 /// The broker detects stale subscription changes by their sequence numbers, so the client must send

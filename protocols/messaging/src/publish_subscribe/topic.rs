@@ -22,8 +22,7 @@ pub struct Topic {
 impl From<&str> for Topic {
     fn from(name: &str) -> Topic {
         let name = name.into();
-        let headers = Vec::new();
-        Topic { name, headers }
+        Topic { name, headers: Vec::new() }
     }
 }
 

@@ -204,9 +204,10 @@ impl Queues {
             if let Some(NodeId(node)) = queue.readers.iter().find(|node| !consumers.contains(node))
             {
                 let title = format!("node {node} does not consume from `{}`", queue.name.as_str());
-                let label = match first <= last {
-                    true => &format!("its consumers are nodes {first} to {last}"),
-                    false => "it has no consumers",
+                let label = if first <= last {
+                    &format!("its consumers are nodes {first} to {last}")
+                } else {
+                    "it has no consumers"
                 };
                 reader.error(ErrorKind::OutOfRange, queue.name.span, title, label);
             }

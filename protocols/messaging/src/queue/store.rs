@@ -204,8 +204,7 @@ impl Disk for QueueStore {
                 self.accepted_ids.insert_from(id.producer, id.seq);
                 for offset in offsets {
                     if let Some(dead_letter) = self.dead_letters.remove(&offset) {
-                        let failures = 0;
-                        let requeued = StoredMessage { expires_at, failures, ..dead_letter };
+                        let requeued = StoredMessage { expires_at, failures: 0, ..dead_letter };
                         self.messages.insert(self.next_offset, requeued);
                         self.next_offset += 1;
                     }

@@ -117,7 +117,6 @@ impl<Q: AtLeast<FairLoss>> Protocol for SagaService<Q> {
                 }
                 self.report_capacity(fx);
             }
-            Event::Request(never) => match never {},
             // Capacity reports from other services are meant for coordinators.
             Event::Indication(Arrival { msg: Message::HasCapacity(_), .. }) => (),
             Event::Indication(Arrival { from, msg }) => self.on_request(from, msg, fx),

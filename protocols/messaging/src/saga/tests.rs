@@ -78,8 +78,7 @@ fn restart_with<D: Disk>(writes: impl IntoIterator<Item = D::Write>) -> Boot<D> 
     for write in writes {
         disk.apply(write);
     }
-    let incarnation = 1;
-    Boot { disk, incarnation }
+    Boot { disk, incarnation: 1 }
 }
 
 #[test]
@@ -95,9 +94,11 @@ fn coordinator_resumes_sagas_only_from_persisted_log() {
 
 fn service(bug: Option<Bug>) -> TestHarness<TestService> {
     let capacity = Some(1);
-    let report_interval = None;
-    let mut harness =
-        TestHarness::new(SagaService::new(ServiceSettings { capacity, report_interval, bug }));
+    let mut harness = TestHarness::new(SagaService::new(ServiceSettings {
+        capacity,
+        report_interval: None,
+        bug,
+    }));
     harness.boot();
     harness
 }

@@ -110,7 +110,6 @@ impl<P: Payload> Protocol for Bracha<P> {
                 DoubleEchoMessage::Echo { id, payload } => self.on_echo(from, id, payload, fx),
                 DoubleEchoMessage::Ready { id, payload } => self.on_ready(from, id, payload, fx),
             },
-            Event::Timer(never) => match never {},
         }
     }
 }

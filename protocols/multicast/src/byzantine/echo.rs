@@ -77,7 +77,6 @@ impl<P: Payload> Protocol for AuthenticatedEcho<P> {
                 EchoMessage::Send { id, payload } => self.on_send(from, id, payload, fx),
                 EchoMessage::Echo { id, payload } => self.on_echo(from, id, payload, fx),
             },
-            Event::Timer(never) => match never {},
         }
     }
 }

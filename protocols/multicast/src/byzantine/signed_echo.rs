@@ -115,7 +115,6 @@ impl<P: Payload> Protocol for SignedEcho<P> {
                     self.on_final(from, id, payload, &certificate, fx)
                 }
             },
-            Event::Timer(never) => match never {},
         }
     }
 }

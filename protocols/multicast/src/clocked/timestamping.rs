@@ -64,7 +64,6 @@ impl<C: Clock, P: Payload, G: Guarantee> Protocol for ClockedMulticast<C, P, G> 
                     fx.indicate(Indication::Delivered { message, timestamp, sent_at });
                 }
             }
-            Event::Timer(never) => match never {},
         }
     }
 

@@ -78,7 +78,6 @@ impl<P: Payload, G: AtLeast<Reliable>> Protocol for CausalPastMulticast<P, G> {
             Event::Boot(boot) => self.ids.boot(boot.incarnation),
             Event::Request(Multicast(payload)) => self.on_multicast(payload, fx),
             Event::Indication(Deliver { payload: data, .. }) => self.on_data(data, fx),
-            Event::Timer(never) => match never {},
         }
     }
 }

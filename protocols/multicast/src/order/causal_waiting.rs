@@ -138,7 +138,6 @@ impl<P: Payload, G: AtLeast<Reliable>> Protocol for CausalMulticast<P, G> {
             Event::Boot(_) => self.delivered = vec![0; fx.nodes() as usize],
             Event::Request(Multicast(payload)) => self.on_multicast(payload, fx),
             Event::Indication(Deliver { origin, payload }) => self.on_data(origin, payload, fx),
-            Event::Timer(never) => match never {},
         }
     }
 }

@@ -85,7 +85,6 @@ impl<P: Payload, G: AtLeast<Reliable>> Protocol for FifoMulticast<P, G> {
                 fx.request(Multicast(FifoMessage { seq, payload }));
             }
             Event::Indication(Deliver { origin, payload }) => self.on_data(origin, payload, fx),
-            Event::Timer(never) => match never {},
         }
     }
 }

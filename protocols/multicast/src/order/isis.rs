@@ -141,8 +141,7 @@ impl<P: Payload, G: AtLeast<BestEffort>> Protocol for IsisMulticast<P, G> {
                 let seq = self.next_seq;
                 self.next_seq += 1;
                 let highest = Priority { number: 0, proposer: NodeId(0) };
-                let proposers = BTreeSet::new();
-                self.proposals.insert(seq, Proposals { highest, proposers });
+                self.proposals.insert(seq, Proposals { highest, proposers: BTreeSet::new() });
                 fx.request(Either::Right(Multicast(IsisMessage::Data { seq, payload })));
             }
             Event::Indication(Either::Left(Arrival { from, msg })) => {
@@ -156,7 +155,6 @@ impl<P: Payload, G: AtLeast<BestEffort>> Protocol for IsisMulticast<P, G> {
                     self.on_final(MsgId::new(origin, seq), priority, fx);
                 }
             },
-            Event::Timer(never) => match never {},
         }
     }
 }
@@ -171,8 +169,7 @@ impl<P: Payload, G: AtLeast<BestEffort>> IsisMulticast<P, G> {
         let proposer = fx.me();
         let priority = Priority { number, proposer };
         self.priorities.insert(id, priority);
-        let is_deliverable = false;
-        self.hold_back_queue.insert(priority, QueuedMessage { id, payload, is_deliverable });
+        self.hold_back_queue.insert(priority, QueuedMessage { id, payload, is_deliverable: false });
         let seq = id.seq;
         fx.request(Either::Left(Transmit {
             to: id.origin.into(),

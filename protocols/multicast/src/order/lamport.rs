@@ -91,7 +91,6 @@ impl<P: Payload> Protocol for LamportMulticast<P> {
             Event::Boot(_) => self.latest_timestamps = vec![0; fx.nodes() as usize],
             Event::Request(Multicast(payload)) => self.on_multicast(payload, fx),
             Event::Indication(Arrival { from, msg }) => self.on_message(from, msg, fx),
-            Event::Timer(never) => match never {},
         }
     }
 }
@@ -214,8 +213,7 @@ mod tests {
     }
 
     fn send_effect(msg: LamportOrderMessage<char>) -> Effect<Layer> {
-        let to = Group::Others;
-        Effect::Request(Transmit { to, msg })
+        Effect::Request(Transmit { to: Group::Others, msg })
     }
 
     fn deliver_effect(origin: u32, payload: char) -> Effect<Layer> {
@@ -228,9 +226,8 @@ mod tests {
     fn delivers_after_all_acknowledgments() {
         let mut harness = setup();
         let sent = harness.request(Multicast('x')).effects();
-        let time = 1;
         let payload = 'x';
-        assert_eq!(sent, [send_effect(LamportOrderMessage::Data { time, payload })]);
+        assert_eq!(sent, [send_effect(LamportOrderMessage::Data { time: 1, payload })]);
         assert_eq!(harness.indication(ack(1, 2)).effects(), []);
         assert_eq!(harness.indication(ack(2, 2)).effects(), [deliver_effect(0, 'x')]);
     }

@@ -158,7 +158,6 @@ impl<P: Payload, G: AtLeast<BestEffort>> Protocol for SequencerMulticast<P, G> {
             Event::Indication(Either::Right(Deliver { origin, payload })) => {
                 self.on_deliver(origin, payload, fx);
             }
-            Event::Timer(never) => match never {},
         }
     }
 }

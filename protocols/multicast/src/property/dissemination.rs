@@ -124,9 +124,10 @@ impl<P: Payload, G: Guarantee> Property<MulticastPort<P, G>> for Dissemination<P
         let now = Moment { at: end.at, event: 0 };
         for record in self.table.records.values() {
             for (start, _, is_done) in self.table.expected_deliveries(record) {
-                match is_done {
-                    true => deliveries.record(start, now, [Sample::of(true), Sample::of(false)]),
-                    false => missing.push(start),
+                if is_done {
+                    deliveries.record(start, now, [Sample::of(true), Sample::of(false)])
+                } else {
+                    missing.push(start)
                 }
                 delivered += u64::from(is_done);
             }

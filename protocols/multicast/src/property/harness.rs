@@ -21,8 +21,7 @@ pub(super) struct Harness<T> {
 impl<T: Property<Port>> Harness<T> {
     pub(super) fn new(mut checker: T) -> Self {
         checker.set_limit(SimDuration::from_secs(1));
-        let at = SimTime::ZERO;
-        Harness { checker, at, event: 0 }
+        Harness { checker, at: SimTime::ZERO, event: 0 }
     }
 
     /// Passes an observation to the checker. Returns the violation message as an error, if there is

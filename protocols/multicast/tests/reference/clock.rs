@@ -42,9 +42,10 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
         always((0..b).filter(is_checked), |a| {
             let timestamp_order =
                 events[a].value.timestamp().causal_cmp(events[b].value.timestamp());
-            match past[b][a] {
-                true => timestamp_order == Some(Ordering::Less),
-                false => !is_exact || timestamp_order.is_none(),
+            if past[b][a] {
+                timestamp_order == Some(Ordering::Less)
+            } else {
+                !is_exact || timestamp_order.is_none()
             }
         })
     }))

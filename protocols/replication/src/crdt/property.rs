@@ -113,9 +113,10 @@ fn set_error(view: &ReplicaView, included: &[(NodeId, &Issued)]) -> Option<Strin
         }
     }
     let element = expected.symmetric_difference(&view.elements).next()?;
-    Some(match expected.contains(element) {
-        true => format!("lost {}, although no removal had observed its addition", summary(element)),
-        false => format!("kept {}, which was removed or never added", summary(element)),
+    Some(if expected.contains(element) {
+        format!("lost {}, although no removal had observed its addition", summary(element))
+    } else {
+        format!("kept {}, which was removed or never added", summary(element))
     })
 }
 

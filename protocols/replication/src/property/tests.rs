@@ -35,8 +35,7 @@ fn violated(steps: &[Step]) -> Vec<&'static str> {
             checker::<char, Atomic>(name, 4).expect("the property should have a checker");
         let mut holds = true;
         for (event, step) in (1..).zip(steps) {
-            let at = SimTime::ZERO;
-            let moment = Moment { at, event };
+            let moment = Moment { at: SimTime::ZERO, event };
             let (request, indication);
             let observation: Observation<'_, Port> = match step {
                 Writes(node, value) => {

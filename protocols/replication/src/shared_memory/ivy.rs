@@ -111,7 +111,6 @@ impl Protocol for Ivy {
                 }
             }
             Event::Indication(Arrival { from, msg }) => self.on_message(from, msg, fx),
-            Event::Timer(never) => match never {},
         }
     }
 }
@@ -211,10 +210,7 @@ impl Ivy {
 
     fn entry(&mut self, page: u32, fx: &mut impl Effects<Self>) -> &mut PageEntry {
         self.page_table.entry(page).or_insert_with(|| PageEntry {
-            access: match manager(page, fx) == fx.me() {
-                true => Permission::Write,
-                false => Permission::Nil,
-            },
+            access: if manager(page, fx) == fx.me() { Permission::Write } else { Permission::Nil },
             words: Words::new(),
         })
     }

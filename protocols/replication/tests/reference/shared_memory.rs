@@ -51,11 +51,12 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
             }));
             let answered = operations.iter().filter(|it| it.response.is_some());
             let start = (vec![false; operations.len()], BTreeMap::new());
-            match answered.count() == responses.len()
+            if answered.count() == responses.len()
                 && can_finish(&operations, start, &mut BTreeSet::new())
             {
-                true => Holds,
-                false => Violated,
+                Holds
+            } else {
+                Violated
             }
         }
         _ => return None,

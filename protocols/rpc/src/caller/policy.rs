@@ -246,10 +246,7 @@ impl CallPolicy {
                 LoadBalancing::PickFirst | LoadBalancing::Leader
             ),
         };
-        let then = match self.cancel_on_timeout {
-            true => OnTimeout::Cancel,
-            false => OnTimeout::AcceptLate,
-        };
+        let then = if self.cancel_on_timeout { OnTimeout::Cancel } else { OnTimeout::AcceptLate };
         let after = self.timeout;
         let strategy = self.load_balancing;
         let policies = [

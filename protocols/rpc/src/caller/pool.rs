@@ -252,9 +252,10 @@ impl<S: Service> Caller<S> {
             write(HEADER_BYTES, None);
         }
         let settings = *pools.settings(lease);
-        match settings.mode.is_multiplexed() {
-            true => self.open_stream((connection, host), request, settings, fx),
-            false => write(0, Some(request)),
+        if settings.mode.is_multiplexed() {
+            self.open_stream((connection, host), request, settings, fx)
+        } else {
+            write(0, Some(request))
         }
         host
     }

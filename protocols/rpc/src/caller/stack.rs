@@ -57,9 +57,7 @@ impl<S: Service> Caller<S> {
             Policy::Retry(retry) => {
                 edge.budget.iter_mut().for_each(RetryBudget::deposit);
                 route.avoids_tried |= retry.other_host;
-                let retries = 0;
-                let backoff = None;
-                (State::Retry { retries, backoff }, None)
+                (State::Retry { retries: 0, backoff: None }, None)
             }
             Policy::Hedge(hedge) => {
                 let state = State::Hedge { running: 1, cancels_slower: hedge.cancel_slower };
@@ -188,10 +186,7 @@ impl<S: Service> Caller<S> {
                 return Step::Wait;
             }
             (State::Hedge { cancels_slower, .. }, None) => {
-                let action = match cancels_slower {
-                    true => OnTimeout::Cancel,
-                    false => OnTimeout::Abandon,
-                };
+                let action = if *cancels_slower { OnTimeout::Cancel } else { OnTimeout::Abandon };
                 self.abandon(call, index, action, now, fx);
             }
             (State::Breaker(permit), _) => {
@@ -258,8 +253,7 @@ impl<S: Service> Caller<S> {
                 }
                 fx.mark("hedged");
                 *running += 1;
-                let avoids_tried = true;
-                return Step::Descend(index, Route { avoids_tried, ..route });
+                return Step::Descend(index, Route { avoids_tried: true, ..route });
             }
             State::Waiting { .. } => {
                 fx.mark("pool_exhausted");

@@ -92,8 +92,7 @@ mod tests {
 
         fn begins(&mut self, ms: u64, node: NodeId, number: u32) {
             let key = key(node, number);
-            let request = CounterRequest::Read;
-            let begun = CallEvent::Started { key, request, deadline: None };
+            let begun = CallEvent::Started { key, request: CounterRequest::Read, deadline: None };
             self.indicate(ms, node, begun);
         }
 

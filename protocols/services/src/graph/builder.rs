@@ -385,12 +385,13 @@ impl<'r> Builder<'r> {
     /// caches.
     fn edges(&self, caller: usize, calls: &Named<Vec<Policy>>) -> Vec<(usize, Vec<Policy>)> {
         let services = &self.graph.services;
-        let is_called = |callee: &usize| match services[caller].is_client() {
-            true => {
+        let is_called = |callee: &usize| {
+            if services[caller].is_client() {
                 !services[*callee].endpoints.is_empty()
                     && services[*callee].cache_entries().is_none()
+            } else {
+                self.calls.contains_key(&(caller, *callee))
             }
-            false => self.calls.contains_key(&(caller, *callee)),
         };
         let callees: Vec<usize> = (0..services.len()).filter(is_called).collect();
         let names: Vec<&str> = callees.iter().map(|it| services[*it].name.as_str()).collect();
@@ -595,8 +596,7 @@ fn with_defaults(mut policies: Vec<Policy>) -> Vec<Policy> {
     let index = pool.unwrap_or(policies.len());
     if !policies.iter().any(|it| matches!(it, Policy::Timeout { .. } | Policy::Deadline { .. })) {
         let after = DEFAULT_TIMEOUT;
-        let then = OnTimeout::Abandon;
-        policies.insert(index, Policy::Timeout { after, then });
+        policies.insert(index, Policy::Timeout { after, then: OnTimeout::Abandon });
     }
     if !policies.iter().any(|it| matches!(it, Policy::Balance { .. })) {
         policies.insert(index, Policy::Balance { strategy: LoadBalancing::RoundRobin });

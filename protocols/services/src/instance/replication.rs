@@ -87,10 +87,7 @@ impl Instance {
     }
 
     pub(super) fn on_replication_timer(&mut self, shard: Range<u32>, fx: &mut impl Effects<Self>) {
-        match fx.me().0 == shard.start {
-            true => self.probe(shard, fx),
-            false => self.apply_due(fx),
-        }
+        if fx.me().0 == shard.start { self.probe(shard, fx) } else { self.apply_due(fx) }
     }
 
     /// Handles a message from another node of the shard whose primary is `primary`.

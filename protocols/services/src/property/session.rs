@@ -90,9 +90,10 @@ impl Session {
                      {bound}"
                 );
                 let written = self.order.written_at(key, bound);
-                let description = match self.cached.contains(&(key, read)) {
-                    true => Description::about(format_args!("row {key}"), message),
-                    false => Description::about(call, message),
+                let description = if self.cached.contains(&(key, read)) {
+                    Description::about(format_args!("row {key}"), message)
+                } else {
+                    Description::about(call, message)
                 };
                 return Err(Violation {
                     conflicts_with: since.or(written),

@@ -92,8 +92,6 @@ impl<S: Service, Q: AtLeast<FairLoss>> Protocol for ReplicatedServer<S, Q> {
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),
-            Event::Request(never) => match never {},
-            Event::Timer(never) => match never {},
             Event::Indication(Either::Left(indication)) => match indication {
                 LogIndication::Leader { leader, .. } => self.on_leader(leader, fx),
                 LogIndication::Committed { index, command } => {

@@ -126,9 +126,10 @@ impl AssertionParser<'_> {
         if let Some(label) = unit_mismatch(metric, &value) {
             return self.report_invalid(&rest, label);
         }
-        let bound = match is_time {
-            true => Threshold::Time(self.evaluate_duration(rest)?),
-            false => Threshold::Number(value.as_number()?),
+        let bound = if is_time {
+            Threshold::Time(self.evaluate_duration(rest)?)
+        } else {
+            Threshold::Number(value.as_number()?)
         };
         Some((comparison, bound, text))
     }

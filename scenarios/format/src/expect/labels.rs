@@ -24,9 +24,10 @@ pub(crate) fn labeled_metric(
         (metric, labels.flat_map(|it| it.labels(base)).collect())
     };
     let base = metric.name;
-    Some(match labels.contains(&label) {
-        true => Ok(Metric { name: kernel::text::intern(name).unwrap_or_default(), ..metric }),
-        false => Err(UnknownLabel { base, label, labels }),
+    Some(if labels.contains(&label) {
+        Ok(Metric { name: kernel::text::intern(name).unwrap_or_default(), ..metric })
+    } else {
+        Err(UnknownLabel { base, label, labels })
     })
 }
 

@@ -231,11 +231,11 @@ impl AssertionParser<'_> {
         let span = self.source_span(range);
         let error =
             |description| self.vocabulary.unknown_name_error(span, name, description, &names);
-        self.cx.report(match is_assertion {
-            true => error("not a metric, property or parameter").note(
-                "to check a value that a node outputs, write `node 0 outputs (FIELD: VALUE)`",
-            ),
-            false => error("not a metric"),
+        self.cx.report(if is_assertion {
+            error("not a metric, property or parameter")
+                .note("to check a value that a node outputs, write `node 0 outputs (FIELD: VALUE)`")
+        } else {
+            error("not a metric")
         });
         None
     }

@@ -222,8 +222,13 @@ impl MetricExpr {
     /// Returns a metric, or a statistic of it, over the whole run.
     #[must_use]
     pub const fn new(metric: MetricInfo, statistic: Option<Statistic>) -> MetricExpr {
-        let window = TimeWindow::WholeRun;
-        MetricExpr { statistic, metric, kind: None, window, window_suffix: String::new() }
+        MetricExpr {
+            statistic,
+            metric,
+            kind: None,
+            window: TimeWindow::WholeRun,
+            window_suffix: String::new(),
+        }
     }
 
     /// Returns the same metric in another window.

@@ -41,12 +41,11 @@ impl<'a> OutputParser<'a> {
             "node" | "nodes" => {
                 self.accept("");
                 let start = self.offset;
-                match self.accept("[") {
-                    true => self.offset += self.rest().find(']').map_or(0, |it| it + 1),
-                    false => {
-                        self.offset +=
-                            self.rest().find(char::is_whitespace).unwrap_or(self.rest().len())
-                    }
+                if self.accept("[") {
+                    self.offset += self.rest().find(']').map_or(0, |it| it + 1)
+                } else {
+                    self.offset +=
+                        self.rest().find(char::is_whitespace).unwrap_or(self.rest().len())
                 }
                 let AssertionParser { cx, raw, content, .. } = *self.assertion;
                 match parse_node_list(cx, raw, content, start..self.offset) {

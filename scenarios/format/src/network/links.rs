@@ -210,9 +210,10 @@ pub(crate) fn parse_links(
     let doc = "Link layer between the protocol and the network";
     let names = LAYERS.names().chain(LINKS.names()).collect();
     let form = Constructor::new(names, Some(&LINKS.vocabulary), |f| {
-        match LAYERS.names().any(|name| name == f.name()) {
-            true => LinkSpec::Simulated(LAYERS.value_of(f.name())(f)),
-            false => LINKS.value_of(f.name())(f),
+        if LAYERS.names().any(|name| name == f.name()) {
+            LinkSpec::Simulated(LAYERS.value_of(f.name())(f))
+        } else {
+            LINKS.value_of(f.name())(f)
         }
     });
     let parsed = f.field("links", form.or(default).none_if_invalid(), doc);

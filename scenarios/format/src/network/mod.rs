@@ -395,10 +395,7 @@ fn parse_channel(f: &mut Fields<'_>, is_default_channel: bool) -> ChannelChanges
         form: F,
         doc: &'static str,
     ) -> Option<F::Value> {
-        match defaults {
-            true => Some(f.field(name, form, doc)),
-            false => f.optional(name, form, doc),
-        }
+        if defaults { Some(f.field(name, form, doc)) } else { f.optional(name, form, doc) }
     }
     let use_defaults = is_default_channel;
     let never = || probability().or(Probability::NEVER);

@@ -242,10 +242,9 @@ impl Field<'_, '_> {
             let name = self.parameter.name;
             let doc = self.parameter.help;
             let span = parent.opening_span;
-            let origin = Origin::Default;
             leaf.read(
                 FieldContext { parent, name, doc },
-                Node::from_raw(RawRon { text, span, origin }),
+                Node::from_raw(RawRon { text, span, origin: Origin::Default }),
             )
         });
         match default {

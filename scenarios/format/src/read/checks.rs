@@ -53,9 +53,10 @@ fn check_memory_limit(f: &mut Fields<'_>, scenario: &Scenario) {
 /// Rejects an `mtu` that has no effect.
 fn check_mtu(f: &mut Fields<'_>, scenario: &Scenario) {
     if scenario.network.mtu.is_some() && scenario.mtu().is_none() {
-        let label = match scenario.protocol.entry.info.has_own_transport {
-            true => format!("{} has its own transport", scenario.protocol_name),
-            false => format!("`links: {}` does not fragment messages", scenario.links_brief),
+        let label = if scenario.protocol.entry.info.has_own_transport {
+            format!("{} has its own transport", scenario.protocol_name)
+        } else {
+            format!("`links: {}` does not fragment messages", scenario.links_brief)
         };
         let diagnostic = Diagnostic::error(Code::S103, f.span_of("network"), "`mtu` has no effect");
         let help = "remove `mtu`, or use links such as `Reliable` that send datagrams";

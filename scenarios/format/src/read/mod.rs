@@ -275,8 +275,7 @@ fn read_scenario<'s>(
     let removals = overrides.without.iter().map(|id| {
         let text = cx.sources.text(*id);
         let span = cx.sources.full_span(*id);
-        let origin = Origin::Removed;
-        let empty = RawRon { text: "", span, origin };
+        let empty = RawRon { text: "", span, origin: Origin::Removed };
         Ok((path_segments(*id, text, 0), empty))
     });
     for set in params.chain(field_overrides).chain(values).chain(axes).chain(removals) {

@@ -89,9 +89,10 @@ pub(super) fn parse_assignment(
     let Some((path, value)) = split.filter(|(path, _)| !path.trim().is_empty()) else {
         return Err(syntax_error("missing name or value"));
     };
-    let segments = match is_param {
-        true => ["params", path].map(|name| new_segment(id, name, 0)).to_vec(),
-        false => path_segments(id, path, 0),
+    let segments = if is_param {
+        ["params", path].map(|name| new_segment(id, name, 0)).to_vec()
+    } else {
+        path_segments(id, path, 0)
     };
     if value.trim().is_empty() {
         return Err(syntax_error("missing value"));

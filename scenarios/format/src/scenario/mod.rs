@@ -214,9 +214,10 @@ impl Scenario {
         // A router keeps 4 bytes per pair of nodes, and 32 bytes per arc.
         let pairs = nodes * nodes;
         let arcs = if self.overlay.is_complete() { pairs } else { overlay / 4 };
-        let routes = match self.has_detours() {
-            true => pairs.saturating_add(arcs.saturating_mul(8)).saturating_mul(4),
-            false => 0,
+        let routes = if self.has_detours() {
+            pairs.saturating_add(arcs.saturating_mul(8)).saturating_mul(4)
+        } else {
+            0
         };
         // These factors are the measured peaks of generating a graph, parsing a file and copying
         // payloads.

@@ -67,18 +67,15 @@ impl Diagnostic {
     /// Creates an error with no label, help or notes.
     #[must_use]
     pub fn error(code: Code, span: SourceSpan, title: impl Into<String>) -> Diagnostic {
-        let label = String::new();
-        let secondary_labels = Vec::new();
-        let notes = Vec::new();
         Diagnostic {
             severity: Severity::Error,
             code,
             title: title.into(),
             span,
-            label,
-            secondary_labels,
+            label: String::new(),
+            secondary_labels: Vec::new(),
             help: None,
-            notes,
+            notes: Vec::new(),
             code_location: None,
         }
     }

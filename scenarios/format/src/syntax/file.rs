@@ -99,9 +99,10 @@ impl FileReference {
         };
         let text =
             text.map_err(|error| io::Error::new(error.kind(), format!("{name}: {error}")))?;
-        match digest(&text) == self.digest {
-            true => Ok(text),
-            false => Err(io::Error::other(format!("{name}: the file changed after it was loaded"))),
+        if digest(&text) == self.digest {
+            Ok(text)
+        } else {
+            Err(io::Error::other(format!("{name}: the file changed after it was loaded")))
         }
     }
 
@@ -147,12 +148,12 @@ pub(super) fn read_text_file(path: &Path) -> io::Result<String> {
         return Err(io::ErrorKind::NotFound.into());
     }
     let about = fs::metadata(path)?;
-    let reason = match about.is_file() {
-        true if about.len() <= LENGTH_MAX => {
-            return fs::read_to_string(path).map(normalize_newlines);
-        }
-        true => format!("file exceeds the size limit of {}", format_size(LENGTH_MAX)),
-        false => "not a regular file".to_owned(),
+    let reason = if !about.is_file() {
+        "not a regular file".to_owned()
+    } else if about.len() <= LENGTH_MAX {
+        return fs::read_to_string(path).map(normalize_newlines);
+    } else {
+        format!("file exceeds the size limit of {}", format_size(LENGTH_MAX))
     };
     Err(io::Error::other(reason))
 }

@@ -30,8 +30,7 @@ pub(crate) trait Form: Sized {
 
     /// Wraps the form so that it yields `None` for invalid input.
     fn none_if_invalid(self) -> Optional<Self> {
-        let when_omitted = None;
-        Optional { form: self, when_omitted }
+        Optional { form: self, when_omitted: None }
     }
 
     /// Wraps the form so that it also yields the value's source span.
@@ -287,8 +286,7 @@ pub struct Structure<R> {
 /// Returns a form for an anonymous struct that is parsed by `read`. If the struct is omitted, all
 /// its fields take their defaults.
 pub fn structure<T, R: FnMut(&mut Fields<'_>) -> T>(read: R) -> Structure<R> {
-    let display_name = "";
-    Structure { display_name, read }
+    Structure { display_name: "", read }
 }
 
 impl<R> Structure<R> {
@@ -339,8 +337,7 @@ impl<R> Constructor<R> {
     where
         R: FnMut(&mut Fields<'_>) -> T,
     {
-        let default = None;
-        Constructor { names, vocabulary, default, read }
+        Constructor { names, vocabulary, default: None, read }
     }
 
     /// Sets the default, written in RON.
@@ -442,8 +439,7 @@ impl<F: Form> List<F> {
     /// Makes the list required.
     #[must_use]
     pub fn required(self) -> List<F> {
-        let when_omitted = WhenOmitted::Required;
-        List { when_omitted, ..self }
+        List { when_omitted: WhenOmitted::Required, ..self }
     }
 }
 
@@ -480,9 +476,10 @@ impl<F: Form> Form for List<F> {
         field: FieldContext<'_, 'r>,
         node: Node<'r>,
     ) -> Option<(Self::Value, RonValue)> {
-        let items = match field.parent.is_describing() {
-            true => vec![node],
-            false => field.parent.items(field.name, node),
+        let items = if field.parent.is_describing() {
+            vec![node]
+        } else {
+            field.parent.items(field.name, node)
         };
         let read = items.into_iter().filter_map(|item| self.item.read(field, item));
         let (values, rons): (Vec<_>, Vec<_>) = read.unzip();

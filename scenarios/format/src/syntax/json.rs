@@ -82,9 +82,10 @@ fn read(field: FieldContext<'_, '_>, raw: RawRon<'_>) -> Option<Value> {
 
 fn read_number(literal: &str) -> Option<Number> {
     let digits = literal.replace('_', "");
-    match digits.contains(['.', 'e', 'E']) {
-        true => Number::from_f64(digits.parse().ok()?),
-        false => Number::from_i128(digits.parse().ok()?),
+    if digits.contains(['.', 'e', 'E']) {
+        Number::from_f64(digits.parse().ok()?)
+    } else {
+        Number::from_i128(digits.parse().ok()?)
     }
 }
 

@@ -291,9 +291,10 @@ impl RonValue {
                     fields.iter().filter(|(_, value)| !value.is_default() || is_path(value));
                 let explicit: Vec<_> =
                     explicit.map(|(key, value)| (*key, value.without_defaults())).collect();
-                match explicit.is_empty() && !name.is_empty() {
-                    true => RonValue::Tuple(name, Vec::new()),
-                    false => RonValue::Struct(name, explicit),
+                if explicit.is_empty() && !name.is_empty() {
+                    RonValue::Tuple(name, Vec::new())
+                } else {
+                    RonValue::Struct(name, explicit)
                 }
             }
             RonValue::List(items) => {

@@ -492,9 +492,8 @@ mod tests {
         let mut sources = Sources::new();
         let source = sources.add("", text);
         let cx = Context::new(&sources, source, false);
-        let start = 0;
         let end = text.len();
-        let span = SourceSpan { source, start, end };
+        let span = SourceSpan { source, start: 0, end };
         let raw = RawRon { text, span, origin: Origin::Source };
         let mut fields = Fields::open_top_level(&cx, Node::from_raw(raw), span, "Test");
         let value = read(&mut fields);

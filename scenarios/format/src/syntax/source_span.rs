@@ -149,9 +149,8 @@ impl Sources {
     /// Returns a span that covers a whole source.
     #[must_use]
     pub fn full_span(&self, source: SourceId) -> SourceSpan {
-        let start = 0;
         let end = self.text(source).len();
-        SourceSpan { source, start, end }
+        SourceSpan { source, start: 0, end }
     }
 
     /// Returns the 1-based line on which a span starts, or `None` if it is in a command-line option

@@ -220,10 +220,12 @@ fn workload_repeats_at_fixed_or_random_intervals() {
     assert_eq!(period.to_string(), text);
     let random = schedule("every: Exponential(mean: \"lag\"), at: \"1s\", count: 1_000_000");
     let mean = ms(5);
-    let min = SimDuration::ZERO;
-    let max = None;
     let repeated = RequestSchedule::Repeated {
-        every: RequestInterval::Random(Delay::Exponential { mean, min, max }),
+        every: RequestInterval::Random(Delay::Exponential {
+            mean,
+            min: SimDuration::ZERO,
+            max: None,
+        }),
         ramp: None,
         from: ms(1000),
         until: None,

@@ -93,10 +93,7 @@ fn parse_delay(f: &mut Fields<'_>) -> Delay {
             | DelayError::Order { field, .. }
             | DelayError::Empty { field } => field,
         };
-        let span = match f.has(field) {
-            true => f.span_of(field),
-            false => f.span(),
-        };
+        let span = if f.has(field) { f.span_of(field) } else { f.span() };
         let diagnostic = Diagnostic::error(Code::S105, span, "invalid delay distribution");
         f.report(diagnostic.label(error.to_string()));
     }

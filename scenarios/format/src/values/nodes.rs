@@ -357,10 +357,7 @@ fn node_set_parser(names: &'static [&'static str]) -> Leaf<NodeSet> {
             }
             ShallowValue::Number | ShallowValue::Text(_) | ShallowValue::Range => {
                 let (first, last) = field.parse_node_range(raw)?;
-                Some(match is_range(raw) {
-                    true => NodeSet::Range(first, last),
-                    false => NodeSet::One(first),
-                })
+                Some(if is_range(raw) { NodeSet::Range(first, last) } else { NodeSet::One(first) })
             }
             other => {
                 let doc = &SYNTAX_EXAMPLES.join(" · ");

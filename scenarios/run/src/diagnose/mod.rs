@@ -61,9 +61,10 @@ pub(super) fn find_divergence(
         let event = event?;
         let line = text::line(trace, event);
         // The line has only the number of the node.
-        Some(match scenario.protocol.roles.groups.is_empty() {
-            true => line.to_string(),
-            false => format!("{line} (on {})", event.node.named()),
+        Some(if scenario.protocol.roles.groups.is_empty() {
+            line.to_string()
+        } else {
+            format!("{line} (on {})", event.node.named())
         })
     };
     let is_same_event =

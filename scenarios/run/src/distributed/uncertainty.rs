@@ -162,9 +162,10 @@ impl DistributedRun {
             let is_near =
                 |at: SimTime| at.as_nanos().abs_diff(boundary.as_nanos()) < offset.as_nanos();
             let distance = self.boundary_distances.get(&SimTime::ZERO.after(boundary));
-            match counts_only_port {
-                true => self.history.iter().filter(is_at_port).any(|it| is_near(it.moment.at)),
-                false => distance.is_some_and(|it| *it < offset),
+            if counts_only_port {
+                self.history.iter().filter(is_at_port).any(|it| is_near(it.moment.at))
+            } else {
+                distance.is_some_and(|it| *it < offset)
             }
         })
     }

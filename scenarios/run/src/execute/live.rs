@@ -61,10 +61,11 @@ impl Terminal for SilenceableTerminal {
     }
 
     fn read_line(&self) -> String {
-        match self.is_muted.load(Ordering::Relaxed) {
+        if self.is_muted.load(Ordering::Relaxed) {
             // The user has already seen this breakpoint.
-            true => "continue\n".to_owned(),
-            false => self.inner.read_line(),
+            "continue\n".to_owned()
+        } else {
+            self.inner.read_line()
         }
     }
 }
@@ -187,9 +188,12 @@ impl LiveRun {
     /// flight, or to `stop.at`. Returns the fingerprint of the events up to then.
     pub fn finish_timetable(&mut self, scenario: &Scenario) -> Result<u64, Interruption> {
         let faults = plan::plan_faults(scenario).list;
-        let change = |fault: &Fault| match fault.schedule.is_endless() {
-            true => Some(self.limit),
-            false => plan::last_change(fault, self.limit),
+        let change = |fault: &Fault| {
+            if fault.schedule.is_endless() {
+                Some(self.limit)
+            } else {
+                plan::last_change(fault, self.limit)
+            }
         };
         let last_change = faults.iter().filter_map(change).max().unwrap_or(SimTime::ZERO);
         // A run cannot stop at time zero.

@@ -306,9 +306,10 @@ fn start_measuring(engine: &mut AnyEngine<'_>, scenario: &Scenario, trace_limit:
 /// Returns the number of events that the trace of a real-time run has, unless a failure needs more.
 #[must_use]
 pub fn real_time_trace_limit(scenario: &Scenario) -> usize {
-    match scenario.trace == TraceLevel::Full || !Policy::of(scenario).can_repeat {
-        true => RECORDED_FULL_MAX,
-        false => RECORDED_MAX,
+    if scenario.trace == TraceLevel::Full || !Policy::of(scenario).can_repeat {
+        RECORDED_FULL_MAX
+    } else {
+        RECORDED_MAX
     }
 }
 

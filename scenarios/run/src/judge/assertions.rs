@@ -104,13 +104,16 @@ pub(super) fn evaluate_before_error(
         return Vec::new();
     }
     let enabled = scenario.expect.iter().filter(|it| it.is_enabled());
-    let keep_if_decided = |(assertion, result): (_, AssertionResult)| match is_decided(&result) {
-        true => result,
-        false => AssertionResult {
-            status: AssertionStatus::Pending,
-            detail: "undecided: the run ended with an error".to_owned(),
-            ..empty_result(assertion, &result.subject)
-        },
+    let keep_if_decided = |(assertion, result): (_, AssertionResult)| {
+        if is_decided(&result) {
+            result
+        } else {
+            AssertionResult {
+                status: AssertionStatus::Pending,
+                detail: "undecided: the run ended with an error".to_owned(),
+                ..empty_result(assertion, &result.subject)
+            }
+        }
     };
     enabled.zip(results).map(keep_if_decided).collect()
 }
@@ -220,9 +223,10 @@ pub(crate) fn verdict(scenario: &Scenario, results: &[AssertionResult]) -> Verdi
     let checked = |name: &String| {
         results.iter().any(|result| result.expects_violation && result.subject == *name)
     };
-    let baseline = match scenario.expect_violation.iter().all(checked) {
-        true => Verdict::Pass,
-        false => Verdict::Inconclusive,
+    let baseline = if scenario.expect_violation.iter().all(checked) {
+        Verdict::Pass
+    } else {
+        Verdict::Inconclusive
     };
     results.iter().map(verdict_of).fold(baseline, Verdict::max)
 }

@@ -256,10 +256,12 @@ impl Bound<'_> {
         result.doubt =
             doubts.find(|it| decide(self.comparison, it.1, limit).is_none()).map(|it| it.0);
         let operator = self.comparison.symbol();
-        let relation = match holds {
-            true => format!("{measured} {operator} {bound}"),
-            false if is_unbounded => "exceeds any bound".to_owned(),
-            false => format!("{measured} is not {operator} {bound}"),
+        let relation = if holds {
+            format!("{measured} {operator} {bound}")
+        } else if is_unbounded {
+            "exceeds any bound".to_owned()
+        } else {
+            format!("{measured} is not {operator} {bound}")
         };
         (result.status, result.detail) = match result.doubt {
             Some(Doubt::Truncated) => (

@@ -42,9 +42,10 @@ pub(super) fn describe_samples(metrics: &Metrics, expr: &MetricExpr) -> Option<S
         format!("{} ({} at {})", MetricValue::Real(value), node.named(), format_instant(at))
     };
     let count = pluralize(samples.count, "sample");
-    Some(match samples.min.value == samples.max.value {
-        true => format!("{count} of {}", describe(samples.min)),
-        false => format!("{count} from {} to {}", describe(samples.min), describe(samples.max)),
+    Some(if samples.min.value == samples.max.value {
+        format!("{count} of {}", describe(samples.min))
+    } else {
+        format!("{count} from {} to {}", describe(samples.min), describe(samples.max))
     })
 }
 

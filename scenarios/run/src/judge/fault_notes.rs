@@ -35,10 +35,12 @@ fn annotate(scenario: &Scenario, outcome: &SimOutcome, reports: &mut [FaultRepor
     }
     for ((report, fault), count) in listed.iter_mut().zip(&scenario.faults).zip(&outcome.faults) {
         if report.is_vacuous() {
-            report.why_never_fired = Some(match count.has_begun {
-                true => why_no_effect(&fault.kind).to_owned(),
-                false if selects_no_node(fault, scenario) => "it selects no node".to_owned(),
-                false => why_not_begun(fault, outcome),
+            report.why_never_fired = Some(if count.has_begun {
+                why_no_effect(&fault.kind).to_owned()
+            } else if selects_no_node(fault, scenario) {
+                "it selects no node".to_owned()
+            } else {
+                why_not_begun(fault, outcome)
             });
         } else if report.has_fired() && scenario.expect_violation.is_empty() {
             report.outside_model = why_outside_model(scenario, fault, outcome);

@@ -541,9 +541,10 @@ impl FaultWording {
                 (end, repair) = ("restarted at", Some("the last restart"))
             }
             FaultKind::Upgrade { set, .. } => {
-                action += &match set.is_empty() {
-                    true => " with the same settings".to_owned(),
-                    false => format!(" to {set}"),
+                action += &if set.is_empty() {
+                    " with the same settings".to_owned()
+                } else {
+                    format!(" to {set}")
                 };
                 repair = Some("the last restart");
             }
@@ -675,8 +676,5 @@ pub(crate) fn describe_selection(scenario: &Scenario, index: usize) -> String {
         planner.fault.kind.node_sets().into_iter().zip(planner.with_sampled_nodes().node_sets());
     let selected: Vec<String> =
         sets.filter(|((_, set), _)| set.is_random()).map(|(_, (_, it))| describe(&it)).collect();
-    match selected.is_empty() {
-        true => String::new(),
-        false => format!(" (selected {})", selected.join("; ")),
-    }
+    if selected.is_empty() { String::new() } else { format!(" (selected {})", selected.join("; ")) }
 }

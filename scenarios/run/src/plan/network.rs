@@ -110,9 +110,10 @@ fn limit_hosts(scenario: &Scenario, network: &mut sim::NetworkModel) {
             (&mut network.downlinks, host.downlink, DEFAULT_QUEUE_BYTES),
         ] {
             let Some(rate) = rate else { continue };
-            let queue = match scenario.links.is_assumed() {
-                true => u64::MAX,
-                false => host.queue_bytes.unwrap_or(default_queue),
+            let queue = if scenario.links.is_assumed() {
+                u64::MAX
+            } else {
+                host.queue_bytes.unwrap_or(default_queue)
             };
             // Streams 0 to 3 are used by faults, jobs and channels.
             let nodes = nodes.resolve(scenario.nodes, || key.at(4, index));

@@ -171,12 +171,12 @@ impl AssertionReport {
     /// Describes an unexpected result in one line.
     pub(super) fn describe_problem(&self) -> String {
         let expect = &self.expect;
-        match self.is_violated() {
-            true => format!("{expect}: {}", self.claims().join("; ")),
-            false if self.expects_violation => {
-                format!("{expect}: {}, but a violation was expected", self.detail)
-            }
-            false => format!("{expect}: {}", self.detail),
+        if self.is_violated() {
+            format!("{expect}: {}", self.claims().join("; "))
+        } else if self.expects_violation {
+            format!("{expect}: {}, but a violation was expected", self.detail)
+        } else {
+            format!("{expect}: {}", self.detail)
         }
     }
 }

@@ -439,9 +439,10 @@ impl NoteCount {
 
 fn describe_memory(nodes: u32, state_bytes: u64, limit_bytes: u64) -> String {
     let state = format_size_rounded(state_bytes);
-    match state_bytes > limit_bytes / 4 * 3 {
-        true => format!("{nodes} nodes and the checkers use about {state} of memory"),
-        false => format!("too much data is in flight, in addition to {state} of node state"),
+    if state_bytes > limit_bytes / 4 * 3 {
+        format!("{nodes} nodes and the checkers use about {state} of memory")
+    } else {
+        format!("too much data is in flight, in addition to {state} of node state")
     }
 }
 

@@ -267,9 +267,10 @@ impl Text<'_> {
             title += &format!("{}{name}={value}", if index == 0 { "   " } else { " " });
         }
         let protocol = format!("{} over {}", report.protocol_brief, report.links);
-        let mut text = match display_width(&title) + 3 + display_width(&protocol) <= WIDTH {
-            true => format!("{title}   {protocol}\n"),
-            false => wrap("", &title, "  ") + &wrap("  ", &protocol, "    "),
+        let mut text = if display_width(&title) + 3 + display_width(&protocol) <= WIDTH {
+            format!("{title}   {protocol}\n")
+        } else {
+            wrap("", &title, "  ") + &wrap("  ", &protocol, "    ")
         };
         text.extend(report.udp.iter().map(|udp| wrap("  udp: ", &udp.deployment, "       ")));
         text += &wrap("  ", &self.counts(), "    ");
@@ -468,9 +469,12 @@ impl Text<'_> {
         // The simulation lacks the requests from standard input.
         let is_comparable =
             !self.report.notes.iter().any(|it| matches!(it, Note::ExternalRequests { .. }));
-        let row = |name: &str, [real, simulated]: [String; 2]| match is_comparable {
-            true => format!("  {name:<22}{real:>14}{simulated:>14}\n"),
-            false => format!("  {name:<22}{real:>14}\n"),
+        let row = |name: &str, [real, simulated]: [String; 2]| {
+            if is_comparable {
+                format!("  {name:<22}{real:>14}{simulated:>14}\n")
+            } else {
+                format!("  {name:<22}{real:>14}\n")
+            }
         };
         let metrics = [&self.report.metrics, &udp.simulated.metrics];
         let count = |name: &str| {

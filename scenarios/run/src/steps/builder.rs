@@ -535,8 +535,12 @@ impl<'a> Builder<'a, '_> {
         for input in &self.steps.trace.incomplete_writes {
             if let Some(step) = self.steps.step_of(*input) {
                 let step = &mut self.steps.all[step];
-                let action = Action::AbortWrite;
-                step.effects.push(Effect { action, text: "", kind: "", messages: Vec::new() });
+                step.effects.push(Effect {
+                    action: Action::AbortWrite,
+                    text: "",
+                    kind: "",
+                    messages: Vec::new(),
+                });
                 step.is_interrupted = true;
             }
         }

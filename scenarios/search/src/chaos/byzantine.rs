@@ -74,7 +74,6 @@ impl Chaos {
 
     /// Generates an `Equivocate` behavior, usually with plausible values from the workload.
     fn equivocation(&self, rng: &mut ChaCha8Rng) -> BehaviorSpec {
-        let kinds = Vec::new();
         let mut values = None;
         let mut to = NodeSet::All;
         if !self.payloads.is_empty() && !rng.random_ratio(1, FLIPPED_BITS_ONE_IN) {
@@ -83,7 +82,7 @@ impl Chaos {
                 to = NodeSet::One(rng.random_range(0..self.nodes));
             }
         }
-        BehaviorSpec::Equivocate { kinds, values, to }
+        BehaviorSpec::Equivocate { kinds: Vec::new(), values, to }
     }
 
     /// Returns a payload from the workload, and the value that a Byzantine node sends instead.

@@ -81,10 +81,10 @@ impl Chaos {
             self.may_add_twins(WALKING_TWINS_PERCENT, rng, &mut walk);
             return walk;
         }
-        let mut perturbation = match self.extended_horizon > self.horizon && rng.random_ratio(1, 2)
-        {
-            true => self.with_extended_horizon().generate_within_horizon(rng),
-            false => self.generate_within_horizon(rng),
+        let mut perturbation = if self.extended_horizon > self.horizon && rng.random_ratio(1, 2) {
+            self.with_extended_horizon().generate_within_horizon(rng)
+        } else {
+            self.generate_within_horizon(rng)
         };
         if may_be_relaxed
             && !self.workload_sizes.is_empty()
@@ -180,12 +180,11 @@ impl Chaos {
 
     /// Gives all messages a random latency until the global stabilization time.
     pub(super) fn delay_all(&self, rng: &mut ChaCha8Rng, perturbation: &mut Perturbation) {
-        let max = match self.timers.is_empty() || rng.random_ratio(1, FREE_LATENCY_ONE_IN) {
-            true => self.random_duration(rng),
-            false => {
-                let quarter = one_of(rng, &self.timers).as_nanos() / 4;
-                round_duration((quarter * rng.random_range(1..=6)).max(1))
-            }
+        let max = if self.timers.is_empty() || rng.random_ratio(1, FREE_LATENCY_ONE_IN) {
+            self.random_duration(rng)
+        } else {
+            let quarter = one_of(rng, &self.timers).as_nanos() / 4;
+            round_duration((quarter * rng.random_range(1..=6)).max(1))
         };
         perturbation.latency = Some(up_to(max));
         perturbation.stabilization = Some((self.horizon, self.latency_bound));
@@ -243,10 +242,10 @@ impl Chaos {
                     let duration = self.random_duration(rng);
                     let node = self.random_target(&trigger, rng);
                     let may_fail = matches!(&node, NodeSet::One(id) if faulty_nodes.contains(id));
-                    let disk = match self.overrides_tolerance && may_fail && rng.random_ratio(1, 2)
-                    {
-                        true => DiskAfterCrash::Lost,
-                        false => DiskAfterCrash::Durable,
+                    let disk = if self.overrides_tolerance && may_fail && rng.random_ratio(1, 2) {
+                        DiskAfterCrash::Lost
+                    } else {
+                        DiskAfterCrash::Durable
                     };
                     let fault = FaultDefinition::new(FaultKind::Crash {
                         node,
@@ -541,13 +540,15 @@ impl Chaos {
 
 /// Returns a crash that keeps the disk.
 pub(super) const fn crash(node: NodeSet) -> FaultDefinition {
-    let disk = DiskAfterCrash::Durable;
-    FaultDefinition::new(FaultKind::Crash { node, disk, loses: LostReceivers(None) })
+    FaultDefinition::new(FaultKind::Crash {
+        node,
+        disk: DiskAfterCrash::Durable,
+        loses: LostReceivers(None),
+    })
 }
 
 pub(super) const fn pause(node: NodeSet) -> FaultDefinition {
-    let resume_order = ResumeOrder::InOrder;
-    FaultDefinition::new(FaultKind::Pause { node, resume_order })
+    FaultDefinition::new(FaultKind::Pause { node, resume_order: ResumeOrder::InOrder })
 }
 
 pub(super) const fn isolate(node: NodeSet) -> FaultDefinition {
@@ -556,8 +557,7 @@ pub(super) const fn isolate(node: NodeSet) -> FaultDefinition {
 
 /// Returns the uniform distribution from zero to `max`.
 pub(super) const fn up_to(max: SimDuration) -> Delay {
-    let min = SimDuration::ZERO;
-    Delay::Uniform { min, max }
+    Delay::Uniform { min: SimDuration::ZERO, max }
 }
 
 /// Rounds a duration down to two significant digits.

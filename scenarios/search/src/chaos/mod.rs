@@ -251,17 +251,16 @@ impl Chaos {
         if has_processes {
             timers.clear();
         }
-        let horizon = match has_processes {
-            true => fault_window(scenario).end,
-            false => SimDuration::from_nanos(baseline.metrics.virtual_time_ns),
+        let horizon = if has_processes {
+            fault_window(scenario).end
+        } else {
+            SimDuration::from_nanos(baseline.metrics.virtual_time_ns)
         };
         let horizon = horizon.max(SimDuration::from_millis(1));
         let timeout_margin = timers.iter().max().copied().unwrap_or_default();
         let timeout_margin = timeout_margin.min(scenario.stop.at).saturating_mul(2);
-        let extended_horizon = match timeout_margin > horizon {
-            true => horizon.saturating_add(timeout_margin),
-            false => horizon,
-        };
+        let extended_horizon =
+            if timeout_margin > horizon { horizon.saturating_add(timeout_margin) } else { horizon };
         let longest_outage =
             SimDuration::from_nanos(scenario.stop.at.as_nanos() / 2).min(OUTAGE_MAX);
         let has_retransmission =

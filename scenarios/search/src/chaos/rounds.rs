@@ -161,15 +161,17 @@ impl Chaos {
                 0
             };
             for _ in 0..restarts {
-                let trigger = match restarts_within_steps {
-                    true => TriggerSpec::When(TriggerEvent::AfterSends(
+                let trigger = if restarts_within_steps {
+                    TriggerSpec::When(TriggerEvent::AfterSends(
                         rng.random_range(1..=self.sends_max),
-                    )),
-                    false if rng.random_ratio(1, 2) => at.clone(),
-                    false => TriggerSpec::At(
+                    ))
+                } else if rng.random_ratio(1, 2) {
+                    at.clone()
+                } else {
+                    TriggerSpec::At(
                         SimDuration::from_nanos(start)
                             .saturating_add(round_duration(rng.random_range(0..length.as_nanos()))),
-                    ),
+                    )
                 };
                 let downtime =
                     round_duration(log_uniform(rng, latency / 5, latency.saturating_mul(2)));

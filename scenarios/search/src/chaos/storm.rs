@@ -78,24 +78,25 @@ impl Chaos {
         let first = rng.random_range(1..=4);
         let repetitions = rng.random_range(4..14);
         let is_link_mark = |(mark, _): &(&str, _)| marks::LINKS.iter().any(|it| it.name == *mark);
-        let repetitions = match self.marks.get(event).is_some_and(is_link_mark) {
-            true => repetitions.min(LINK_REPETITIONS_MAX),
-            false => repetitions,
+        let repetitions = if self.marks.get(event).is_some_and(is_link_mark) {
+            repetitions.min(LINK_REPETITIONS_MAX)
+        } else {
+            repetitions
         };
         // Fire after every event, or after every few events.
-        let step = match rng.random_ratio(1, EVERY_EVENT_ONE_IN) {
-            true => 1,
-            false => rng.random_range(1..=6),
-        };
+        let step =
+            if rng.random_ratio(1, EVERY_EVENT_ONE_IN) { 1 } else { rng.random_range(1..=6) };
         // A short crash tests the loss of volatile state. A long one tests the absence of the node.
-        let duration = match fault == Restarts && rng.random_ratio(1, 2) {
-            true => self.latency_bound,
-            false => self.random_duration(rng),
+        let duration = if fault == Restarts && rng.random_ratio(1, 2) {
+            self.latency_bound
+        } else {
+            self.random_duration(rng)
         };
         // Isolate either the node that last emitted a mark, such as the leader, or a random node.
-        let target_mark = match fault == Partitions && rng.random_ratio(1, 2) {
-            true => self.marks.choose(rng),
-            false => None,
+        let target_mark = if fault == Partitions && rng.random_ratio(1, 2) {
+            self.marks.choose(rng)
+        } else {
+            None
         };
         // Only a crash between two effects of one step shows whether they are in the right order.
         let interrupts_steps = fault == Restarts && rng.random_ratio(1, WITHIN_STEPS_ONE_IN);

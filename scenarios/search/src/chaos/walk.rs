@@ -96,9 +96,10 @@ pub(crate) fn workload_sizes(scenario: &Scenario) -> Vec<WorkloadSize> {
             RequestSchedule::Once { .. } => false,
         })
     };
-    match has_relaxed_runs(scenario) {
-        true => SIZES.into_iter().filter(changes).collect(),
-        false => Vec::new(),
+    if has_relaxed_runs(scenario) {
+        SIZES.into_iter().filter(changes).collect()
+    } else {
+        Vec::new()
     }
 }
 

@@ -304,9 +304,10 @@ impl Session {
         let index = self.scenario.faults.len();
         let is_upgrade = parsed.kind.is_upgrade();
         self.scenario.environment.faults.push(FaultSpec { index, ..parsed });
-        let result = match is_upgrade {
-            true => self.load_versions(),
-            false => self.run.add_fault(&self.scenario, at).map_err(ScriptError::Unsupported),
+        let result = if is_upgrade {
+            self.load_versions()
+        } else {
+            self.run.add_fault(&self.scenario, at).map_err(ScriptError::Unsupported)
         };
         result.inspect_err(|_| self.scenario.environment.faults.truncate(index))?;
         self.faults.push(index);

@@ -163,9 +163,10 @@ pub(crate) fn shrink_run(
         changes: failed.changes.clone(),
         runs: shrinker.runs,
         deliveries: shrinker.count_deliveries(&current),
-        obstacle: match shrinker.should_stop() {
-            true => Some(ShrinkObstacle::Stopped),
-            false => shrinker.lacks_steps.then_some(ShrinkObstacle::NoSteps),
+        obstacle: if shrinker.should_stop() {
+            Some(ShrinkObstacle::Stopped)
+        } else {
+            shrinker.lacks_steps.then_some(ShrinkObstacle::NoSteps)
         },
         failure,
         scenario: Box::new(current),

@@ -41,11 +41,12 @@ impl Shrinker<'_> {
         let trace = self.trace(current)?;
         let mut changed = false;
         let timed = current.with_edited_faults(|position, fault| {
-            let fires = |kind| matches!(
-                kind,
-                TraceEventKind::Crash(it) | TraceEventKind::Fault(it) | TraceEventKind::Absent(it)
-                    if it.index() == position
-            );
+            let fires = |kind| match kind {
+                TraceEventKind::Crash(it)
+                | TraceEventKind::Fault(it)
+                | TraceEventKind::Absent(it) => it.index() == position,
+                _ => false,
+            };
             let joins = |kind| matches!(kind, TraceEventKind::Join(it) if it.index() == position);
             // A `Join` fault first records that the node is absent, so prefer the join event.
             let first = |is_match: &dyn Fn(TraceEventKind) -> bool| {

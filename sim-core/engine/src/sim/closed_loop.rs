@@ -82,9 +82,10 @@ impl ClosedLoops {
     /// Ends the waits of the clients of the selected nodes.
     fn end_waits(&mut self, now: SimTime, is_selected: impl Fn(NodeId) -> bool) {
         for (key, request) in std::mem::take(&mut self.outstanding) {
-            match is_selected(key.0) {
-                true => self.end_wait(key.0, request, now),
-                false => _ = self.outstanding.insert(key, request),
+            if is_selected(key.0) {
+                self.end_wait(key.0, request, now)
+            } else {
+                self.outstanding.insert(key, request);
             }
         }
     }

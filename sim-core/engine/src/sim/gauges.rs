@@ -124,8 +124,7 @@ impl Gauges {
     /// Returns empty gauges with the same settings, for a new run.
     pub(super) fn cleared(&self) -> Gauges {
         let samples_memory = self.samples_memory;
-        let by_name = BTreeMap::new();
-        Gauges { samples_memory, by_name }
+        Gauges { samples_memory, by_name: BTreeMap::new() }
     }
 
     /// Sets a gauge at `node` to `value`. `event` is the event that caused the change, if any.

@@ -269,9 +269,7 @@ mod tests {
     const BEGIN: u64 = 5_000_000;
 
     fn exponential(mean: SimDuration) -> Sampler {
-        let min = SimDuration::ZERO;
-        let max = None;
-        let distribution = Delay::Exponential { mean, min, max };
+        let distribution = Delay::Exponential { mean, min: SimDuration::ZERO, max: None };
         distribution.sampler().unwrap()
     }
 

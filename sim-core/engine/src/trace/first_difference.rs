@@ -89,9 +89,8 @@ mod tests {
         }
         for (index, from) in responders.iter().enumerate() {
             let from = NodeId(*from);
-            let sent = SimTime::ZERO;
             let msg = index as u64 + 3;
-            let kind = TraceEventKind::Recv { msg, from, sent, text };
+            let kind = TraceEventKind::Recv { msg, from, sent: SimTime::ZERO, text };
             add(delays[index], 0, kind);
         }
         let strings = vec!["Ask".into()];

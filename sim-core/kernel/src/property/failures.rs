@@ -91,9 +91,10 @@ impl FailurePattern {
                 history.down_since = None;
                 history.last_recovery = Some(moment);
                 history.has_stopped = false;
-                match std::mem::take(&mut history.is_absent) {
-                    true => history.last_join = Some(moment),
-                    false => history.has_crashed = true,
+                if std::mem::take(&mut history.is_absent) {
+                    history.last_join = Some(moment)
+                } else {
+                    history.has_crashed = true
                 }
             }
             Observation::Byzantine(node) => {

@@ -51,10 +51,9 @@ impl PropertyInfo {
         kind: PropertyKind,
         description: &'static str,
     ) -> PropertyInfo {
-        let number = "";
         PropertyInfo {
             name,
-            number,
+            number: "",
             kind,
             description,
             attribution: Attribution::Node,

@@ -262,9 +262,7 @@ ranged!(u8: Integer, u16: Integer, u32: Integer, u64: Integer, i32: SignedIntege
 /// Concatenates lists of marks. `N` must be their total length.
 #[must_use]
 pub const fn concat_marks<const N: usize>(lists: &[&[MarkInfo]]) -> [MarkInfo; N] {
-    let name = "";
-    let description = "";
-    let mut all = [MarkInfo { name, description }; N];
+    let mut all = [MarkInfo { name: "", description: "" }; N];
     let mut list = 0;
     let mut index = 0;
     let mut count = 0;

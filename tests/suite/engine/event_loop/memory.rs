@@ -28,8 +28,6 @@ impl Protocol for GrowingState {
         match event {
             Event::Boot(_) => self.0 = vec![0; fx.nodes() as usize],
             Event::Indication(_) => self.0.push(1),
-            Event::Request(never) => match never {},
-            Event::Timer(never) => match never {},
         }
         if fx.me() == NodeId(0) {
             fx.send(NodeId(0), Again);

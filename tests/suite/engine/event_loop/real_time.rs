@@ -51,7 +51,6 @@ impl Protocol for PersistAndAck {
                 fx.indicate(note);
             }
             Event::Boot(_) | Event::Indication(_) => (),
-            Event::Timer(never) => match never {},
         }
     }
 }

@@ -331,9 +331,10 @@ impl Messages<'_> {
             |node| earliest(deliveries.clone().filter(|it| it.node == node).map(|it| it.moment));
         let trusted =
             deliveries.clone().filter(|it| !history.faults.is_byzantine(it.node, it.moment));
-        let sources = trusted.filter_map(|&Delivery { node, moment, .. }| match is_uniform {
-            true => Some(Source::uniform(history, node, moment)),
-            false => {
+        let sources = trusted.filter_map(|&Delivery { node, moment, .. }| {
+            if is_uniform {
+                Some(Source::uniform(history, node, moment))
+            } else {
                 let is_correct = history.faults.is_correct(node, moment);
                 is_correct.then(|| Source::correct(history, node, moment))
             }

@@ -156,9 +156,10 @@ impl Evidence {
         // The continuation does not wait for the result of an operation that has failed.
         let shortest = outcome(|history, operation| history.stop.max(operation.failure));
         let longest = outcome(|history, _| history.horizon);
-        let mut otherwise = match shortest == longest {
-            true => shortest.into(),
-            false => Verdict::abstain(Abstention::LengthOfContinuation, &[shortest, longest]),
+        let mut otherwise = if shortest == longest {
+            shortest.into()
+        } else {
+            Verdict::abstain(Abstention::LengthOfContinuation, &[shortest, longest])
         };
         let is_cut_short = history.awaits_idleness && history.idle_since > history.stop;
         if is_cut_short && otherwise.allowed.contains(&Outcome::Holds) {

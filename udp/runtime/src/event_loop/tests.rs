@@ -57,7 +57,6 @@ impl Protocol for Detector {
                 fx.indicate(Either::Right(from));
             }
             Event::Timer(Either::Left(node)) => fx.indicate(Either::Left(node)),
-            Event::Request(never) => match never {},
         }
     }
 }

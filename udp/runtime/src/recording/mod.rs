@@ -309,9 +309,10 @@ pub(crate) fn first_batch_len(outputs: &[Output]) -> usize {
     // The listener may end the process at a crash.
     let is_barrier = |output: &Output| matches!(output, Output::Crashed(..));
     // Outputs before the first write need not wait for it.
-    let barrier = match outputs.first().is_some_and(is_storage_output) {
-        true => outputs.iter().position(is_barrier).unwrap_or(outputs.len()),
-        false => 0,
+    let barrier = if outputs.first().is_some_and(is_storage_output) {
+        outputs.iter().position(is_barrier).unwrap_or(outputs.len())
+    } else {
+        0
     };
     barrier + outputs[barrier..].iter().take_while(|output| !is_storage_output(output)).count()
 }

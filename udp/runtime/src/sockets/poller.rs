@@ -78,8 +78,7 @@ impl Poller {
     /// Records that a socket's send buffer is full.
     pub(super) fn mark_blocked(&mut self, index: usize) {
         if self.blocked.iter().all(|blocked| blocked.index != index) {
-            let is_watched = false;
-            self.blocked.push(BlockedSocket { index, is_watched });
+            self.blocked.push(BlockedSocket { index, is_watched: false });
         }
     }
 

@@ -105,9 +105,10 @@ pub fn check(
         scenarios.push(result);
     }
     let is_interrupted = interrupt::is_requested();
-    let worst_exit = match is_interrupted {
-        true => Exit::Interrupted,
-        false => scenarios.iter().map(|result| result.verdict).fold(Exit::Success, Exit::worst),
+    let worst_exit = if is_interrupted {
+        Exit::Interrupted
+    } else {
+        scenarios.iter().map(|result| result.verdict).fold(Exit::Success, Exit::worst)
     };
     let results = SearchResults {
         schema: SCHEMA.to_owned(),

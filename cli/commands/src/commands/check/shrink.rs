@@ -74,8 +74,5 @@ pub(super) fn shrink(
     out.note(format_args!("{} runs", minimized.runs));
     let result = save_and_run(out, loader, &dir, &minimized, &RunnerArgs::with_runs_dir(runs));
     let exit = result.map_or_else(|error| out.report(error), |(exit, _)| exit);
-    match interrupt::is_requested() {
-        true => Ok(Exit::Interrupted),
-        false => Ok(exit),
-    }
+    if interrupt::is_requested() { Ok(Exit::Interrupted) } else { Ok(exit) }
 }

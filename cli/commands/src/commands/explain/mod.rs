@@ -194,13 +194,12 @@ fn explain_options(reference: &Reference, name: &str) -> Vec<String> {
         });
         let mut names: Vec<&str> = names.collect();
         names.dedup();
-        match names.is_empty() {
-            true => text,
-            false => {
-                let names = names.join(", ");
-                let names = wrap_words(names.split(' '), 84).replace('\n', &format!("\n{:12}", ""));
-                format!("{text}\n  also in   {names}\n")
-            }
+        if names.is_empty() {
+            text
+        } else {
+            let names = names.join(", ");
+            let names = wrap_words(names.split(' '), 84).replace('\n', &format!("\n{:12}", ""));
+            format!("{text}\n  also in   {names}\n")
         }
     });
     explanations.collect()

@@ -212,18 +212,22 @@ fn sample_option(reference: &Reference, path: &str, option: &str) -> String {
     let option_path = format!("{path}.{option}");
     let required = reference.children(&option_path).filter(|doc| doc.default.is_none());
     let arguments: Vec<String> = required
-        .map(|doc| match doc.omits_name {
-            true => sample_value(reference, doc),
-            false => format!(
-                "{}: {}",
-                doc.path.rsplit('.').next().unwrap_or_default(),
+        .map(|doc| {
+            if doc.omits_name {
                 sample_value(reference, doc)
-            ),
+            } else {
+                format!(
+                    "{}: {}",
+                    doc.path.rsplit('.').next().unwrap_or_default(),
+                    sample_value(reference, doc)
+                )
+            }
         })
         .collect();
-    match arguments.is_empty() {
-        true => option.to_owned(),
-        false => format!("{option}({})", arguments.join(", ")),
+    if arguments.is_empty() {
+        option.to_owned()
+    } else {
+        format!("{option}({})", arguments.join(", "))
     }
 }
 

@@ -93,9 +93,10 @@ pub fn plot(
         let window = [args.from, args.until];
         let graph = graph::build_graph(registry, received, &args.runs, run, window)?;
         out.print(graph::format_graph(&graph));
-        let bytes = match is_png(&output) {
-            true => Diagram(&graph).png(theme(args.dark), PNG_SCALE),
-            false => Diagram(&graph).svg(theme(args.dark)).into_bytes(),
+        let bytes = if is_png(&output) {
+            Diagram(&graph).png(theme(args.dark), PNG_SCALE)
+        } else {
+            Diagram(&graph).svg(theme(args.dark)).into_bytes()
         };
         write_file(out, &output, &bytes, args.force)?;
         return Ok(Exit::Success);

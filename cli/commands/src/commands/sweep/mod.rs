@@ -306,15 +306,16 @@ impl<'a> Sweep<'a> {
         let rows = self.execute(&mut shard_file, &pending_indices)?;
         // If this process has just executed every run, use the rows in memory instead of reading
         // the shard files. Parsing a row takes as long as a short run.
-        let merged = match rows.len() == self.plan.runs.len() {
-            true => MergedSweep {
+        let merged = if rows.len() == self.plan.runs.len() {
+            MergedSweep {
                 description: self.plan.description.clone(),
                 builds: vec![build_id(self.out).to_owned()],
                 rows,
                 missing: Vec::new(),
                 excluded: completed.other_builds,
-            },
-            false => self.merge_shards()?,
+            }
+        } else {
+            self.merge_shards()?
         };
         Ok((merged, selected_indices.len() - pending_indices.len()))
     }
@@ -328,12 +329,11 @@ impl<'a> Sweep<'a> {
 
     /// Removes the shard files that this process replaces.
     fn remove_results(&self, selected_indices: &[usize]) -> Result<(), Error> {
-        let paths = match self.is_whole_sweep() {
-            true => {
-                let listed = shard_paths(&self.dir)?;
-                listed.iter().filter_map(|it| it.file_name()).map(|it| self.dir.join(it)).collect()
-            }
-            false => vec![self.shard_path(selected_indices)],
+        let paths = if self.is_whole_sweep() {
+            let listed = shard_paths(&self.dir)?;
+            listed.iter().filter_map(|it| it.file_name()).map(|it| self.dir.join(it)).collect()
+        } else {
+            vec![self.shard_path(selected_indices)]
         };
         paths.iter().try_for_each(|path| path.remove_file().map_err(Error::io))
     }

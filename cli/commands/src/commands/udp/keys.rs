@@ -18,12 +18,11 @@ pub fn load_keys(
 ) -> Result<Option<StaticKeys>, String> {
     let public = peers.keys().unwrap_or_default();
     let Some(file) = file else {
-        return match public.is_empty() {
-            true => Ok(None),
-            false => {
-                Err("the peers have public keys: specify this node's secret key, with --key FILE"
-                    .to_owned())
-            }
+        return if public.is_empty() {
+            Ok(None)
+        } else {
+            Err("the peers have public keys: specify this node's secret key, with --key FILE"
+                .to_owned())
         };
     };
     let secret = SecretKey::read(file).map_err(|error| error.to_string())?;

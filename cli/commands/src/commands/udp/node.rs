@@ -136,11 +136,10 @@ pub fn node(
     }
     let id = NodeId(args.id);
     let keys = load_keys(id, args.key.as_deref(), &peers).map_err(Error::usage)?;
-    let secure_links = match scenario.links.is_encrypted() {
-        true => Some("encrypted"),
-        false => {
-            (scenario.links.guarantee() == LinkGuarantee::Authenticated).then_some("authenticated")
-        }
+    let secure_links = if scenario.links.is_encrypted() {
+        Some("encrypted")
+    } else {
+        (scenario.links.guarantee() == LinkGuarantee::Authenticated).then_some("authenticated")
     };
     if let (Some(links), None) = (secure_links, &keys) {
         return Err(Error::usage(format!(
@@ -355,9 +354,10 @@ fn start(
             (clock, alignment, if args.fresh { SimTime::ZERO } else { clock.now() })
         }
     };
-    let conditions = match args.fresh {
-        true => StartConditions { start_time, ..StartConditions::first_start() },
-        false => StartConditions::restart(scenario, start_time),
+    let conditions = if args.fresh {
+        StartConditions { start_time, ..StartConditions::first_start() }
+    } else {
+        StartConditions::restart(scenario, start_time)
     };
     Ok(StartConditions {
         clock: Some(clock),
@@ -380,10 +380,11 @@ fn rejoin(
     }
     let last_seen_at = previous.last_seen_at();
     let by_wall_clock = Clock::from_epoch(previous.record.epoch);
-    let (clock, alignment) = match by_wall_clock.now() > last_seen_at {
-        true => (by_wall_clock, previous.record.alignment),
+    let (clock, alignment) = if by_wall_clock.now() > last_seen_at {
+        (by_wall_clock, previous.record.alignment)
+    } else {
         // The wall clock has been set back.
-        false => (Clock::start().with_current_time(last_seen_at), Alignment::MANUAL),
+        (Clock::start().with_current_time(last_seen_at), Alignment::MANUAL)
     };
     sockets.assume_time(hash, clock, alignment)?;
     out.note(format_args!(
@@ -404,15 +405,17 @@ fn wait_for_peers(
     let (clock, alignment) = sockets.synchronize_clock(hash, |missing| {
         if !missing.all.is_empty() && *missing != reported {
             reported = missing.clone();
-            let name = |peer: &NodeId| match missing.mismatched.contains(peer) {
-                true => {
+            let name = |peer: &NodeId| {
+                if missing.mismatched.contains(peer) {
                     format!("{peer} (it runs a different scenario; use the same file and options)")
+                } else if missing.unauthenticated.contains(peer) {
+                    format!(
+                        "{peer} (it has the wrong keys or cluster name; use the files from one \
+                         `udp keygen` on all hosts)"
+                    )
+                } else {
+                    peer.to_string()
                 }
-                false if missing.unauthenticated.contains(peer) => format!(
-                    "{peer} (it has the wrong keys or cluster name; use the files from one `udp \
-                     keygen` on all hosts)"
-                ),
-                false => peer.to_string(),
             };
             let names: Vec<String> = missing.all.iter().map(name).collect();
             out.note(format_args!(
@@ -420,15 +423,13 @@ fn wait_for_peers(
                 names.join(", ")
             ));
         }
-        match stop.load(Ordering::Relaxed) {
-            true => Err(io::ErrorKind::Interrupted.into()),
-            false => Ok(()),
-        }
+        if stop.load(Ordering::Relaxed) { Err(io::ErrorKind::Interrupted.into()) } else { Ok(()) }
     })?;
     let now = clock.now();
-    out.note(match now == SimTime::ZERO {
-        true => "all nodes are up; the scenario begins".to_owned(),
-        false => format!("joining a run that began {} ago", now.since(SimTime::ZERO).rounded()),
+    out.note(if now == SimTime::ZERO {
+        "all nodes are up; the scenario begins".to_owned()
+    } else {
+        format!("joining a run that began {} ago", now.since(SimTime::ZERO).rounded())
     });
     Ok((clock, alignment))
 }

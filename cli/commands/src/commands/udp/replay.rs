@@ -146,17 +146,16 @@ fn replay_run(
     if is_partial {
         summary += "; the saved report is unverified, because the recording is incomplete";
     }
-    let difference =
-        match !is_partial && [RESULT, REPORT].iter().any(|name| path.join(name).exists()) {
-            true => {
-                out.note(
-                    "note: of the saved results, only the verdicts are verified; the metrics, \
-                 explanations and trace are not",
-                );
-                let run = collect::check(out, registry, received, &recordings)?.checked.run;
-                saved_result_difference(&path, &run, false)
-            }
-            false => None,
-        };
+    let difference = if !is_partial && [RESULT, REPORT].iter().any(|name| path.join(name).exists())
+    {
+        out.note(
+            "note: of the saved results, only the verdicts are verified; the metrics, \
+             explanations and trace are not",
+        );
+        let run = collect::check(out, registry, received, &recordings)?.checked.run;
+        saved_result_difference(&path, &run, false)
+    } else {
+        None
+    };
     Ok(conclude(out, difference, &summary))
 }

@@ -46,9 +46,10 @@ impl FinishedRun<'_> {
             deployment: self.deployment.clone(),
             separate_processes: self.separate_processes,
             is_collected: self.is_collected,
-            clock_uncertainty_ns: match self.is_collected {
-                true => clock_uncertainty.map(|it| it.as_nanos()),
-                false => None,
+            clock_uncertainty_ns: if self.is_collected {
+                clock_uncertainty.map(|it| it.as_nanos())
+            } else {
+                None
             },
             message_latency_ns: if self.is_collected {
                 None

@@ -94,9 +94,10 @@ pub fn view(
         }
         let output = output_path(args, &dirs);
         check_overwrite(&output, args.force)?;
-        let html = match has_sweep {
-            true => report::render_sweeps(out, registry, received, args, &output)?,
-            false => report::render_runs(out, registry, received, &dirs[0], &output)?,
+        let html = if has_sweep {
+            report::render_sweeps(out, registry, received, args, &output)?
+        } else {
+            report::render_runs(out, registry, received, &dirs[0], &output)?
         };
         (html, output)
     } else {

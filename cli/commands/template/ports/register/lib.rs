@@ -45,7 +45,6 @@ impl Protocol for Process {
                 }
                 Message::Response(reply) => fx.indicate(reply),
             },
-            Event::Timer(never) => match never {},
         }
     }
 }

@@ -114,11 +114,12 @@ impl Checker {
             at => format!(" after the last fault (since {})", format_instant(at)),
         };
         let last_call = self.history.calls.last().map(|it| it.invoked.at);
-        Some(match self.last_exit.max(last_call).is_some_and(|it| it >= stable_since) {
-            true => CheckResult::Pending(format!(
+        Some(if self.last_exit.max(last_call).is_some_and(|it| it >= stable_since) {
+            CheckResult::Pending(format!(
                 "no assertion held and no operation succeeded{after}{unmet}"
-            )),
-            false => CheckResult::NotExercised(format!("no client was active{after}{unmet}")),
+            ))
+        } else {
+            CheckResult::NotExercised(format!("no client was active{after}{unmet}"))
         })
     }
 }

@@ -83,12 +83,13 @@ pub fn registers(history: &History, _: &mut Vec<Caveat>) -> Result<CheckResult, 
                 let quote = |outcome: &Outcome| format!("\"{}\"", summary(outcome));
                 let legal: Vec<String> = illegal.legal_replies.iter().take(3).map(quote).collect();
                 let actual = call.outcome().map(quote).unwrap_or_default();
-                let problem = match legal.is_empty() {
-                    true => format!("returned {actual}, which no order of the operations allows"),
-                    false => format!(
+                let problem = if legal.is_empty() {
+                    format!("returned {actual}, which no order of the operations allows")
+                } else {
+                    format!(
                         "returned {actual}, but the earlier responses allow only {}",
                         legal.join(" or ")
-                    ),
+                    )
                 };
                 let is_update = |other: &&&Call| {
                     other.reply().is_some() && !Store::is_read_only(&operation(other).request)

@@ -133,10 +133,12 @@ fn generated_outages_match_the_rule() {
         let recovery = model.fault.1.max(WORKLOAD_END);
         let gives_up = limits.map(|limit| model.recovers_at > recovery + limit + 2);
         for (index, verdict) in verdicts[1..].iter().enumerate() {
-            let expected = match model.has_permanent_fault {
-                false if gives_up[index] => "at node 1 failed 3 times",
-                true if gives_up[1] => "pending",
-                _ => "held",
+            let expected = if !model.has_permanent_fault && gives_up[index] {
+                "at node 1 failed 3 times"
+            } else if model.has_permanent_fault && gives_up[1] {
+                "pending"
+            } else {
+                "held"
             };
             assert!(verdict.contains(expected), "{model:?}: {verdicts:?}");
             *counts.entry(expected).or_default() += 1;

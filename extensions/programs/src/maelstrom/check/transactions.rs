@@ -32,9 +32,10 @@ pub fn transaction(call: &Call) -> Option<Transaction> {
 }
 
 pub fn datatype(history: &History) -> Datatype {
-    match history.calls.iter().any(|it| matches!(it.reply(), Some(Reply::Lists(_)))) {
-        true => Datatype::List,
-        false => Datatype::Register,
+    if history.calls.iter().any(|it| matches!(it.reply(), Some(Reply::Lists(_)))) {
+        Datatype::List
+    } else {
+        Datatype::Register
     }
 }
 

@@ -145,9 +145,12 @@ impl Unseen {
 
     /// Returns the result of a run without a violation, or `None` if no send was acknowledged.
     pub fn summarize(&self) -> Option<CheckResult> {
-        (self.acknowledged > 0).then(|| match self.sends.is_empty() {
-            true => CheckResult::held(self.acknowledged, "polled message"),
-            false => CheckResult::Pending(self.describe_count()),
+        (self.acknowledged > 0).then(|| {
+            if self.sends.is_empty() {
+                CheckResult::held(self.acknowledged, "polled message")
+            } else {
+                CheckResult::Pending(self.describe_count())
+            }
         })
     }
 

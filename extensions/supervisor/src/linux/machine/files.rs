@@ -172,9 +172,10 @@ impl Machine {
             let time = modified.unwrap_or(START_OF_RUN);
             // Interpreters compare the modification times of installed files with those in their
             // caches.
-            let time = match file.is_none() && mode as mode_t & S_IFMT == S_IFREG {
-                true => [words[TIMES + 2], words[TIMES + 3]],
-                false => [time / SECOND, time % SECOND],
+            let time = if file.is_none() && mode as mode_t & S_IFMT == S_IFREG {
+                [words[TIMES + 2], words[TIMES + 3]]
+            } else {
+                [time / SECOND, time % SECOND]
             };
             words[TIMES..].copy_from_slice([time; 3].as_flattened());
             // A program that uses `pread`, which is not intercepted, usually asks for the size

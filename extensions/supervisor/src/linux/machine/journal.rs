@@ -201,12 +201,11 @@ impl Machine {
         } else {
             format!("fd/{}", descriptor as c_int)
         };
-        let path = match path.is_absolute() {
-            true => path.to_owned(),
-            false => {
-                machine_path(root, &Path::new("/proc").join(thread.id.0.to_string()).join(link))?
-                    .join(path)
-            }
+        let path = if path.is_absolute() {
+            path.to_owned()
+        } else {
+            machine_path(root, &Path::new("/proc").join(thread.id.0.to_string()).join(link))?
+                .join(path)
         };
         let entry = Entry::find(root, &path)?;
         let path = machine_path(root, &path_of(&entry.directory))?

@@ -233,9 +233,10 @@ impl Machine {
         let mut offsets = (0..bytes.len()).filter(|it| bytes[*it] != 0);
         let position = below(offsets.clone().count());
         let offset = offsets.nth(position).unwrap_or(0);
-        match truncates {
-            true => file.set_len(offset as u64)?,
-            false => file.write_all_at(&[bytes[offset] ^ 1 << below(8)], offset as u64)?,
+        if truncates {
+            file.set_len(offset as u64)?
+        } else {
+            file.write_all_at(&[bytes[offset] ^ 1 << below(8)], offset as u64)?
         }
         cache.sync(metadata.ino(), u64::MAX);
         Ok(Some((path.with_file_name(name), offset as u64)))

@@ -228,9 +228,10 @@ impl Network {
     }
 
     pub fn send(&mut self, flow: Flow, event: FlowEvent) {
-        match self.is_local(flow.peer) {
-            true => self.loopback.push_back((flow.reversed(), event)),
-            false => self.outgoing.push_back((flow, event)),
+        if self.is_local(flow.peer) {
+            self.loopback.push_back((flow.reversed(), event))
+        } else {
+            self.outgoing.push_back((flow, event))
         }
     }
 

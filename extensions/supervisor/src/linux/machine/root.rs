@@ -62,9 +62,10 @@ pub fn populate(root: &Path, options: &MachineOptions) -> io::Result<Vec<[CStrin
             symlink(link, root.join(target))?;
             continue;
         }
-        match source.is_dir() {
-            true => fs::create_dir(root.join(&target))?,
-            false => fs::write(root.join(&target), "")?,
+        if source.is_dir() {
+            fs::create_dir(root.join(&target))?
+        } else {
+            fs::write(root.join(&target), "")?
         }
         mounts.push([source, target]);
     }

@@ -76,8 +76,7 @@ impl Arbiter {
 
     fn lock_next(&mut self, fx: &mut impl Effects<Maekawa>) {
         if let Some(request) = self.waiting_queue.pop_first() {
-            let inquire_sent = false;
-            self.lock = Some(Lock { request, inquire_sent });
+            self.lock = Some(Lock { request, inquire_sent: false });
             fx.send(request.node, Message::Locked);
         }
     }

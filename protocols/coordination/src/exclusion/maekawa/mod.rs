@@ -108,7 +108,6 @@ impl Protocol for Maekawa {
                     fx.mark("exclusion_message_rejected");
                 }
             }
-            Event::Timer(never) => match never {},
         }
     }
 }

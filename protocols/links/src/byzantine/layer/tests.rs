@@ -26,7 +26,6 @@ impl Protocol for Honest {
             Event::Boot(_) => (),
             Event::Request(payload) => fx.send(Group::All, payload),
             Event::Indication(arrival) => fx.indicate(arrival),
-            Event::Timer(never) => match never {},
         }
     }
 }

@@ -99,15 +99,19 @@ impl Sides {
     /// Returns the destinations of a send by one copy. Only the first one uses the link to reach
     /// itself.
     fn destinations(&self, sender: Twin, to: Group, env: &Env) -> Vec<Group> {
-        let is_reached = |node: &NodeId| match *node == env.me {
-            true => sender == Twin::First,
-            false => self.of(*node).is_none_or(|it| it == sender),
+        let is_reached = |node: &NodeId| {
+            if *node == env.me {
+                sender == Twin::First
+            } else {
+                self.of(*node).is_none_or(|it| it == sender)
+            }
         };
         let receivers = to.receivers(env.me, &env.overlay);
         let reaches_all = receivers.iter().all(|it| is_reached(&it));
-        match reaches_all {
-            true => Vec::from([to]),
-            false => receivers.filter(is_reached).map(Group::One).collect(),
+        if reaches_all {
+            Vec::from([to])
+        } else {
+            receivers.filter(is_reached).map(Group::One).collect()
         }
     }
 }

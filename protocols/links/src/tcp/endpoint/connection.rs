@@ -333,9 +333,10 @@ impl<M: Payload> Connection<M> {
         self.wakeup = None;
         if cx.is_due(self.expiry(&cx.settings)) {
             self.abort(cx);
-            return Err(match self.is_client() && self.state != State::Open {
-                true => CloseReason::ConnectTimeout,
-                false => CloseReason::TimedOut,
+            return Err(if self.is_client() && self.state != State::Open {
+                CloseReason::ConnectTimeout
+            } else {
+                CloseReason::TimedOut
             });
         }
         self.wait_for_uplink();

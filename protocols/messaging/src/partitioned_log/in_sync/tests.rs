@@ -91,9 +91,8 @@ const ID: MessageId = MessageId::in_first_incarnation(PRODUCER, 0);
 fn record() -> JournalEntry {
     let id = ID;
     let key = Text::from("ann");
-    let version = 1;
     let body = MessageBody(0);
-    let record = LogRecord { id, key, version, body };
+    let record = LogRecord { id, key, version: 1, body };
     JournalEntry { epoch: 1, change: LogChange::Appended(0, record) }
 }
 
@@ -105,14 +104,12 @@ fn receive_publish(harness: &mut TestHarness<TestServer>) -> Vec<(NodeId, Messag
 
 fn accepted_confirm() -> (NodeId, Message) {
     let id = ID;
-    let status = ConfirmStatus::Accepted;
-    let confirm = ProducerMessage::Confirm { id, status };
+    let confirm = ProducerMessage::Confirm { id, status: ConfirmStatus::Accepted };
     (PRODUCER, Either::Left(Either::Left(confirm)))
 }
 
 const fn fetch(from: u64, last_epoch: u32) -> ReplicationMessage {
-    let epoch = 1;
-    ReplicationMessage::Fetch { epoch, from, last_epoch }
+    ReplicationMessage::Fetch { epoch: 1, from, last_epoch }
 }
 
 #[test]
@@ -192,9 +189,7 @@ fn follower_truncates_diverged_changes() {
         [],
         "an append that leaves a gap is ignored"
     );
-    let epoch = 1;
-    let new_len = 0;
-    let truncate = |fetched_at| ReplicationMessage::Truncate { epoch, new_len, fetched_at };
+    let truncate = |fetched_at| ReplicationMessage::Truncate { epoch: 1, new_len: 0, fetched_at };
     let stale_response = receive_replication(&mut harness, LEADER, truncate((1, 0)));
     assert_eq!(stale_response, [], "a Truncate for an outdated fetch should be ignored");
     let refetch = receive_replication(&mut harness, LEADER, truncate((1, 1)));
@@ -215,12 +210,11 @@ fn divergence_point_follows_epoch_boundaries() {
 /// Shrinks the ISR to the leader alone, expires the leader's session, and returns the new leader.
 fn leader_after_failover(unclean_election: bool) -> Option<NodeId> {
     let mut harness = server(CONTROLLER, settings(Acks::All, 1, unclean_election));
-    let incarnation = 0;
     for broker in [LEADER, FOLLOWER] {
         receive_replication(
             &mut harness,
             broker,
-            ReplicationMessage::BrokerHeartbeat { incarnation },
+            ReplicationMessage::BrokerHeartbeat { incarnation: 0 },
         );
     }
     let shrink_isr =

@@ -180,7 +180,6 @@ impl<Q: AtLeast<FairLoss>> Protocol for Broker<Q> {
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(boot) => self.on_boot(boot, fx),
-            Event::Request(never) => match never {},
             Event::Indication(Arrival { from, msg }) => match msg {
                 Either::Right(ConsumerMessage::Mirror(msg)) => self.on_mirror_message(msg, fx),
                 msg if self.role == Role::Primary => self.on_message(from, msg, fx),

@@ -68,10 +68,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
                 self.enqueue_copies(copies, &full_queues, publish, fx);
             }
         }
-        match full_queues.is_empty() {
-            true => ConfirmStatus::Accepted,
-            false => ConfirmStatus::Rejected,
-        }
+        if full_queues.is_empty() { ConfirmStatus::Accepted } else { ConfirmStatus::Rejected }
     }
 
     /// Returns `true` if deduplication is enabled and the broker has already accepted `copy`.
@@ -99,10 +96,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         // the full queues, which must receive the message if a retry is accepted.
         if first.producer.queue > 0 {
             let id = first.in_queue(0);
-            let mut queues = match duplicates.is_empty() {
-                true => Vec::new(),
-                false => self.queues_holding(id),
-            };
+            let mut queues =
+                if duplicates.is_empty() { Vec::new() } else { self.queues_holding(id) };
             queues.extend(new_copies.iter().map(|copy| copy.producer.queue));
             fx.indicate(MessageEvent::Routed { id, queues });
         }

@@ -311,7 +311,6 @@ impl<Q: AtLeast<FairLoss>> Protocol for Consumer<Q> {
                 let incarnation = boot.incarnation;
                 self.run_producer(Event::Boot(Boot { disk, incarnation }), fx);
             }
-            Event::Request(never) => match never {},
             Event::Indication(Arrival { from, msg: Either::Right(msg) })
                 if self.is_store(fx.me()) =>
             {

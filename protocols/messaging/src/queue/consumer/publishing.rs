@@ -66,9 +66,8 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
         let Some(producer) = &mut self.producer else {
             return;
         };
-        let effects = Vec::new();
         let env = fx.env();
-        let mut buffer = EffectBuffer { effects, env };
+        let mut buffer = EffectBuffer { effects: Vec::new(), env };
         producer.on(event, &mut buffer);
         let mut is_committed = false;
         let mut is_rejected = false;

@@ -81,12 +81,11 @@ fn two_missed_heartbeats_requeue_all_unacked_messages() {
 /// accepted, received and processed.
 fn confirm_points(confirm_mode: ConfirmMode, transient: bool) -> [bool; 3] {
     let mut harness = broker(BrokerSettings { confirm_mode, transient, ..settings() });
-    let offset = 0;
     let id = id(0);
     let is_confirmed = |effects: Vec<Effect<TestBroker>>| {
         confirm_status(&effects) == Some(ConfirmStatus::Accepted)
     };
-    let received = Either::Right(ConsumerMessage::Received { offset, id });
+    let received = Either::Right(ConsumerMessage::Received { offset: 0, id });
     [
         is_confirmed(receive_publish(&mut harness, 0, publish(""))),
         is_confirmed(harness.receive(NodeId(1), received)),
@@ -148,10 +147,9 @@ fn mirror_takes_over_after_three_missed_pings() {
     }
     let failover = mirror.timer(BrokerTimer::Mirror).effects();
     assert_eq!(deliveries(&failover), [(1, 0, 1)]);
-    let number = 1;
     let change = accepted_change(1);
     let on_stale_change =
-        receive_mirror_message(&mut mirror, 0, MirrorMessage::Replicate { number, change });
+        receive_mirror_message(&mut mirror, 0, MirrorMessage::Replicate { number: 1, change });
     let msg = Either::Right(ConsumerMessage::Mirror(MirrorMessage::TakenOver));
     assert_eq!(on_stale_change, [send(NodeId(0), msg)]);
 }

@@ -61,9 +61,8 @@ fn each_bound_queue_gets_a_copy() {
         (on_duplicate.len(), confirm_status(&on_duplicate)),
         (1, Some(ConfirmStatus::Accepted))
     );
-    let offset = 0;
     let id = id(0).in_queue(1);
-    harness.receive(NodeId(1), Either::Right(ConsumerMessage::Ack { offset, id }));
+    harness.receive(NodeId(1), Either::Right(ConsumerMessage::Ack { offset: 0, id }));
     assert_eq!(harness.layer.depth(), 1, "the other copy is not acknowledged");
 }
 
@@ -98,10 +97,9 @@ fn dead_letters_go_to_the_configured_target() {
     let dead_letter_to = |target| {
         let mut harness = broker(exchange_settings(Some(target)));
         receive_publish(&mut harness, 0, publish("a"));
-        let offset = 0;
         let id = id(0).in_queue(1);
         let effects =
-            harness.receive(NodeId(1), Either::Right(ConsumerMessage::Nack { offset, id }));
+            harness.receive(NodeId(1), Either::Right(ConsumerMessage::Nack { offset: 0, id }));
         assert_eq!(harness.layer.depth(), 1);
         (routing_events(&effects), deliveries(&effects), removals(&effects))
     };
@@ -114,9 +112,8 @@ fn dead_letters_go_to_the_configured_target() {
 fn replay_returns_dead_letters_to_source_queue() {
     let mut harness = broker(exchange_settings(Some("c")));
     receive_publish(&mut harness, 0, publish("a"));
-    let offset = 0;
     let id = id(0).in_queue(1);
-    harness.receive(NodeId(1), Either::Right(ConsumerMessage::Nack { offset, id }));
+    harness.receive(NodeId(1), Either::Right(ConsumerMessage::Nack { offset: 0, id }));
     let mut request_replay = || {
         let id = super::id(1);
         let replay = Replay::for_all_groups(0);

@@ -513,9 +513,8 @@ fn process_new_version(policy: UnknownVersionPolicy, release: u32) -> [usize; 2]
         unknown_version: Some(policy),
         ..consumer_settings(AckMode::AfterProcessing, false)
     }));
-    let disk = ConsumerStorage::default();
     let incarnation = release - 1;
-    harness.boot_with(Boot { disk, incarnation });
+    harness.boot_with(Boot { disk: ConsumerStorage::default(), incarnation });
     let mut version_2 = deliver(0, 0, 7);
     if let Either::Right(ConsumerMessage::Deliver(delivery)) = &mut version_2.msg {
         let headers = vec![Text::from("version=2")];

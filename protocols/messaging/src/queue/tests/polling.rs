@@ -14,8 +14,7 @@ fn receive_poll(
     from: u32,
     number: u32,
 ) -> Vec<Effect<TestBroker>> {
-    let incarnation = 0;
-    let poll = ConsumerMessage::Poll { incarnation, number };
+    let poll = ConsumerMessage::Poll { incarnation: 0, number };
     harness.receive(NodeId(from), Either::Right(poll))
 }
 

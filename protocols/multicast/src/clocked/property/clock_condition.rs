@@ -113,17 +113,18 @@ fn violated_by<P: Payload, T: Timestamp>(
 ) -> Violation {
     let one = summary(old_event);
     let two = summary(new_event);
-    let message = match before {
-        true => format!(
+    let message = if before {
+        format!(
             "{}: {one}, happened before {}: {two}, but the timestamps do not reflect that",
             old.named(),
             new.named()
-        ),
-        false => format!(
+        )
+    } else {
+        format!(
             "{}: {one}, and {}: {two}, are concurrent, but the timestamps order them",
             old.named(),
             new.named()
-        ),
+        )
     };
     let message = Description::about(one, message).and_about(two);
     let nodes = [old, new];

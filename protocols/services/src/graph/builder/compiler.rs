@@ -77,8 +77,7 @@ impl<'b, 'r> Compiler<'b, 'r> {
     }
 
     fn emit(&mut self, op: Op, on_error: Label) {
-        let subcall = 0;
-        self.program.instructions.push(Instruction { op, on_error, subcall });
+        self.program.instructions.push(Instruction { op, on_error, subcall: 0 });
     }
 
     fn steps(&mut self, steps: &[Step], on_error: Label) {

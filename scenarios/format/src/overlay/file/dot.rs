@@ -207,11 +207,10 @@ fn node_name(token: &Token) -> Result<String, TopologyError> {
         );
         return Err(line_error(token.line, message));
     }
-    match is_punctuation {
-        true => {
-            Err(line_error(token.line, format!("`{}`, expected a node", sanitize(&token.text))))
-        }
-        false => Ok(token.text.clone()),
+    if is_punctuation {
+        Err(line_error(token.line, format!("`{}`, expected a node", sanitize(&token.text))))
+    } else {
+        Ok(token.text.clone())
     }
 }
 

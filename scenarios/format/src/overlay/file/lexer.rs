@@ -47,8 +47,7 @@ pub(super) fn first_tokens(text: &str, count: usize) -> Vec<Token> {
         } else if first == '"' || first == '<' {
             let (text, length) =
                 if first == '<' { lex_html_string(rest) } else { lex_quoted_string(rest) };
-            let is_quoted = true;
-            tokens.push(Token { text, is_quoted, line });
+            tokens.push(Token { text, is_quoted: true, line });
             length
         } else {
             let length = match PUNCTUATION.into_iter().find(|sign| rest.starts_with(sign)) {
@@ -56,8 +55,7 @@ pub(super) fn first_tokens(text: &str, count: usize) -> Vec<Token> {
                 None => unquoted_length(rest),
             };
             let text = rest[..length].to_owned();
-            let is_quoted = false;
-            tokens.push(Token { text, is_quoted, line });
+            tokens.push(Token { text, is_quoted: false, line });
             length
         };
         line += u32::try_from(rest[..length].matches('\n').count()).unwrap_or(u32::MAX);

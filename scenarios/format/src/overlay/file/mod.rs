@@ -191,10 +191,7 @@ impl ParsedGraph {
                 loops.push(edge);
                 continue;
             }
-            let pair = match self.directed {
-                true => (a, b),
-                false => (a.min(b), a.max(b)),
-            };
+            let pair = if self.directed { (a, b) } else { (a.min(b), a.max(b)) };
             if !pairs.insert(pair) {
                 duplicates.push(edge);
                 continue;
@@ -206,9 +203,10 @@ impl ParsedGraph {
                 }
             }
         }
-        let overlay = match self.directed {
-            true => Overlay::from_arcs(count, pairs),
-            false => Overlay::from_edges(count, pairs),
+        let overlay = if self.directed {
+            Overlay::from_arcs(count, pairs)
+        } else {
+            Overlay::from_edges(count, pairs)
         };
         let notes = [
             ignored_edges_note(

@@ -145,9 +145,10 @@ impl<'r> Fields<'r> {
     /// Returns the original indices of the list items that no override removed.
     pub(crate) fn retained_indices(&self, name: &str) -> impl Iterator<Item = usize> {
         let node = self.peek(name);
-        let items = match node.is_removed() || node.overrides.is_empty() {
-            true => Vec::new(),
-            false => self.all_items(name, node),
+        let items = if node.is_removed() || node.overrides.is_empty() {
+            Vec::new()
+        } else {
+            self.all_items(name, node)
         };
         (0..).filter(move |index| !items.get(*index).is_some_and(Node::is_removed))
     }

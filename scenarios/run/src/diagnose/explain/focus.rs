@@ -129,8 +129,9 @@ fn label_sample(
 
 /// Formats a duration in milliseconds, unless it is too short for that.
 fn duration(duration: SimDuration) -> String {
-    match duration < SimDuration::from_millis(1) {
-        true => duration.rounded().to_string(),
-        false => format!("{}ms", millis(SimTime::ZERO.after(duration))),
+    if duration < SimDuration::from_millis(1) {
+        duration.rounded().to_string()
+    } else {
+        format!("{}ms", millis(SimTime::ZERO.after(duration)))
     }
 }

@@ -222,9 +222,10 @@ impl Explainer<'_> {
         let shows_state = self.can_repeat
             && !self.scenario.protocol.entry.is_builtin
             && Policy::of(self.scenario).has_state_machines;
-        let changes = match shows_state {
-            true => state::read_changes(self.traced, &steps, &selection, &short),
-            false => Changes::new(),
+        let changes = if shows_state {
+            state::read_changes(self.traced, &steps, &selection, &short)
+        } else {
+            Changes::new()
         };
         let long = selection.long(&short, &changes);
         let describer = Describer { scenario: self.scenario, steps: &steps, focus: &focus };

@@ -271,9 +271,10 @@ impl Describer<'_> {
             let is_ambiguous = |it: &Message<'_>| {
                 it.kind == message.kind && it.to == message.to && it.text != message.text
             };
-            let name = match message.kind.is_empty() || self.steps.sends(step).any(is_ambiguous) {
-                true => value(message.text),
-                false => message.kind.to_owned(),
+            let name = if message.kind.is_empty() || self.steps.sends(step).any(is_ambiguous) {
+                value(message.text)
+            } else {
+                message.kind.to_owned()
             };
             let key = (name, fate);
             match groups.iter_mut().find(|it| it.0 == key) {

@@ -282,9 +282,9 @@ impl<'a> Selection<'a> {
         let is_never = self.focus.kind == FailureKind::Never;
         let mut relevant = self.direct_causes();
         for step in self.candidates.iter().map(|it| &steps.all[*it]) {
-            if step
-                .input
-                .is_some_and(|it| matches!(it.kind, Kind::Crash(fault) | Kind::Upgrade { fault, .. } if is_needed(fault)))
+            if let Some(input) = step.input
+                && let Kind::Crash(fault) | Kind::Upgrade { fault, .. } = input.kind
+                && is_needed(fault)
             {
                 relevant.extend(step.cause);
             }

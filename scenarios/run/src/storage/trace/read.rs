@@ -195,10 +195,7 @@ fn read_version(input: &mut impl Read) -> Result<u64, TraceError> {
         return Ok(found.len() as u64);
     }
     if expected.as_bytes().starts_with(&found) {
-        let offset = 0;
-        let chunks = 0;
-        let event = 0;
-        return Err(TraceError::Truncated { offset, chunks, event });
+        return Err(TraceError::Truncated { offset: 0, chunks: 0, event: 0 });
     }
     let other_version = found.strip_prefix(MAGIC.as_bytes()).and_then(|rest| {
         let digits = rest.iter().take_while(|byte| byte.is_ascii_digit());

@@ -56,9 +56,10 @@ impl<W: Write + Send> TraceWriter<W> {
     /// Returns the ID of the last event written, if the size limit caused events to be omitted.
     #[must_use]
     pub const fn size_limit_reached_at(&self) -> Option<u64> {
-        match self.omitted > 0 && self.bytes >= self.bytes_max {
-            true => Some(self.last_event_id),
-            false => None,
+        if self.omitted > 0 && self.bytes >= self.bytes_max {
+            Some(self.last_event_id)
+        } else {
+            None
         }
     }
 

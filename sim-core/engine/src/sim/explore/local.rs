@@ -528,11 +528,12 @@ impl<'e, 's> Locals<'e, 's> {
                         let size = transmission.digest.size.into();
                         let has_channel = to.0 < overlay.nodes()
                             && self.engine.net.model().check_sendable(from, to, size).is_ok();
-                        interned.push(match to == from {
-                            true => LocalEffect::SendToSelf(value),
-                            false => LocalEffect::Send(
+                        interned.push(if to == from {
+                            LocalEffect::SendToSelf(value)
+                        } else {
+                            LocalEffect::Send(
                                 has_channel.then(|| self.intern_message(from, to, value)),
-                            ),
+                            )
                         });
                     }
                 }

@@ -114,9 +114,10 @@ impl<'e, 's> System<'e, 's> {
             Part::Shared.hash(state.shared).wrapping_add(Part::Checkers.hash(state.checkers));
         let locals = state.locals.iter().map(|local| Part::Local.hash(*local));
         let messages = state.in_flight.iter().map(|message| Part::Message.hash(*message));
-        let messages = match self.is_fifo {
-            true => messages.fold(0, |earlier, hash| mix(earlier ^ hash)),
-            false => messages.fold(0, u64::wrapping_add),
+        let messages = if self.is_fifo {
+            messages.fold(0, |earlier, hash| mix(earlier ^ hash))
+        } else {
+            messages.fold(0, u64::wrapping_add)
         };
         locals.fold(header.wrapping_add(messages), u64::wrapping_add)
     }
@@ -304,9 +305,10 @@ impl<'e, 's> System<'e, 's> {
                         fingerprint.wrapping_sub(part.hash(old)).wrapping_add(part.hash(new));
                 }
             };
-            let shared = match next == previous {
-                true => state.shared,
-                false => to_id(self.shared.insert_full(next).0),
+            let shared = if next == previous {
+                state.shared
+            } else {
+                to_id(self.shared.insert_full(next).0)
             };
             replace(Part::Shared, state.shared, shared);
             let checkers: CheckerStep =
@@ -369,9 +371,8 @@ impl<'e, 's> System<'e, 's> {
             let message = self.locals.messages[id as usize];
             (message.to, message.from)
         };
-        let position = words[first..].partition_point(|other| match self.is_fifo {
-            true => channel(*other) <= channel(message),
-            false => *other <= message,
+        let position = words[first..].partition_point(|other| {
+            if self.is_fifo { channel(*other) <= channel(message) } else { *other <= message }
         });
         words.insert(first + position, message);
     }

@@ -293,13 +293,23 @@ impl<K: Clone + Ord, D: Clone> Ledger<K, D> {
         for (key, (row, data)) in &self.rows {
             let (missed, open) = self.judge.examine(row, end, &mut tally);
             if let Some(missed) = missed {
-                let status = ObligationStatus::Violated;
-                unmet.push(OpenRow { key, data, row, owners: missed.owners.clone(), status });
+                unmet.push(OpenRow {
+                    key,
+                    data,
+                    row,
+                    owners: missed.owners.clone(),
+                    status: ObligationStatus::Violated,
+                });
                 keep_worst(&mut worst, key, data, missed);
             }
             if !open.is_empty() {
-                let status = ObligationStatus::Pending;
-                unmet.push(OpenRow { key, data, row, owners: open, status });
+                unmet.push(OpenRow {
+                    key,
+                    data,
+                    row,
+                    owners: open,
+                    status: ObligationStatus::Pending,
+                });
             }
         }
         let mut report = tally.obligations.clone();

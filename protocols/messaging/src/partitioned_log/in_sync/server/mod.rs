@@ -102,8 +102,7 @@ impl<Q: AtLeast<FairLoss>> IsrServer<Q> {
     /// Creates a server. Its role is determined when it boots.
     #[must_use]
     pub const fn new(settings: ServerSettings) -> Self {
-        let role = None;
-        IsrServer { settings, role }
+        IsrServer { settings, role: None }
     }
 }
 
@@ -124,7 +123,6 @@ impl<Q: AtLeast<FairLoss>> Protocol for IsrServer<Q> {
                 });
                 self.on_heartbeat(fx);
             }
-            Event::Request(never) => match never {},
             Event::Indication(Arrival { from, msg }) => match &mut self.role {
                 Some(Role::Controller(controller)) => {
                     Self::on_controller_message(controller, from, msg, self.settings.brokers, fx);

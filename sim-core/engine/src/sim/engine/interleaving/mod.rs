@@ -357,9 +357,10 @@ impl AnyEngine<'_> {
             state.next_step += 1;
         }
         let fault = state.interleaving.fault;
-        let crash_kind = match crash_after.is_some() || action == StepAction::Crash {
-            true => state.crash_kind(node),
-            false => CrashKind::Permanent,
+        let crash_kind = if crash_after.is_some() || action == StepAction::Crash {
+            state.crash_kind(node)
+        } else {
+            CrashKind::Permanent
         };
         self.step_inputs = Some(StepInputs { choices, crash_after, crash_kind, fault });
         let events = &mut state.pending.events;

@@ -229,9 +229,10 @@ impl Walker {
                 let channel = from.0 * RandomWalk::NODES_MAX + event.node.0;
                 let offset = if self.holds_per_channel { channel.into() } else { 0 };
                 let held = of_kind(MESSAGE_DRAWS + offset).choose(&HELD_PERCENTS);
-                match self.stream.percent(held) {
-                    true => self.stream.choose(&[self.held_weight, 0]),
-                    false => ON_TIME,
+                if self.stream.percent(held) {
+                    self.stream.choose(&[self.held_weight, 0])
+                } else {
+                    ON_TIME
                 }
             }
         }
@@ -279,10 +280,11 @@ impl Walker {
     fn release_one(&mut self, pending: &mut Pending) -> Option<()> {
         let withheld = &pending.withheld;
         let messages = Vec::from_iter((0..withheld.len()).filter(|it| !withheld[*it].is_request()));
-        let index = match messages.is_empty() {
+        let index = if messages.is_empty() {
             // A message on a FIFO channel stays in its place, to block the later ones.
-            true => pending.events.iter().position(|it| it.sender().is_some())?,
-            false => restore(pending, self.stream.choose(&messages)),
+            pending.events.iter().position(|it| it.sender().is_some())?
+        } else {
+            restore(pending, self.stream.choose(&messages))
         };
         pending.events[index].weight.as_mut()?.value = ON_TIME;
         Some(())

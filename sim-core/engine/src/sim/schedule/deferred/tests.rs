@@ -63,7 +63,6 @@ impl Protocol for Flood {
             }
             Event::Timer(n) if fx.me().0 % 10 == 0 => fx.send(Group::Others, Wave(n + 1)),
             Event::Timer(_) => (),
-            Event::Request(never) => match never {},
         }
     }
 }
