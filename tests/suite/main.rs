@@ -1,23 +1,8 @@
 //! Stormglass integration tests, grouped by the part that they test.
 
-/// Defines the tests `NAME::regular` and `NAME::slow`. They call the function `NAME` with a small
-/// and a large size.
-macro_rules! in_both_tiers {
-    ($name:ident, $regular:expr, $slow:expr) => {
-        mod $name {
-            #[test]
-            fn regular() {
-                super::$name($regular);
-            }
-
-            #[test]
-            #[ignore = "slow: the regular test at a larger size"]
-            fn slow() {
-                super::$name($slow);
-            }
-        }
-    };
-}
+#[macro_use]
+#[path = "../../cli/tests/cli/both_tiers.rs"]
+mod both_tiers;
 
 mod api;
 mod assertions;

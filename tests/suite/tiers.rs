@@ -3,11 +3,12 @@
 use crate::imports::{root, rust_sources};
 
 /// Packages, and the directories of their tests that `.ci/slow` compiles.
-const SLOW_TIER: [(&str, &str); 6] = [
+const SLOW_TIER: [(&str, &str); 7] = [
     ("stormglass-history-checker", "extensions/history-checker/src"),
     ("stormglass-commands", "cli/commands/src"),
     ("stormglass", "cli/tests/cli"),
     ("stormglass-format", "scenarios/format/src"),
+    ("stormglass-rpc", "protocols/rpc/src"),
     ("stormglass-tests", "tests/suite"),
     ("stormglass-udp", "udp/runtime/src"),
 ];

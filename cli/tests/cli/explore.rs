@@ -40,7 +40,7 @@ fn check_documented_results(max_states: u64) {
 
 #[test]
 fn small_documented_results_are_correct() {
-    check_documented_results(100_000);
+    check_documented_results(5_000);
 }
 
 #[test]

@@ -28,8 +28,7 @@ pub fn export_text(dir: &Path, format_name: &str, extra_args: &[&str]) -> String
         .expect("the output should be UTF-8")
 }
 
-#[test]
-fn each_format_contains_the_run() {
+fn each_format_contains_the_run(image_options: &[&str]) {
     let directory = temp_dir();
     let dir = directory.path();
     run_cases(dir, &["eager-sender-crash"]);
@@ -83,11 +82,13 @@ fn each_format_contains_the_run() {
     assert_eq!(graph.matches(" [label=").count(), events.len());
     let svg = export_text(dir, "svg", &[]);
     assert!(svg.starts_with("<svg") && svg.contains("Multicast"));
-    assert!(export_bytes(dir, "png", &["--dark"]).starts_with(b"\x89PNG"));
+    assert!(export_bytes(dir, "png", image_options).starts_with(b"\x89PNG"));
     // Vector clocks count events per process, so node 0's second event has the value 2.
     let clocks = export_text(dir, "shiviz", &["--nodes", "0"]);
     assert!(clocks.contains("\nn0 {\"n0\":2}\n"), "{clocks}");
 }
+
+in_both_tiers!(each_format_contains_the_run, &["--dark", "--until", "1ms"], &["--dark"]);
 
 #[test]
 fn failure_diagram_shows_causal_history() {

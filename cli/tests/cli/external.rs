@@ -12,7 +12,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 
 use crate::common::{repository_root, run_combined, temp_dir};
-use crate::prerequisites::{has_python, has_python_and_ptrace};
+use crate::prerequisites::{has_python, has_python_and_ptrace, python_executable};
 
 /// A node that calls `handle(body)` for each request after `init`, and sends the returned fields as
 /// the response.
@@ -44,13 +44,9 @@ impl Project {
 
     /// Creates a project whose `node` is a shell script that runs Python, as version managers do.
     pub fn with_python(source: &str) -> Project {
-        let query =
-            Command::new("python3").args(["-c", "import sys; print(sys.executable)"]).output();
-        let python = query.expect("Python 3 should be installed").stdout;
-        let python = String::from_utf8_lossy(&python);
+        let python = python_executable().expect("Python 3 should be installed");
         let project = Project::with_script(&format!(
-            "#!/bin/sh\n'{}' -S \"$(dirname \"$0\")/node.py\" \"$@\"\n",
-            python.trim()
+            "#!/bin/sh\n'{python}' -S \"$(dirname \"$0\")/node.py\" \"$@\"\n"
         ));
         project.write("node.py", source);
         project

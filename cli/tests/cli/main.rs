@@ -1,6 +1,9 @@
 //! End-to-end tests of the command. They share one binary, so that it is linked once, and tests
 //! that wait for real time overlap with tests that compute.
 
+#[macro_use]
+mod both_tiers;
+
 mod common;
 mod continuous_integration;
 mod contract;

@@ -5,6 +5,8 @@ use std::io::{self, Write};
 use std::net::UdpSocket;
 #[cfg(unix)]
 use std::process::{Command, Stdio};
+#[cfg(unix)]
+use std::sync::LazyLock;
 
 /// A script that asks the kernel for the features that a supervisor needs. See ptrace(2),
 /// seccomp(2) and personality(2).
@@ -25,31 +27,45 @@ if os.fork() == 0:
 assert os.wait()[1] == 0
 "#;
 
+/// Returns the path of the interpreter that `python3` starts, or `None` if it does not run. A version
+/// manager's script can take longer than a test, so the path is looked up once.
+#[cfg(unix)]
+pub fn python_executable() -> Option<&'static str> {
+    static PATH: LazyLock<Option<String>> =
+        LazyLock::new(|| run_python("import sys; print(sys.executable)"));
+    PATH.as_deref().map(str::trim)
+}
+
 /// Returns whether `python3` runs. Otherwise, reports that the current test is skipped.
 #[cfg(unix)]
 pub fn has_python() -> bool {
-    require("python", python_succeeds(""))
+    require("python", python_executable().is_some())
 }
 
 /// Returns whether `python3` runs and this host lets a process trace its children. Otherwise,
 /// reports that the current test is skipped.
 #[cfg(unix)]
 pub fn has_python_and_ptrace() -> bool {
-    has_python() && require("ptrace", python_succeeds(PTRACE_PROBE))
+    static HAS_PTRACE: LazyLock<bool> = LazyLock::new(|| run_python(PTRACE_PROBE).is_some());
+    has_python() && require("ptrace", *HAS_PTRACE)
 }
 
 /// Like [`has_python_and_ptrace`], and also requires unprivileged user namespaces.
 #[cfg(unix)]
 pub fn has_namespaces() -> bool {
-    let output = Command::new("unshare").args(["-Urnpf", "--mount-proc", "true"]).output();
-    has_python_and_ptrace() && require("namespaces", output.is_ok_and(|it| it.status.success()))
+    static HAS_NAMESPACES: LazyLock<bool> = LazyLock::new(|| {
+        let output = Command::new("unshare").args(["-Urnpf", "--mount-proc", "true"]).output();
+        output.is_ok_and(|it| it.status.success())
+    });
+    has_python_and_ptrace() && require("namespaces", *HAS_NAMESPACES)
 }
 
+/// Returns the standard output of a script, or `None` if it fails.
 #[cfg(unix)]
-fn python_succeeds(script: &str) -> bool {
+fn run_python(script: &str) -> Option<String> {
     let mut python = Command::new("python3");
-    let output = python.args(["-c", script]).stdin(Stdio::null()).output();
-    output.is_ok_and(|output| output.status.success())
+    let output = python.args(["-c", script]).stdin(Stdio::null()).output().ok()?;
+    output.status.success().then(|| String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
 /// Returns whether the loopback interface has an IPv6 address. Otherwise, reports that the current

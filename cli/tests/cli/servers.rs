@@ -279,13 +279,12 @@ fn self_driven(program: &str, server: &str, client: &str, settings: &str, fields
 
 const IDLE: &str = r#"command: "sleep 99""#;
 
-#[test]
-fn a_power_loss_leaves_a_state_between_the_last_sync_and_the_crash() {
+fn a_power_loss_leaves_a_state_between_the_last_sync_and_the_crash(seeds: u64) {
     if !has_namespaces() {
         return;
     }
     let mut logs = String::new();
-    for seed in 0..12 {
+    for seed in 0..seeds {
         let server = format!(r#"command: "/scenario/node {seed}""#);
         let project = self_driven(
             "files.py",
@@ -300,13 +299,14 @@ fn a_power_loss_leaves_a_state_between_the_last_sync_and_the_crash() {
     assert!(logs.contains("lost operations") && logs.contains("lost stores"), "{logs}");
 }
 
-#[test]
-fn the_seed_chooses_the_schedule() {
+in_both_tiers!(a_power_loss_leaves_a_state_between_the_last_sync_and_the_crash, 4, 12);
+
+fn the_seed_chooses_the_schedule(seeds: u64) {
     if !has_namespaces() {
         return;
     }
     self_driven("race.py", IDLE, "/scenario/node locked", "", "").expect(
-        "check s.ron --seeds 12 --check-determinism",
+        &format!("check s.ron --seeds {seeds} --check-determinism"),
         0,
         &[],
     );
@@ -316,6 +316,8 @@ fn the_seed_chooses_the_schedule() {
         &["an increment was lost"],
     );
 }
+
+in_both_tiers!(the_seed_chooses_the_schedule, 3, 12);
 
 #[test]
 fn assertions_of_the_antithesis_format_become_verdicts_and_marks() {

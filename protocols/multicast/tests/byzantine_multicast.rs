@@ -106,8 +106,7 @@ fn signed_echo(f: u32, scheme: SignatureScheme) -> SignedEcho<Text> {
 
 /// Consistency (and totality, for Bracha) holds for any delays with one Byzantine node among four,
 /// or two among seven.
-#[test]
-fn consistency_holds_with_fewer_than_a_third_byzantine() {
+fn consistency_holds_with_fewer_than_a_third_byzantine(seeds: u64) {
     let behaviors =
         [equivocate(&[]), equivocate(&[1]), equivocate(&[2, 3]), silent(&[1]), silent(&[1, 2])];
     let mut all_delivered = 0;
@@ -115,7 +114,7 @@ fn consistency_holds_with_fewer_than_a_third_byzantine() {
     for (nodes, f, byzantine_nodes) in [(4, 1, &[0][..]), (7, 2, &[0, 5])] {
         for behavior in &behaviors {
             let cluster = Cluster { nodes, byzantine_nodes, behavior };
-            for seed in SEEDS {
+            for seed in 0..seeds {
                 let case = format!("{behavior:?}, {nodes} nodes, seed {seed}");
                 let echo = || AuthenticatedEcho::new(Quorums::new(Some(f), None));
                 let runs = [
@@ -125,7 +124,12 @@ fn consistency_holds_with_fewer_than_a_third_byzantine() {
                 ];
                 for run in &runs {
                     assert_eq!(run.violations, [""; 0], "{case}");
-                    assert!(run.outcome.marks.contains_key(behavior.mark().unwrap()), "{case}");
+                    assert!(
+                        run.outcome.marks.contains_key(
+                            behavior.mark().expect("the behavior should have a mark")
+                        ),
+                        "{case}"
+                    );
                 }
                 match runs[0].outcome.counters.indications {
                     0 => none_delivered += 1,
@@ -134,12 +138,15 @@ fn consistency_holds_with_fewer_than_a_third_byzantine() {
             }
         }
     }
+    let minimum = seeds / 2;
     assert!(
-        all_delivered >= 100 && none_delivered >= 100,
-        "expected at least 100 runs of each outcome: all nodes delivered in {all_delivered} runs, \
+        all_delivered >= minimum && none_delivered >= minimum,
+        "expected at least {minimum} runs of each outcome: all nodes delivered in {all_delivered} runs, \
          and none delivered in {none_delivered}"
     );
 }
+
+in_both_tiers!(consistency_holds_with_fewer_than_a_third_byzantine, 20, super::SEEDS.end);
 
 /// Returns the number of seeds that violate consistency, and asserts that no other property is
 /// violated.

@@ -175,8 +175,7 @@ fn sweep_varies_a_service_setting_and_measures_a_labeled_metric() {
 }
 
 /// Every request opens a connection, most lookups evict a cache entry, and some calls time out.
-#[test]
-fn memory_is_independent_of_run_length() {
+fn memory_is_independent_of_run_length(long_seconds: u32) {
     let peak_bytes = |seconds: u32| {
         let scenario = scenario(&format!(
             r#"services: {{
@@ -198,6 +197,8 @@ fn memory_is_independent_of_run_length() {
         run.metrics.evaluate(&metric).expect("the memory should be measured").to_f64()
     };
     let short = peak_bytes(3);
-    let long = peak_bytes(30);
+    let long = peak_bytes(long_seconds);
     assert!(long < 1.5 * short, "the largest node grew from {short} to {long} bytes");
 }
+
+in_both_tiers!(memory_is_independent_of_run_length, 9, 30);

@@ -14,6 +14,8 @@ use crate::golden::{library_runs, run_unexplained};
 
 /// Maximum number of events per run in the regular tier. The slow tier covers longer runs.
 const SHORT_RUN_EVENTS: u64 = 400;
+/// The regular tier of most tests takes one of this many runs. The slow tier takes all of them.
+const STRIDE: usize = 4;
 
 /// Parses a scenario again with additional faults. Returns `None` if the faults make it invalid.
 pub fn with_faults(path: &Path, scenario: &Scenario, extra_faults: &[&str]) -> Option<Scenario> {
@@ -52,10 +54,10 @@ fn times_fired(scenario: &Scenario, run: &Run) -> u64 {
     fault.expect("the run should report every fault").fired
 }
 
-fn assert_unfired_faults_change_no_verdict(max_events: u64) {
+fn assert_unfired_faults_change_no_verdict(max_events: u64, stride: usize) {
     let mut compared = 0;
     let mut failures = Vec::new();
-    for tested in library_runs(max_events) {
+    for tested in library_runs(max_events).step_by(stride) {
         let late_time_ns = tested.scenario.stop.at.as_nanos() / 8 * 7 + 17;
         for fault in [
             "Omission(node: All, send: 0.000000001)".to_owned(),
@@ -77,13 +79,13 @@ fn assert_unfired_faults_change_no_verdict(max_events: u64) {
         }
     }
     assert!(failures.is_empty(), "{failures:#?}");
-    assert!(compared > 500, "only {compared} runs were compared");
+    assert!(compared > 500 / stride, "only {compared} runs were compared");
 }
 
-fn assert_omissions_match_one_way_partitions(max_events: u64) {
+fn assert_omissions_match_one_way_partitions(max_events: u64, stride: usize) {
     let mut compared = 0;
     let mut failures = Vec::new();
-    for tested in library_runs(max_events) {
+    for tested in library_runs(max_events).step_by(stride) {
         let duration = tested.run.metrics.virtual_time_ns;
         let window = format!(r#"at: "{}ns", for: "{}ns""#, duration / 16, duration / 4 + 1);
         let last = tested.scenario.nodes - 1;
@@ -119,13 +121,13 @@ fn assert_omissions_match_one_way_partitions(max_events: u64) {
         }
     }
     assert!(failures.is_empty(), "{failures:#?}");
-    assert!(compared > 50, "only {compared} runs were compared");
+    assert!(compared > 50 / stride, "only {compared} runs were compared");
 }
 
-fn assert_longer_deadlines_add_no_violation(max_events: u64) {
+fn assert_longer_deadlines_add_no_violation(max_events: u64, stride: usize) {
     let mut compared = 0;
     let mut failures = Vec::new();
-    for tested in library_runs(max_events) {
+    for tested in library_runs(max_events).step_by(stride) {
         let scenario = with_faults(&tested.file, &tested.scenario, &[]);
         let mut scenario = scenario.expect("the resolved scenario should be valid");
         for assertion in &mut scenario.environment.expect {
@@ -146,30 +148,30 @@ fn assert_longer_deadlines_add_no_violation(max_events: u64) {
         }
     }
     assert!(failures.is_empty(), "{failures:#?}");
-    assert!(compared > 200, "only {compared} assertions were compared");
+    assert!(compared > 200 / stride, "only {compared} assertions were compared");
 }
 
 #[test]
 fn a_fault_that_never_fires_changes_no_verdict() {
-    assert_unfired_faults_change_no_verdict(SHORT_RUN_EVENTS / 4);
+    assert_unfired_faults_change_no_verdict(SHORT_RUN_EVENTS / 4, STRIDE);
 }
 
 #[test]
 fn omission_and_one_way_partition_give_the_same_safety_verdict() {
-    assert_omissions_match_one_way_partitions(SHORT_RUN_EVENTS);
+    assert_omissions_match_one_way_partitions(SHORT_RUN_EVENTS, STRIDE);
 }
 
 #[test]
 fn a_longer_deadline_never_turns_a_pass_into_a_failure() {
-    assert_longer_deadlines_add_no_violation(SHORT_RUN_EVENTS);
+    assert_longer_deadlines_add_no_violation(SHORT_RUN_EVENTS, STRIDE);
 }
 
 #[test]
 #[ignore = "slow: runs the whole library"]
 fn metamorphic_relations_hold_for_long_runs() {
-    assert_unfired_faults_change_no_verdict(100_000);
-    assert_omissions_match_one_way_partitions(100_000);
-    assert_longer_deadlines_add_no_violation(100_000);
+    assert_unfired_faults_change_no_verdict(100_000, 1);
+    assert_omissions_match_one_way_partitions(100_000, 1);
+    assert_longer_deadlines_add_no_violation(100_000, 1);
 }
 
 in_both_tiers!(equal_payloads_hide_no_violation, super::SHORT_RUN_EVENTS, 100_000);
@@ -210,12 +212,16 @@ fn equal_payloads_hide_no_violation(max_events: u64) {
     assert!(compared > 100, "only {compared} runs were compared");
 }
 
-in_both_tiers!(no_checker_orders_events_by_skewed_clocks, super::SHORT_RUN_EVENTS, 100_000);
+in_both_tiers!(
+    no_checker_orders_events_by_skewed_clocks,
+    (super::SHORT_RUN_EVENTS, super::STRIDE),
+    (100_000, 1)
+);
 
-fn no_checker_orders_events_by_skewed_clocks(max_events: u64) {
+fn no_checker_orders_events_by_skewed_clocks((max_events, stride): (u64, usize)) {
     let mut compared = 0;
     let mut failures = Vec::new();
-    for tested in library_runs(max_events) {
+    for tested in library_runs(max_events).step_by(stride) {
         let Some(scenario) =
             with_faults(&tested.file, &tested.scenario, &[r#"Skew(node: 0, by: "1h")"#])
         else {
@@ -233,7 +239,7 @@ fn no_checker_orders_events_by_skewed_clocks(max_events: u64) {
         }
     }
     assert!(failures.is_empty(), "{failures:#?}");
-    assert!(compared > 200, "only {compared} runs were compared");
+    assert!(compared > 200 / stride, "only {compared} runs were compared");
 }
 
 in_both_tiers!(explore_passes_nothing_that_a_run_refutes, 30, u64::MAX);

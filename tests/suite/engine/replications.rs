@@ -25,10 +25,10 @@ fn scenario(path: &Path, variant: Option<&str>) -> Option<Scenario> {
 }
 
 /// Checks that a reused engine and a new engine produce the same run. Skips library runs with more
-/// than `max_events` events.
-fn check_engine_reuse(max_events: u64) {
+/// than `max_events` events, and takes one of every `stride` others.
+fn check_engine_reuse(max_events: u64, stride: usize) {
     let mut compared = 0;
-    for library_run in library_runs(max_events) {
+    for library_run in library_runs(max_events).step_by(stride) {
         let (_, variant) = library_run.scenario.name_and_variant();
         let warm_up =
             scenario(&library_run.file, variant).and_then(|it| Replications::new(it).with_seed(77));
@@ -49,16 +49,16 @@ fn check_engine_reuse(max_events: u64) {
         );
         compared += 1;
     }
-    assert!(compared > 300, "only {compared} runs were compared");
+    assert!(compared > 300 / stride, "only {compared} runs were compared");
 }
 
 #[test]
 fn engine_reuse_leaks_no_state_in_short_runs() {
-    check_engine_reuse(400);
+    check_engine_reuse(400, 5);
 }
 
 #[test]
 #[ignore = "slow: runs the whole library three more times"]
 fn engine_reuse_leaks_no_state_in_any_run() {
-    check_engine_reuse(u64::MAX);
+    check_engine_reuse(u64::MAX, 1);
 }

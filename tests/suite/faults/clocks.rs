@@ -67,7 +67,7 @@ fn synchronous_rounds_stay_aligned_after_a_restart() {
 }
 
 /// Returns the walks among the first runs of a search.
-fn walks(families: &[FaultFamily]) -> Vec<Scenario> {
+fn walks(families: &[FaultFamily], seeds: u64) -> Vec<Scenario> {
     let text = r#"(name: "s", nodes: 3, protocol: RetryRpc, expect: ["always at_most_once_effect"],
         workload: [(at: 1ms, node: 1, do: Call(Add(1)))])"#;
     let scenario = &parse(builtin_registry(), text);
@@ -75,24 +75,25 @@ fn walks(families: &[FaultFamily]) -> Vec<Scenario> {
     let chaos = Chaos::for_families(scenario, families, None);
     let loader = scenario_loader(&sources, builtin_registry().entries());
     let search = Search { loader, scenario, chaos: Some(&chaos) };
-    let runs = (0..300).filter_map(|it| search.scenario(it));
+    let runs = (0..seeds).filter_map(|it| search.scenario(it));
     runs.filter(|it| it.interleaving.is_some()).collect()
 }
 
-#[test]
-fn some_walks_have_skewed_clocks_if_the_family_is_selected() {
+fn some_walks_have_skewed_clocks_if_the_family_is_selected(seeds: u64) {
     use FaultFamily::{Clocks, Delays, Losses, Pauses, Restarts};
     let is_skewed = |walk: &&Scenario| {
         walk.faults
             .iter()
             .any(|it| matches!(it.kind, FaultKind::Skew { .. }) && it.trigger.is_none())
     };
-    let with_clocks = walks(&[Clocks, Delays, Losses, Pauses, Restarts]);
+    let with_clocks = walks(&[Clocks, Delays, Losses, Pauses, Restarts], seeds);
     let skewed = with_clocks.iter().filter(is_skewed).count();
     assert!(0 < skewed && skewed < with_clocks.len(), "{skewed} of {}", with_clocks.len());
-    let without_clocks = walks(&[Delays, Losses, Pauses, Restarts]);
+    let without_clocks = walks(&[Delays, Losses, Pauses, Restarts], seeds);
     assert!(!without_clocks.is_empty() && !without_clocks.iter().any(|it| is_skewed(&it)));
 }
+
+in_both_tiers!(some_walks_have_skewed_clocks_if_the_family_is_selected, 60, 300);
 
 /// A reply is lost, and its leader crashes. The clocks differ by more than the lifetime of a key.
 #[test]

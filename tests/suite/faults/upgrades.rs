@@ -280,12 +280,11 @@ fn a_search_varies_times_and_orders_but_not_the_sequence_of_versions() {
 }
 
 /// The stages have equal settings, so only their targets distinguish their parts.
-#[test]
-fn a_saved_run_of_a_search_keeps_its_upgrades() {
+fn a_saved_run_of_a_search_keeps_its_upgrades(seeds: u64) {
     let registry = registry();
     let sources = Sources::new();
     let targets = ["1", "All", "Random(2)", "First(2)", "[3, 0]", "1..=3"];
-    for seed in 0..200 {
+    for seed in 0..seeds {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let mut faults = String::new();
         for stage in 1..=rng.random_range(1..4) {
@@ -304,6 +303,8 @@ fn a_saved_run_of_a_search_keeps_its_upgrades() {
         assert_eq!(boots(&replayed), boots(&parse(&registry, &saved)), "{saved}");
     }
 }
+
+in_both_tiers!(a_saved_run_of_a_search_keeps_its_upgrades, 30, 200);
 
 #[test]
 fn a_stage_that_starts_during_a_rollout_gets_a_warning() {

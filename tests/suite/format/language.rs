@@ -39,11 +39,11 @@ fn embed(path: &str, value: &str) -> String {
 }
 
 /// Each argument has a different invalid value, so its error shows which parameter received it.
-#[test]
-fn every_constructor_takes_positional_arguments_before_named_ones() {
+fn every_constructor_takes_positional_arguments_before_named_ones(stride: usize) {
     let all = declarations();
     let mut checked = 0;
-    for (field, option) in all.iter().flat_map(|it| it.options.iter().map(move |name| (it, name))) {
+    let options = all.iter().flat_map(|it| it.options.iter().map(move |name| (it, name)));
+    for (field, option) in options.step_by(stride) {
         let mut parameters = children(&all, &format!("{}.{option}", field.path));
         // This entry lists the operations of a protocol.
         parameters.retain(|it| *it != "do");
@@ -71,8 +71,10 @@ fn every_constructor_takes_positional_arguments_before_named_ones() {
             }
         }
     }
-    assert!(checked > 300, "only {checked} constructors were reached");
+    assert!(checked > 300 / stride, "only {checked} constructors were reached");
 }
+
+in_both_tiers!(every_constructor_takes_positional_arguments_before_named_ones, 5, 1);
 
 #[test]
 fn faults_and_workload_entries_share_their_timing_fields() {

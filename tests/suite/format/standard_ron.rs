@@ -75,13 +75,13 @@ fn with_shorthands(text: &str) -> String {
     result
 }
 
-#[test]
-fn no_shorthand_reaches_a_resolved_or_minimized_scenario() {
+fn no_shorthand_reaches_a_resolved_or_minimized_scenario(stride: usize) {
     let registry = builtin_registry().entries();
     let mut extended = 0;
     let mut minimized = 0;
-    for path in all_files() {
-        let text = with_shorthands(&fs::read_to_string(&path).unwrap());
+    for path in all_files().into_iter().step_by(stride) {
+        let text =
+            with_shorthands(&fs::read_to_string(&path).expect("the file should be readable"));
         extended += usize::from(!is_standard(&text));
         let path = path.display().to_string();
         let mut sources = Sources::new();
@@ -105,5 +105,7 @@ fn no_shorthand_reaches_a_resolved_or_minimized_scenario() {
             minimized += 1;
         }
     }
-    assert!(extended > 250 && minimized > 0, "{extended}, {minimized}");
+    assert!(extended > 250 / stride && minimized > 0, "{extended}, {minimized}");
 }
+
+in_both_tiers!(no_shorthand_reaches_a_resolved_or_minimized_scenario, 4, 1);

@@ -123,7 +123,7 @@ impl ProtocolVariant {
 /// Failure-free costs match the published formulas. The message counts, with and without
 /// self-sends, are checked for all delay distributions. The number of communication steps until the
 /// last delivery is checked only for constant delays.
-fn operation_cost_matches_formula(max_nodes: u64) {
+fn operation_cost_matches_formula((max_nodes, seeds): (u64, u64)) {
     let variants = protocol_variants();
     assert!(variants.len() >= 3, "at least three protocols should declare an exact cost");
     for variant in &variants {
@@ -134,7 +134,7 @@ fn operation_cost_matches_formula(max_nodes: u64) {
                 variant.evaluate_formula(n, cost.to_others),
                 variant.evaluate_formula(n, cost.with_self),
             );
-            for (seed, run) in runs(24, &|seed| variant.scenario(n, seed)) {
+            for (seed, run) in runs(seeds, &|seed| variant.scenario(n, seed)) {
                 let case = format!("{name}, n={n}, seed={seed}");
                 let is_held =
                     |result: &run::AssertionResult| result.status == AssertionStatus::Held;
@@ -153,7 +153,7 @@ fn operation_cost_matches_formula(max_nodes: u64) {
     }
 }
 
-in_both_tiers!(operation_cost_matches_formula, 5, 20);
+in_both_tiers!(operation_cost_matches_formula, (4, 6), (20, 24));
 
 fn scenario(text: String) -> Scenario {
     let mut sources = Sources::new();

@@ -32,8 +32,8 @@ fn every_scenario_has_description_and_look_at_line() {
 }
 
 /// A scenario that is written and read again gives the same run, with or without its defaults.
-fn the_resolved_scenario_gives_the_same_run(max_events: u64) {
-    for tested in library_runs(max_events) {
+fn the_resolved_scenario_gives_the_same_run((max_events, stride): (u64, usize)) {
+    for tested in library_runs(max_events).step_by(stride) {
         let mut sources = Sources::new();
         // Place the resolved scenario in the original's directory, because scenarios refer to other
         // files by relative path.
@@ -57,7 +57,7 @@ fn the_resolved_scenario_gives_the_same_run(max_events: u64) {
     }
 }
 
-in_both_tiers!(the_resolved_scenario_gives_the_same_run, 500, u64::MAX);
+in_both_tiers!(the_resolved_scenario_gives_the_same_run, (500, 4), (u64::MAX, 1));
 
 /// Assertions can name every kind of message that is sent. The kinds are derived from the message
 /// types.

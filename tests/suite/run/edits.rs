@@ -136,7 +136,7 @@ fn an_edit_changes_no_earlier_event((max_events, stride): (u64, usize)) {
     }
     let first = &failures[..failures.len().min(10)];
     assert!(failures.is_empty(), "{} of {compared}: {first:#?}", failures.len());
-    assert!(compared > 500, "only {compared} edits were compared");
+    assert!(compared > 2_000 / stride, "only {compared} edits were compared");
 }
 
-in_both_tiers!(an_edit_changes_no_earlier_event, (80, 4), (5_000, 1));
+in_both_tiers!(an_edit_changes_no_earlier_event, (80, 12), (5_000, 1));

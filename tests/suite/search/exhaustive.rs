@@ -207,9 +207,9 @@ fn reduction_preserves_the_reachable_node_states(protocols: u64) {
 in_both_tiers!(reduction_preserves_the_reachable_node_states, 4, super::PROTOCOLS);
 
 /// Forbids one explored state at a time, from the start and from the middle of a run.
-fn timed_engine_reproduces_every_counterexample(states_per_protocol: usize) {
+fn timed_engine_reproduces_every_counterexample((protocols, states_per_protocol): (u64, usize)) {
     let mut actions = BTreeSet::new();
-    for (protocol, from) in (0..PROTOCOLS).map(|protocol| (protocol, protocol % 3 * 4)) {
+    for (protocol, from) in (0..protocols).map(|protocol| (protocol, protocol % 3 * 4)) {
         let setup = if from == 0 { Setup::new(NODES, 0) } else { random_setup(protocol) };
         let paused = || {
             let mut sim = simulation(protocol, setup.clone());
@@ -252,4 +252,4 @@ fn timed_engine_reproduces_every_counterexample(states_per_protocol: usize) {
     }
 }
 
-in_both_tiers!(timed_engine_reproduces_every_counterexample, 2, 8);
+in_both_tiers!(timed_engine_reproduces_every_counterexample, (6, 2), (super::PROTOCOLS, 8));

@@ -157,7 +157,7 @@ fn a_recording_repeats_the_scripted_run(seeds: u64) {
     );
 }
 
-in_both_tiers!(a_recording_repeats_the_scripted_run, 8, 400);
+in_both_tiers!(a_recording_repeats_the_scripted_run, 3, 400);
 
 /// Returns the message of a test that must fail, and the recording that it has saved.
 fn failure(test: impl FnOnce(&TempDir)) -> (String, String) {

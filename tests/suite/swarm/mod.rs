@@ -8,6 +8,7 @@ mod causality;
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
+use std::sync::LazyLock;
 
 use builtin::builtin_registry;
 use format::{Scenario, Sources};
@@ -20,15 +21,20 @@ use crate::search::{never_cancel, scenario_loader};
 /// Calls `test` for each library scenario that contains `Chaos(..)`. The search passed to `test`
 /// varies both settings and faults.
 fn for_each_search(mut test: impl FnMut(&Search<'_>)) {
-    let sources = Sources::new();
-    for scenario in run_prefixes().iter().map(|library_run| &library_run.scenario) {
-        if let Some(settings) = scenario.chaos() {
-            test(&Search {
-                loader: scenario_loader(&sources, builtin_registry().entries()),
-                scenario,
-                chaos: Some(&Chaos::new(scenario, settings).vary_settings()),
-            });
+    // Creating a generator takes several runs, so all tests share the generators.
+    static GENERATORS: LazyLock<Vec<(&Scenario, Chaos)>> = LazyLock::new(|| {
+        let mut generators = Vec::new();
+        for scenario in run_prefixes().iter().map(|library_run| &library_run.scenario) {
+            if let Some(settings) = scenario.chaos() {
+                generators.push((scenario, Chaos::new(scenario, settings).vary_settings()));
+            }
         }
+        generators
+    });
+    let sources = Sources::new();
+    for (scenario, chaos) in GENERATORS.iter() {
+        let loader = scenario_loader(&sources, builtin_registry().entries());
+        test(&Search { loader, scenario, chaos: Some(chaos) });
     }
 }
 

@@ -179,4 +179,4 @@ fn checkers_agree_with_the_reference(runs: u64) {
     assert!(100 * abstentions.values().sum::<u64>() < MAX_ABSTENTION_PERCENT * assertions);
 }
 
-in_both_tiers!(checkers_agree_with_the_reference, 400, 20_000);
+in_both_tiers!(checkers_agree_with_the_reference, 200, 20_000);

@@ -35,11 +35,10 @@ fn a_held_message_is_activity_if_its_partition_heals() {
     }
 }
 
-#[test]
-fn a_waiver_needs_a_survivor() {
+fn a_waiver_needs_a_survivor(seeds: u32) {
     let mut waived_runs = [0, 0];
-    for seed in 0..200 {
-        let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+    for seed in 0..seeds {
+        let rng = &mut ChaCha8Rng::seed_from_u64(seed.into());
         let (protocol, operation, liveness, safety) = [
             ("EagerMulticast", r#"Multicast("a")"#, "validity", "no_creation"),
             ("RetryRpc", "Call(Add(1))", "every_call_answered", "at_most_once_effect"),
@@ -68,5 +67,7 @@ fn a_waiver_needs_a_survivor() {
             waived_runs[usize::from(has_survivor)] += u32::from(has_waiver);
         }
     }
-    assert!(waived_runs.iter().all(|it| *it >= 20), "{waived_runs:?}");
+    assert!(waived_runs.iter().all(|it| *it >= seeds / 10), "{waived_runs:?}");
 }
+
+in_both_tiers!(a_waiver_needs_a_survivor, 40, 200);

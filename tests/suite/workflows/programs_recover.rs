@@ -3,11 +3,10 @@
 //! The inputs are the scenarios that `stormglass maelstrom` generates for each workload.
 
 use std::ops::RangeInclusive;
-use std::process::Command;
 
 use serde_json::Value;
 
-use super::prerequisites::has_python_and_ptrace;
+use super::prerequisites::{has_python_and_ptrace, python_executable};
 use super::project::{FILE, Project};
 
 const NODE: &str = include_str!("node.py");
@@ -30,16 +29,13 @@ fn check_workloads(count: usize, law: impl Fn(&mut Project) -> Result<(), String
     if !has_python_and_ptrace() {
         return;
     }
-    // A version manager's script would take longer than the run.
-    let query = Command::new("python3").args(["-c", "import sys; print(sys.executable)"]).output();
-    let query = query.expect("python3 should start");
-    let python = String::from_utf8_lossy(&query.stdout);
+    let python = python_executable().expect("python3 should start");
     let limit = WORKLOAD_SECONDS.to_string();
     for workload in &WORKLOADS[..count] {
         let mut project = Project::new();
         project.write("node.py", NODE);
         let options = ["-w", workload, "--nodes", "3", "--time-limit", &limit, "-o", FILE];
-        let program = ["--bin", python.trim(), "--", "-S", "node.py", workload];
+        let program = ["--bin", python, "--", "-S", "node.py", workload];
         let created = project.pass(&[&["maelstrom"], &options[..], &program].concat());
         if let Err(problem) = created.and_then(|_| law(&mut project)) {
             panic!("{workload}: {problem}\n{project}");

@@ -52,11 +52,10 @@ fn has_fixed_message_count(scenario: &UntimedScenario) -> bool {
 }
 
 /// The message counts from the literature also hold over UDP.
-#[test]
-fn fault_free_counts_match_the_simulator() {
-    let scenarios = one_scenario_per_protocol().iter();
+fn fault_free_counts_match_the_simulator(stride: usize) {
+    let scenarios = one_scenario_per_protocol().iter().step_by(stride);
     let scenarios: Vec<_> = scenarios.filter(|it| has_fixed_message_count(it)).collect();
-    assert!(scenarios.len() >= 20, "{} protocols", scenarios.len());
+    assert!(scenarios.len() >= 20 / stride, "{} protocols", scenarios.len());
     parallel_map(&scenarios, |scenario| {
         let file = scenario.file.display().to_string();
         let mut arguments = vec![&*file];
@@ -73,6 +72,8 @@ fn fault_free_counts_match_the_simulator() {
         assert!(real[0] > Some(0), "{arguments:?} should send messages");
     });
 }
+
+in_both_tiers!(fault_free_counts_match_the_simulator, 4, 1);
 
 /// A protocol, its links, a workload, and the message count as a function of the cluster size.
 type CostCase = (&'static str, &'static str, &'static str, fn(u64) -> u64);

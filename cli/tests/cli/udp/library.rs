@@ -281,12 +281,14 @@ fn every_protocol_passes_over_udp() {
 }
 
 /// No protocol may depend on memory shared between nodes.
-#[test]
-fn every_protocol_passes_with_one_process_per_node() {
-    parallel_map(one_scenario_per_protocol(), |scenario| {
+fn every_protocol_passes_with_one_process_per_node(stride: usize) {
+    let scenarios = Vec::from_iter(one_scenario_per_protocol().iter().step_by(stride));
+    parallel_map(&scenarios, |scenario| {
         scenario.assert_passes(&TestWorkspace::new(), &["--processes"]);
     });
 }
+
+in_both_tiers!(every_protocol_passes_with_one_process_per_node, 5, 1);
 
 #[test]
 fn a_fault_outside_the_fault_model_is_reported() {

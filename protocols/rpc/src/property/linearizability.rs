@@ -235,6 +235,7 @@ mod tests {
 
     /// The subsets of 200 pending writes with 50 different values are too many to search.
     #[test]
+    #[ignore = "slow: uses the whole budget of two million steps"]
     fn exhausted_budget_is_inconclusive() {
         let mut harness = harness();
         for by in 0..200 {

@@ -244,8 +244,7 @@ fn where_condition_filters_points_before_they_are_read() {
 }
 
 /// Any corruption of a valid sweep yields a scenario or diagnostics, and never a panic.
-#[test]
-fn corrupted_sweep_never_panics() {
+fn check_corrupted_sweeps(stride: usize) {
     let valid = "vary: { \"n\": [4, 8, 16..=64], \"k\": Log(1, 9, 3), \"mode\": [\"ring\"] }, zip: \
         [\"n\"], where: \"k < n\", seeds: 1..=3, expect: [\"exponent(messages, n) in 1.9..=2.1 \
         where k > 1\", \"p05(p99(delivery_latency)) <= 5ms\"]";
@@ -254,10 +253,21 @@ fn corrupted_sweep_never_panics() {
         let result = Fixture::new(&with_sweep(sweep)).read();
         assert!(result.scenario.is_some() || !result.diagnostics.is_empty(), "{sweep}");
     };
-    for offset in 0..valid.len() {
+    for offset in (0..valid.len()).step_by(stride) {
         check(&valid[..offset]);
         for replacement in ["", "(", "]", "\"", ".", "..", "-", "9", "e", ",", "é", " where "] {
             check(&format!("{}{replacement}{}", &valid[..offset], &valid[offset + 1..]));
         }
     }
+}
+
+#[test]
+fn corrupted_sweep_never_panics() {
+    check_corrupted_sweeps(5);
+}
+
+#[test]
+#[ignore = "slow: corrupts every offset"]
+fn sweep_corrupted_at_any_offset_never_panics() {
+    check_corrupted_sweeps(1);
 }

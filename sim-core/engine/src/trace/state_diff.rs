@@ -135,9 +135,16 @@ mod tests {
         assert_eq!(steps(old, old), []);
     }
 
+    /// Generates a string with many separators. A regular expression would be much slower.
+    fn any_text() -> impl Strategy<Value = String> {
+        const PIECES: [&str; 6] = ["a", "é", ",", " ", ", ", "b, "];
+        let indices = prop::collection::vec(0..PIECES.len(), 0..=200);
+        indices.prop_map(|indices| indices.into_iter().map(|index| PIECES[index]).collect())
+    }
+
     proptest! {
         #[test]
-        fn applying_a_diff_gives_the_new_text(texts in prop::array::uniform4("(a|é|,| |, |b, ){0,200}")) {
+        fn applying_a_diff_gives_the_new_text(texts in prop::array::uniform4(any_text())) {
             let [shared, removed, added, end] = texts.each_ref().map(String::as_str);
             let (old, new) = ([shared, removed, end].concat(), [shared, added, end].concat());
             let old_parts = if old.is_empty() { vec![] } else { old.split(SEPARATOR).collect() };

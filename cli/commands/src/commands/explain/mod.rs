@@ -360,15 +360,16 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    fn every_name_has_an_explanation() {
+    /// Looks up one of every `stride` names.
+    fn check_explanations(stride: usize) {
         let registry = builtin::builtin_registry();
         let reference = Reference::new(registry);
         let entries = registry.entries();
         let (mut names, options): (BTreeSet<_>, BTreeSet<_>) =
             reference.descriptions().partition(|(name, _)| is_path(name));
         // A term of the language takes precedence over an option with the same name.
-        for (name, _) in options.iter().filter(|(name, _)| name.starts_with(char::is_alphabetic)) {
+        let options = options.iter().filter(|(name, _)| name.starts_with(char::is_alphabetic));
+        for (name, _) in options.step_by(stride) {
             assert!(look_up(registry, &reference, name).is_some(), "{name}");
         }
         let mut add = |name: &str, description| names.insert((name.to_owned(), description));
@@ -387,6 +388,7 @@ mod tests {
             add(mark.name, mark.description);
         }
         assert!(names.len() > 1_000, "{}", names.len());
+        let mut names = Vec::from_iter(names.into_iter().step_by(stride));
         // Explanations wrap their lines.
         let words = |text: &str| Vec::from_iter(text.split_whitespace()).join(" ");
         names.retain(|(name, description)| {
@@ -397,5 +399,16 @@ mod tests {
         for code in Code::ALL {
             assert!(matches!(explain_error_code(&code.to_string()), Some(Ok(_))), "{code}");
         }
+    }
+
+    #[test]
+    fn some_names_have_an_explanation() {
+        check_explanations(10);
+    }
+
+    #[test]
+    #[ignore = "slow: looks up thousands of names"]
+    fn every_name_has_an_explanation() {
+        check_explanations(1);
     }
 }

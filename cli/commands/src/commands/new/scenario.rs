@@ -418,13 +418,12 @@ mod tests {
     use super::*;
 
     /// Every template must pass and must assert something about its protocol. With its suggested
-    /// fault, it must pass or fail.
-    #[test]
-    fn generated_scenario_passes_for_every_protocol() {
+    /// fault, it must pass or fail. Checks one of every `stride` protocols.
+    fn check_templates(stride: usize) {
         let registry = builtin::builtin_registry();
         let reference = Reference::new(registry);
         let mut failures = Vec::new();
-        for entry in registry.entries() {
+        for entry in registry.entries().iter().step_by(stride) {
             let text = generate_scenario(registry, &reference, entry, "mine");
             assert!(ron::from_str::<ron::Value>(&text).is_ok(), "not standard RON: {text}");
             let mut sources = Sources::new();
@@ -454,5 +453,16 @@ mod tests {
             }
         }
         assert!(failures.is_empty(), "{}", failures.join("\n"));
+    }
+
+    #[test]
+    fn generated_scenario_passes_for_some_protocols() {
+        check_templates(8);
+    }
+
+    #[test]
+    #[ignore = "slow: generates the template of every protocol"]
+    fn generated_scenario_passes_for_every_protocol() {
+        check_templates(1);
     }
 }
