@@ -7,6 +7,10 @@ mod modules;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::LazyLock;
+
+use serde_json::Value;
 
 /// The remaining import cycles between sibling modules, each after the directory of its crate. This
 /// list may only shrink: do not add an entry, or a module to an entry.
@@ -78,32 +82,51 @@ fn manifest(directory: &str) -> String {
         .expect("the manifest should be readable")
 }
 
-/// Returns the names in the `[dependencies]` section of a crate.
-fn dependencies(directory: &str) -> Vec<String> {
-    let manifest = manifest(directory);
-    let section = manifest.lines().skip_while(|it| *it != "[dependencies]").skip(1);
-    let lines = section.take_while(|it| !it.starts_with('[')).filter(|it| !it.starts_with('#'));
-    lines.filter_map(|it| Some(it.split_once(['.', ' '])?.0.to_owned())).collect()
+/// A member of the workspace.
+struct Crate {
+    /// The directory, relative to the root and with `/` as the separator.
+    directory: String,
+    /// The dependencies of all kinds, for all targets and features.
+    dependencies: Vec<Dependency>,
 }
 
-/// Returns the directories of the workspace's members, except for those in `tests`.
-fn product_crates() -> Vec<String> {
-    let workspace = manifest("");
-    let (_, rest) = workspace.split_once("\nmembers = [").expect("the members should be listed");
-    let (members, _) = rest.split_once(']').expect("the list should end");
-    let mut crates = Vec::new();
-    for member in members.split('"').skip(1).step_by(2) {
-        if let Some(parent) = member.strip_suffix("/*") {
-            let entries = fs::read_dir(root().join(parent)).expect("the directory should exist");
-            for entry in entries.flatten().filter(|it| it.path().join("Cargo.toml").exists()) {
-                crates.push(format!("{parent}/{}", entry.file_name().display()));
-            }
-        } else if !member.starts_with("tests/") {
-            crates.push(member.to_owned());
-        }
-    }
-    crates.sort();
-    crates
+struct Dependency {
+    /// The name by which the crate imports it.
+    name: String,
+    /// Its directory, if it is a member of the workspace.
+    directory: Option<String>,
+    is_for_tests: bool,
+}
+
+/// The members of the workspace as Cargo resolves them, except for those in `tests`.
+static PRODUCT_CRATES: LazyLock<Vec<Crate>> = LazyLock::new(|| {
+    let output = Command::new(env!("CARGO"))
+        .args(["metadata", "--no-deps", "--offline", "--format-version", "1"])
+        .current_dir(root())
+        .output()
+        .expect("Cargo should start");
+    let metadata: Value = serde_json::from_slice(&output.stdout).expect("Cargo should print JSON");
+    let string = |it: &Value| it.as_str().expect("the value should be a string").to_owned();
+    let list = |it: &Value| it.as_array().expect("the value should be a list").clone();
+    let workspace = string(&metadata["workspace_root"]);
+    let relative = |path: &str| path[workspace.len() + 1..].replace('\\', "/");
+    let dependency = |it: Value| Dependency {
+        name: it["rename"].as_str().map_or_else(|| string(&it["name"]), str::to_owned),
+        directory: it["path"].as_str().map(relative),
+        is_for_tests: it["kind"] == "dev",
+    };
+    let members = list(&metadata["packages"]).into_iter().map(|package| Crate {
+        directory: relative(&string(&package["manifest_path"])).replace("/Cargo.toml", ""),
+        dependencies: list(&package["dependencies"]).into_iter().map(dependency).collect(),
+    });
+    members.filter(|it| !it.directory.starts_with("tests/")).collect()
+});
+
+/// Returns the dependencies of a crate, without those of its tests.
+fn dependencies(directory: &str) -> impl Iterator<Item = &'static Dependency> {
+    let member = PRODUCT_CRATES.iter().find(|it| it.directory == directory);
+    let member = member.unwrap_or_else(|| panic!("{directory} should be a crate"));
+    member.dependencies.iter().filter(|it| !it.is_for_tests)
 }
 
 /// Returns the root files of a crate's library and binary.
@@ -119,8 +142,8 @@ fn root_files(directory: &str) -> Vec<PathBuf> {
 fn sibling_modules_form_only_the_known_cycles() {
     let mut stale = BTreeSet::from_iter(KNOWN_CYCLES.iter().copied());
     let mut errors = String::new();
-    for directory in product_crates() {
-        for cycle in root_files(&directory).iter().flat_map(|it| cycles::find_cycles(it)) {
+    for Crate { directory, .. } in PRODUCT_CRATES.iter() {
+        for cycle in root_files(directory).iter().flat_map(|it| cycles::find_cycles(it)) {
             let entry = format!("{directory}: {}", cycle.name);
             if !stale.remove(entry.as_str()) {
                 errors += &format!("unlisted cycle in {directory}: {cycle}");
@@ -137,21 +160,35 @@ fn sibling_modules_form_only_the_known_cycles() {
     );
 }
 
+/// The core builds and passes its own tests without `extensions` and `cli`.
+#[test]
+fn the_core_depends_only_on_the_core() {
+    let is_core = |directory: &str| {
+        let top_level = directory.split('/').next().unwrap_or_default();
+        ["sim-core", "protocols", "scenarios", "viz", "udp"].contains(&top_level)
+    };
+    for member in PRODUCT_CRATES.iter().filter(|it| is_core(&it.directory)) {
+        for directory in member.dependencies.iter().filter_map(|it| it.directory.as_deref()) {
+            assert!(is_core(directory), "{} must not depend on {directory}", member.directory);
+        }
+    }
+}
+
 /// Each crate depends only on the workspace crates in the layers below it. Only `builtin` depends
 /// on an optional family.
 #[test]
 fn crates_depend_only_on_lower_layers() {
-    let workspace = manifest("");
-    let check = |directory: &str, allowed: &str| {
-        for name in dependencies(directory) {
-            let is_ours =
-                name == "stormglass" || workspace.contains(&format!("\"stormglass-{name}\""));
+    let mut unchecked = BTreeSet::from_iter(PRODUCT_CRATES.iter().map(|it| it.directory.as_str()));
+    let mut check = |directory: &str, allowed: &str| {
+        unchecked.remove(directory);
+        for Dependency { name, .. } in dependencies(directory).filter(|it| it.directory.is_some()) {
             assert!(
-                !is_ours || name == "macros" || allowed.split(' ').any(|it| it == name),
+                name == "macros" || allowed.split(' ').any(|it| it == name),
                 "{directory} must not depend on {name}"
             );
         }
     };
+    check("sim-core/macros", "");
     check("sim-core/kernel", "");
     check("sim-core/engine", "kernel");
     check("sim-core/stats", "kernel");
@@ -178,6 +215,7 @@ fn crates_depend_only_on_lower_layers() {
     check("udp/cluster", "kernel engine registry format run udp");
     check("viz", "kernel engine stats");
     check("extensions/playground/backend", "kernel engine registry format run search sweep viz");
+    check("extensions/playground/wasm", "format library builtin playground python");
     let tools = "registry format run search sweep history-checker";
     check(
         "cli/commands",
@@ -186,16 +224,21 @@ fn crates_depend_only_on_lower_layers() {
     for family in families() {
         check(&format!("protocols/{family}"), &format!("kernel {}", families().join(" ")));
     }
+    let hosts = "hosted-rust libc-interposer";
+    check(
+        "cli",
+        &format!("kernel engine registry format library run search udp {hosts} builtin commands"),
+    );
+    assert!(unchecked.is_empty(), "add these crates to a layer: {unchecked:?}");
 }
 
 /// Four of the dependencies serve the explorer: three for its hash tables, and `petgraph` for its
 /// cycles. `base` is always enabled and needs `petgraph` too, so it adds no crate to a build.
 #[test]
 fn core_has_at_most_seven_dependencies() {
-    let mut names = [dependencies("sim-core/kernel"), dependencies("sim-core/engine")].concat();
-    names.sort();
-    names.dedup();
-    let count = names.iter().filter(|it| *it != "kernel").count();
+    let all = dependencies("sim-core/kernel").chain(dependencies("sim-core/engine"));
+    let third_party = all.filter(|it| it.directory.is_none());
+    let count = BTreeSet::from_iter(third_party.map(|it| &it.name)).len();
     assert!(count <= 7, "sim-core must have at most seven dependencies, found {count}");
 }
 
