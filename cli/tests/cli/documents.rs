@@ -134,7 +134,8 @@ fn anchor(heading: &str) -> String {
 /// Detects broken links after a file or heading is renamed.
 #[test]
 fn links_resolve_to_files_and_headings() {
-    let directories = ["", "extensions", "examples", "tests/bench", "docs", "cli/tests/commands"];
+    let directories =
+        ["", "protocols", "extensions", "examples", "tests/bench", "docs", "cli/tests/commands"];
     let mut broken_links = Vec::new();
     let groups = ["protocols", "scenarios", "sim-core"].map(|it| repository_root().join(it));
     let crates = groups.into_iter().flat_map(|it| fs::read_dir(it).unwrap());
