@@ -27,8 +27,8 @@ if os.fork() == 0:
 assert os.wait()[1] == 0
 "#;
 
-/// Returns the path of the interpreter that `python3` starts, or `None` if it does not run. A version
-/// manager's script can take longer than a test, so the path is looked up once.
+/// Returns the path of the interpreter that `python3` starts, or `None` if it does not run. A
+/// version manager's script can take longer than a test, so the path is looked up once.
 #[cfg(unix)]
 pub fn python_executable() -> Option<&'static str> {
     static PATH: LazyLock<Option<String>> =

@@ -370,6 +370,7 @@ fn assertions_of_the_antithesis_format_become_verdicts_and_marks() {
 }
 
 #[test]
+#[ignore = "slow: searches until a fault hits a short window"]
 fn a_search_aims_at_syncs_and_at_marks() {
     if !has_namespaces() {
         return;
@@ -764,6 +765,7 @@ fn volatile_directories_survive_a_kill_but_not_a_power_loss() {
 }
 
 #[test]
+#[ignore = "slow: two searches, one of which waits for each hang"]
 fn one_bad_run_does_not_end_a_search() {
     if !has_namespaces() {
         return;

@@ -481,6 +481,7 @@ fn exploration_reports_what_it_does_not_cover() {
 }
 
 #[test]
+#[ignore = "slow: minimizes two failures of long runs"]
 fn failures_that_need_different_faults_are_separate() {
     let report = assert_command(
         &copy_inputs(),

@@ -15,7 +15,7 @@ use crate::golden::{library_runs, run_unexplained};
 /// Maximum number of events per run in the regular tier. The slow tier covers longer runs.
 const SHORT_RUN_EVENTS: u64 = 400;
 /// The regular tier of most tests takes one of this many runs. The slow tier takes all of them.
-const STRIDE: usize = 4;
+const STRIDE: usize = 8;
 
 /// Parses a scenario again with additional faults. Returns `None` if the faults make it invalid.
 pub fn with_faults(path: &Path, scenario: &Scenario, extra_faults: &[&str]) -> Option<Scenario> {

@@ -186,7 +186,7 @@ fn generated(count: usize) -> impl Iterator<Item = (Scenario, String)> {
     valid.into_iter()
 }
 
-in_both_tiers!(a_written_scenario_keeps_its_values_and_its_fingerprint, 80, 10_000);
+in_both_tiers!(a_written_scenario_keeps_its_values_and_its_fingerprint, 200, 10_000);
 
 fn a_written_scenario_keeps_its_values_and_its_fingerprint(count: usize) {
     let mut missing = BTreeSet::from_iter(fault_kinds().map(|(name, _)| name));

@@ -158,14 +158,16 @@ fn measure(case: &Case<'_>, history: &[RecordedObservation]) -> Vec<MeasuredValu
     measurements.map(|it| it.value).collect()
 }
 
-#[test]
-fn a_duplicated_or_dropped_output_is_detected() {
+in_both_tiers!(a_duplicated_or_dropped_output_is_detected, 8, 1);
+
+/// Takes one of `stride` library files.
+fn a_duplicated_or_dropped_output_is_detected(stride: usize) {
     let mut per_protocol = BTreeMap::<&str, usize>::new();
     let mut ports = BTreeSet::new();
     let mut failures = BTreeMap::new();
     let mut used = BTreeSet::new();
     let mut detected = BTreeSet::new();
-    for path in files() {
+    for path in files().iter().step_by(stride) {
         for base in small_scenarios(&mut Sources::new(), path) {
             let count = per_protocol.entry(base.protocol.entry.info.name).or_default();
             if *count >= SCENARIOS
@@ -247,6 +249,11 @@ fn a_duplicated_or_dropped_output_is_detected() {
     }
     let failures: Vec<String> = failures.iter().map(|it| format!("{it:?}")).collect();
     assert!(failures.is_empty(), "{}", failures.join("\n"));
+    assert!(!detected.is_empty(), "no mutation was detected");
+    // Only the whole library has every kind of output.
+    if stride > 1 {
+        return;
+    }
     let unused: Vec<_> =
         (0..UNDETECTED.len()).filter(|it| !used.contains(it)).map(|it| UNDETECTED[it]).collect();
     assert!(unused.is_empty(), "these are always detected: {unused:?}");

@@ -117,6 +117,7 @@ in_both_tiers!(library_runs_account_for_every_message, 1_000, 20_000);
 /// values that a scenario rejects, because some values conflict with other settings. Without this
 /// test, a misspelled value would go unnoticed.
 #[test]
+#[ignore = "slow: samples the settings of every protocol until each has changed"]
 fn every_declared_setting_is_sampled() {
     let mut declared = BTreeSet::new();
     let mut sampled = BTreeSet::new();

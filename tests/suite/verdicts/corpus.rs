@@ -27,7 +27,7 @@ struct Size {
 
 /// The corpus of the regular tier. It is computed once for all tests.
 pub static REGULAR: LazyLock<Vec<Sample>> =
-    LazyLock::new(|| corpus(&Size { per_protocol: 1, events: 1_500, generated: 10 }));
+    LazyLock::new(|| corpus(&Size { per_protocol: 2, events: 1_500, generated: 10 }));
 /// The corpus of the slow tier.
 pub static SLOW: LazyLock<Vec<Sample>> =
     LazyLock::new(|| corpus(&Size { per_protocol: 10, events: 3_000, generated: 300 }));

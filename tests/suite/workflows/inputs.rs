@@ -19,12 +19,13 @@ use super::project::{FILE, Project};
 
 /// The number of protocols whose templates the regular tier samples.
 const SAMPLED_PROTOCOLS: usize = 1;
+const README: &str = "the README's example";
 /// The number of random choices after which an edit counts as impossible for a template.
 const ATTEMPTS: usize = 6;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Tier {
-    /// A sample of the templates, unchanged and with a pair of edits.
+    /// A sample of the templates with a pair of edits, and the README's example unchanged.
     Regular,
     /// All templates, also with each single edit.
     Slow,
@@ -283,7 +284,9 @@ fn generate(tier: Tier) -> Vec<Input> {
         if tier == Tier::Slow || rng.random_ratio(1, 3) {
             inputs.extend(template.edited(Edit::Upgrade, rng));
         }
-        inputs.push(template);
+        if tier == Tier::Slow || template.origin == README {
+            inputs.push(template);
+        }
     }
     inputs
 }
@@ -291,7 +294,7 @@ fn generate(tier: Tier) -> Vec<Input> {
 fn templates(tier: Tier) -> Vec<Input> {
     let entries = builtin_registry().entries();
     let readme = Input {
-        origin: "the README's example",
+        origin: README,
         text: include_str!("../../../examples/hello.ron").replace("BestEffort", "Eager"),
         ..template("EagerMulticast")
     };

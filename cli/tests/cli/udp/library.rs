@@ -270,15 +270,16 @@ pub fn one_scenario_per_protocol() -> &'static [UntimedScenario] {
 }
 
 /// The protocols alternate between the native event loop and the portable one.
-#[test]
-fn every_protocol_passes_over_udp() {
+fn every_protocol_passes_over_udp(stride: usize) {
     let workspaces: [fn() -> TestWorkspace; 2] = [TestWorkspace::new, TestWorkspace::portable];
-    let scenarios = one_scenario_per_protocol().iter();
+    let scenarios = one_scenario_per_protocol().iter().step_by(stride);
     let runs: Vec<_> = scenarios.zip(workspaces.iter().cycle()).collect();
     parallel_map(&runs, |(scenario, workspace)| {
         scenario.assert_passes(&workspace(), &[]);
     });
 }
+
+in_both_tiers!(every_protocol_passes_over_udp, 3, 1);
 
 /// No protocol may depend on memory shared between nodes.
 fn every_protocol_passes_with_one_process_per_node(stride: usize) {
@@ -288,7 +289,7 @@ fn every_protocol_passes_with_one_process_per_node(stride: usize) {
     });
 }
 
-in_both_tiers!(every_protocol_passes_with_one_process_per_node, 5, 1);
+in_both_tiers!(every_protocol_passes_with_one_process_per_node, 10, 1);
 
 #[test]
 fn a_fault_outside_the_fault_model_is_reported() {
