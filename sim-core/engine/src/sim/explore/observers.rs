@@ -130,13 +130,16 @@ impl Observers {
         let saved = cluster.checkers_mut().save();
         let [(violated, results), (violated_if_quiescent, results_if_quiescent)] = [false, true]
             .map(|is_quiescent| {
-                cluster.checkers_mut().load(saved);
-                let verdicts = cluster.checkers().verdicts(&RunEnd {
+                let end = RunEnd {
                     at: last_moment.at,
                     complete: true,
                     idle_since: is_quiescent.then_some(last_moment.at),
                     inactive_since: None,
-                });
+                };
+                let checkers = cluster.checkers_mut();
+                checkers.load(saved);
+                let mut verdicts = checkers.verdicts_at_stop(&end);
+                checkers.conclude_safety(&end, &mut verdicts);
                 let is_violated =
                     |index: &usize| matches!(verdicts[*index].result, CheckResult::Violated(_));
                 let violated: Vec<u32> =
