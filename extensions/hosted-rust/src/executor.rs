@@ -2,9 +2,8 @@
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::fmt::{self, Debug};
+use std::fmt::Debug;
 use std::future::poll_fn;
-use std::ops::Deref;
 use std::pin::{Pin, pin};
 use std::rc::Rc;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -165,18 +164,11 @@ impl<P: AsyncProtocol> StateMachine for Async<P> {
 ///
 /// All futures are cancel safe: one that is dropped before it completes consumes no message or
 /// request.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Deref)]
 pub struct AsyncContext<P: AsyncProtocol> {
+    #[deref]
     cx: Context<Async<P>>,
     shared: Rc<RefCell<Shared<P>>>,
-}
-
-impl<P: AsyncProtocol> Deref for AsyncContext<P> {
-    type Target = Context<Async<P>>;
-
-    fn deref(&self) -> &Context<Async<P>> {
-        &self.cx
-    }
 }
 
 impl<P: AsyncProtocol> AsyncContext<P> {
@@ -294,13 +286,8 @@ impl<T> Future for JoinHandle<T> {
 }
 
 /// The error of [`AsyncContext::timeout`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::Display)]
+#[display("the timeout elapsed")]
 pub struct Elapsed;
-
-impl fmt::Display for Elapsed {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("the timeout elapsed")
-    }
-}
 
 impl std::error::Error for Elapsed {}

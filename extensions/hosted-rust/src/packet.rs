@@ -14,6 +14,8 @@ use crate::kind::Kind;
 
 /// An encoded message of the state machine `M`. Use it as
 /// [`ProtocolSpec::Message`](crate::ProtocolSpec::Message).
+#[derive(derive_more::Display)]
+#[display("{}", contents.description)]
 pub struct Packet<M> {
     contents: Arc<Contents>,
     machine: PhantomData<fn() -> M>,
@@ -79,12 +81,6 @@ impl<'de, M: StateMachine> Deserialize<'de> for Packet<M> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         Packet::from_bytes(Vec::deserialize(deserializer)?)
             .ok_or_else(|| serde::de::Error::custom("the bytes are not a valid message"))
-    }
-}
-
-impl<M> fmt::Display for Packet<M> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.contents.description)
     }
 }
 

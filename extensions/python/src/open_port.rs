@@ -1,6 +1,5 @@
 //! The port of a Python class: a built-in one, with the operations and outputs that the class adds.
 
-use std::fmt;
 use std::marker::PhantomData;
 
 use kernel::either::Either;
@@ -29,7 +28,8 @@ pub struct Extended<P>(PhantomData<fn() -> P>);
 pub struct EmptyPort;
 
 /// An operation with its arguments.
-#[payload(Display)]
+#[payload]
+#[display("{operation}")]
 pub struct Request {
     pub(crate) operation: Message,
     /// The argument that the workload makes unique.
@@ -37,12 +37,14 @@ pub struct Request {
 }
 
 /// An indication that a class adds to its port.
-#[payload(Display)]
+#[payload]
 pub enum Indication {
     /// A call of `output`.
+    #[display("{_0}")]
     Output(Message),
     /// The response to the request with this number, which counts the earlier requests to the same
     /// incarnation.
+    #[display("{_1} returned {_2}")]
     Response(u64, Message, Value),
 }
 
@@ -60,21 +62,6 @@ struct Fields(serde_json::Map<String, serde_json::Value>);
 impl Serialize for NamedFields {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_newtype_variant("NamedFields", 0, self.kind.0, &self.fields)
-    }
-}
-
-impl fmt::Display for Request {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.operation.fmt(f)
-    }
-}
-
-impl fmt::Display for Indication {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Indication::Output(message) => message.fmt(f),
-            Indication::Response(_, operation, value) => write!(f, "{operation} returned {value}"),
-        }
     }
 }
 

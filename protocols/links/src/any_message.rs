@@ -18,7 +18,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 /// It is displayed and serialized like the inner message, and compared by its encoding. The
 /// encoding does not identify the type, so deserialization always fails. Deserialize the concrete
 /// type instead, as [`AnyLink`](super::AnyLink) does.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Display)]
+#[display("{}", _0.msg)]
 pub struct AnyMessage(Rc<Encoded<dyn ErasedMessage>>);
 
 struct Encoded<M: ?Sized> {
@@ -80,12 +81,6 @@ impl AnyMessage {
     #[must_use]
     pub fn decode_same_type(&self, bytes: &[u8]) -> Option<AnyMessage> {
         self.0.msg.decode_same_type(bytes)
-    }
-}
-
-impl fmt::Display for AnyMessage {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(&self.0.msg, f)
     }
 }
 

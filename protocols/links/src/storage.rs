@@ -4,7 +4,6 @@
 //! The contents are boxed to keep the types small, because most links persist nothing.
 
 use alloc::boxed::Box;
-use core::fmt;
 use core::marker::PhantomData;
 
 use kernel::disk::Disk;
@@ -63,7 +62,8 @@ impl<'de, M: Payload> Deserialize<'de> for LinkStorage<M> {
 }
 
 /// A write to [`LinkStorage`] that records the delivery of a message.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
+#[display("{record}")]
 pub struct LinkWrite<M> {
     record: Box<DeliveryRecord<AnyMessage>>,
     marker: PhantomData<fn() -> M>,
@@ -72,12 +72,6 @@ pub struct LinkWrite<M> {
 impl<M> LinkWrite<M> {
     pub(super) fn new(record: DeliveryRecord<AnyMessage>) -> Self {
         LinkWrite { record: Box::new(record), marker: PhantomData }
-    }
-}
-
-impl<M> fmt::Display for LinkWrite<M> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.record.fmt(f)
     }
 }
 

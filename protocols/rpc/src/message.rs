@@ -105,22 +105,15 @@ impl Waiter {
 #[payload(Copy)]
 pub enum Deadline {
     /// The caller propagates no deadline.
+    #[display("no deadline")]
     None,
     /// The remaining time, as in gRPC. It does not depend on clock skew, but ignores the time in
     /// transit.
+    #[display("deadline in {_0}")]
     Relative(SimDuration),
     /// A time on the caller's wall clock. The server compares it with its own wall clock.
+    #[display("deadline at {}ns", _0.as_nanos())]
     Absolute(LocalTime),
-}
-
-impl fmt::Display for Deadline {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Deadline::None => f.write_str("no deadline"),
-            Deadline::Relative(remaining) => write!(f, "deadline in {remaining}"),
-            Deadline::Absolute(at) => write!(f, "deadline at {}ns", at.as_nanos()),
-        }
-    }
 }
 
 /// A message between a caller and a server.

@@ -8,7 +8,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 use core::hash::{Hash, Hasher};
-use core::ops::{Deref, Range};
+use core::ops::Range;
 
 use kernel::id::VersionId;
 use kernel::prelude::*;
@@ -66,7 +66,8 @@ pub(super) struct Endpoint {
 }
 
 /// A graph that all nodes share. It is configuration, so it is not part of a node's state.
-#[derive(Clone, Default)]
+#[derive(Clone, Default, derive_more::Deref)]
+#[deref(forward)]
 pub(super) struct SharedGraph(pub Arc<Graph>);
 
 /// Returns the time since the start of the run, according to a wall clock.
@@ -211,14 +212,6 @@ impl ServiceInfo {
             let first = node.0 - (node.0 - self.nodes.start) % replicas;
             first..first + replicas
         })
-    }
-}
-
-impl Deref for SharedGraph {
-    type Target = Graph;
-
-    fn deref(&self) -> &Graph {
-        &self.0
     }
 }
 

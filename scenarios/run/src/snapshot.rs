@@ -6,7 +6,6 @@
 //! of two characters, which is enough to locate the first difference in a trace of any length.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::ops::{ControlFlow, Range};
 
 use engine::trace::{Trace, TraceEvent, TraceEventKind, TraceSink, format_fingerprint, text};
@@ -25,8 +24,9 @@ const CHECKSUMS_PER_LINE: usize = 40;
 /// The digits of a checksum. Two digits hold 12 bits.
 const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
-/// The snapshot of a run. Its [`Display`](fmt::Display) implementation prints the text to store.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// The snapshot of a run. Its `Display` implementation prints the text to store.
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
+#[display("{text}")]
 pub struct Snapshot {
     text: String,
     events: usize,
@@ -105,12 +105,6 @@ impl Snapshot {
         // If only the label differs, then the time of the row's first event differs.
         let offset = Some(equal / 2).filter(|offset| *offset < CHECKSUMS_PER_LINE);
         Some(FULL_LINES + row * CHECKSUMS_PER_LINE + offset.unwrap_or(0))
-    }
-}
-
-impl fmt::Display for Snapshot {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.text)
     }
 }
 

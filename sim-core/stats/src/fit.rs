@@ -26,8 +26,6 @@ pub struct PowerLaw {
     pub points: usize,
     /// The number of points skipped because a coordinate is not positive and finite.
     pub skipped: usize,
-    /// The log-log slope between the last two points.
-    pub last_slope: f64,
     /// The exponents fitted separately to the lower and upper half of the points, sorted by `x`. If
     /// the number of points is odd, the middle point belongs to both halves. `None` if a half has
     /// fewer than three points.
@@ -49,10 +47,6 @@ impl PowerLaw {
         logs.sort_by(|(a, _), (b, _)| a.total_cmp(b));
         let line = Regression::fit(&logs)?;
         let (halves, slope_drifts) = half_slopes(&logs);
-        let last_slope = match logs[..] {
-            [.., (x1, y1), (x2, y2)] if x1 != x2 => (y2 - y1) / (x2 - x1),
-            _ => line.slope,
-        };
         Some(PowerLaw {
             exponent: line.slope,
             factor: exp(line.intercept),
@@ -60,7 +54,6 @@ impl PowerLaw {
             error: (line.residual_squares / to_f64(logs.len())).sqrt(),
             points: logs.len(),
             skipped: points.len() - usable_points.len(),
-            last_slope,
             half_exponents: halves,
             slope_drifts,
         })
@@ -183,12 +176,6 @@ impl ComplexityRanking {
             .collect();
         fits.sort_by(|a, b| a.error.total_cmp(&b.error));
         Some(ComplexityRanking { fits, points: usable_points.len() })
-    }
-
-    /// Returns the class that fits best.
-    #[must_use]
-    pub fn best(&self) -> ComplexityClass {
-        self.fits[0].class
     }
 
     /// Describes the best fit, as in `n² with 1.3% error`. Returns `None` if the fit is poor or if
@@ -361,7 +348,7 @@ mod tests {
                 for _ in 0..1000 {
                     let ranking = ComplexityRanking::fit(&noisy_points(class, noise, &mut rng))
                         .expect("the points should be usable");
-                    ranked_first += u32::from(ranking.best() == class);
+                    ranked_first += u32::from(ranking.fits[0].class == class);
                     missed += u32::from(!ranking.candidates().contains(&class));
                 }
                 assert!(
@@ -400,7 +387,7 @@ mod tests {
         let square: Vec<(f64, f64)> = SIZES.iter().map(|n| (*n, 2.0 * n * n)).collect();
         let ranking = ComplexityRanking::fit(&square).expect("the points should be usable");
         assert_eq!(
-            (ranking.best(), ranking.fits[0].coefficient),
+            (ranking.fits[0].class, ranking.fits[0].coefficient),
             (ComplexityClass::Quadratic, 2.0)
         );
         assert_eq!(ranking.describe("n"), "n² (exact)");

@@ -225,7 +225,8 @@ fn a_send_to_a_non_neighbor_is_a_warning() {
     ] {
         let report =
             crate::run::explanations::report(&format!(r#"nodes: 4, stop: (at: "1s"), {fields}"#));
-        assert_eq!(report.warnings().count(), usize::from(has_warning), "{report}");
+        let warnings = report.notes.iter().filter(|it| it.level() == run::report::Level::Warning);
+        assert_eq!(warnings.count(), usize::from(has_warning), "{report}");
     }
 }
 

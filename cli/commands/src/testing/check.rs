@@ -50,7 +50,8 @@ pub struct Check {
 }
 
 /// The results of a [`Check`]. `Display` formats the text report.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, derive_more::Display)]
+#[display("{text}")]
 pub struct CheckReport {
     /// The overall result, including that of the saved failures.
     pub verdict: Verdict,
@@ -77,12 +78,6 @@ impl CheckReport {
         self.verdict = self.verdict.max(result.verdict().into());
         self.failures.extend(result.failures().into_iter().map(|it| it.failure));
         self.searches.push(result);
-    }
-}
-
-impl fmt::Display for CheckReport {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.text)
     }
 }
 

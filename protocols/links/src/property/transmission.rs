@@ -15,19 +15,13 @@ use kernel::summary::summary;
 pub(super) type Port<M> = Link<M, Reliable>;
 
 /// A message with its sender and receiver. Identical messages are equal.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
+#[display(bound(M: fmt::Display))]
+#[display("{} sent {} to {}", from.named(), summary(msg), to.named())]
 pub(super) struct Transmission<M> {
     pub(super) from: NodeId,
     pub(super) to: NodeId,
     pub(super) msg: M,
-}
-
-/// Formats as `node 0 sent "hello" to node 1`.
-impl<M: fmt::Display> fmt::Display for Transmission<M> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let msg = summary(&self.msg);
-        write!(f, "{} sent {msg} to {}", self.from.named(), self.to.named())
-    }
 }
 
 /// A send or a delivery of one message.

@@ -153,14 +153,6 @@ pub enum Segment<M> {
 }
 
 impl<M> Segment<M> {
-    /// Returns the message kind of the segment that opens every connection.
-    #[must_use]
-    pub fn opening_kind() -> &'static str {
-        let connection = ConnectionId { client: kernel::id::NodeId(0), incarnation: 0, number: 0 };
-        let syn = Control::Syn { connection, window: 0 };
-        kernel::canonical::digest(&Segment::<()>::Control(syn)).kind
-    }
-
     /// Applies a function to each inner message.
     pub(crate) fn map<N>(self, mut convert: impl FnMut(M) -> N) -> Segment<N> {
         match self {

@@ -37,13 +37,12 @@ impl Property<Messaging> for KeyOrder {
         observation: &Observation<'_, Messaging>,
     ) -> Result<(), Violation> {
         self.failures.observe(moment, observation);
-        let (node, id, key) = match observation {
-            Observation::Indicated(
-                node,
-                MessageEvent::Processed { id, key, .. } | MessageEvent::Read { id, key, .. },
-            ) => (node, id, key),
-
-            _ => return Ok(()),
+        let Observation::Indicated(
+            node,
+            MessageEvent::Processed { id, key, .. } | MessageEvent::Read { id, key, .. },
+        ) = observation
+        else {
+            return Ok(());
         };
         if self.failures.is_byzantine(*node) || !self.processed.insert_from(id.producer, id.seq) {
             return Ok(());

@@ -1,7 +1,6 @@
 //! The `totality` property (BRB5).
 
 use alloc::collections::BTreeMap;
-use core::fmt;
 
 use kernel::id::NodeId;
 use kernel::port::Payload;
@@ -40,14 +39,21 @@ pub(super) struct Totality<P> {
 }
 
 /// The position of a delivery among the deliveries from the same sender, starting at 1.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    Serialize,
+    Deserialize,
+    derive_more::Display,
+)]
+#[display("message {_0}")]
 pub(super) struct Nth(u32);
-
-impl fmt::Display for Nth {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "message {}", self.0)
-    }
-}
 
 impl<P: Payload> Totality<P> {
     pub(super) fn new(nodes: u32) -> Self {

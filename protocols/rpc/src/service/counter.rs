@@ -1,7 +1,5 @@
 //! A counter service.
 
-use core::fmt;
-
 use base::linearizability::SequentialSpec;
 use kernel::time::LocalTime;
 use macros::payload;
@@ -24,16 +22,10 @@ pub enum CounterRequest {
 
 /// A reply from the [`Counter`] service.
 #[payload(Copy)]
+#[display("{_0}")]
 pub enum CounterReply {
     /// The value of the counter after the request.
     Value(i64),
-}
-
-impl fmt::Display for CounterReply {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let CounterReply::Value(value) = self;
-        write!(f, "{value}")
-    }
 }
 
 impl SequentialSpec for Counter {

@@ -9,9 +9,6 @@ pub(crate) mod upgrade;
 pub(crate) mod value;
 pub(crate) mod versions;
 
-use std::fmt;
-use std::ops::Deref;
-
 use FaultEnd::{Heal, Instant, Never, Optional, Required, Restart, Window};
 use FaultStart::{AtStart, AtTime, OnTrigger, OptionalTime, OptionalTrigger, Simultaneous};
 use engine::sim::{FaultDuration, Repetition};
@@ -48,28 +45,22 @@ use crate::values::nodes::{NodeSet, fault_targets, node, nodes};
 use crate::values::reduce::{Reduce, Selector, irreducible};
 
 /// A fault of a scenario. Its ID is `faults[index]`. Dereferences to its [`FaultDefinition`].
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, derive_more::Deref)]
 pub struct FaultSpec {
     /// The zero-based index in the file's `faults` list. Removing a fault with `--without` does not
     /// renumber the others.
     pub index: usize,
     /// The kind and timing of the fault.
+    #[deref]
     pub definition: FaultDefinition,
     /// The source location of the fault.
     pub span: SourceSpan,
 }
 
-impl Deref for FaultSpec {
-    type Target = FaultDefinition;
-
-    fn deref(&self) -> &FaultDefinition {
-        &self.definition
-    }
-}
-
 /// A kind of fault with its timing. The parser reads these values, and a search generates and edits
 /// them.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, derive_more::Display)]
+#[display("{}", to_line(&NamedFault { fault: self, names: &NodeNames::default() }))]
 pub struct FaultDefinition {
     /// The kind of fault and its parameters.
     pub kind: FaultKind,
@@ -139,13 +130,6 @@ impl FaultDefinition {
                 Some(self.earliest_start().saturating_add(length).min(until))
             }
         }
-    }
-}
-
-/// Formats the fault in scenario syntax.
-impl fmt::Display for FaultDefinition {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&to_line(&NamedFault { fault: self, names: &NodeNames::default() }))
     }
 }
 

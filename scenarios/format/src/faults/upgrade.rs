@@ -1,7 +1,5 @@
 //! The fields of the fault `Upgrade`. `versions` reads the settings that it leads to.
 
-use std::fmt;
-
 use kernel::time::SimDuration;
 use serde::ser::SerializeStructVariant;
 use serde::{Serialize, Serializer};
@@ -86,7 +84,8 @@ impl FaultValue for Rollout {
 }
 
 /// The settings that an upgrade overrides, each with its path as in `--set`.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, derive_more::Display)]
+#[display("{}", to_line(self))]
 pub struct SettingChanges(pub(crate) Vec<(String, RonValue)>);
 
 impl SettingChanges {
@@ -112,13 +111,6 @@ impl SettingChanges {
 impl Serialize for SettingChanges {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_map(self.0.iter().map(|(path, value)| (path, value)))
-    }
-}
-
-/// Formats the changes in scenario syntax.
-impl fmt::Display for SettingChanges {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&to_line(self))
     }
 }
 

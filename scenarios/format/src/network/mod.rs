@@ -8,7 +8,6 @@ mod serialize;
 pub(crate) mod topology;
 
 use std::fmt::Display;
-use std::ops::Deref;
 use std::str::FromStr;
 
 use crate::network::regions::Regions;
@@ -64,9 +63,10 @@ pub enum Timing {
 }
 
 /// The network model. Dereferences to the default [`ChannelSpec`].
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, derive_more::Deref)]
 pub struct NetworkSpec {
     /// The settings for all channels that have no override.
+    #[deref]
     pub default_channel: ChannelSpec,
     /// Whether frames carry a checksum, which turns corruption into loss.
     pub checksum: bool,
@@ -114,14 +114,6 @@ impl Default for NetworkSpec {
             regions: None,
             delayed_messages: Vec::new(),
         }
-    }
-}
-
-impl Deref for NetworkSpec {
-    type Target = ChannelSpec;
-
-    fn deref(&self) -> &ChannelSpec {
-        &self.default_channel
     }
 }
 

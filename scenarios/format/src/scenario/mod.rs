@@ -11,7 +11,6 @@ pub(crate) mod write;
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::ops::Deref;
 use std::sync::Arc;
 
 use engine::sim::{BYTES_PER_NODE, DEFAULT_MTU, FIRST_MEMORY_CHECK};
@@ -39,7 +38,7 @@ use crate::syntax::variation::FreeSetting;
 use crate::values::field_spans::FieldSpans;
 
 /// All inputs of a run. Dereferences to its [`Environment`].
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, derive_more::Deref)]
 pub struct Scenario {
     /// The scenario name, or `name/variant` if a variant is selected. Safe to use as a relative
     /// path.
@@ -50,6 +49,7 @@ pub struct Scenario {
     pub params: Vec<(String, String)>,
     /// The parts that a tool may change. An edit in place is neither validated nor applied to the
     /// protocol and the graph, so prefer [`Scenario::with`].
+    #[deref]
     pub environment: Environment,
     /// The kind of network topology and its parameters.
     pub topology: TopologySpec,
@@ -88,14 +88,6 @@ pub struct Scenario {
     /// The value of `trace` in the file. A tool can change `trace` without changing the text.
     pub(crate) stated_trace: TraceLevel,
     pub(crate) origin: Arc<ScenarioOrigin>,
-}
-
-impl Deref for Scenario {
-    type Target = Environment;
-
-    fn deref(&self) -> &Environment {
-        &self.environment
-    }
 }
 
 /// The context in which a scenario was read, which its modified versions share.

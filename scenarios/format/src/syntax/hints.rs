@@ -126,9 +126,8 @@ fn diagnose_unquoted_expression(
         .take_while(|(token, _)| {
             match token {
                 Token::Open(_) => depth += 1,
-                Token::Close(_) if depth == 0 => return false,
+                Token::Close(_) | Token::Comma if depth == 0 => return false,
                 Token::Close(_) => depth -= 1,
-                Token::Comma if depth == 0 => return false,
                 _ => {}
             }
             true

@@ -63,12 +63,6 @@ impl Vocabulary {
         Vocabulary { example_template, words, ..NOTHING }
     }
 
-    /// Returns the description of an option, or an empty string if it has none.
-    #[must_use]
-    pub fn description(&'static self, name: &str) -> &'static str {
-        self.find(name).map_or("", |(word, _)| word.description)
-    }
-
     /// Returns the option with this name and the vocabulary that declares it.
     pub(crate) fn find(&'static self, name: &str) -> Option<(&'static Word, &'static Vocabulary)> {
         match self.words.iter().find(|word| word.name == name) {

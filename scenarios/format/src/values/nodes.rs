@@ -1,7 +1,6 @@
 //! Node sets: `3`, `[1, 4]`, `0..=3`, `All`, `First(k)`, `Random(count: 2)`.
 
 use std::collections::BTreeSet;
-use std::fmt;
 
 use kernel::id::NodeId;
 use kernel::random::{Draws, Probability};
@@ -27,7 +26,8 @@ use crate::values::reduce::{Reduce, Selector};
 pub const NODES_MAX: u64 = 10_000_000;
 
 /// A set of nodes, as specified in a scenario.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, derive_more::Display)]
+#[display("{}", to_line(self))]
 pub enum NodeSet {
     /// One node.
     One(u32),
@@ -185,13 +185,6 @@ impl NodeSet {
 impl Serialize for NodeSet {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         self.to_ron().serialize(serializer)
-    }
-}
-
-/// Formats the set in scenario syntax.
-impl fmt::Display for NodeSet {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&to_line(self))
     }
 }
 

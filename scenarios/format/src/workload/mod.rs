@@ -33,7 +33,8 @@ use crate::values::delay::{DISTRIBUTIONS, delay_distribution};
 use crate::values::nodes::{NodeSet, nodes};
 
 /// One entry of the workload.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, derive_more::Display)]
+#[display("{}", crate::syntax::serialize::to_line(self))]
 pub struct WorkloadEntry {
     /// The times at which the operation is requested.
     pub schedule: RequestSchedule,

@@ -1,7 +1,5 @@
 //! Serializes a workload entry in scenario syntax.
 
-use std::fmt;
-
 use engine::sim::Ramp;
 use kernel::random::Delay;
 use kernel::time::SimDuration;
@@ -10,7 +8,7 @@ use serde::{Serialize, Serializer};
 
 use super::{RequestInterval, RequestSchedule, WorkloadEntry, mean_interval};
 use crate::syntax::expr::format_number;
-use crate::syntax::serialize::{OptionalFields, to_line, unless};
+use crate::syntax::serialize::{OptionalFields, unless};
 use crate::syntax::units::format_size;
 use crate::values::delay::Distribution;
 
@@ -35,13 +33,6 @@ impl Serialize for WorkloadEntry {
         out.optional("size", size.map(format_size))?;
         out.serialize_field("do", &operation.value.without_defaults())?;
         out.end()
-    }
-}
-
-/// Formats the entry in scenario syntax.
-impl fmt::Display for WorkloadEntry {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&to_line(self))
     }
 }
 

@@ -42,10 +42,7 @@ pub(super) fn evaluate(
                 {
                     check_confidentiality(scenario, assertion, outcome)
                 }
-                AssertionKind::Always { property } => {
-                    check_property(scenario, assertion, property, outcome, verdict)
-                }
-                AssertionKind::Eventually { property, .. } => {
+                AssertionKind::Always { property } | AssertionKind::Eventually { property, .. } => {
                     check_property(scenario, assertion, property, outcome, verdict)
                 }
                 AssertionKind::Outputs(_) => {

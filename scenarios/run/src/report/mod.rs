@@ -40,7 +40,8 @@ pub const SCHEMA: &str = "stormglass.run/1";
 ///
 /// In a simulation, it depends only on the scenario, the seed and the options of the run. `Display`
 /// formats it as text without colors or commands.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, derive_more::Display)]
+#[display("{}", self.render(TextOptions::default()))]
 pub struct RunReport {
     /// The name of the scenario.
     pub scenario: String,
@@ -328,11 +329,6 @@ impl RunReport {
             problems.push((None, message));
         }
         problems
-    }
-
-    /// Returns the notes that can change the meaning of the verdict.
-    pub fn warnings(&self) -> impl Iterator<Item = &Note> {
-        self.notes.iter().filter(|it| it.level() == Level::Warning)
     }
 }
 

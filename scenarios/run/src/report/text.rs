@@ -1,6 +1,5 @@
 //! Lays out a report as text: the claim, then the evidence, then the verdict.
 
-use std::fmt;
 use std::mem::discriminant;
 use std::time::Duration;
 
@@ -112,12 +111,6 @@ pub fn format_note(
 
 /// A character that takes the place of a space at which a line must not break.
 const FIXED_SPACE: &str = "\u{a0}";
-
-impl fmt::Display for RunReport {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.render(TextOptions::default()))
-    }
-}
 
 impl RunReport {
     /// Returns the text of the report, which ends with the verdict.

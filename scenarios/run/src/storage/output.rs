@@ -9,7 +9,6 @@
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufWriter, ErrorKind, Write};
-use std::ops::Deref;
 use std::path::{Component, Path, PathBuf};
 use std::process;
 
@@ -19,12 +18,13 @@ use super::files::error_with_path;
 ///
 /// Every method that writes creates the missing directories between the named part and the target.
 /// It fails if one of them is a symbolic link, and every error message includes the path.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::Deref)]
 pub struct OutputPath {
     /// The part that the user named, which can contain links.
     named: PathBuf,
     /// The part that Stormglass or a received file chose.
     derived: PathBuf,
+    #[deref(forward)]
     whole: PathBuf,
 }
 
@@ -233,14 +233,6 @@ impl OutputPath {
 
     fn locate<T>(&self, result: io::Result<T>) -> io::Result<T> {
         result.map_err(|error| error_with_path(self, &error))
-    }
-}
-
-impl Deref for OutputPath {
-    type Target = Path;
-
-    fn deref(&self) -> &Path {
-        &self.whole
     }
 }
 

@@ -32,12 +32,6 @@ impl ValueRef {
         slot
     }
 
-    /// Returns the slot of a timer, and panics for another kind of value.
-    pub fn timer(self) -> TimerSlot {
-        let ValueRef::Timer(slot) = self else { panic!("{self:?} has the wrong kind") };
-        slot
-    }
-
     /// Returns the slot of a request, and panics for another kind of value.
     pub fn request(self) -> RequestSlot {
         let ValueRef::Request(slot) = self else { panic!("{self:?} has the wrong kind") };

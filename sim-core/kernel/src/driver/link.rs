@@ -34,8 +34,8 @@ pub struct LinkLog {
     pub events: Vec<LinkEvent>,
 }
 
-/// An event at a link layer. These events tell the link's effects from the protocol's, and relate
-/// each frame to the protocol's messages.
+/// An event at a link layer. These events distinguish the link's effects from the protocol's, and
+/// relate each frame to the protocol's messages.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LinkEvent {
     /// The protocol sent a message to these nodes.

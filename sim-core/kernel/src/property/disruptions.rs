@@ -8,16 +8,6 @@ use crate::time::{SimDuration, SimTime};
 /// `eventually ... within T` is violated when an obligation stays pending for longer than `T`
 /// without interruption by such a period. A fault therefore extends a deadline only if it fires
 /// before that deadline expires, and a fault that never fires extends nothing.
-///
-/// ```
-/// use stormglass::kernel::property::Disruptions;
-/// use stormglass::kernel::time::{SimTime, SimDuration};
-///
-/// let at = |seconds| SimTime::ZERO.after(SimDuration::from_secs(seconds));
-/// let partition = Disruptions::between(at(5), at(8));
-/// assert_eq!(partition.deadline(at(4), SimDuration::from_secs(2)), at(10));
-/// assert_eq!(partition.deadline(at(1), SimDuration::from_secs(2)), at(3));
-/// ```
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Disruptions {
     /// Start and end of each period, sorted and disjoint.
@@ -25,20 +15,6 @@ pub struct Disruptions {
 }
 
 impl Disruptions {
-    /// Returns an empty timeline.
-    #[must_use]
-    pub const fn new() -> Self {
-        Disruptions { periods: Vec::new() }
-    }
-
-    /// Returns a timeline with one period.
-    #[must_use]
-    pub fn between(start: SimTime, end: SimTime) -> Self {
-        let mut disruptions = Disruptions::new();
-        disruptions.add(start, end);
-        disruptions
-    }
-
     /// Adds a period and merges it with those that it overlaps.
     pub fn add(&mut self, start: SimTime, end: SimTime) {
         let first = self.periods.partition_point(|period| period.1 < start);
@@ -49,12 +25,6 @@ impl Disruptions {
                 (merged_period.0.min(period.0), merged_period.1.max(period.1))
             });
         self.periods.splice(first..last, [merged]);
-    }
-
-    /// Returns the deadline of an obligation that arose at `since` and has the time limit `within`.
-    #[must_use]
-    pub fn deadline(&self, since: SimTime, within: SimDuration) -> SimTime {
-        self.first_calm_period(since, within).after(within)
     }
 
     /// Returns the start of the first calm period of the given length, from `since` on.
@@ -72,23 +42,6 @@ impl Disruptions {
     /// Returns whether a period includes some time from `start` to `end`.
     pub(super) fn overlaps(&self, start: SimTime, end: SimTime) -> bool {
         self.periods_ending_from(start).first().is_some_and(|period| period.0 <= end)
-    }
-
-    /// Returns the length of the longest interval between `since` and `until` that no period
-    /// interrupts. This is the smallest `within` for which `until` meets the
-    /// [deadline](Self::deadline).
-    #[must_use]
-    pub fn longest_wait(&self, since: SimTime, until: SimTime) -> SimDuration {
-        let mut longest = SimDuration::ZERO;
-        let mut from = since;
-        for (start, end) in self.periods_ending_from(since) {
-            if *start >= until {
-                break;
-            }
-            longest = longest.max((*start).max(from).since(from));
-            from = *end;
-        }
-        longest.max(until.max(from).since(from))
     }
 
     /// Returns the end of the latest period that started at or before `at`. Returns time zero if
@@ -132,7 +85,7 @@ impl Disruptions {
 mod tests {
     use super::*;
 
-    /// Compares `deadline` and `longest_wait` with a countdown that ticks once per nanosecond.
+    /// Compares the deadline with a countdown that ticks once per nanosecond.
     /// Covers every pair of periods within the first ten nanoseconds.
     #[test]
     fn deadlines_match_a_naive_countdown() {
@@ -141,7 +94,7 @@ mod tests {
         for period_pair in
             periods().flat_map(|period_a| periods().map(move |period_b| [period_a, period_b]))
         {
-            let mut disruptions = Disruptions::new();
+            let mut disruptions = Disruptions::default();
             for (start, end) in period_pair {
                 disruptions.add(at(start), at(end));
             }
@@ -156,12 +109,10 @@ mod tests {
                 }
                 let within = SimDuration::from_nanos(within);
                 assert_eq!(
-                    disruptions.deadline(at(since), within),
+                    disruptions.first_calm_period(at(since), within).after(within),
                     at(now),
                     "{period_pair:?} {since}"
                 );
-                assert!(disruptions.longest_wait(at(since), at(now)) <= within);
-                assert!(disruptions.longest_wait(at(since), at(now + 1)) > within);
             }
         }
     }

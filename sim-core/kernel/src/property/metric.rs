@@ -216,13 +216,6 @@ impl Measurement {
         Measurement { name, value, period: None }
     }
 
-    /// Returns a copy of a histogram of durations.
-    #[must_use]
-    pub fn durations(name: &'static str, durations: &Histogram) -> Measurement {
-        let value = MeasuredValue::Durations(durations.clone());
-        Measurement { name, value, period: None }
-    }
-
     /// Returns a ratio, or `None` if the denominator is zero.
     #[must_use]
     pub fn ratio(name: &'static str, numerator: u64, denominator: u64) -> Option<Measurement> {

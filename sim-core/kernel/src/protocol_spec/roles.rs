@@ -28,8 +28,8 @@ pub struct Roles {
     /// Whether a `Kill` of a node that accepts requests is a `Crash`, so that the checkers waive
     /// its pending operations.
     pub kill_crashes_requesters: bool,
-    /// The nodes that callers take [out of rotation](crate::driver::HostEnv::draining) during an upgrade,
-    /// with the time after which the callers notice each change.
+    /// The nodes that callers take [out of rotation](crate::driver::HostEnv::draining) during an
+    /// upgrade, with the time after which the callers notice each change.
     pub discovery_delays: Vec<(Range<u32>, SimDuration)>,
 }
 

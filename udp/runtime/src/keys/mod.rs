@@ -34,7 +34,8 @@ pub use static_keys::StaticKeys;
 pub struct SecretKey(StaticSecret);
 
 /// The public key of a [`SecretKey`], displayed as 64 hexadecimal digits.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
+#[display("{}", lower::encode_string(_0))]
 pub struct PublicKey([u8; 32]);
 
 /// Domain separation label, so that no other use of a secret key derives the same keys.
@@ -139,12 +140,6 @@ impl PublicKey {
     #[must_use]
     pub fn fingerprint(&self) -> String {
         lower::encode_string(&Sha256::digest(self.0)[..8])
-    }
-}
-
-impl fmt::Display for PublicKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&lower::encode_string(&self.0))
     }
 }
 

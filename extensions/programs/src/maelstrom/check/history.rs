@@ -1,7 +1,7 @@
 //! The history of the clients' operations.
 
 use std::collections::BTreeMap;
-use std::fmt::{self, Display};
+use std::fmt::Display;
 
 use kernel::id::NodeId;
 use kernel::property::{FailurePattern, Moment, Observation, Violation};
@@ -12,7 +12,8 @@ use crate::maelstrom::port::Attempt;
 use crate::maelstrom::{Indication, MaelstromPort, Operation, Outcome, Reply};
 
 /// An operation and its outcome.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, Hash, derive_more::Display)]
+#[display("{operation} at {}", node.named())]
 pub struct Call {
     pub node: NodeId,
     pub operation: Operation,
@@ -70,12 +71,6 @@ impl Call {
         let mut ends = [self.end(), other.end()];
         ends.sort_by_key(|moment| moment.event);
         Violation { since: ends[1], conflicts_with: Some(ends[0]), ..self.violation(problem) }
-    }
-}
-
-impl Display for Call {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} at {}", self.operation, self.node.named())
     }
 }
 

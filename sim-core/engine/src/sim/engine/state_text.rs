@@ -29,8 +29,8 @@ impl StateCache {
 }
 
 impl AnyEngine<'_> {
-    /// Like `format_state` of [`AnyEngine::nodes`], but formats only the layers that have changed since the
-    /// last call for this node. The state must not be opaque.
+    /// Like `format_state` of [`AnyEngine::nodes`], but formats only the layers that have changed
+    /// since the last call for this node. The state must not be opaque.
     pub fn format_state_cached(&mut self, node: NodeId) -> String {
         let cache = self.state_caches.entry(node).or_default();
         self.cluster

@@ -106,14 +106,6 @@ impl InterleavingStep {
         }
     }
 
-    /// Returns whether the step crashes or restarts a node, or loses or duplicates a message.
-    #[must_use]
-    pub const fn is_fault(&self) -> bool {
-        use StepAction::{Crash, Drop, Duplicate, Restart};
-        self.crash_after.is_some()
-            || matches!(self.action, Crash | Restart | Drop(_) | Duplicate(_))
-    }
-
     /// Returns whether the node is down after the step, because of that step.
     #[must_use]
     pub const fn crashes(&self) -> bool {

@@ -202,7 +202,9 @@ impl Judge {
 
     /// Records why an obligation that ends now is in time, although it has exceeded the limit.
     fn record_extension(&mut self, row: &Row, owner: NodeId) {
-        let (since, opened, now) = (row.since.at, row.opened.at, self.now.at);
+        let since = row.since.at;
+        let opened = row.opened.at;
+        let now = self.now.at;
         let nodes = row.participants(owner);
         let extension = self.tally.extend(now.since(since));
         let start = self.timeline.start(since, opened, nodes).min(opened);
