@@ -104,7 +104,7 @@ def grade(solution, code, time_limit=None):
             command.append(f"--stormglass-node={node}")
         else:
             scenario = solution.with_name(f"{solution.parent.name}.ron")
-            command = [os.environ.get("STORMGLASS", "stormglass"), "check", scenario, "--chaos", "--fail-fast"]
+            command = [os.environ.get("STORMGLASS", "stormglass"), "check", scenario]
             command += ["--seeds=1000", "-o", directory, f'--set=protocol.node="{node.as_posix()}"']
         streams = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
         with subprocess.Popen(command, cwd=directory, start_new_session=True, **streams) as process:

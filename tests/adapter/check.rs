@@ -34,7 +34,7 @@ fn panic_message(test: impl FnOnce() -> CheckReport) -> String {
 fn correct_protocol_passes_within_the_budget() {
     let directory = project("AsyncPaxos");
     let report = check(&directory).budget(Duration::from_millis(500)).assert_passes().text;
-    assert!(report.contains("runs with random faults"), "{report}");
+    assert!(report.contains("tried: crashes"), "{report}");
     let message = panic_message(|| check(&directory).seeds(20).assert_fails());
     assert!(message.contains("the search found no failure"), "{message}");
     assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1);

@@ -181,7 +181,7 @@ fn disk_faults_apply_to_files() {
     assert_eq!(survivors(crash), "3");
     assert_eq!(survivors(r#"Crash(node: 0, at: "15ms", for: "1ms")"#), "1 2");
     assert_eq!(survivors(r#"Crash(node: 0, at: "50ms", for: "1ms", disk: Lost)"#), "0");
-    assert_eq!(survivors(&format!("TornWrite(node: 0), {crash}")), "2 3");
+    assert_eq!(survivors(&format!("LostWrites(node: 0, writes: 1), {crash}")), "2 3");
     assert_eq!(survivors(&format!("LostWrites(node: 0, writes: 4), {crash}")), "1");
     for fault in [r#"FullDisk(node: 0, capacity: "10B")"#, "FailingDisk(node: 0, p: 1)"] {
         let run = probe("Counter", 1, &format!("faults: [{fault}]"));

@@ -19,8 +19,8 @@ MAX_FACTOR = 1.05
 SEEDS = [HERE / "nine-messages.ron", "--seeds", "2000", "-j", "1"]
 # The arguments, and the number of runs or messages.
 COMMANDS = {
+    "check --chaos none, per run": (["check", *SEEDS, "--chaos", "none"], 2000),
     "check, per run": (["check", *SEEDS], 2000),
-    "check --chaos, per run": (["check", *SEEDS, "--chaos"], 2000),
     "sweep, per run": (["sweep", *SEEDS], 2000),
     "eager, per message": (["run", "eager", "-p", "n=400", "--trace", "off"], 159_600),
     "raft, per message": (["run", HERE / "raft.ron"], 36_640),
@@ -28,8 +28,8 @@ COMMANDS = {
     "checkout, per message": (["run", "checkout", "--trace", "off"], 35_682),
     "default links, per message": (["run", "eager", "-p", "n=200", "--set", "links=Reliable", "--set", "expect=[]", "--trace", "off"], 79_600),
     "view, per event": (["view", "raft"], 3_249),
-    "shrinking, per failure": (["check", "crash-the-sender", "--chaos", "--fail-fast", "-j", "1"], 1),
-    "Python search, per run": (["check", HERE / "python/eager.ron", "--seeds", "500", "-j", "1"], 500),
+    "shrinking, per failure": (["check", "crash-the-sender", "-j", "1"], 1),
+    "Python search, per run": (["check", HERE / "python/eager.ron", "--chaos", "none", "--seeds", "500", "-j", "1"], 500),
 }
 
 
@@ -49,7 +49,7 @@ def main():
         sys.exit(__doc__)
     stormglass, file = Path(sys.argv[1]).resolve(), HERE / "commands.json"
     startup = count_instructions(stormglass, ["--version"])
-    counts = {name: (count_instructions(stormglass, arguments, (1,) if "--fail-fast" in arguments else (0,)) - startup) // units for name, (arguments, units) in COMMANDS.items()}
+    counts = {name: (count_instructions(stormglass, arguments, (1,) if "crash-the-sender" in arguments else (0,)) - startup) // units for name, (arguments, units) in COMMANDS.items()}
     if sys.argv[2:]:
         file.write_text(json.dumps(counts, indent=2) + "\n")
     baselines = json.loads(file.read_text())

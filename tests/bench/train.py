@@ -9,7 +9,7 @@ LIBRARY = Path(__file__).resolve().parents[2] / "scenarios/library"
 COMMANDS = [
     ["run", LIBRARY],
     ["check", *sorted(LIBRARY.glob("chaos/chaos-*.ron")), "--seeds", "100", "-j", "1"],
-    ["check", "eager-sender-crash", "--seeds", "50000", "-j", "1", "--chaos"],
+    ["check", "eager-sender-crash", "--seeds", "50000", "-j", "1"],
     ["sweep", "multicast-cost", "--all-variants", "--seeds", "50", "-j", "1"],
 ]
 

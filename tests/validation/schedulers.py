@@ -21,7 +21,7 @@ from pathlib import Path
 
 SHARDS = 4
 KILLED = 3
-SEARCH = ["check", "search.ron", "--chaos", "--seeds", "400", "--seed", "7", "--all-variants", "--jobs", "1"]
+SEARCH = ["check", "search.ron", "--keep-going", "--seeds", "400", "--seed", "7", "--all-variants", "--jobs", "1"]
 
 # The variant violates agreement if the sender crashes during its broadcast.
 SCENARIO = """Scenario(

@@ -148,7 +148,7 @@ const COMMAND_HINTS: &[(&str, &str)] = &[
     ),
     ("compare", "`stormglass sweep A.ron B.ron --plot compare.svg` compares scenarios"),
     ("report", "`stormglass view` writes the report of a sweep or of a directory of runs"),
-    ("fuzz", "`stormglass check FILE --chaos` searches for failures"),
+    ("fuzz", "`stormglass check FILE` searches for failures"),
     (
         "search",
         "`stormglass check FILE` searches for failures, and `stormglass explain WORD` searches the \
@@ -207,7 +207,8 @@ const FLAG_HINTS: &[(&str, &str, &str)] = &[
         "`-s nodes=4,8,16` varies the number of nodes, and `-s NAME=..` varies a parameter",
     ),
     ("check", "--iterations", "`--seeds N` sets the number of runs"),
-    ("run", "--chaos", "`stormglass check FILE --chaos` searches with random faults"),
+    ("run", "--chaos", "`stormglass check FILE` searches with random faults"),
+    ("run", "--seeds", "`stormglass check FILE --chaos none --seeds N` tries many seeds"),
     ("check", "--runs", "`--seeds N` sets the number of runs"),
     ("sweep", "--runs", "`--seeds N` sets the number of runs per point"),
     ("sweep", "--metric", "`--measure METRIC` adds a metric, and `-y METRIC` plots it"),
@@ -491,7 +492,7 @@ fn stored_runs(command: &Command) -> Vec<(&Path, &str)> {
             (&args.runs, args.run.iter().map(String::as_str).collect())
         }
         Command::Explore(args) => {
-            (&args.runs_dir, args.from.iter().map(|(run, _)| run.as_str()).collect())
+            (&args.runs_dir, args.event().into_iter().map(|(run, _)| run).collect())
         }
         Command::Explain(args) => {
             let run = args.query.rsplit_once('#').map_or(&*args.query, |(run, _)| run);

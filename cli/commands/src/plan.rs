@@ -16,7 +16,6 @@ use crate::exit::Exit;
 use crate::files::{self, ScenarioFile};
 use crate::output::ci::{CiArgs, Location, TestCase};
 use crate::output::console::Console;
-use crate::output::search::SearchArguments;
 use crate::shell::program_name;
 
 #[derive(Clone)]
@@ -33,7 +32,6 @@ pub struct PlannedRun {
     pub bundle_dir: Option<PathBuf>,
     /// The scenario's source file.
     source: SourceId,
-    overrides: Overrides,
 }
 
 impl PlannedRun {
@@ -46,8 +44,7 @@ impl PlannedRun {
         registry: &[RegistryEntry],
     ) -> Option<PlannedRun> {
         let source = sources.add_with_trust(path, text, trust);
-        let overrides = Overrides::default();
-        let scenario = read(sources, source, &overrides, registry).scenario?;
+        let scenario = read(sources, source, &Overrides::default(), registry).scenario?;
         Some(PlannedRun {
             scenario,
             file: path.to_owned(),
@@ -55,13 +52,12 @@ impl PlannedRun {
             reproduce_command: None,
             bundle_dir: None,
             source,
-            overrides,
         })
     }
 
     /// Reads the scenario of one run of a search, with its random faults.
     pub fn from_search(plan: &SearchPlan<'_>, run: u64) -> Result<(Sources, PlannedRun), Error> {
-        let Some(scenario) = plan.runs().scenario(plan.seed_of(run)) else {
+        let Some(scenario) = plan.scenario_of(run) else {
             return Err(Error::usage(format!("run {run} does not exist: its faults conflict")));
         };
         let ScenarioLoader { sources, path, trust, registry } = plan.runs().loader;
@@ -75,19 +71,23 @@ impl PlannedRun {
         }
     }
 
-    /// Returns the default plan for a search of this scenario that can repeat its runs.
+    /// Returns the default plan for a search of this scenario.
     pub fn search_plan<'s>(
         &'s self,
         sources: &'s Sources,
         registry: &'s Registry,
         faults: &RandomFaults,
     ) -> Result<SearchPlan<'s>, Error> {
-        require_reproducible(&self.scenario)?;
         let mut plan = SearchPlan::new(self.loader(sources, registry), &self.scenario);
+        if !faults.is_none() {
+            require_reproducible(&self.scenario)?;
+        } else if !self.scenario.protocol.nodes.is_reproducible() {
+            plan.shrink_runs_max = None;
+        }
         plan.jobs = cpu_count();
         plan.with_faults(faults).map_err(|error| {
             let exit = match error {
-                PlanError::Hosting(_) => Exit::Usage,
+                PlanError::Hosting(_) | PlanError::Contradictory => Exit::Usage,
                 PlanError::NoFaults(_) => Exit::NothingToRun,
             };
             Error::new(exit, format_args!("{}: {error}", self.scenario.name))
@@ -102,29 +102,6 @@ impl PlannedRun {
     ) -> ScenarioLoader<'s> {
         let trust = sources.trust(self.source);
         ScenarioLoader { sources, path: &self.file, trust, registry: registry.entries() }
-    }
-
-    /// Returns the same run with another seed.
-    pub fn with_seed(
-        &self,
-        sources: &mut Sources,
-        registry: &Registry,
-        seed: u64,
-    ) -> Result<PlannedRun, Vec<Diagnostic>> {
-        let mut overrides = self.overrides.clone();
-        let set = sources.add("--seeds", format!("seed={seed}"));
-        overrides.sets.push(set);
-        let result = read(sources, self.source, &overrides, registry.entries());
-        let scenario = result.scenario.ok_or(result.diagnostics)?;
-        Ok(PlannedRun {
-            scenario,
-            file: self.file.clone(),
-            variant: self.variant.clone(),
-            reproduce_command: None,
-            bundle_dir: None,
-            source: self.source,
-            overrides,
-        })
     }
 }
 
@@ -225,7 +202,6 @@ pub fn read_runs(
                     reproduce_command: None,
                     bundle_dir: None,
                     source: file,
-                    overrides,
                 });
             }
             variants
@@ -318,7 +294,7 @@ pub fn require_reproducible(scenario: &Scenario) -> Result<(), Error> {
     } else {
         Err(Error::usage(format!(
             "{}: the nodes run in real time, so a failure cannot be reproduced or minimized; use \
-         `{} run`, or `mode: Supervised` on Linux (see docs/external-nodes.md)",
+         `{} run`, `check --chaos none`, or `mode: Supervised` on Linux (see docs/external-nodes.md)",
             scenario.name,
             program_name()
         )))
@@ -408,13 +384,6 @@ pub fn register_overrides(sources: &mut Sources, args: &OverrideArgs) -> Overrid
 pub fn reproduce_arguments(planned: &PlannedRun, override_args: &OverrideArgs) -> Vec<String> {
     let PlannedRun { scenario, file, variant, .. } = planned;
     reproduce_arguments_for(file, variant.as_deref(), Some(scenario.seed), override_args)
-}
-
-/// Returns the arguments of a search without random faults.
-pub fn search_arguments(planned: &PlannedRun, overrides: &OverrideArgs) -> SearchArguments {
-    let variant = planned.variant.as_deref();
-    let scenario = reproduce_arguments_for(&planned.file, variant, None, overrides);
-    SearchArguments { scenario, faults: None }
 }
 
 /// Returns the arguments that reproduce a file, variant and seed.

@@ -54,9 +54,10 @@ fn junit_cases(path: &Path) -> Vec<String> {
 
 #[test]
 fn reports_point_at_the_failing_assertion() {
-    for command in
-        ["check --seeds 100", "run --set network.loss=0.999 --set links=Weaker(FairLoss)"]
-    {
+    for command in [
+        "check --chaos none --seeds 100",
+        "run --set network.loss=0.999 --set links=Weaker(FairLoss)",
+    ] {
         let directory = project();
         let (output, code) = run(
             &directory,
@@ -103,10 +104,13 @@ fn junit_report_is_written_through_a_symbolic_link() {
 
 #[test]
 fn report_does_not_refer_to_a_minimized_file_that_was_not_written() {
-    let command = "check cast.ron --variant lossy --seeds 100 -o cast.ron/out";
+    let command = "check cast.ron --chaos none --variant lossy --seeds 100 -o cast.ron/out";
     let (output, code) = run(&project(), command);
     assert_eq!(code, Some(74), "{output}");
-    assert!(!output.contains("\nreproduce "), "{output}");
+    assert!(
+        !output.contains("\nminimized ") && output.contains("run cast.ron --variant"),
+        "{output}"
+    );
 }
 
 #[test]
@@ -204,7 +208,9 @@ fn each_seed_selects_other_reproducible_runs() {
         let directory = project();
         let results = json(
             &directory,
-            &format!("check cast.ron --variant lossy --seeds 200 --json --seed {seed}"),
+            &format!(
+                "check cast.ron --chaos none --variant lossy --seeds 200 --keep-going --json --seed {seed}"
+            ),
         );
         let reproduce =
             results["scenarios"][0]["failures"][0]["reproduce"].as_str().map(str::to_owned);
@@ -229,14 +235,16 @@ fn every_scenario_runs_within_a_time_budget() {
     // With this loss rate, the first run of the variant fails.
     let scenario = SCENARIO.replace("loss: 0.05", "loss: 0.9999");
     fs::write(directory.path().join("cast.ron"), scenario).expect("the file should be writable");
-    let results = json(&directory, "check cast.ron --all-variants --for 1ns -j 8 --json");
+    let results =
+        json(&directory, "check cast.ron --chaos none --all-variants --for 1ns -j 8 --json");
     let verdicts = [0, 1].map(|index| &results["scenarios"][index]["verdict"]);
     assert_eq!(verdicts, ["pass", "fail"], "{results}");
 }
 
 #[test]
 fn merged_shards_match_one_search_in_any_order() {
-    const SEARCH: &str = "check cast.ron --all-variants --seeds 90 --json";
+    const SEARCH: &str =
+        "check cast.ron --chaos none --all-variants --seeds 90 --keep-going --json";
     let whole = json(&project(), SEARCH);
     // Each shard runs in its own directory, as if on another machine.
     let machines = [project(), project(), project()];
@@ -279,11 +287,11 @@ fn shards_of_different_searches_are_rejected() {
     let directory = project();
     run_successfully(
         directory.path(),
-        &["check", "cast.ron", "--seeds=4", "--shard=1/2", "--seed=1"],
+        &["check", "cast.ron", "--chaos=none", "--seeds=4", "--shard=1/2", "--seed=1"],
     );
     run_successfully(
         directory.path(),
-        &["check", "cast.ron", "--seeds=4", "--shard=2/2", "--seed=2"],
+        &["check", "cast.ron", "--chaos=none", "--seeds=4", "--shard=2/2", "--seed=2"],
     );
     let (output, code) = run(&directory, "merge runs");
     assert!(code == Some(2) && output.contains("different searches"), "{output}");

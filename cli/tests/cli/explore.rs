@@ -112,7 +112,7 @@ fn counterexample_from_a_saved_run_is_a_regression_test() {
     let run =
         |arguments: &str| run_combined(directory.path(), &arguments.split(' ').collect::<Vec<_>>());
     assert_eq!(run("run small-raft --set protocol.bug=KeepsVoteInMemory").1, Some(0));
-    let (report, code) = run("explore --from latest#5 --crashes 1 --restarts 1");
+    let (report, code) = run("explore latest#5 --crashes 1 --restarts 1");
     assert_eq!(code, Some(1), "{report}");
     assert!(report.contains("after: "), "{report}");
     let saved = "run small-raft.failures/single-leader.ron";
@@ -152,11 +152,11 @@ fn proof_is_not_claimed_for_more_than_was_explored() {
     let (text, _) =
         explore_fields(&format!("{multicast}, {}, topology: ErdosRenyi(p: 0.99)", workload("0")));
     assert!(text.contains("SEARCHED") && text.contains("the topology is random"), "{text}");
-    for fault in ["Chaos()", "Eavesdrop(from: 0, to: 1)"] {
-        let (text, code) =
-            explore_fields(&format!("{multicast}, {}, faults: [{fault}]", workload("0")));
-        assert!(code == Some(2) && text.contains("cannot explore"), "{text}");
-    }
+    let (text, code) = explore_fields(&format!(
+        "{multicast}, {}, faults: [Eavesdrop(from: 0, to: 1)]",
+        workload("0")
+    ));
+    assert!(code == Some(2) && text.contains("cannot explore"), "{text}");
 }
 
 /// With synchronized clocks, a causally later write has a higher timestamp.
@@ -180,7 +180,7 @@ fn messages_that_a_crash_has_lost_stay_lost() {
     // Event 8 is the restart, at which both copies are still in the event queue.
     let run = |arguments: &[&str]| crate::common::run_combined(directory.path(), arguments);
     run(&["run", "s.ron"]);
-    let (text, exit) = run(&["explore", "--from", "latest#8"]);
+    let (text, exit) = run(&["explore", "latest#8"]);
     assert_eq!(exit, Some(1), "{text}");
 }
 

@@ -54,10 +54,8 @@ impl Outcome {
     #[track_caller]
     fn parse(report: &str) -> Outcome {
         let lines = Vec::from_iter(report.lines());
-        let is_header = |line: &&str| {
-            line.strip_prefix("s   ").is_some_and(|it| it.starts_with(|c: char| c.is_numeric()))
-        };
-        let summary = &lines[lines.iter().rposition(is_header).expect(report)..];
+        let header = lines.iter().rposition(|it| *it == "s" || it.starts_with("s   "));
+        let summary = &lines[header.unwrap_or_default()..];
         for line in summary.iter().filter(|it| !it.contains("stormglass ") && !it.contains(".ron"))
         {
             assert!(line.chars().count() <= 100, "{line}");
@@ -68,11 +66,18 @@ impl Outcome {
         let rest = conclusion[1..].iter().take_while(|it| it.starts_with("       "));
         let reason = Vec::from_iter([first].into_iter().chain(rest.map(|it| it.trim()))).join(" ");
         let rows = summary.iter().filter_map(|it| it.strip_prefix("✘ ")?.split("   ").next());
-        Outcome {
-            verdict: verdict.to_lowercase(),
-            reason,
-            failures: rows.map(str::to_owned).collect(),
-        }
+        // A search that has stopped at a failure names it only in its verdict.
+        let failures = match reason.strip_prefix("run ").filter(|_| verdict == "FAIL") {
+            Some(reason) => {
+                let parts = reason.split(" violates ").skip(1);
+                parts
+                    .map(|it| it.trim_end_matches(" and").split(", trig").next().unwrap())
+                    .collect()
+            }
+            None => Vec::from_iter(rows),
+        };
+        let failures = failures.into_iter().map(str::to_owned).collect();
+        Outcome { verdict: verdict.to_lowercase(), reason, failures }
     }
 
     fn from_json(result: &Value) -> Outcome {
@@ -136,7 +141,7 @@ impl Case {
         let mut arguments = Vec::from_iter(command.split(' '));
         arguments.extend(["s.ron", &seeds]);
         arguments.extend(self.requested.iter().flat_map(|it| ["--expect", it]));
-        arguments.extend(self.has_random_faults.then_some("--chaos"));
+        arguments.extend((!self.has_random_faults).then_some("--chaos=none"));
         let output = run_in(directory.path(), &arguments);
         (to_text(&output.stdout), output.status.code())
     }
@@ -208,18 +213,13 @@ impl Case {
 
     /// Compares all front ends that can express this search, and returns their conclusion.
     fn compare(&self) -> Outcome {
-        let expected =
-            Case::json_outcome(self.command(&self.project(), "check --fail-fast --json"));
+        let expected = Case::json_outcome(self.command(&self.project(), "check --json"));
         assert_eq!(self.test(), expected, "`Check`: {self:#?}");
         if self.requested == Some(REQUESTED[0]) {
             assert_eq!(expected.verdict, "fail", "{self:#?}");
         }
         if self.has_random_faults && self.requested.is_none() {
             assert_eq!(self.playground(), expected, "the playground: {self:#?}");
-        }
-        if !self.has_random_faults {
-            let seeds = Case::text_outcome(self.command(&self.project(), "run"));
-            assert_eq!(seeds, expected, "`run --seeds`: {self:#?}");
         }
         // A script counts as an assertion, and cannot add any to the scenario.
         if !self.has_random_faults && self.requested.is_none() && self.has_assertions {
@@ -228,7 +228,8 @@ impl Case {
         }
         // Shards cannot stop at the first failure of the whole search.
         let complete = Case { runs: self.runs.min(40), scenario: self.scenario.clone(), ..*self };
-        let unsharded = Case::json_outcome(complete.command(&self.project(), "check --json"));
+        let unsharded =
+            Case::json_outcome(complete.command(&self.project(), "check --keep-going --json"));
         assert_eq!(complete.merged(), unsharded, "`merge`: {complete:#?}");
         expected
     }
@@ -261,24 +262,22 @@ fn all_front_ends_agree_on_many_searches() {
 }
 
 #[test]
-fn run_and_check_accept_the_same_seeds() {
+fn seeds_are_a_count_or_a_list() {
     let directory = temp_dir();
     for (seeds, runs) in
         [("3", 3), ("1,5", 2), ("0..=3", 4), ("[9,1..=2]", 3), ("1,1", 0), ("0", 0)]
     {
-        for command in ["run", "check"] {
-            let output = run_in(directory.path(), &[command, "eager", "--seeds", seeds]);
-            let text = to_text(&output.stdout);
-            match runs {
-                0 => assert_eq!(output.status.code(), Some(2), "{command} {seeds}"),
-                _ => assert!(text.contains(&format!("no failure in {runs} runs")), "{text}"),
-            }
+        let output = run_in(directory.path(), &["check", "eager", "--seeds", seeds]);
+        let text = to_text(&output.stdout);
+        match runs {
+            0 => assert_eq!(output.status.code(), Some(2), "{seeds}"),
+            _ => assert!(text.contains(&format!("no failure in {runs} runs")), "{text}"),
         }
     }
 }
 
 #[test]
 fn a_requested_assertion_is_checked_with_varied_settings() {
-    let arguments = ["check", "eager", "--vary-settings", "--seeds=1", "--expect", REQUESTED[0]];
+    let arguments = ["check", "eager", "--vary-settings", "--seeds=[2]", "--expect", REQUESTED[0]];
     assert_eq!(run_in(temp_dir().path(), &arguments).status.code(), Some(1));
 }

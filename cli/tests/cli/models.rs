@@ -30,7 +30,7 @@ fn each_behavior_breaks_a_wrong_algorithm() {
         // The search comes first, because it would also fail on a counterexample that `explore` has
         // saved.
         if check != "No" {
-            expect(&format!("check s.ron --seeds 400 --fail-fast {check}"), 1);
+            expect(&format!("check s.ron --seeds 400 {check}"), 1);
         }
         match explore {
             // The explorer must refuse the fault, and not prove the algorithm without it.
@@ -49,7 +49,7 @@ fn a_minimized_failure_keeps_its_omission() {
     let scenario = r#"Scenario(name: "s", nodes: 3, protocol: BestEffortMulticast, links: Assumed(Fifo),
         workload: [(every: "10ms", count: 5, node: All, do: Multicast("m"))], expect: ["always fifo_order"])"#;
     fs::write(directory.path().join("s.ron"), scenario).expect("the file should be writable");
-    let arguments = ["check", "s.ron", "--chaos", "losses", "--faulty", "1", "--fail-fast"];
+    let arguments = ["check", "s.ron", "--chaos", "losses", "--faulty", "1"];
     let (text, _) = run_combined(directory.path(), &arguments);
     assert!(text.contains("triggered by an omission") && text.contains("Omission(node"), "{text}");
 }

@@ -31,7 +31,7 @@ const READERS: [&str; 24] = [
     "check --shrink @",
     "check @ --seeds 1",
     "explore @",
-    "explore --from @#1",
+    "explore @#1",
     "run @",
     "sweep @ -s nodes=1",
     "validate @",

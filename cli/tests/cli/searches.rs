@@ -1,4 +1,4 @@
-//! The walks and the saved failures of a search, with small protocols in Python.
+//! The walks, the saved failures and the kinds of runs of a search.
 
 #![cfg(unix)]
 
@@ -67,10 +67,10 @@ fn a_protocol_that_needs_its_last_request_can_keep_its_workload() {
 ";
     let fields = r#"expect: ["eventually validity within 1s"],
         workload: [(every: 10ms, count: 5, node: 0, do: Multicast("m")), (at: 99ms, node: 0, do: Multicast("flush"))]"#;
-    let search = "check s.ron --chaos --seeds 60 --fail-fast";
-    let exclusion = "Chaos(except: [Workloads])";
+    let search = "check s.ron --seeds 60";
+    let exclusion = "chaos: (except: [Workloads])";
     project(methods, fields).expect(search, 1, &[exclusion, "multiplied each deadline"]);
-    project(methods, &format!("{fields}, faults: [{exclusion}]")).expect(search, 0, &["PASS"]);
+    project(methods, &format!("{fields}, {exclusion}")).expect(search, 0, &["PASS"]);
 }
 
 /// The system is never idle, so only the deadline can decide.
@@ -102,4 +102,61 @@ fn a_long_periodic_timer_does_not_postpone_the_deadlines_after_a_walk() {
         "{TWO_REQUESTS}, links: Assumed(Reliable), stop: (at: 610s), interleaving: (steps: {steps:?})"
     );
     project(methods, &fields).expect("run s.ron", 1, &["deadline: 1s after the last listed step"]);
+}
+
+const GOSSIP: &str = r#"Scenario(name: "s", nodes: 4, protocol: AntiEntropy,
+    workload: [(at: "100ms", node: 0, do: Multicast("rumor"))],
+    expect: ["eventually validity within 1s"])"#;
+
+fn project_with(scenario: &str) -> Project {
+    let project = Project::with_script("");
+    project.write("s.ron", scenario);
+    project
+}
+
+#[test]
+fn one_run_in_eight_checks_a_bound_that_random_faults_exclude() {
+    let scenario =
+        GOSSIP.replace("AntiEntropy", "EagerMulticast").replace("1s\"", "1s\", \"BOUND\"");
+    let check = |bound, options, code, text| {
+        let command = format!("check s.ron {options}");
+        project_with(&scenario.replace("BOUND", bound)).expect(&command, code, &[text]);
+    };
+    let only = "checked only in the 10 runs without random faults: sends <= 12";
+    check("sends <= 12", "--seeds 79", 0, only);
+    check("sends <= 11", "--seeds 79", 1, "FAIL   run 1 violates sends <= 11");
+    check("sends <= 11", "--seeds 2..=79", 1, "FAIL   run 8 violates sends <= 11");
+    check("sends <= 11", "--seeds 2..=7", 0, "? sends <= 11   not checked in any run");
+    // The other seven runs in eight must not make up for a bound that no run can decide.
+    let undecided = GOSSIP.replace("1s\"", "1s\", \"messages < 99999\"");
+    project_with(&undecided).expect("check s.ron --seeds 20", 3, &["too few runs without"]);
+}
+
+#[test]
+fn a_periodic_protocol_ends_early_except_in_run() {
+    let project = project_with(GOSSIP);
+    project.expect("run s.ron --update-snapshots", 0, &["virtual time 1min"]);
+    let snapshot = std::fs::read_to_string(project.path().join("snapshots/s.snap")).unwrap();
+    assert!(snapshot.lines().count() < 100 && snapshot.contains("the trace ends at"), "{snapshot}");
+    project.expect("check s.ron --seeds 9", 0, &["the scenario settles at 1"]);
+    project.expect("udp run s.ron --processes", 0, &["when its simulation had settled"]);
+    for (run, is_full) in [(1, true), (4, false), (5, true)] {
+        let command = format!("check s.ron --chaos none --run {run}");
+        assert_eq!(project.expect(&command, 0, &[]).contains("virtual time 1min"), is_full);
+    }
+    let stated = project.expect("check s.ron --seeds 9 --set stop.at=60s", 0, &[]);
+    assert!(!stated.contains("settles"), "{stated}");
+}
+
+/// Under random loss, a heartbeat detector can suspect a live node at any time.
+#[test]
+fn a_search_finds_a_violation_long_after_the_last_output() {
+    let project = project_with(
+        r#"Scenario(name: "s", seed: 1, nodes: 4, links: FairLoss,
+            network: (latency: Uniform(min: "1ms", max: "50ms"), loss: 0.1),
+            protocol: HeartbeatDetector(every: "100ms", timeout: "500ms"),
+            faults: [Crash(node: 1, at: "700ms")], expect: ["always strong_accuracy"])"#,
+    );
+    project.expect("run s.ron", 1, &[]);
+    project.expect("check s.ron", 1, &["FAIL   run 1 violates strong_accuracy"]);
 }

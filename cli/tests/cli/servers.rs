@@ -107,9 +107,9 @@ fn search_shrinks_and_explains_a_lost_write() {
     }
     let project = store("lazy", "");
     let report = project.expect(
-        "check s.ron --chaos --fail-fast --for 20min -j 2 --check-determinism",
+        "check s.ron --seeds 2000 -j 2 --check-determinism",
         1,
-        &["triggered by a power loss, minimized", "power loss: /data/log", "unsynced bytes"],
+        &["triggered by a power loss", "power loss: /data/log", "unsynced bytes"],
     );
     assert!(report.contains("faults: [Crash(") && !report.contains("faults[1]"), "{report}");
     let explanation = project.expect(
@@ -136,8 +136,11 @@ fn an_explanation_names_the_damaged_file_that_was_read() {
         "(os.write(2, b'noise\\n') and open('log', 'rb').read())",
     );
     project.write("node.py", &format!("{writes}{program}"));
-    let report =
-        project.expect("run s.ron --seeds 10", 1, &["reads a damaged file: /data/log lost"]);
+    let report = project.expect(
+        "check s.ron --chaos none --seeds 10",
+        1,
+        &["reads a damaged file: /data/log lost"],
+    );
     assert!(report.matches("power loss: ").count() <= 3, "{report}");
     assert!(!report.contains("noise"), "{report}");
 }
@@ -169,7 +172,7 @@ fn only_the_exit_of_a_working_server_is_a_failure() {
             0,
             &[expected.strip_prefix("stderr: ").unwrap_or_default()],
         );
-        project.expect("check s.ron --chaos", 2, &[expected]);
+        project.expect("check s.ron", 2, &[expected]);
     }
     let project = store("", "");
     project.write("node.py", "import os; os.splice(os.pipe()[0], (pipe := os.pipe())[1], 1)");
@@ -188,7 +191,6 @@ fn examples_are_valid_and_inapplicable_faults_are_not() {
         project.expect("validate s.ron", 0, &[]);
     }
     for fault in [
-        "TornWrite(node:0)",
         r#"Leave(node:0,at:"1s")"#,
         "BrownOut(node:0,factor:2)",
         "Byzantine(node:0,behavior:[Replay()])",
@@ -306,12 +308,12 @@ fn the_seed_chooses_the_schedule(seeds: u64) {
         return;
     }
     self_driven("race.py", IDLE, "/scenario/node locked", "", "").expect(
-        &format!("check s.ron --seeds {seeds} --check-determinism"),
+        &format!("check s.ron --chaos none --seeds {seeds} --check-determinism"),
         0,
         &[],
     );
     self_driven("race.py", IDLE, "/scenario/node unlocked", "", "").expect(
-        "run s.ron --seeds 12",
+        "check s.ron --chaos none --seeds 12",
         1,
         &["an increment was lost"],
     );
@@ -389,7 +391,7 @@ fn a_search_aims_at_syncs_and_at_marks() {
             r#"marks: {"leader": "became leader"}"#,
             "",
         );
-        project.expect("check s.ron --chaos restarts --fail-fast --seeds 60 -j 1", 5, &[trigger]);
+        project.expect("check s.ron --chaos restarts --seeds 60 -j 1", 5, &[trigger]);
     }
 }
 
@@ -527,7 +529,7 @@ fn a_search_with_only_safety_assertions_does_not_tolerate_an_outage() {
             "node.py",
             &format!("import os, time\nif os.path.exists('log'): time.{restart}\n{program}"),
         );
-        project.expect("check s.ron --chaos --seeds 8 --max-inconclusive 99", code, &[text]);
+        project.expect("check s.ron --seeds 8 --max-inconclusive 99", code, &[text]);
     }
 }
 
@@ -543,7 +545,7 @@ fn random_faults_reach_the_clients() {
          done"
     );
     self_driven("race.py", IDLE, &pause, "", "").expect(
-        "check s.ron --chaos pauses --fail-fast --seeds 60",
+        "check s.ron --chaos pauses --seeds 60",
         1,
         &["Pause(node: \"client\""],
     );
@@ -578,7 +580,7 @@ fn random_faults_reach_the_startup_and_grow_with_the_window() {
             {fields})"#
             ),
         );
-        project.expect("check s.ron --chaos restarts --fail-fast --seeds 100", code, &[]);
+        project.expect("check s.ron --chaos restarts --seeds 100", code, &[]);
     }
 }
 
@@ -725,7 +727,7 @@ fn some_run_must_satisfy_each_declared_assertion() {
     let unmet = goal.replace(r#""condition":true"#, r#""condition":false"#);
     let server = format!("{unmet}; sleep 99");
     let project = self_driven("race.py", &format!("command: {server:?}"), "true", "", "");
-    project.expect("check s.ron --seeds 2", 3, &[named]);
+    project.expect("check s.ron --chaos none --seeds 2", 3, &[named]);
 }
 
 #[test]
@@ -772,7 +774,7 @@ fn one_bad_run_does_not_end_a_search() {
     }
     // A pause during the startup makes the server give up, or hang.
     let start = "a=$(date +%s%3N); sleep 0.2; test $(($(date +%s%3N) - a)) -lt 250";
-    let search = "check s.ron --chaos pauses --seeds 40 --fail-fast";
+    let search = "check s.ron --chaos pauses --seeds 40";
     let server = |reaction| format!("command: {:?}", format!("{start} || {reaction}; sleep 99"));
     let project =
         self_driven("race.py", &server("{ echo too slow; exit 1; }"), "sleep 2.5", "", "");
@@ -870,7 +872,7 @@ fn nondeterminism_names_the_node_and_the_first_difference() {
     let server =
         r#"command: "sleep 0.$(readlink /proc/self/fd/0 | tr -dc 0-9 | tail -c 5); sleep 99""#;
     let project = self_driven("race.py", server, "sleep 2", "", "");
-    for command in ["run s.ron --check-determinism", "check s.ron --seeds 2"] {
+    for command in ["run s.ron --check-determinism", "check s.ron --chaos none --seeds 2"] {
         let report = project.expect(
             command,
             6,

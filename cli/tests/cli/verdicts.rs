@@ -112,13 +112,13 @@ fn a_bundle_cannot_read_files_outside_itself() {
 fn a_search_that_checks_too_little_does_not_pass() {
     let directory = temp_dir();
     let mostly_idle =
-        "check crash-the-sender --seeds 40 --set faults=[Crash(node:Random(1),at:0s)]";
+        "check crash-the-sender --chaos none --seeds 40 --set faults=[Crash(node:Random(1),at:0s)]";
     let rarely_active = "check crash-the-sender --seeds 300 --chaos delays -p n=20 \
         --set faults=[Crash(node:Random(19),at:0s)]";
     for (command, code, fragment) in [
-        ("check eager --seeds 3", 0, "PASS   no failure in 3 runs (weak evidence)"),
-        ("check eager --seeds 1 --shard 2/2", 3, "no run was executed"),
-        ("check eager --seeds 3 --set expect=[]", 3, "no assertion"),
+        ("check eager --chaos none --seeds 3", 0, "PASS   no failure in 3 runs (weak evidence)"),
+        ("check eager --chaos none --seeds 1 --shard 2/2", 3, "no run was executed"),
+        ("check eager --chaos none --seeds 3 --set expect=[]", 3, "no assertion"),
         ("run eager --set expect=[]", 0, "no assertions: nothing was checked"),
         (&format!("{mostly_idle} --max-inconclusive 0"), 3, "which is more than 0%"),
         (&format!("{mostly_idle} --max-inconclusive 99"), 0, "PASS"),
@@ -133,8 +133,8 @@ fn a_search_that_checks_too_little_does_not_pass() {
 #[test]
 fn explicit_restarts_apply_to_protocols_without_persistence() {
     let directory = temp_dir();
-    assert_command(&directory, "check eager --seeds 1 --chaos -q", 0, "PASS");
-    assert_command(&directory, "check eager --seeds 200 --fail-fast --chaos restarts", 1, "Crash(");
+    assert_command(&directory, "check eager --seeds 1 -q", 0, "PASS");
+    assert_command(&directory, "check eager --seeds 200 --chaos restarts", 1, "Crash(");
 }
 
 #[test]
@@ -165,7 +165,7 @@ fn explanations_name_the_cause() {
     ] {
         assert_command(&directory, command, 1, fragment);
     }
-    let search = "check why-visibility-timeout.ron --fail-fast";
+    let search = "check why-visibility-timeout.ron --chaos none";
     let report = assert_command(&directory, search, 1, "visibility timeout (`visibility`) expired");
     assert!(report.contains(r#"visibility: "30s""#), "{report}");
 }
@@ -198,7 +198,7 @@ fn search_stays_within_fault_tolerance() {
     let scenario = r#"Scenario(name: "s", nodes: 3, protocol: LeaseManager(manager: 1),
         workload: [(at: "0s", node: 0, do: Acquire)], expect: ["always mutual_exclusion"])"#;
     fs::write(directory.path().join("s.ron"), scenario).expect("writing the file should succeed");
-    assert_command(&directory, "check s.ron --chaos --seeds 100 --max-inconclusive 99", 0, "PASS");
+    assert_command(&directory, "check s.ron --seeds 100 --max-inconclusive 99", 0, "PASS");
 }
 
 #[test]
@@ -284,8 +284,8 @@ fn a_later_pass_does_not_hide_an_inconclusive_variant() {
         workload: [(at: "0s", node: 0, do: Multicast("x"))], expect: ["eventually validity within 1s"], stop: (events: 3),
         variants: {"complete": (stop: (events: 1000))})"#;
     fs::write(directory.path().join("s.ron"), scenario).expect("writing the file should succeed");
-    assert_command(&directory, "run s.ron --variant complete --seeds 3", 0, "PASS");
-    for command in ["run s.ron", "run s.ron --seeds 3", "check s.ron --seeds 3"] {
+    assert_command(&directory, "check s.ron --chaos none --variant complete --seeds 3", 0, "PASS");
+    for command in ["run s.ron", "check s.ron --chaos none --seeds 3"] {
         assert_command(&directory, &format!("{command} --all-variants"), 3, "INCONCLUSIVE");
     }
 }
@@ -318,10 +318,12 @@ fn one_bug_is_one_failure_with_or_without_shards() {
             .map(|it| ["property", "kind", "runs", "first_run"].map(|key| it[key].clone()))
             .collect::<Vec<_>>()
     };
-    let unsharded = failures("check stale-read.ron --seeds 30");
+    let unsharded = failures("check stale-read.ron --chaos none --seeds 30 --keep-going");
     assert_eq!(unsharded.len(), 1);
     for shard in 1..=2 {
-        failures(&format!("check stale-read.ron --seeds 30 --shard {shard}/2 --runs-dir shards"));
+        failures(&format!(
+            "check stale-read.ron --chaos none --seeds 30 --shard {shard}/2 --runs-dir shards"
+        ));
     }
     assert_eq!(failures("merge shards"), unsharded);
 }
@@ -329,16 +331,9 @@ fn one_bug_is_one_failure_with_or_without_shards() {
 #[test]
 fn one_seed_is_enough_to_reach_a_goal() {
     let directory = copy_inputs();
-    for command in ["run", "check"] {
-        let command = format!("{command} goal.ron --seeds 20");
-        assert_command(&directory, &command, 0, "PASS");
-        assert_command(
-            &directory,
-            &format!("{command} --set network.loss=0"),
-            3,
-            "link_retransmitted",
-        );
-    }
+    let command = "check goal.ron --chaos none --seeds 20";
+    assert_command(&directory, command, 0, "PASS");
+    assert_command(&directory, &format!("{command} --set network.loss=0"), 3, "link_retransmitted");
 }
 
 /// Saves the failure of a scenario with the command `search`. Then makes each edit alone, given as
@@ -355,13 +350,13 @@ fn assert_edits(scenario: &str, search: &str, edits: &[(&str, &str, bool)]) {
         assert!(scenario.contains(old), "{old}");
         write(&scenario.replace(old, new));
         let (code, status) = if is_fix { (0, "passes now") } else { (1, "still fails") };
-        assert_command(&directory, "check s.ron --seeds 1", code, status);
+        assert_command(&directory, "check s.ron --chaos none --seeds 1", code, status);
     }
 }
 
 #[test]
 fn a_saved_failure_passes_after_a_fix_of_the_system_or_the_bound() {
-    let search = "check s.ron --seeds 1";
+    let search = "check s.ron --chaos none --seeds 1";
     let services = r#"(name: "s", services: {"db": (replicas: 2, store: Database(lag: "50ms"), on: {"w": [Write], "r": [Read]})},
         workload: [(at: "1ms", do: Call("db.w")), (at: "49ms", do: Call("db.r"))], expect: ["always read_your_writes"])"#;
     assert_edits(
@@ -391,7 +386,7 @@ fn a_saved_failure_keeps_its_injected_faults_after_unrelated_edits() {
         faults: [Pause(node: 1, at: "900ms", for: "1ms")], expect: ["eventually agreement within 1s"])"#;
     assert_edits(
         scenario,
-        "check s.ron --seeds 200 --chaos crashes --fail-fast",
+        "check s.ron --seeds 200 --chaos crashes",
         &[
             ("900ms", "901ms", false),
             (r#""a""#, r#""b""#, false),
@@ -408,8 +403,8 @@ fn a_saved_failure_is_never_skipped() {
         workload: [(at: "1ms", node: 0, do: Multicast("a")), (at: "99ms", node: 0, do: Multicast("b"))], expect: ["ASSERTION"])"#;
     let agreement = "eventually agreement within 1s";
     for (assertion, search) in [
-        (agreement, "check s.ron --fail-fast --set faults=[Chaos()]"),
-        (agreement, "check s.ron --fail-fast --chaos crashes"),
+        (agreement, "check s.ron"),
+        (agreement, "check s.ron --chaos crashes"),
         ("always fifo_order", "explore s.ron --set links=Assumed(Reliable)"),
     ] {
         let directory = temp_dir();
@@ -418,7 +413,7 @@ fn a_saved_failure_is_never_skipped() {
         assert_command(&directory, search, 1, "minimized");
         for edit in [
             "seed=7",
-            "faults=[Chaos(except:[Clocks])]",
+            "chaos=(except:[Clocks])",
             r#"expect=["messages>0"]"#,
             "network.fifo=true",
             r#"stop.at="9s""#,
@@ -430,7 +425,7 @@ fn a_saved_failure_is_never_skipped() {
         }
         assert_command(
             &directory,
-            "check s.ron --seeds 1 --set protocol=Paxos --set workload=[] --set expect=[]",
+            "check s.ron --chaos none --seeds 1 --set protocol=Paxos --set workload=[] --set expect=[]",
             3,
             "cannot be replayed",
         );
@@ -443,7 +438,7 @@ fn finding_a_failure_again_leaves_its_file_unchanged() {
     let scenario = r#"(name: "s", nodes: 3, protocol: BestEffortMulticast, workload: [(at: "0s", node: 0, do: Multicast("a"))],
         faults: [Crash(node: 0, when: AfterSends(1))], expect: ["eventually agreement within 1s"])"#;
     fs::write(directory.path().join("s.ron"), scenario).expect("writing the file should succeed");
-    assert_command(&directory, "check s.ron --seeds 1", 1, "minimized");
+    assert_command(&directory, "check s.ron --chaos none --seeds 1", 1, "minimized");
     let path = directory.path().join("s.failures/agreement.ron");
     let read = || fs::read_to_string(&path).expect("the failure should be saved");
     let annotated = read() + "// A note.\n";
@@ -485,7 +480,7 @@ fn exploration_reports_what_it_does_not_cover() {
 fn failures_that_need_different_faults_are_separate() {
     let report = assert_command(
         &copy_inputs(),
-        "check two-bugs-one-report.ron --chaos --seeds 30",
+        "check two-bugs-one-report.ron --seeds 30 --keep-going",
         1,
         "triggered by a restart, minimized",
     );
@@ -544,7 +539,7 @@ fn documents_are_valid_for_any_input() {
         "run junit-invalid-xml.ron",
         "run missing.ron",
         "run eager --set nodes=x",
-        "check eager --set nodes=x",
+        "check eager --chaos none --set nodes=x",
         "run eager --measure nothing",
         "merge missing",
     ] {
@@ -571,7 +566,7 @@ fn a_saved_failure_passes_after_a_fix_at_another_size() {
         workload: [(at: "1ms", node: 0, do: Multicast("x"))], expect: ["eventually agreement within 1s"])"#;
     fs::write(directory.path().join("s.ron"), scenario).unwrap();
     assert_command(&directory, "check s.ron --chaos crashes --seeds 30", 1, "FAIL");
-    let fixed = "check s.ron --seeds 1 --set protocol.relay=true --set nodes";
+    let fixed = "check s.ron --chaos none --seeds 1 --set protocol.relay=true --set nodes";
     assert_command(&directory, &format!("{fixed}=90"), 0, "passes now");
     assert_command(&directory, &format!("{fixed}=3"), 0, "passes now");
 }

@@ -19,7 +19,7 @@ def stormglass(directory, command, exercise, *options):
 
 
 def search(directory, exercise, node):
-    options = ["--chaos", "--fail-fast", "--seeds=1000", "-o", directory, f'--set=protocol.node="{node}"']
+    options = ["--seeds=1000", "-o", directory, f'--set=protocol.node="{node}"']
     return stormglass(directory, "check", exercise, *options)
 
 

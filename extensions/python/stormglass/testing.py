@@ -205,7 +205,7 @@ class Simulation:
         return self._namespace.decode(bytes.fromhex(encoded))
 
     def explore(self, **bounds: Unpack[Bounds]) -> Result:
-        """Checks every continuation of the present state within bounds, like `stormglass explore --from`.
+        """Checks every continuation of the present state within bounds, like `stormglass explore RUN#EVENT`.
 
         The messages in flight and the pending timers can occur in any order. Partitions end, and crashed nodes stay
         down unless `restarts` allows otherwise. Each bound except `timers` defaults to 0. The test then continues from
@@ -215,7 +215,7 @@ class Simulation:
             SimulationFailure: An execution violates a property, or the result is inconclusive.
         """
         __tracebackhide__ = True
-        return _explore(["explore", f"--from={self._act('checkpoint', None)}", "--allow-programs"], bounds)
+        return _explore(["explore", self._act("checkpoint", None), "--allow-programs"], bounds)
 
     def messages_from(self, node: int) -> int:
         """Returns the number of messages that a node has sent to other nodes, including those of its links."""
@@ -508,7 +508,7 @@ def run(scenario: Source, *, seed: int | None = None, **overrides: Unpack[Overri
 def check(
     scenario: Source, *, seeds: int | None = None, chaos: bool | Sequence[str] = True, **overrides: Unpack[Overrides]
 ) -> CheckResult:
-    """Searches for a failure and shrinks it, like `stormglass check --fail-fast`.
+    """Searches for a failure and shrinks it, like `stormglass check`.
 
     Args:
         scenario: A scenario file relative to the test, a `Scenario`, or a class of nodes.
@@ -520,9 +520,9 @@ def check(
         SimulationFailure: The search has found a failure, or is inconclusive.
     """
     __tracebackhide__ = True
-    families = "all" if isinstance(chaos, bool) else chaos if isinstance(chaos, str) else ",".join(chaos)
+    families = None if chaos is True else "none" if not chaos else chaos if isinstance(chaos, str) else ",".join(chaos)
     command = _command("check", scenario, sys._getframe(1).f_code.co_filename, overrides)
-    command += ["--fail-fast", *_flags(seeds=seeds, chaos=families if chaos else None)]
+    command += _flags(seeds=seeds, chaos=families)
     return execute(CheckResult, [*command, f"--output={_failures_directory(command)}"])
 
 

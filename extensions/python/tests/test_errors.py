@@ -109,14 +109,14 @@ def test_shared_state_has_no_verdict(project, statement, name):
     run(project, statement, 3, f"has changed `{name}`", "Create it in `start`")
 
 
-@pytest.mark.parametrize(("command", "code"), [("check", 3), ("run --seeds 1..=1000", 3), ("explore", 2)])
+@pytest.mark.parametrize(("command", "code"), [("check --chaos none", 3), ("explore", 2)])
 def test_searches_do_not_pass_with_a_rare_error(project, command, code):
     run(project, "total += self.random.randrange(50) == 7", code, "has changed `node.total`", command=command)
 
 
 def test_harmless_code_passes(project):
     statement = "square(3); random.Random(2).random(); warnings.warn('w'); import copy; self.e = copy.deepcopy(ENTRY)"
-    run(project, statement, 0, command="check --check-determinism --seeds 5")
+    run(project, statement, 0, command="check --chaos none --check-determinism --seeds 5")
 
 
 def test_harmless_uses_of_guarded_functions_pass(project):
@@ -150,7 +150,7 @@ def test_prints_and_logs_appear_once(project):
     output = run(project, "print('a', 1); logging.warning('b')", 0)
     assert (output.count("a 1\n"), output.count("WARNING:root:b\n")) == (1, 1)
     project.run("stormglass trace latest", 0, "a 1", "WARNING:root:b")
-    assert "a 1" not in project.run("stormglass check s.ron --seeds 3")
+    assert "a 1" not in project.run("stormglass check s.ron --chaos none --seeds 3")
     run(project, "print('the body is', 7); 1 / 0", 5, "printed: the body is 7")
 
 
@@ -158,7 +158,7 @@ def test_prints_and_logs_appear_once(project):
 def test_debugger(project, statement):
     run(project, f"{statement}\n        pass", 0, "(Pdb) 42", stdin="p self.id + 42\nc\n")
     project.run("stormglass run s.ron", 3, "the debugger has ended the run", stdin="q\n")
-    assert "Pdb" not in project.run("stormglass check s.ron --seeds 3")
+    assert "Pdb" not in project.run("stormglass check s.ron --chaos none --seeds 3")
 
 
 def test_endless_loop(project):
@@ -184,7 +184,7 @@ def test_determinism_checks_call_every_handler(project):
         "node.py", "ids = iter(range(99))" + NODE.replace("STATEMENT", "self.send(1, 'data', text=next(ids))")
     )
     project.scenario('workload: [(at: "1ms", node: 0, do: Go)], expect: ["messages == 1"]')
-    project.run("stormglass check s.ron --seeds 5 --check-determinism", 6, "NONDETERMINISM")
+    project.run("stormglass check s.ron --chaos none --seeds 5 --check-determinism", 6, "NONDETERMINISM")
 
 
 def test_a_finished_sweep_runs_again(project):
@@ -248,7 +248,7 @@ def test_received_scenarios_import_nothing(project):
     project.run("stormglass validate s.ron", 0, "--allow-programs")
     project.run("stormglass view latest", 0, "--allow-programs")
     project.run("stormglass trace latest")
-    for command in ["run runs/latest/scenario.resolved.ron", "check --shrink latest", "explore --from 'latest#1'"]:
+    for command in ["run runs/latest/scenario.resolved.ron", "check --shrink latest", "explore 'latest#1'"]:
         project.run(f"stormglass {command}", 2, "--allow-programs")
     assert not marker.exists()
     project.run("stormglass check --shrink latest --allow-programs", 0)
@@ -263,5 +263,5 @@ def test_results_of_other_code_are_not_reused(project):
 
 def test_a_failure_of_one_solution_is_replayed_with_another(project):
     project.write("wrong.py", NODE.replace("STATEMENT", "self.send(1, 'data', text=1)"))
-    run(project, "pass", 1, command="check --seeds 1 --set 'protocol.node=\"wrong.py\"' --expect 'messages == 0'")
-    project.run("stormglass check s.ron --seeds 1", 0, "known  ")
+    run(project, "pass", 1, command="check --chaos none --seeds 1 --set 'protocol.node=\"wrong.py\"' --expect 'messages == 0'")
+    project.run("stormglass check s.ron --chaos none --seeds 1", 0, "known  ")

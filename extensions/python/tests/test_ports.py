@@ -63,22 +63,22 @@ def write_case(project, name):
 def test_port(project, name):
     write_case(project, name)
     variant = "--variant honest" if name == "Bracha" else ""
-    project.run(f"stormglass check s.ron --seeds 20 --check-determinism {variant}", 0)
+    project.run(f"stormglass check s.ron --chaos none --seeds 20 --check-determinism {variant}", 0)
     project.run(
-        "stormglass check s.ron --seeds 50 --fail-fast --set protocol.bug=true", 1, f"violates {CASES[name][0]}"
+        "stormglass check s.ron --chaos none --seeds 50 --set protocol.bug=true", 1, f"violates {CASES[name][0]}"
     )
 
 
 def test_equivocation_does_not_break_a_full_quorum(project):
     write_case(project, "Bracha")
-    report = project.run("stormglass check s.ron --seeds 20 --max-inconclusive 100", 3)
+    report = project.run("stormglass check s.ron --chaos none --seeds 20 --max-inconclusive 100", 3)
     assert "violates" not in report
 
 
 def test_mutated_messages_keep_their_shape(project):
     write_case(project, "Bracha")
     fault = "faults=[Byzantine(node: 1, behavior: [Mutate])]"
-    project.run(f"stormglass check s.ron --seeds 100 --set '{fault}' --expect 'count(delivered) >= 4'", 0)
+    project.run(f"stormglass check s.ron --chaos none --seeds 100 --set '{fault}' --expect 'count(delivered) >= 4'", 0)
     assert json.loads(project.run(f"stormglass run s.ron -q --json --set '{fault}' --strict"))
 
 

@@ -43,6 +43,6 @@ def test_reports_and_diagrams_name_the_copies(project):
 
 def test_a_copy_that_fails_on_the_replies_to_the_other_one_crashes(project):
     write(project, "Twins()", "messages > 0")
-    project.run("stormglass run s.ron --seeds 10", 0)
+    project.run("stormglass check s.ron --chaos none --seeds 10", 0)
     project.run("stormglass run s.ron", 0)
     project.run("stormglass trace", 0, "CRASH")

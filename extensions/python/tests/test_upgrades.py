@@ -100,14 +100,14 @@ def test_a_scenario_can_use_the_names_of_any_version(versions):
 
 def test_a_saved_failure_follows_the_versions_of_its_scenario(versions):
     write(versions, f"Upgrade(server, {NEW}, at: 100ms, for: 50ms)")
-    versions.run("stormglass check s.ron --chaos --fail-fast", 1, "triggered by an upgrade")
-    versions.run("stormglass check s.ron --seeds 1", 1, "still fails")
+    versions.run("stormglass check s.ron", 1, "triggered by an upgrade")
+    versions.run("stormglass check s.ron --chaos none --seeds 1", 1, "still fails")
     versions.write("fixed/node.py", SERVER)
     versions.write("fixed/helper.py", "SUFFIX = ''")
     # The saved failure still names this file, which must not even be imported.
     versions.write("new/helper.py", "open('IMPORTED', 'w'); SUFFIX = ''")
     write(versions, f"Upgrade(server, {NEW.replace('new', 'fixed')}, at: 100ms, for: 50ms)")
-    versions.run("stormglass check s.ron --seeds 1", 0, "passes now")
+    versions.run("stormglass check s.ron --chaos none --seeds 1", 0, "passes now")
     versions.run("stormglass run s.failures", 2, "--allow-programs")
     assert not (versions.path / "IMPORTED").exists()
 

@@ -70,6 +70,7 @@ impl ProtocolSpec for RetryRpcSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "RetryRpc",
         description: "RPC with timeouts, retries and idempotency keys",
+        main_settings: &["timeout", "retries", "backoff", "deadline", "idempotency", "storage"],
         messages: MessageComplexity::Approximate("2 per call"),
         source: "Birrell, Nelson 1984; RIFL 2015",
         layers: &["Client or Server"],

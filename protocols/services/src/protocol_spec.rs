@@ -115,11 +115,11 @@ impl ProtocolSpec for ServicesSettings {
         shorthand: Some(Shorthand {
             field: "services",
             help: "Services that call each other, instead of `protocol` and `nodes`. See \
-                `stormglass explain Services`.",
+                `stormglass explain Services -v`.",
         }),
         fault_model: FaultModel::CrashRecovery,
         not_guaranteed: &["at_most_once_effect", "read_your_writes", "monotonic_reads"],
-        unsupported_faults: &[("CorruptFile", "use `TornWrite` or `LostWrites`")],
+        unsupported_faults: &[("CorruptFile", "use `LostWrites`")],
         // A process cannot change its host's connections or the placement of its data.
         fixed_settings: &[
             "replicas",

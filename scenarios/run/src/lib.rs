@@ -22,6 +22,7 @@ mod policy;
 pub mod pool;
 mod profile;
 pub mod report;
+mod settle;
 mod shard;
 pub mod snapshot;
 mod steps;
@@ -43,7 +44,7 @@ use policy::Policy;
 
 pub use diagnose::Trials;
 pub use diagnose::most_varied_field;
-pub use diagnose::{diagnose, locate_divergence};
+pub use diagnose::{diagnose, is_slow_to_diagnose, locate_divergence};
 pub use distributed::{DistributedRun, Merger, PartId, RealFault, apply_suspension};
 pub use excerpt::excerpt;
 pub use execute::cluster::keys_from_seed;
@@ -70,6 +71,7 @@ pub use plan::{job_streams, percentile, with_sampled_nodes};
 pub use playback::{Playback, StatusChange, inspect, playback};
 pub use profile::CheckerProfile;
 pub use registry::engine_builder::{EncodedObservation, Keys, RecordedObservation, SharedHistory};
+pub use settle::Settlement;
 pub use shard::Shard;
 pub use steps::RepeatedStep;
 

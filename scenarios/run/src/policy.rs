@@ -11,6 +11,8 @@ pub(super) struct Policy {
     pub(super) can_repeat: bool,
     /// The number of reruns in the search for the causes of one failure.
     pub(super) reruns_max: u64,
+    /// The number of events from which those reruns take seconds.
+    pub(super) slow_rerun_events: u64,
     /// Whether the nodes are state machines, with a declared fault model, a visible state and no
     /// messages outside the trace.
     pub(super) has_state_machines: bool,
@@ -30,23 +32,33 @@ impl Policy {
         const PROGRAM: Policy = Policy {
             can_repeat: true,
             reruns_max: 24,
+            slow_rerun_events: 0,
             has_state_machines: false,
             caches_states: false,
             has_remote_states: false,
             has_tasks: false,
             shows_messages: true,
         };
-        const STATE_MACHINE: Policy =
-            Policy { reruns_max: 200, has_state_machines: true, ..PROGRAM };
+        const STATE_MACHINE: Policy = Policy {
+            reruns_max: 200,
+            slow_rerun_events: 200_000,
+            has_state_machines: true,
+            ..PROGRAM
+        };
         match scenario.protocol.nodes {
             NodeKind::Native => Policy { caches_states: true, ..STATE_MACHINE },
-            NodeKind::Interpreted => {
-                Policy { has_remote_states: true, has_tasks: true, ..STATE_MACHINE }
-            }
+            NodeKind::Interpreted => Policy {
+                has_remote_states: true,
+                has_tasks: true,
+                slow_rerun_events: 20_000,
+                ..STATE_MACHINE
+            },
             NodeKind::Hosted => STATE_MACHINE,
             NodeKind::Program => PROGRAM,
             NodeKind::BlackBox => Policy { shows_messages: false, ..PROGRAM },
-            NodeKind::RealTime => Policy { can_repeat: false, ..PROGRAM },
+            NodeKind::RealTime => {
+                Policy { can_repeat: false, slow_rerun_events: u64::MAX, ..PROGRAM }
+            }
         }
     }
 }

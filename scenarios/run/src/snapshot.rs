@@ -4,15 +4,19 @@
 //! added or removed message does not change the lines of other channels. Faults are named by kind
 //! instead of by index. After the first [`FULL_LINES`] events, each event is reduced to a checksum
 //! of two characters, which is enough to locate the first difference in a trace of any length.
+//!
+//! If the run is still active at its default end, the trace ends at the last request, fault or
+//! output. The header still covers the whole run.
 
 use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
 
+use engine::sim::StopReason;
 use engine::trace::{Trace, TraceEvent, TraceEventKind, TraceSink, format_fingerprint, text};
 use format::Scenario;
 use kernel::id::NodeId;
-use kernel::time::SimTime;
 
+use crate::settle::{has_default_end, is_activity};
 use crate::{Run, RunOptions, evaluate_into, stable_fault_names};
 
 /// Number of events that a snapshot contains as text.
@@ -37,26 +41,43 @@ impl Snapshot {
     /// only the header.
     #[must_use]
     pub fn of(scenario: &Scenario) -> Snapshot {
-        let mut body = String::new();
-        let mut events = 0;
+        let mut lines = Vec::new();
         // The checksum covers all earlier lines too. If two lines collide, the next line still
         // reveals the difference.
         let mut checksum = crc32fast::Hasher::new();
-        let mut rows: Vec<(SimTime, String)> = Vec::new();
-        let run = for_each_line(scenario, |at, line| {
+        let mut digits = Vec::new();
+        let mut row_times = Vec::new();
+        let mut events = 0;
+        let mut active_events = 0;
+        let run = for_each_line(scenario, |event, line| {
             checksum.update(line.as_bytes());
             if events < FULL_LINES {
-                body.extend([line, "\n"]);
+                lines.push(format!("{line}\n"));
             } else {
-                let row = (events - FULL_LINES) / CHECKSUMS_PER_LINE;
-                rows.resize_with(row + 1, || (at, String::new()));
+                if digits.len() % CHECKSUMS_PER_LINE == 0 {
+                    row_times.push(event.at);
+                }
                 let bits = checksum.clone().finalize() as usize;
-                let digits = [bits, bits >> 6].map(|bits| char::from(DIGITS[bits % 64]));
-                rows[row].1.extend(digits);
+                digits.push([bits, bits >> 6].map(|bits| DIGITS[bits % 64]));
             }
             events += 1;
+            if is_activity(&event.kind) {
+                active_events = events;
+            }
         });
-        for (row, (at, checksums)) in rows.iter().enumerate() {
+        let mut remark = "";
+        if run.stop_reason == StopReason::Time
+            && has_default_end(scenario)
+            && active_events < events
+        {
+            remark = "  (the trace ends at the last request, fault or output)";
+            events = active_events;
+            lines.truncate(events);
+            digits.truncate(events - lines.len());
+        }
+        let mut body = lines.concat();
+        for (row, (digits, at)) in digits.chunks(CHECKSUMS_PER_LINE).zip(row_times).enumerate() {
+            let checksums = String::from_utf8_lossy(digits.as_flattened());
             let first = FULL_LINES + row * CHECKSUMS_PER_LINE + 1;
             let width = 2 * CHECKSUMS_PER_LINE;
             body += &format!("{checksums:width$}  from trace line {first} at {at}\n");
@@ -64,7 +85,7 @@ impl Snapshot {
         let counters = &run.metrics.counters;
         let text = format!(
             "{}  seed {}  {} events  {} messages ({} with self)  {} outputs\n\
-             fingerprint {}\n\
+             fingerprint {}{remark}\n\
              {body}",
             scenario.name,
             scenario.seed,
@@ -135,8 +156,8 @@ pub fn trace_lines(scenario: &Scenario, range: Range<usize>) -> Vec<String> {
     lines
 }
 
-/// Runs a scenario, and passes the time and the text of each trace event to `visit`.
-fn for_each_line(scenario: &Scenario, mut visit: impl FnMut(SimTime, &str) + Send) -> Run {
+/// Runs a scenario, and passes each trace event and its text to `visit`.
+fn for_each_line(scenario: &Scenario, mut visit: impl FnMut(&TraceEvent, &str) + Send) -> Run {
     let mut sink = LineSink {
         chunk: Trace { faults: stable_fault_names(scenario), ..Trace::default() },
         sent: BTreeMap::new(),
@@ -156,7 +177,7 @@ struct LineSink<'a> {
     sent: BTreeMap<(NodeId, NodeId), u32>,
     /// The sender of each message and its number on its channel, indexed by its number in the run.
     messages: Vec<(NodeId, u32)>,
-    visit: &'a mut (dyn FnMut(SimTime, &str) + Send),
+    visit: &'a mut (dyn FnMut(&TraceEvent, &str) + Send),
 }
 
 impl LineSink<'_> {
@@ -182,7 +203,7 @@ impl TraceSink for LineSink<'_> {
         for mut event in events.iter().copied() {
             let sender = self.renumber(&mut event);
             let line = text::line_with_sender(&self.chunk, &event, sender).to_string();
-            (self.visit)(event.at, line.trim_end());
+            (self.visit)(&event, line.trim_end());
         }
         ControlFlow::Continue(())
     }

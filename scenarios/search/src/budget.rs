@@ -14,6 +14,8 @@ const SECOND: u64 = 1_000 * MILLISECOND;
 #[derive(Clone, Copy, Default)]
 pub(super) struct Costs {
     pub(super) budget: u64,
+    /// The cost of generating the faults of a run, and of checking and counting its results.
+    pub(super) trial: u64,
     /// The cost of starting one node.
     node: u64,
     event: u64,
@@ -24,19 +26,27 @@ pub(super) struct Costs {
 }
 
 impl Costs {
-    pub(super) const NATIVE: Costs =
-        Costs { budget: 5 * SECOND, node: 10 * MICROSECOND, event: 400, second: 0, samples: 40 };
+    pub(super) const NATIVE: Costs = Costs {
+        budget: 5 * SECOND,
+        trial: 50 * MICROSECOND,
+        node: 10 * MICROSECOND,
+        event: 400,
+        second: 0,
+        samples: 40,
+    };
     pub(super) const HOSTED: Costs =
         Costs { node: 50 * MICROSECOND, event: MICROSECOND, ..Costs::NATIVE };
     pub(super) const INTERPRETED: Costs = Costs {
         budget: 20 * SECOND,
+        trial: 0,
         node: 200 * MICROSECOND,
         event: 15 * MICROSECOND,
         second: 0,
-        samples: 10,
+        samples: 16,
     };
     pub(super) const PROGRAM: Costs = Costs {
         budget: 60 * SECOND,
+        trial: 0,
         node: 20 * MILLISECOND,
         event: 50 * MICROSECOND,
         second: 0,
@@ -46,7 +56,7 @@ impl Costs {
     pub(super) const BLACK_BOX: Costs =
         Costs { budget: 120 * SECOND, node: 300 * MILLISECOND, ..Costs::PROGRAM };
 
-    /// Returns the estimated cost of one run.
+    /// Returns the estimated cost of one simulation.
     pub(super) fn of_run(self, scenario: &Scenario, events: u64, duration: SimDuration) -> u64 {
         let parts = [
             self.node.saturating_mul(scenario.nodes.into()),

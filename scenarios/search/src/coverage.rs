@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use format::{FaultDuration, FaultFamily, FaultKind, Scenario};
-use run::Run;
+use run::{FaultReport, Run};
 use serde::{Deserialize, Serialize};
 
 use super::Search;
@@ -29,11 +29,13 @@ pub struct Reached {
 }
 
 impl Reached {
-    /// Summarizes a run of `scenario`, which is `base` with random faults.
-    pub(super) fn new(base: &Scenario, scenario: &Scenario, run: &Run) -> Reached {
+    /// Summarizes a run of `scenario`, which is that of the search with its random faults.
+    pub(super) fn new(search: &Search<'_>, scenario: &Scenario, run: &Run) -> Reached {
+        let base = search.scenario;
         let counters = &run.metrics.counters;
         let network = &scenario.network;
-        let fired = run.faults.iter().filter(|it| it.fired > 0);
+        let is_own = |it: &FaultReport| it.number.index() < base.faults.len();
+        let fired = run.faults.iter().filter(|it| it.fired > 0 && !is_own(it));
         let listed = fired.filter_map(|report| match scenario.faults.get(report.number.index()) {
             // A search models bursts of loss as a flapping isolation.
             Some(fault)
@@ -68,6 +70,7 @@ impl Reached {
         ];
         let mut fault_families =
             Vec::from_iter(listed.chain(others.into_iter().filter(|it| it.1).map(|it| it.0)));
+        fault_families.retain(|_| search.chaos.is_some());
         fault_families.sort();
         fault_families.dedup();
         Reached {

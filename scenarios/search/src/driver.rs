@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use format::TraceLevel;
 use run::{RunOptions, Verdict, evaluate};
 
+use super::execute::run_each;
 use super::shrink::shrink_run;
 use super::{
     FailedRun, Failure, FailureGroup, Gap, KnownFailure, Minimized, MinimizedScenario, SearchPlan,
@@ -31,9 +32,9 @@ pub trait Observer: Sync {
     /// show that the failure is a known one.
     fn failed(&self, _run: u64, _: &FailedRun) {}
 
-    /// Receives a distinct failure of a run as soon as it is minimized. Returns the file in which
+    /// Receives a distinct failure as soon as it is minimized. Returns the file in which
     /// the observer has saved it, if any.
-    fn found(&self, _run: u64, _: &MinimizedScenario) -> Option<String> {
+    fn found(&self, _: &MinimizedScenario) -> Option<String> {
         None
     }
 }
@@ -46,10 +47,8 @@ impl Observer for () {}
 pub enum Activity {
     /// It repeats a saved failure, or no seed has a result yet.
     Starting,
-    /// It searches for the first failure.
+    /// It searches for a failure.
     Searching,
-    /// It searches for further failures.
-    SearchingAfterFailure,
     /// It minimizes a failure.
     Shrinking,
 }
@@ -141,8 +140,11 @@ impl Driver<'_> {
                 saved,
             ));
         }
+        if self.result.remaining_failures() > 0 && !self.plan.keeps_going {
+            return;
+        }
         self.run_seeds();
-        if self.result.report.failed_runs > 0 && !self.plan.fails_fast {
+        if self.result.report.failed_runs > 0 && self.plan.keeps_going {
             // The first failure is shown early. It is not reclassified yet, because later runs with
             // the same failure may have another bug.
             let report = self.result.report.clone();
@@ -160,7 +162,7 @@ impl Driver<'_> {
             return None;
         }
         let number = self.plan.seeds.seed(0);
-        let mut scenario = runs.scenario(self.plan.seed_of(number))?;
+        let mut scenario = self.plan.scenario_of(number)?;
         scenario.trace = TraceLevel::Off;
         let options = RunOptions {
             check_determinism: true,
@@ -176,7 +178,7 @@ impl Driver<'_> {
     fn locate_divergence(&self) -> Option<[Option<String>; 2]> {
         let groups = self.result.failures();
         let group = groups.iter().find(|it| it.failure == Failure::nondeterminism())?;
-        let scenario = self.plan.runs().scenario(self.plan.seed_of(group.occurrences.first_run))?;
+        let scenario = self.plan.scenario_of(group.occurrences.first_run)?;
         Some(run::locate_divergence(&scenario)?.lines)
     }
 
@@ -186,20 +188,17 @@ impl Driver<'_> {
         let report = &mut result.report;
         let runs = plan.runs();
         let had_failure = report.failed_runs > 0;
-        let has_result = AtomicBool::new(false);
+        let has_result = AtomicBool::new(had_failure);
         let poll = || {
-            control.poll(match (had_failure, has_result.load(Ordering::Relaxed)) {
-                (true, _) => Activity::SearchingAfterFailure,
-                (false, true) => Activity::Searching,
-                (false, false) => Activity::Starting,
-            })
+            let has_result = has_result.load(Ordering::Relaxed);
+            control.poll(if has_result { Activity::Searching } else { Activity::Starting })
         };
         let start = *position;
         let total = plan.seeds.count();
-        let seed_at = |index| plan.seed_of(plan.seeds.seed(start + index));
+        let task = |index| plan.task(plan.seeds.seed(start + index));
         // Programs that run in real time must not compete for the CPUs.
         let jobs = if runs.scenario.protocol.nodes.is_reproducible() { plan.jobs } else { 1 };
-        runs.run_each(&plan.options, total - start, &seed_at, jobs, &poll, &mut |trial| {
+        run_each(&plan.options, total - start, &task, jobs, &poll, &mut |trial| {
             let number = plan.seeds.seed(*position);
             *position += 1;
             match trial {
@@ -245,20 +244,18 @@ impl Driver<'_> {
         let candidates = if may_be_known(group, known) { usize::MAX } else { 1 };
         let mut results = Vec::new();
         for run in group.shrink_candidates().take(candidates) {
-            if self.control.is_interrupted() || results.iter().any(|(_, it)| is_known(it)) {
+            if self.control.is_interrupted() || results.iter().any(is_known) {
                 break;
             }
-            results.extend(self.minimize_run(run, &group.failure, known).map(|it| (run, it)));
+            results.extend(self.minimize_run(run, &group.failure, known));
         }
-        let Some((run, smallest)) =
-            results.iter().min_by_key(|(_, it)| (!is_known(it), it.deliveries))
-        else {
+        let Some(smallest) = results.iter().min_by_key(|it| (!is_known(it), it.deliveries)) else {
             return;
         };
         if !known.contains(&smallest.failure) {
             self.result.minimized.push(Minimized {
                 failure: smallest.failure.clone(),
-                file: self.control.observer.found(*run, smallest),
+                file: self.control.observer.found(smallest),
                 messages: smallest.deliveries,
                 steps: smallest.steps(),
                 is_minimal: smallest.obstacle.is_none(),
@@ -285,16 +282,22 @@ impl Driver<'_> {
     ) -> Option<MinimizedScenario> {
         let Driver { plan, control, shrunk, .. } = self;
         let runs_max = plan.shrink_runs_max?;
-        let runs = plan.runs();
+        let seed = plan.seed_of(run);
+        let source = plan.source(seed);
         let is_first = shrunk.keys().all(|(_, it)| it != failure);
         let minimize = || {
-            let failed = runs.failed_run(plan.seed_of(run), failure)?;
+            let failed = source.failed_run(seed, failure)?;
             if is_first {
                 control.observer.failed(run, &failed);
             }
             control.observer.progress(Progress::Shrinking(failure));
             let simpler = Vec::from_iter(known.iter().filter(|it| *it != failure).cloned());
-            let options = ShrinkOptions { known: &simpler, runs_max, ..runs.shrink_options() };
+            let options = ShrinkOptions {
+                known: &simpler,
+                runs_max,
+                duration: Some(source.scenario.stop.at),
+                ..plan.runs().shrink_options()
+            };
             let count = AtomicU64::new(0);
             Some(shrink_run(&failed, options, &|| {
                 control.observer.progress(Progress::Shrunk(count.fetch_add(1, Ordering::Relaxed)));

@@ -281,7 +281,7 @@ fn unsupported(span: SourceSpan, reason: &str, help: &str) -> Box<Diagnostic> {
 const fn help_for(error: ExploreError) -> &'static str {
     match error {
         ExploreError::OpaqueState | ExploreError::TooManyChoices(_) => {
-            "use `stormglass check --chaos` instead"
+            "use `stormglass check` instead"
         }
         ExploreError::RunningClients => "explore the scenario from its start",
         ExploreError::TooManyNodes => "use three to five nodes",
@@ -312,8 +312,8 @@ fn check_support(
         return Err(unsupported(
             span,
             "it is a counterexample",
-            "explore the original scenario; for `--from`, pass the directory of its run instead of \
-             `latest`",
+            "explore the original scenario; to start after an event, pass the directory of its run \
+             instead of `latest`",
         ));
     }
     if scenario.links.is_assumed() && (bounds.losses > 0 || bounds.duplicates > 0) {
@@ -346,10 +346,6 @@ fn check_support(
                     FaultKind::Upgrade { .. } => {
                         "only a fixed mix of versions is explored, which is an `Upgrade` with \
                          `at: \"0s\"`"
-                            .to_owned()
-                    }
-                    FaultKind::Chaos { .. } => {
-                        "`Chaos` is for `check`; set the bounds with `--crashes` and `--losses`"
                             .to_owned()
                     }
                     kind => format!("`{}` faults are not explored", kind.name()),

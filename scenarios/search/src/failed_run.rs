@@ -49,15 +49,17 @@ impl fmt::Display for RunChange {
             RunChange::UntimedRequests => {
                 return f.write_str(
                     "ignored the times of the requests, as after a long pause; if the protocol \
-                     need not tolerate that, exclude `Pauses` in `Chaos(..)`",
+                     need not tolerate that, add `chaos: (except: [Pauses])`",
                 );
             }
             RunChange::LongerDeadlines => {
                 return write!(f, "multiplied each deadline of this run by {DEADLINE_FACTOR}");
             }
         }
-        f.write_str("; if the protocol needs the stated workload, add `Chaos(except: [Workloads])` to `faults` \
-             and delete this failure")
+        f.write_str(
+            "; if the protocol needs the stated workload, add `chaos: (except: [Workloads])` \
+             and delete this failure",
+        )
     }
 }
 
@@ -104,13 +106,10 @@ impl FailedRun {
         }
     }
 
-    /// Returns the message of the violation or the panic.
+    /// Returns the first line of the violation or the panic.
     #[must_use]
     pub fn message(&self) -> &str {
-        let violated = self.run.assertions.iter().find(|it| self.is_violated(it));
-        let panic = self.run.panicked.as_ref().map(|it| &it.message);
-        let message = violated.map(|it| it.violation.as_ref().map_or(&it.detail, |it| &it.message));
-        message.or(panic).map_or("", String::as_str)
+        failure_message(&self.run, |it| self.is_violated(it)).unwrap_or_default()
     }
 
     /// Returns the contents of a scenario file that will be saved in `directory`, which must exist.
@@ -165,6 +164,16 @@ impl FailedRun {
         }
         test
     }
+}
+
+/// Returns the first line of the first selected violation of a run, or else of its panic.
+pub(crate) fn failure_message(
+    run: &Run,
+    is_selected: impl Fn(&AssertionResult) -> bool,
+) -> Option<&str> {
+    let violated = run.assertions.iter().find(|it| it.is_violation() && is_selected(it));
+    let message = violated.map(|it| it.violation.as_ref().map_or(&it.detail, |it| &it.message));
+    message.or(run.panicked.as_ref().map(|it| &it.message))?.lines().next()
 }
 
 /// Returns the names of the operations in a workload.

@@ -104,6 +104,18 @@ impl Failure {
             && self.needs.iter().all(|it| other.needs.contains(it))
     }
 
+    /// Describes what a run with this failure does, such as `violates agreement`.
+    #[must_use]
+    pub fn describe(&self) -> String {
+        let action = match self.kind {
+            FailureKind::Panic(_) => "ends with an error".to_owned(),
+            FailureKind::Nondeterminism => "differs from its repetition".to_owned(),
+            FailureKind::Test => "fails the test".to_owned(),
+            _ => format!("violates {}", self.property),
+        };
+        action + &self.describe_needs()
+    }
+
     /// Describes [`Failure::needs`] as a suffix, such as `, triggered by a restart`. It is empty if
     /// there are none.
     #[must_use]

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::chaos::perturbation::WorkloadSize;
 use crate::chaos::walk::workload_sizes;
+use crate::failed_run::failure_message;
 use crate::runner::Checks;
 use crate::steps::run_without_explanations;
 use crate::trial::is_goal;
@@ -22,6 +23,9 @@ pub struct KnownFailure {
     pub file: String,
     /// The result.
     pub status: KnownStatus,
+    /// The first line of the violation or the panic, if the failure remains.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub message: Option<String>,
     /// The reason why the result may not show whether the bug is fixed, if there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deviation: Option<Deviation>,
@@ -109,7 +113,7 @@ impl KnownFailure {
         let file = saved.file.clone();
         let (mut scenario, replacement) = match load(loader, current, saved) {
             Ok(loaded) => loaded,
-            Err(status) => return KnownFailure { file, status, deviation: None },
+            Err(status) => return KnownFailure { file, status, message: None, deviation: None },
         };
         let mut run = run_without_explanations(&scenario, false);
         // An edit can move the violation past the end of the saved run.
@@ -130,7 +134,8 @@ impl KnownFailure {
             }
             _ => None,
         };
-        KnownFailure { file, status, deviation }
+        let message = failure_message(&run, |it| !is_goal(it)).filter(|_| status.is_failure());
+        KnownFailure { file, status, message: message.map(str::to_owned), deviation }
     }
 
     /// Returns the warning about a result that may not show whether the bug is fixed.

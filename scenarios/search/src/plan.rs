@@ -1,24 +1,39 @@
 //! The description of a search, which each front end builds from its own options.
 
-use format::{ChaosSettings, FaultFamily, Scenario};
-use run::RunOptions;
+use std::ops::ControlFlow;
+
+use format::{Assertion, AssertionClass, ChaosSettings, FaultFamily, Scenario};
+use run::{RunOptions, Settlement};
 use serde::{Deserialize, Serialize};
 
+use super::execute::{Task, run_each};
+use super::policy::Policy;
+use super::runner::{RUNS_PER_COMBINATION, RunKind, is_checked_under_faults};
 use super::seeds::RUNS_PER_SEARCH_SEED;
 use super::{Chaos, ScenarioLoader, Search, SearchSeeds, ShrinkOptions};
+
+/// The bounds on the default number of runs.
+const RUNS_MIN: u64 = 10;
+const RUNS_MAX: u64 = 200_000;
+/// The factor of the cost of a failed run, which is repeated to find the faults that it needs.
+const FAILURE_FACTOR: u64 = 3;
 
 /// The runs of a search of one scenario, and the rules for its verdict.
 pub struct SearchPlan<'p> {
     loader: ScenarioLoader<'p>,
     scenario: &'p Scenario,
     chaos: Option<Chaos>,
-    /// The numbers of the runs. Default: 1 to 1,000. [`Search::default_seeds`] fits them to the
+    /// The scenario with the time at which it has settled as its `stop.at`, if it has such a time.
+    pub(super) settled: Option<Scenario>,
+    /// The assertions that only a run without random faults can check.
+    pub(super) fault_free_assertions: Vec<&'p Assertion>,
+    /// The numbers of the runs. Default: 1 to 1,000. [`SearchPlan::default_seeds`] fits them to the
     /// scenario.
     pub seeds: SearchSeeds,
     /// The seed that selects another set of runs. Without it, the seed of a run is its number.
     pub seed: Option<u64>,
-    /// Whether the search stops at the first run that fails. Default: true.
-    pub fails_fast: bool,
+    /// Whether the search continues after a failure, whether new or saved. Default: false.
+    pub keeps_going: bool,
     /// Maximum percentage of inconclusive runs in a search that passes.
     pub max_inconclusive: u64,
     /// Maximum number of runs that minimize one failure, or `None` to minimize no failure.
@@ -40,40 +55,37 @@ pub struct SavedFailure {
     pub text: Option<String>,
 }
 
-/// The user's selection of random faults, which overrides the scenario's `Chaos(..)`.
+/// The user's selection of random faults, which overrides the scenario's `chaos`.
 #[derive(Clone, Debug, Default)]
 pub struct RandomFaults {
-    /// The fault families.
+    /// The fault families. With an empty list, only the seed varies.
     pub families: Option<Vec<FaultFamily>>,
     /// The number of faulty nodes, which may exceed the protocol's fault model.
     pub max_faulty: Option<u32>,
     /// Whether to randomize the protocol's settings and the workload too.
     pub varies_settings: bool,
-    /// Whether to inject all families if neither this selection nor the scenario has any.
-    pub defaults_to_all: bool,
 }
 
 impl RandomFaults {
-    /// Returns the settings for a scenario, or `None` if it gets no random faults.
+    /// The selection with which only the seed varies.
+    pub const NONE: RandomFaults =
+        RandomFaults { families: Some(Vec::new()), max_faulty: None, varies_settings: false };
+
+    /// Returns whether only the seed varies.
     #[must_use]
-    pub fn settings(&self, scenario: &Scenario) -> Option<ChaosSettings> {
-        let own = scenario.chaos();
-        let max_faulty = self.max_faulty.or(own.and_then(|it| it.max_faulty));
-        let (families, is_explicit) = match (&self.families, own) {
-            // The scenario's exclusions are a part of its model, which only a list overrides.
-            (Some(all), Some(own)) if all.len() == FaultFamily::ALL.len() && !own.is_explicit => {
-                (own.families.clone(), false)
-            }
-            (Some(families), _) => (families.clone(), families.len() < FaultFamily::ALL.len()),
-            (None, Some(own)) => (own.families.clone(), own.is_explicit),
-            (None, None)
-                if max_faulty.is_some() || self.varies_settings || self.defaults_to_all =>
-            {
-                (FaultFamily::ALL.map(|(_, family)| family).to_vec(), false)
-            }
-            (None, None) => return None,
-        };
-        Some(ChaosSettings { families, max_faulty, is_explicit })
+    pub fn is_none(&self) -> bool {
+        self.families.as_ref().is_some_and(Vec::is_empty)
+    }
+
+    /// Returns the settings for a scenario.
+    #[must_use]
+    pub fn settings(&self, scenario: &Scenario) -> ChaosSettings {
+        let own = &scenario.chaos;
+        ChaosSettings {
+            families: self.families.as_ref().unwrap_or(&own.families).clone(),
+            max_faulty: self.max_faulty.or(own.max_faulty),
+            is_explicit: self.families.is_some() || own.is_explicit,
+        }
     }
 }
 
@@ -83,7 +95,10 @@ pub enum PlanError {
     /// The run without random faults cannot be simulated. Holds the reason.
     #[error("{0}")]
     Hosting(String),
-    /// No selected fault family applies. Holds the name of each, with the reason.
+    /// The selection has no random faults, but options for them.
+    #[error("a search without random faults can vary neither the faulty nodes nor the settings")]
+    Contradictory,
+    /// No listed fault family applies. Holds the name of each, with the reason.
     #[error(
         "none of the selected faults applies to this scenario{}",
         String::from_iter(.0.iter().map(|(family, reason)| format!("\n  {family}: {reason}")))
@@ -110,16 +125,18 @@ impl<'p> SearchPlan<'p> {
     /// 2^53, which JSON readers represent exactly.
     pub const DISTINCT_SEEDS: u64 = 9_000_000;
 
-    /// Returns a plan that varies only the seed, and ignores the scenario's `Chaos(..)`.
+    /// Returns a plan that varies only the seed, and whose runs all take the full time.
     #[must_use]
     pub fn new(loader: ScenarioLoader<'p>, scenario: &'p Scenario) -> SearchPlan<'p> {
         SearchPlan {
             loader,
             scenario,
             chaos: None,
+            settled: None,
+            fault_free_assertions: Vec::new(),
             seeds: SearchSeeds::default(),
             seed: None,
-            fails_fast: true,
+            keeps_going: false,
             max_inconclusive: SearchPlan::MAX_INCONCLUSIVE,
             shrink_runs_max: Some(ShrinkOptions::default().runs_max),
             saved_failures: Vec::new(),
@@ -128,28 +145,133 @@ impl<'p> SearchPlan<'p> {
         }
     }
 
-    /// Adds the random faults that the user or the scenario selects. This profiles a few runs.
+    /// Adds the random faults that the user or the scenario selects, and lets most runs end once
+    /// they have settled. This profiles a few runs.
     ///
     /// # Errors
-    /// Fails if the scenario cannot be simulated, or if none of the faults applies to it.
+    /// Fails if the scenario cannot be simulated, or if none of the listed faults applies to it.
     pub fn with_faults(mut self, faults: &RandomFaults) -> Result<SearchPlan<'p>, PlanError> {
-        let Some(settings) = faults.settings(self.scenario) else { return Ok(self) };
-        let mut chaos = Chaos::new(self.scenario, &settings);
+        let scenario = self.scenario;
+        if faults.is_none() && (faults.max_faulty.is_some() || faults.varies_settings) {
+            return Err(PlanError::Contradictory);
+        }
+        let settlement = settlement(scenario, faults);
+        self.settled = settlement.map(|it| scenario.ending_at(it.end));
+        if faults.is_none() {
+            return Ok(self);
+        }
+        let settings = faults.settings(scenario);
+        let mut chaos = match settlement {
+            Some(settlement) => Chaos::until_settled(scenario, &settings, settlement),
+            None => Chaos::new(scenario, &settings),
+        };
         if let Some(message) = chaos.hosting_error.take() {
             return Err(PlanError::Hosting(message));
         }
-        if chaos.is_empty() {
+        if chaos.is_empty() && settings.is_explicit {
             let skipped = chaos.skipped_families().iter();
             return Err(PlanError::NoFaults(skipped.map(|it| (it.0.name(), it.1)).collect()));
         }
-        self.chaos = Some(if faults.varies_settings { chaos.vary_settings() } else { chaos });
+        if chaos.is_empty() {
+            return self.with_faults(&RandomFaults::NONE);
+        }
+        chaos.varies_settings = faults.varies_settings;
+        self.chaos = Some(chaos);
+        // The user can repeat an assertion of the scenario to have it checked in all runs.
+        let is_checked = |assertion: &Assertion| {
+            let mut checked = scenario.expect.iter().filter(|it| self.runs().checks(it));
+            checked.any(|it| it.kind == assertion.kind && it.scope == assertion.scope)
+        };
+        let unchecked = scenario.expect.iter().filter(|it| it.is_enabled() && !is_checked(it));
+        self.fault_free_assertions = unchecked.collect();
         Ok(self)
     }
 
-    /// Returns the source of the runs.
+    /// Returns the seeds whose runs take about five seconds of one core with a Rust protocol, 20
+    /// with a Python class, and one or two minutes with programs. It executes the first few.
+    #[must_use]
+    pub fn default_seeds(&self) -> SearchSeeds {
+        let scenario = self.runs().scenario;
+        let costs = Policy::of(scenario).costs;
+        let mut work = 0_u64;
+        let mut runs = 0;
+        let mut failed_runs = 0;
+        let mut has_runaway = false;
+        let options = RunOptions::default();
+        let task = |index| self.task(index + 1);
+        run_each(&options, costs.samples, &task, 1, &|| ControlFlow::Continue(()), &mut |trial| {
+            let Some(trial) = trial else { return ControlFlow::Continue(()) };
+            runs += 1;
+            if !trial.failures.is_empty() {
+                failed_runs += 1;
+                has_runaway |= trial.is_cut_short;
+            }
+            let cost =
+                costs.of_run(scenario, trial.events, trial.duration).saturating_add(costs.trial);
+            let factor = if trial.failures.is_empty() { 1 } else { FAILURE_FACTOR };
+            work = work.saturating_add(cost.saturating_mul(factor));
+            // The estimate must not use much of the budget, but eight runs have one of each kind.
+            let limit = if runs < 8 { costs.budget / 4 } else { costs.budget / 20 };
+            // The search will end at this failure, whatever its budget is.
+            if work > limit || failed_runs > 0 && !self.keeps_going {
+                ControlFlow::Break(())
+            } else {
+                ControlFlow::Continue(())
+            }
+        });
+        // Further runs would mostly repeat the same expensive failure.
+        if has_runaway && 2 * failed_runs > runs {
+            return SearchSeeds::unsharded(1, RUNS_MIN.max(runs));
+        }
+        let count = (costs.budget * runs / work.max(1)).clamp(RUNS_MIN, RUNS_MAX);
+        let unit = 10_u64.pow(count.ilog10() - 1);
+        SearchSeeds::unsharded(1, (count / unit * unit).max(runs))
+    }
+
+    /// Returns the source of the runs that have the random faults and take the full time.
     #[must_use]
     pub const fn runs(&self) -> Search<'_> {
         Search { loader: self.loader, scenario: self.scenario, chaos: self.chaos.as_ref() }
+    }
+
+    /// Returns the source of the run with this seed.
+    #[must_use]
+    pub fn source(&self, seed: u64) -> Search<'_> {
+        match (self.kind(seed), &self.settled) {
+            (RunKind::FaultFree, _) => Search { chaos: None, ..self.runs() },
+            (RunKind::Settled, Some(scenario)) => Search { scenario, ..self.runs() },
+            _ => self.runs(),
+        }
+    }
+
+    /// Returns the scenario of the run with this number, or `None` if it is invalid.
+    #[must_use]
+    pub fn scenario_of(&self, run: u64) -> Option<Scenario> {
+        let seed = self.seed_of(run);
+        self.source(seed).scenario(seed)
+    }
+
+    /// Returns the run with this number.
+    pub(super) fn task(&self, run: u64) -> Task<'_> {
+        let seed = self.seed_of(run);
+        (seed, self.kind(seed), self.source(seed))
+    }
+
+    /// Returns the kind of the run with this seed.
+    fn kind(&self, seed: u64) -> RunKind {
+        // The position rotates, so that 2, 4 or 8 shards get equal shares of each kind.
+        let position = |number: u64| (number % 8 + number / 8) % 8;
+        let varies_settings = self.chaos.as_ref().is_some_and(|it| it.varies_settings);
+        let group = if varies_settings { seed / RUNS_PER_COMBINATION } else { seed };
+        if seed % RUNS_PER_SEARCH_SEED == 1
+            || !self.fault_free_assertions.is_empty() && position(seed) == 1
+        {
+            RunKind::FaultFree
+        } else if self.settled.is_some() && position(group) != 5 {
+            RunKind::Settled
+        } else {
+            RunKind::Full
+        }
     }
 
     /// Returns the seed of the run with this number.
@@ -168,6 +290,16 @@ impl<'p> SearchPlan<'p> {
         };
         chaos.skipped_families().iter().map(untried).collect()
     }
+}
+
+/// Returns the early end of the runs of a search, if its assertions allow one.
+fn settlement(scenario: &Scenario, faults: &RandomFaults) -> Option<Settlement> {
+    let mut checked = scenario.clone();
+    let is_checked = |it: &Assertion| faults.is_none() || is_checked_under_faults(scenario, it);
+    checked.environment.expect.retain(|it| it.is_enabled() && is_checked(it));
+    // With another seed, an early end could violate a bound such as `count(delivered) >= 3`.
+    let has_metric = checked.expect.iter().any(|it| it.kind.class() == AssertionClass::Metric);
+    if has_metric || Policy::of(scenario).has_processes { None } else { Settlement::of(&checked) }
 }
 
 /// Returns the seed of a run in the search with `search_seed`.

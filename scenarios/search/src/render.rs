@@ -1,14 +1,14 @@
 //! The text of a search's result, which every front end shows.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use kernel::summary::pluralize;
 use run::report::{Emphasis, Level, WIDTH, format_note, wrap};
 
 use super::{
-    Doubt, DoubtKind, FailureGroup, FaultFamily, InconclusiveReason, KnownStatus, Minimized,
+    DoubtKind, FailureGroup, FaultFamily, InconclusiveReason, KnownStatus, Minimized,
     ORIGINAL_EXTENSION, Occurrences, SearchResult, SearchVerdict, Varied,
 };
 
@@ -16,16 +16,6 @@ use super::{
 const SUBJECT_WIDTH: usize = 44;
 /// A message kind or a mark is rare if fewer than one in this many runs reach it.
 const RARITY: u64 = 100;
-
-/// The number of lines above which the report of a pass is abridged, so that users read all of it.
-const PASS_LINES_MAX: usize = 13;
-
-#[derive(Clone, Copy, PartialEq)]
-enum Length {
-    Full,
-    /// Each list has one line, and the assertions that only some runs left open share a row.
-    Abridged,
-}
 
 /// The parts of the text that depend on where it is shown.
 pub trait FrontEnd {
@@ -42,6 +32,16 @@ pub trait FrontEnd {
     /// Returns the command that repeats a run, if the user needs one.
     fn reproduce(&self, _run: u64) -> Option<String> {
         None
+    }
+
+    /// Returns whether the files of the minimized scenarios have already been named.
+    fn has_named_files(&self) -> bool {
+        false
+    }
+
+    /// Returns whether to show the coverage, and each assertion that some run did not exercise.
+    fn is_verbose(&self) -> bool {
+        false
     }
 }
 
@@ -89,24 +89,21 @@ impl Row {
 }
 
 impl SearchResult {
-    /// Returns the report: the runs and their coverage, the findings, and the verdict.
+    /// Returns the report: the scope of the search, the findings, and the verdict.
     #[must_use]
     #[doc(hidden)]
     pub fn render(&self, front_end: &dyn FrontEnd) -> String {
-        let full = self.render_with(front_end, Length::Full);
-        if self.verdict() == SearchVerdict::Pass && full.lines().count() > PASS_LINES_MAX {
-            return self.render_with(front_end, Length::Abridged);
-        }
-        full
+        let sections = if self.has_stopped_at_failure() {
+            // The front end has shown the failure, and the verdict names it.
+            [self.notes(front_end), self.known_lines(front_end), self.conclusion(front_end)]
+        } else {
+            [self.header(front_end), self.findings(front_end), self.conclusion(front_end)]
+        };
+        Vec::from_iter(sections.into_iter().filter(|it| !it.is_empty())).join("\n")
     }
 
-    fn render_with(&self, front_end: &dyn FrontEnd, length: Length) -> String {
-        let sections = [
-            self.header(front_end, length),
-            self.rows(front_end, length),
-            self.conclusion(front_end),
-        ];
-        Vec::from_iter(sections.into_iter().filter(|it| !it.is_empty())).join("\n")
+    const fn has_stopped_at_failure(&self) -> bool {
+        self.report.failed_runs > 0 && !self.keeps_going
     }
 
     /// Returns the sentence that follows the verdict.
@@ -114,18 +111,12 @@ impl SearchResult {
     pub fn reason(&self) -> String {
         let report = &self.report;
         let runs = pluralize(report.runs, "run");
-        let inconclusive = match report.inconclusive_runs {
-            0 => String::new(),
-            count => format!(", {count} inconclusive"),
-        };
-        let known = self.known_failures.iter();
-        let failing = known.filter(|it| it.status.is_failure());
         match self.verdict() {
             SearchVerdict::Pass => {
                 let unexpected =
                     if self.expected_violations.is_empty() { "" } else { "unexpected " };
                 let caveat = if self.has_few_runs() { " (weak evidence)" } else { "" };
-                format!("no {unexpected}failure in {runs}{inconclusive}{caveat}")
+                format!("no {unexpected}failure in {runs}{caveat}")
             }
             SearchVerdict::Inconclusive(reason) if report.runs == 0 => reason.to_string(),
             SearchVerdict::Inconclusive(InconclusiveReason::TooManyInconclusive(limit)) => {
@@ -135,16 +126,28 @@ impl SearchResult {
                     _ => format!(" of the {} with the stated deadlines", report.full_runs()),
                 };
                 format!(
-                    "no failure in {runs}, but {count} inconclusive, which is more than {limit}%{of}"
+                    "no failure in {runs}, but {count} left an assertion undecided, which is more \
+                     than {limit}%{of}"
                 )
             }
             SearchVerdict::Inconclusive(reason) => format!("no failure in {runs}, but {reason}"),
-            _ if report.failed_runs > 0 => {
-                format!("{} of {runs} failed{inconclusive}", report.failed_runs)
-            }
-            _ => match failing.count() {
-                1 => format!("1 known failure remains; no new failure in {runs}"),
-                count => format!("{count} known failures remain; no new failure in {runs}"),
+            _ => match report.first_failing_run {
+                Some(_) if self.keeps_going => format!("{} of {runs} failed", report.failed_runs),
+                Some(run) => {
+                    let failures = self.failures().into_iter().map(|it| it.failure.describe());
+                    format!("run {run} {}", Vec::from_iter(failures).join(" and "))
+                }
+                None => {
+                    let remaining = match self.remaining_failures() {
+                        1 => "1 known failure remains".to_owned(),
+                        count => format!("{count} known failures remain"),
+                    };
+                    if self.keeps_going {
+                        format!("{remaining}; no new failure in {runs}")
+                    } else {
+                        format!("{remaining}, so the search was skipped")
+                    }
+                }
             },
         }
     }
@@ -168,81 +171,126 @@ impl SearchResult {
         notes.map(|it| format_note(it.level, &it.describe(self.report.runs), &emphasize)).collect()
     }
 
-    fn header(&self, front_end: &dyn FrontEnd, length: Length) -> String {
+    fn header(&self, front_end: &dyn FrontEnd) -> String {
         let report = &self.report;
-        let seed = self.seed.map(|seed| format!("seed {seed}   ")).unwrap_or_default();
-        let varied = match self.varied {
-            Varied::Seed => "",
-            Varied::Faults => " with random faults",
-            Varied::FaultsAndSettings => " with random faults and settings",
-        };
-        let runs = format!("{seed}{}{varied}", pluralize(report.runs, "run"));
-        let title = front_end.emphasize(Emphasis::Title, &self.name);
-        let mut text = columns(&title, width(&self.name), &runs);
+        let mut title = front_end.emphasize(Emphasis::Title, &self.name);
+        title.extend(self.seed.map(|seed| format!("   seed {seed}")));
+        let mut checked = Vec::new();
+        for assertion in report.assertions.iter().filter(|it| it.is_decided) {
+            if self.verdict() == SearchVerdict::Pass && !checked.contains(&assertion.name) {
+                checked.push(assertion.name.clone());
+            }
+        }
+        if !checked.is_empty() {
+            title += &format!("   checked {}", checked.join(", "));
+        }
         let mut lines = Vec::new();
-        // Next to a failure, the coverage is of no interest.
-        let shows_coverage = report.failed_runs == 0 && report.runs > 0;
-        if shows_coverage {
-            lines.push(self.fault_shares());
-            if report.relaxed_runs > 0 {
-                let runs = pluralize(report.relaxed_runs, "run");
-                let undecided = match report.undecided_relaxed_runs {
-                    0 => String::new(),
-                    count => format!(", {count} undecided"),
-                };
-                lines.push(format!("longer or no deadlines: {runs} (walks, other workloads or durations){undecided}"));
+        // Next to a failure, the scope of the search is of no interest.
+        if report.failed_runs == 0 && report.runs > 0 {
+            lines.extend(self.families(front_end));
+            lines.extend(self.limits());
+            if front_end.is_verbose() {
+                lines.extend(self.coverage());
             }
-            let unnamed = self.untried_families.iter().filter(|it| !it.was_named);
-            lines.push(list("not tried", unnamed.map(|it| it.family.clone()), ", "));
         }
-        for named in self.untried_families.iter().filter(|it| it.was_named) {
-            lines.push(format!("not tried: {}, because {}", named.family, named.reason));
+        let lines = lines.iter().filter(|it| !it.is_empty()).map(|it| wrap("  ", it, "    "));
+        wrap("", &title, "    ") + &String::from_iter(lines) + &self.notes(front_end)
+    }
+
+    /// Lists the fault families that had an effect in some run, and the others.
+    fn families(&self, front_end: &dyn FrontEnd) -> Vec<String> {
+        if self.varied == Varied::Seed {
+            return vec!["not tried: random faults; only the seed varied".to_owned()];
         }
-        if shows_coverage {
-            lines.push(self.reached("rare", length, |name, runs| {
-                let is_rare = runs > 0 && runs.saturating_mul(RARITY) < report.runs;
-                is_rare.then(|| format!("{name} ({})", pluralize(runs, "run")))
-            }));
-            lines.push(
-                self.reached("never reached", length, |name, runs| {
-                    (runs == 0).then(|| name.into())
-                }),
-            );
-            if report.runs > 1 && report.common_fingerprint.is_some() {
-                lines.push("the runs are identical: the seed made no difference".to_owned());
-            }
+        let counts = &self.report.coverage.fault_families;
+        let names = FaultFamily::ALL.into_iter().map(|(name, _)| name.to_owned());
+        let (mut tried, mut untried): (Vec<_>, Vec<_>) =
+            names.partition(|it| counts.get(it).is_some_and(|runs| *runs > 0));
+        if front_end.is_verbose() {
+            tried = self.fault_shares();
+        }
+        tried.extend((self.varied == Varied::FaultsAndSettings).then(|| "other settings".into()));
+        let named = Vec::from_iter(self.untried_families.iter().filter(|it| it.was_named));
+        untried.retain(|name| named.iter().all(|it| it.family != *name));
+        let mut lines = vec![list("tried", tried, ", "), list("not tried", untried, ", ")];
+        lines.extend(
+            named.iter().map(|it| format!("not tried: {}, because {}", it.family, it.reason)),
+        );
+        lines
+    }
+
+    /// Lists the facts that weaken the evidence of the runs.
+    fn limits(&self) -> Vec<String> {
+        let report = &self.report;
+        let mut lines = Vec::new();
+        if report.fault_free_runs > 0 {
+            let runs = pluralize(report.fault_free_runs, "run");
+            let label = format!("checked only in the {runs} without random faults");
+            lines.push(list(&label, self.fault_free_assertions.clone(), ", "));
+        }
+        if report.unexercised_runs > 0 && self.verdict() == SearchVerdict::Pass {
+            let cause = match self.varied {
+                Varied::Seed => "there was",
+                _ if report.unexercised_runs_with_crash == report.unexercised_runs => {
+                    "a random crash left"
+                }
+                _ => "random faults left",
+            };
+            let scope = if report.assertions.len() > 1 { " for some assertions" } else { "" };
+            let runs = pluralize(report.unexercised_runs, "run");
+            lines.push(format!("in {runs}, {cause} nothing to check{scope}"));
+        }
+        lines.extend(self.settled_at.map(|at| {
+            format!("seven runs in eight ended early, because the scenario settles at {at}")
+        }));
+        if report.runs > 1 && report.common_fingerprint.is_some() {
+            lines.push("the runs are identical: the seed made no difference".to_owned());
+        }
+        lines
+    }
+
+    /// Lists the kinds of runs, and the parts of the protocol that few or no runs reached.
+    fn coverage(&self) -> Vec<String> {
+        let report = &self.report;
+        let mut lines = Vec::new();
+        if report.relaxed_runs > 0 {
+            let runs = pluralize(report.relaxed_runs, "run");
+            let undecided = match report.undecided_relaxed_runs {
+                0 => String::new(),
+                count => format!(", {count} undecided"),
+            };
+            lines.push(format!(
+                "longer or no deadlines: {runs} (walks, other workloads or durations){undecided}"
+            ));
         }
         if report.skipped_runs > 0 && self.varied != Varied::Seed {
             let skipped = pluralize(report.skipped_runs, "run");
             lines.push(format!("skipped: {skipped} with conflicting faults"));
         }
-        for line in lines.iter().filter(|it| !it.is_empty()) {
-            text += &wrap("  ", line, "    ");
-        }
-        text + &self.notes(front_end)
+        lines.push(self.reached("rare", |name, runs| {
+            let is_rare = runs > 0 && runs.saturating_mul(RARITY) < report.runs;
+            is_rare.then(|| format!("{name} ({})", pluralize(runs, "run")))
+        }));
+        lines.push(self.reached("never reached", |name, runs| (runs == 0).then(|| name.into())));
+        lines
     }
 
     /// Returns the share of the runs in which each fault family had an effect, the largest first.
-    fn fault_shares(&self) -> String {
+    fn fault_shares(&self) -> Vec<String> {
         let counts = &self.report.coverage.fault_families;
         let families = FaultFamily::ALL.iter().filter_map(|(name, _)| counts.get_key_value(*name));
-        let mut families = Vec::from_iter(families);
+        let mut families = Vec::from_iter(families.filter(|(_, runs)| **runs > 0));
         families.sort_by_key(|(_, runs)| Reverse(**runs));
         let share =
             |(name, runs): (&String, &u64)| match runs.saturating_mul(100) / self.report.runs {
-                0 if *runs > 0 => format!("{name} <1%"),
+                0 => format!("{name} <1%"),
                 percent => format!("{name} {percent}%"),
             };
-        Vec::from_iter(families.into_iter().map(share)).join(", ")
+        families.into_iter().map(share).collect()
     }
 
     /// Lists the message kinds and marks that `describe` selects by their numbers of runs.
-    fn reached(
-        &self,
-        label: &str,
-        length: Length,
-        describe: impl Fn(&str, u64) -> Option<String>,
-    ) -> String {
+    fn reached(&self, label: &str, describe: impl Fn(&str, u64) -> Option<String>) -> String {
         let coverage = &self.report.coverage;
         let select = |counts: &BTreeMap<String, u64>| {
             Vec::from_iter(counts.iter().filter_map(|(name, runs)| describe(name, *runs)))
@@ -254,12 +302,7 @@ impl SearchResult {
             [name] => format!("{noun} {name}"),
             names => format!("{noun}s {}", names.join(", ")),
         });
-        let line = list(label, named, "; ");
-        if length == Length::Full || width(&line) + 2 <= WIDTH {
-            return line;
-        }
-        let counts = groups.iter().map(|(noun, names)| pluralize(names.len() as u64, noun));
-        list(label, counts, " and ") + ", which the JSON report lists"
+        list(label, named.collect(), "; ")
     }
 
     /// Returns the middle of the report: the saved failures, the new failures, and the assertions
@@ -267,23 +310,10 @@ impl SearchResult {
     #[must_use]
     #[doc(hidden)]
     pub fn findings(&self, front_end: &dyn FrontEnd) -> String {
-        self.rows(front_end, Length::Full)
-    }
-
-    fn rows(&self, front_end: &dyn FrontEnd, length: Length) -> String {
-        let mut text = String::new();
-        for known in &self.known_failures {
-            let file = format!("known  {}", known.file);
-            text += &columns(&file, width(&file), &known.status.to_string());
-            let emphasize = |emphasis, text: &str| front_end.emphasize(emphasis, text);
-            text.extend(known.warning().map(|it| format_note(Level::Warning, &it, &emphasize)));
-        }
+        let mut text = self.known_lines(front_end);
         let mut rows = Vec::from_iter(self.failures().iter().map(|it| self.failure(it, front_end)));
         if rows.is_empty() && self.report.runs > 0 {
-            rows.extend(self.doubts(front_end, length));
-        }
-        for assertion in &self.unchecked_assertions {
-            rows.push(Row::doubt(assertion, "not checked under random faults"));
+            rows.extend(self.doubts(front_end));
         }
         let widths = rows.iter().map(|it| width(&it.subject));
         let aligned = widths.filter(|it| *it <= SUBJECT_WIDTH).max().unwrap_or_default();
@@ -310,6 +340,18 @@ impl SearchResult {
         text
     }
 
+    fn known_lines(&self, front_end: &dyn FrontEnd) -> String {
+        let mut text = String::new();
+        for known in &self.known_failures {
+            let file = format!("known  {}", known.file);
+            text += &columns(&file, width(&file), &known.status.to_string());
+            text.extend(known.message.iter().map(|it| wrap("  ", it, "    ")));
+            let emphasize = |emphasis, text: &str| front_end.emphasize(emphasis, text);
+            text.extend(known.warning().map(|it| format_note(Level::Warning, &it, &emphasize)));
+        }
+        text
+    }
+
     fn failure(&self, group: &FailureGroup, front_end: &dyn FrontEnd) -> Row {
         let frequency = |occurrences: &Occurrences| {
             let total = pluralize(self.report.runs, "run");
@@ -326,6 +368,7 @@ impl SearchResult {
             footer += &wrap("    ", &line, "      ");
         }
         match self.example(group) {
+            Some(Minimized { file: Some(_), .. }) if front_end.has_named_files() => (),
             Some(Minimized { file: Some(file), original, .. }) => {
                 footer += &format!("    minimized  {file}\n");
                 if original.is_some() {
@@ -346,42 +389,29 @@ impl SearchResult {
         }
     }
 
-    fn doubts(&self, front_end: &dyn FrontEnd, length: Length) -> Vec<Row> {
+    fn doubts(&self, front_end: &dyn FrontEnd) -> Vec<Row> {
+        let is_pass = self.verdict() == SearchVerdict::Pass;
         let mut rows = Vec::new();
-        let mut doubts = Vec::from_iter(&self.report.doubts);
-        let is_occasional = |(doubt, occurrences): &(Doubt, Occurrences)| {
-            matches!(doubt.kind, DoubtKind::NotExercised | DoubtKind::Undecided)
-                && occurrences.runs < self.report.full_runs()
-        };
-        let occasional = self.report.doubts.iter().filter(|it| is_occasional(it));
-        let subjects = BTreeSet::from_iter(occasional.clone().map(|(doubt, _)| &doubt.subject));
-        if length == Length::Abridged
-            && subjects.len() > 1
-            && let Some(first) = occasional.map(|(_, it)| it.first_run).min()
-        {
-            let detail = format!(
-                "not exercised or decided in some runs (first: {})",
-                front_end.name_run(first)
-            );
-            rows.push(Row::doubt(&pluralize(subjects.len() as u64, "assertion"), detail));
-            doubts.retain(|it| !is_occasional(it));
-        }
-        for (doubt, occurrences) in doubts {
+        for (doubt, occurrences) in &self.report.doubts {
+            // The header counts these runs.
+            if doubt.kind == DoubtKind::NotExercised && is_pass && !front_end.is_verbose() {
+                continue;
+            }
             let (problem, all) = match doubt.kind {
                 DoubtKind::NotExercised => ("not exercised", "any"),
                 DoubtKind::Undecided => ("not decided", "any"),
-                DoubtKind::DoesNotApply => ("does not apply", "any"),
-                DoubtKind::NeverFired => ("did not fire", "any"),
                 DoubtKind::TooManyFaulty => ("too many faulty nodes", "every"),
                 DoubtKind::Error => ("ended with an error", "every"),
             };
             let first = first_run(occurrences, front_end);
             let runs = match occurrences.runs {
                 runs if runs == self.report.full_runs() => format!("{all} run"),
-                1 => format!("1 run ({first})"),
-                _ => format!("some runs ({first})"),
+                runs => format!("{} ({first})", pluralize(runs, "run")),
             };
             rows.push(Row::doubt(&doubt.subject, format!("{problem} in {runs}")));
+        }
+        for assertion in self.report.assertions.iter().filter(|it| is_pass && !it.is_decided) {
+            rows.push(Row::doubt(&assertion.name, "not checked in any run"));
         }
         for name in self.report.unsatisfied_parts() {
             rows.push(Row::doubt(&format!("\"{name}\""), "not satisfied in any run".to_owned()));
@@ -404,10 +434,20 @@ impl SearchResult {
         let indent = " ".repeat(width(label) + 3);
         let reason = wrap(&indent, &self.reason(), &indent);
         let mut text = front_end.emphasize(verdict.emphasis(), label) + &reason[label.len()..];
+        if self.has_stopped_at_failure() {
+            let related = self.failures().into_iter().flat_map(|it| it.related_failures);
+            text.extend(
+                related.map(|(it, _)| wrap("  ", &format!("it also {}", it.describe()), "    ")),
+            );
+        }
         if self.known_failures.iter().any(|it| it.status != KnownStatus::Passes) {
             text += "  note: if a known failure is obsolete, delete its files\n";
         }
-        let command = self.inconclusive_run().and_then(|(run, _)| front_end.reproduce(run));
+        let has_file = |group| self.example(group).is_some_and(|it| it.file.is_some());
+        let is_unsaved = self.has_stopped_at_failure() && !self.failures().iter().all(has_file);
+        let unsaved_run = self.report.first_failing_run.filter(|_| is_unsaved);
+        let run = unsaved_run.or(self.inconclusive_run().map(|(run, _)| run));
+        let command = run.and_then(|it| front_end.reproduce(it));
         text.extend(command.map(|it| format!("reproduce  {it}\n")));
         text
     }
@@ -419,11 +459,8 @@ fn first_run(occurrences: &Occurrences, front_end: &dyn FrontEnd) -> String {
 }
 
 /// Returns `LABEL: ITEMS`, or an empty string if there are no items.
-fn list(label: &str, items: impl Iterator<Item = String>, separator: &str) -> String {
-    match &Vec::from_iter(items)[..] {
-        [] => String::new(),
-        items => format!("{label}: {}", items.join(separator)),
-    }
+fn list(label: &str, items: Vec<String>, separator: &str) -> String {
+    if items.is_empty() { String::new() } else { format!("{label}: {}", items.join(separator)) }
 }
 
 fn width(text: &str) -> usize {

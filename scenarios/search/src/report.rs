@@ -5,6 +5,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use format::{Assertion, AssertionKind};
 use run::report::NoteCounts;
 use serde::{Deserialize, Serialize};
 
@@ -21,6 +22,8 @@ pub(super) const FEW_RUNS: u64 = 50;
 pub struct SearchReport {
     /// Number of executed runs.
     pub runs: u64,
+    /// Number of runs without random faults.
+    pub fault_free_runs: u64,
     /// Number of runs with longer deadlines or none, such as random walks.
     pub relaxed_runs: u64,
     /// Number of those runs that ended before an assertion was decided.
@@ -31,6 +34,8 @@ pub struct SearchReport {
     pub inconclusive_runs: u64,
     /// Number of the inconclusive runs that decided every assertion that they exercised.
     pub unexercised_runs: u64,
+    /// Number of those runs in which a random fault crashed a node.
+    pub unexercised_runs_with_crash: u64,
     /// Number of runs that were skipped because their scenarios are invalid.
     pub skipped_runs: u64,
     /// The lowest number of a skipped run.
@@ -52,8 +57,11 @@ pub struct SearchReport {
     /// search never passes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_suspect: Option<(u64, String)>,
-    /// Whether the search checks at least one assertion.
+    /// Whether the runs with the search's faults check at least one assertion.
     pub has_assertions: bool,
+    /// The enabled assertions, in the order of the scenario.
+    #[doc(hidden)]
+    pub assertions: Vec<CheckedAssertion>,
     /// The goals that no run reached.
     pub unreached_goals: Vec<Goal>,
     /// The assertions that programs have declared, each with whether some run has satisfied it.
@@ -67,6 +75,29 @@ pub struct SearchReport {
     pub coverage: Coverage,
     /// Each distinct sequence of failures within one run, in ascending order.
     failure_patterns: Vec<(Vec<Failure>, Occurrences)>,
+}
+
+/// An assertion of a search.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CheckedAssertion {
+    /// The name of the property, or the text of any other assertion.
+    pub name: String,
+    /// Whether it held or was violated in some run.
+    pub is_decided: bool,
+}
+
+impl CheckedAssertion {
+    /// Returns an assertion before the first run.
+    #[must_use]
+    pub fn new(assertion: &Assertion) -> CheckedAssertion {
+        let name = match &assertion.kind {
+            AssertionKind::Always { property } | AssertionKind::Eventually { property, .. } => {
+                property
+            }
+            _ => &assertion.text,
+        };
+        CheckedAssertion { name: name.clone(), is_decided: false }
+    }
 }
 
 /// The runs in which a failure or a doubt occurred.
@@ -98,9 +129,10 @@ impl SearchReport {
     #[doc(hidden)]
     pub fn new(search: &Search<'_>) -> SearchReport {
         let scenario = search.scenario;
-
+        let enabled = scenario.expect.iter().filter(|it| it.is_enabled());
         SearchReport {
             has_assertions: scenario.expect.iter().any(|it| search.checks(it)),
+            assertions: enabled.map(CheckedAssertion::new).collect(),
             unreached_goals: search.goals(),
             coverage: Coverage::new(search),
             ..SearchReport::default()
@@ -111,6 +143,8 @@ impl SearchReport {
     #[doc(hidden)]
     pub fn add(&mut self, run: u64, trial: Trial) {
         self.runs += 1;
+        self.fault_free_runs += u64::from(!trial.has_random_faults);
+        self.add_decided(trial.decided);
         self.relaxed_runs += u64::from(trial.is_relaxed);
         let is_undecided = trial.doubts.iter().any(|it| it.kind == DoubtKind::Undecided);
         self.undecided_relaxed_runs += u64::from(trial.is_relaxed && is_undecided);
@@ -124,7 +158,10 @@ impl SearchReport {
         {
             self.inconclusive_runs += 1;
             let is_unexercised = trial.doubts.iter().all(|it| it.kind == DoubtKind::NotExercised);
-            self.unexercised_runs += u64::from(is_unexercised && !trial.has_hosting_error);
+            if is_unexercised && !trial.has_hosting_error {
+                self.unexercised_runs += 1;
+                self.unexercised_runs_with_crash += u64::from(trial.has_random_crash);
+            }
             if trial.has_hosting_error {
                 keep_lowest(&mut self.first_hosting_error, (run, reason.clone()));
             }
@@ -181,12 +218,18 @@ impl SearchReport {
         if self.runs == 0 {
             self.clone_from(other);
         } else if other.runs > 0 {
-            self.runs = self.runs.saturating_add(other.runs);
-            self.relaxed_runs = self.relaxed_runs.saturating_add(other.relaxed_runs);
-            self.undecided_relaxed_runs =
-                self.undecided_relaxed_runs.saturating_add(other.undecided_relaxed_runs);
-            self.inconclusive_runs = self.inconclusive_runs.saturating_add(other.inconclusive_runs);
-            self.unexercised_runs = self.unexercised_runs.saturating_add(other.unexercised_runs);
+            for (own, other) in [
+                (&mut self.runs, other.runs),
+                (&mut self.fault_free_runs, other.fault_free_runs),
+                (&mut self.relaxed_runs, other.relaxed_runs),
+                (&mut self.undecided_relaxed_runs, other.undecided_relaxed_runs),
+                (&mut self.inconclusive_runs, other.inconclusive_runs),
+                (&mut self.unexercised_runs, other.unexercised_runs),
+                (&mut self.unexercised_runs_with_crash, other.unexercised_runs_with_crash),
+            ] {
+                *own = own.saturating_add(other);
+            }
+            self.add_decided(other.assertions.iter().map(|it| it.is_decided));
             self.first_inconclusive = lowest(&self.first_inconclusive, &other.first_inconclusive);
             self.first_hosting_error =
                 lowest(&self.first_hosting_error, &other.first_hosting_error);
@@ -227,6 +270,12 @@ impl SearchReport {
         match patterns.binary_search_by(|(it, _)| it[..].cmp(failures)) {
             Ok(index) => patterns[index].1.merge(occurrences),
             Err(index) => patterns.insert(index, (failures.to_vec(), occurrences.clone())),
+        }
+    }
+
+    fn add_decided(&mut self, decided: impl IntoIterator<Item = bool>) {
+        for (assertion, is_decided) in self.assertions.iter_mut().zip(decided) {
+            assertion.is_decided |= is_decided;
         }
     }
 

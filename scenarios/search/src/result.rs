@@ -3,8 +3,8 @@
 use std::fmt;
 
 use derive_more::Display;
-use format::Assertion;
 use kernel::summary::pluralize;
+use kernel::time::SimDuration;
 use run::Verdict;
 use serde::{Deserialize, Serialize};
 
@@ -30,8 +30,12 @@ pub struct SearchResult {
     /// The selected fault families that do not apply to the scenario.
     #[doc(hidden)]
     pub untried_families: Vec<UntriedFamily>,
-    /// The assertions that the search skips, because they describe a run without random faults.
-    pub unchecked_assertions: Vec<String>,
+    /// The assertions that only the runs without random faults check.
+    pub fault_free_assertions: Vec<String>,
+    /// The time at which the scenario has settled, if most runs end then.
+    pub settled_at: Option<SimDuration>,
+    /// Whether the search continues after a failure.
+    pub keeps_going: bool,
     /// The properties that the scenario expects to be violated.
     pub expected_violations: Vec<String>,
     /// Maximum percentage of inconclusive runs in a search that passes.
@@ -179,6 +183,9 @@ pub enum InconclusiveReason {
     /// Random faults left this assertion unexercised in almost all runs.
     #[display("less than 10% of the runs exercised `{_0}`")]
     RarelyExercised(String),
+    /// Too few of the runs without random faults decided this assertion, which only they check.
+    #[display("too few runs without random faults decided `{_0}`")]
+    UndecidedWithoutFaults(String),
     /// No run reached this goal.
     #[display("no run {} `{}`", _0.verb(), _0.assertion)]
     UnreachedGoal(Goal),
@@ -195,12 +202,7 @@ impl SearchResult {
     pub(super) fn new(plan: &SearchPlan<'_>) -> SearchResult {
         let runs = plan.runs();
         let scenario = runs.scenario;
-        // The user can repeat an assertion of the scenario to have it checked.
-        let is_checked = |assertion: &Assertion| {
-            let mut checked = scenario.expect.iter().filter(|it| runs.checks(it));
-            checked.any(|it| it.kind == assertion.kind && it.scope == assertion.scope)
-        };
-        let unchecked = scenario.expect.iter().filter(|it| it.is_enabled() && !is_checked(it));
+        let fault_free = plan.fault_free_assertions.iter();
         SearchResult {
             name: scenario.name.clone(),
             seed: plan.seed,
@@ -211,7 +213,9 @@ impl SearchResult {
                 Some(_) => Varied::Faults,
             },
             untried_families: plan.untried_families(),
-            unchecked_assertions: unchecked.map(|it| it.text.clone()).collect(),
+            fault_free_assertions: fault_free.map(|it| it.text.clone()).collect(),
+            settled_at: plan.settled.as_ref().map(|it| it.stop.at),
+            keeps_going: plan.keeps_going,
             expected_violations: scenario.expect_violation.clone(),
             max_inconclusive: plan.max_inconclusive,
             report: SearchReport::new(&runs),
@@ -255,6 +259,8 @@ impl SearchResult {
         let unchecked = self.known_failures.iter().filter(|it| it.status != KnownStatus::Passes);
         // A random fault can leave nothing to check, for example by crashing the only sender.
         let excused_runs = if self.varied == Varied::Seed { 0 } else { report.unexercised_runs };
+        let has_fault_free_checks =
+            !self.fault_free_assertions.is_empty() && report.fault_free_runs > 0;
         Some(if let Some(gap) = &self.gap {
             InconclusiveReason::Incomplete(gap.clone())
         } else if let (Varied::Seed, Some(run)) = (self.varied, report.first_skipped_run) {
@@ -269,7 +275,7 @@ impl SearchResult {
             InconclusiveReason::Suspect(run)
         } else if let count @ 1.. = unchecked.count() {
             InconclusiveReason::UncheckedKnownFailures(count as u64)
-        } else if !report.has_assertions {
+        } else if !report.has_assertions && !has_fault_free_checks {
             InconclusiveReason::NoAssertions
         } else if report.full_runs() == 0 {
             InconclusiveReason::OnlyRelaxedRuns
@@ -283,9 +289,30 @@ impl SearchResult {
             && excused_runs > 0
         {
             InconclusiveReason::RarelyExercised(assertion.to_owned())
+        } else if let Some(assertion) = self.undecided_without_faults() {
+            InconclusiveReason::UndecidedWithoutFaults(assertion.to_owned())
         } else {
             InconclusiveReason::UnreachedGoal(report.unreached_goals.first()?.clone())
         })
+    }
+
+    /// Returns an assertion that only the runs without random faults check, and on which a search
+    /// of only those runs would be inconclusive.
+    fn undecided_without_faults(&self) -> Option<&str> {
+        let total = self.report.fault_free_runs;
+        let is_undecided = |assertion: &&String| {
+            let doubts = self.report.doubts.iter().filter(|(it, _)| it.subject == **assertion);
+            let runs = doubts.map(|(_, it)| it.runs).fold(0, u64::saturating_add);
+            runs > 0 && runs == total
+                || runs.saturating_mul(100) > self.max_inconclusive.saturating_mul(total)
+        };
+        self.fault_free_assertions.iter().find(is_undecided).map(String::as_str)
+    }
+
+    /// Returns the number of saved failures that still fail.
+    #[must_use]
+    pub fn remaining_failures(&self) -> u64 {
+        self.known_failures.iter().filter(|it| it.status.is_failure()).count() as u64
     }
 
     /// Returns the run that shows why the search is inconclusive, with the details if it has any.
@@ -298,6 +325,7 @@ impl SearchResult {
             InconclusiveReason::Suspect(_) => &self.report.first_suspect,
             InconclusiveReason::AllInconclusive
             | InconclusiveReason::TooManyInconclusive(_)
+            | InconclusiveReason::UndecidedWithoutFaults(_)
             | InconclusiveReason::RarelyExercised(_) => &self.report.first_inconclusive,
             _ => return None,
         };

@@ -33,6 +33,33 @@ pub struct Search<'h> {
 /// combination because each new one needs extra runs to calibrate the fault generator.
 pub(super) const RUNS_PER_COMBINATION: u64 = 10;
 
+/// The faults and the length of one run of a search.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum RunKind {
+    /// The run has only the scenario's own faults, and takes the full time.
+    FaultFree,
+    /// The run has the search's random faults, if there are any, and takes the full time.
+    Full,
+    /// The run has those faults, and ends once it has settled.
+    Settled,
+}
+
+/// Returns whether an assertion must hold under random faults. Metric and `outputs` assertions need
+/// not, nor the properties that the protocol guarantees only in fault-free runs, unless they come
+/// from the command line.
+pub(super) fn is_checked_under_faults(scenario: &Scenario, assertion: &Assertion) -> bool {
+    let needs_fault_free_run = match &assertion.kind {
+        AssertionKind::Outputs(_)
+        | AssertionKind::Metric { .. }
+        | AssertionKind::Recovery { .. } => true,
+        AssertionKind::Always { property } | AssertionKind::Eventually { property, .. } => {
+            scenario.protocol.entry.info.fault_free_only.contains(&property.as_str())
+        }
+        AssertionKind::Sometimes { .. } => false,
+    };
+    !needs_fault_free_run || assertion.origin == AssertionOrigin::CommandLine
+}
+
 /// The assertions that one run checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Checks {
@@ -72,24 +99,11 @@ pub(super) struct Combination {
 }
 
 impl Search<'_> {
-    /// Returns whether the search checks this assertion.
-    ///
-    /// If the search injects faults, it skips metric and `outputs` assertions, and the properties
-    /// that the protocol guarantees only in fault-free runs. It never skips an assertion from the
-    /// command line.
+    /// Returns whether these runs check an assertion.
     #[must_use]
     pub fn checks(&self, assertion: &Assertion) -> bool {
-        let needs_fault_free_run = match &assertion.kind {
-            AssertionKind::Outputs(_)
-            | AssertionKind::Metric { .. }
-            | AssertionKind::Recovery { .. } => true,
-            AssertionKind::Always { property } | AssertionKind::Eventually { property, .. } => {
-                self.scenario.protocol.entry.info.fault_free_only.contains(&property.as_str())
-            }
-            AssertionKind::Sometimes { .. } => false,
-        };
-        let is_skipped = self.chaos.is_some() && needs_fault_free_run;
-        assertion.is_enabled() && (!is_skipped || assertion.origin == AssertionOrigin::CommandLine)
+        assertion.is_enabled()
+            && (self.chaos.is_none() || is_checked_under_faults(self.scenario, assertion))
     }
 
     /// Returns whether a run with these checks evaluates an assertion.
@@ -157,7 +171,7 @@ impl Search<'_> {
             | AssertionKind::Metric { .. }
             | AssertionKind::Recovery { .. } => false,
         };
-        let checked = self.scenario.expect.iter().filter(|it| self.checks(it));
+        let checked = self.scenario.expect.iter().filter(|it| it.is_enabled());
         let goal =
             |it: &Assertion| Goal { assertion: it.text.clone(), is_violation: expects_violation };
         checked.filter(is_goal).map(goal).collect()
@@ -250,7 +264,7 @@ impl Search<'_> {
         let may_delay_messages = injects(&[Delays, Losses, Partitions, Pauses, TargetedDelays])
             || self.scenario.protocol.entry.required_links == LinkGuarantee::FairLoss;
         // The families in the scenario are its model, whereas those of a command are only a focus.
-        let may_delay_timers = self.scenario.chaos().is_none_or(|it| it.families.contains(&Pauses))
+        let may_delay_timers = self.scenario.chaos.families.contains(&Pauses)
             || injects(&[Pauses]) && self.chaos.is_some()
             || self.chaos.is_some_and(|it| it.timers.is_empty());
         let keeps_timing = !may_delay_messages || !may_delay_timers;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use engine::sim::StopReason;
-use format::{AssertionClass, Scenario};
+use format::{Assertion, AssertionClass, Scenario};
 use kernel::time::{SimDuration, SimTime};
 use run::report::NoteCounts;
 use run::{AssertionResult, AssertionStatus, Run, RunOptions, format_instant};
@@ -23,12 +23,18 @@ pub struct Trial {
     pub seed: u64,
     /// The fingerprint of the run.
     pub fingerprint: u64,
-    /// The number of events.
+    /// The number of events, including those after `stop.at`.
     pub events: u64,
     /// The virtual time at the end.
     pub duration: SimDuration,
     /// Whether the run had longer deadlines or none. It can fail, but is never inconclusive.
     pub is_relaxed: bool,
+    /// Whether the search added faults to the run.
+    pub has_random_faults: bool,
+    /// Whether one of those faults crashed a node.
+    pub has_random_crash: bool,
+    /// For each enabled assertion, whether it held or was violated.
+    pub decided: Vec<bool>,
     /// The failures of the run.
     pub failures: Vec<Failure>,
     /// The number of events up to the first violation, or the total number of events if no event
@@ -72,10 +78,6 @@ pub enum DoubtKind {
     NotExercised,
     /// The run ended before the assertion could be decided.
     Undecided,
-    /// In a strict search, faults waived all obligations of the assertion.
-    DoesNotApply,
-    /// In a strict search, the fault never fired.
-    NeverFired,
     /// More nodes were faulty than the protocol tolerates.
     TooManyFaulty,
     /// The nodes' programs could not be simulated to the end.
@@ -98,14 +100,22 @@ impl Trial {
         }
         // A run has one result for each enabled assertion, in order.
         let enabled = search.scenario.expect.iter().filter(|it| it.is_enabled());
-        let checked = enabled.zip(&run.assertions).filter(|(it, _)| search.evaluates(it, checks));
+        let checked =
+            enabled.clone().zip(&run.assertions).filter(|(it, _)| search.evaluates(it, checks));
         let results = Vec::from_iter(checked.map(|(_, result)| result));
         let goals = results.iter().filter(|it| is_goal(it) && it.is_as_expected());
         let violations = run.assertions.iter().filter_map(AssertionResult::violating_event);
+        let is_decided = |(assertion, result): (&Assertion, &AssertionResult)| {
+            search.evaluates(assertion, checks)
+                && (result.status == AssertionStatus::Held || result.is_violation())
+        };
         let mut trial = Trial {
             seed: scenario.seed,
             fingerprint: run.fingerprint,
-            events: run.metrics.events,
+            events: run.continuation.map_or(run.metrics.events, |it| it.events),
+            has_random_faults: search.chaos.is_some(),
+            has_random_crash: search.chaos.is_some_and(|it| it.has_added_crash(run)),
+            decided: enabled.zip(&run.assertions).map(is_decided).collect(),
             is_cut_short: run.stop_reason.is_cut_short(),
             duration: SimDuration::from_nanos(run.metrics.virtual_time_ns),
             is_relaxed: checks != Checks::All,
@@ -114,7 +124,7 @@ impl Trial {
             reached_goals: goals.map(|it| it.text.clone()).collect(),
             parts: results.iter().flat_map(|it| it.parts.clone()).collect(),
             notes: NoteCounts::of_run(&notes),
-            reached: Reached::new(search.scenario, scenario, run),
+            reached: Reached::new(search, scenario, run),
             ..Trial::default()
         };
         if search.chaos.is_some_and(|it| !it.is_within_fault_model(run)) {
@@ -126,7 +136,7 @@ impl Trial {
                 matches!(it.kind, FailureKind::Panic(_) | FailureKind::Nondeterminism)
             });
         }
-        trial.add_doubts(scenario, run, &results, options.strict);
+        trial.add_doubts(scenario, run, &results);
         if trial.is_relaxed && !trial.has_hosting_error {
             trial.inconclusive = None;
         }
@@ -155,34 +165,20 @@ impl Trial {
         }
     }
 
-    fn add_doubts(
-        &mut self,
-        scenario: &Scenario,
-        run: &Run,
-        results: &[&AssertionResult],
-        is_strict: bool,
-    ) {
+    fn add_doubts(&mut self, scenario: &Scenario, run: &Run, results: &[&AssertionResult]) {
         let implied = scenario.protocol.entry.info.implied_property;
         for result in results.iter().filter(|it| !is_goal(it)) {
-            let kind = match result.status {
-                AssertionStatus::DoesNotApply if is_strict => DoubtKind::DoesNotApply,
-                _ if result.is_as_expected() || result.is_violation() => continue,
-                AssertionStatus::NotExercised => DoubtKind::NotExercised,
-                _ => DoubtKind::Undecided,
-            };
+            if result.is_as_expected() || result.is_violation() {
+                continue;
+            }
+            let is_unexercised = result.status == AssertionStatus::NotExercised;
+            let kind = if is_unexercised { DoubtKind::NotExercised } else { DoubtKind::Undecided };
             self.doubt(&result.text, kind, || {
                 format!("`{}` {}; {}", result.text, result.detail, describe_end(run))
             });
             if Some(result.subject.as_str()) == implied && kind == DoubtKind::Undecided {
                 self.inconclusive = Some(result.detail.clone());
                 self.is_suspect = true;
-            }
-        }
-        if is_strict {
-            for fault in run.faults.iter().filter(|it| it.is_vacuous()) {
-                self.doubt(&fault.id, DoubtKind::NeverFired, || {
-                    format!("{} never fired", fault.id)
-                });
             }
         }
         if let Some(message) = run.hosting_error() {

@@ -303,11 +303,6 @@ impl Plan {
                         self.warnings.push(diagnostic);
                     }
                 }
-                if let Some(warning) =
-                    scenario.unused_chaos_warning().filter(|it| !self.warnings.contains(it))
-                {
-                    self.warnings.push(warning);
-                }
                 if let Some(axis) = find_overridden_axis(&base.sweep.axes, values, &scenario) {
                     let title =
                         format!("`{}` is both a sweep axis and set to a single value", axis.name);

@@ -41,7 +41,7 @@ def main():
     print("| Class | Messages per run | Stormglass | anysystem | Ratio |\n| --- | --: | --: | --: | --: |")
     for name, multicasts, runs in CASES:
         node = f'--set=protocol.node="eager.py:{name}"'
-        ours = [stormglass, "check", HERE / "eager.ron", "-q", "-j1", f"--seeds={runs}", f"-pm={multicasts}", node]
+        ours = [stormglass, "check", HERE / "eager.ron", "--chaos=none", "-q", "-j1", f"--seeds={runs}", f"-pm={multicasts}", node]
         theirs = [bench, "python-peer", HERE / "peer.py", name, runs, multicasts]
         with tempfile.TemporaryDirectory() as directory:
             rates = [[runs / cpu_seconds(command, directory) for command in (ours, theirs)] for _ in range(ROUNDS)]

@@ -19,8 +19,9 @@ const STRIDE: usize = 8;
 
 /// Parses a scenario again with additional faults. Returns `None` if the faults make it invalid.
 pub fn with_faults(path: &Path, scenario: &Scenario, extra_faults: &[&str]) -> Option<Scenario> {
-    let scripted_faults = scenario.faults.iter().filter(|fault| fault.kind.chaos().is_none());
-    let faults: Vec<String> = scripted_faults
+    let faults: Vec<String> = scenario
+        .faults
+        .iter()
         .map(|fault| fault.to_string())
         .chain(extra_faults.iter().map(ToString::to_string))
         .collect();

@@ -104,7 +104,6 @@ fn disk_faults_lose_writes_or_stop_the_process() {
     };
     let line = |text: &str| Some(text.to_owned());
     assert_eq!(restart_with(DiskFault::LosesWrites(2)), (line("incarnation 2 with [1]"), 2));
-    assert_eq!(restart_with(DiskFault::TornWrite), (line("incarnation 2 with [1, 2]"), 1));
     // A process whose write fails stops and is not restarted.
     assert_eq!(restart_with(DiskFault::Full(2)), (None, 1));
     assert_eq!(restart_with(DiskFault::Fails(Probability::ALWAYS)), (None, 1));

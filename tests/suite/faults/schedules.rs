@@ -3,7 +3,7 @@
 use builtin::builtin_registry;
 use engine::sim::{FaultDuration, Setup, Trigger};
 use engine::trace::{FaultNumber, TraceEventKind};
-use format::{FaultEnd, FaultStart, Overrides, Sources, fault_kinds, read};
+use format::{FaultEnd, Overrides, Sources, fault_kinds, read};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use run::{Run, RunOptions, Verdict};
@@ -23,7 +23,6 @@ const KINDS: &[&str] = &[
     "Eavesdrop(from: N",
     "SlowDisk(node: N, latency: 3ms",
     "LostWrites(node: N, writes: 2",
-    "TornWrite(node: N",
     "FullDisk(node: N, capacity: 64B",
     "FailingDisk(node: N, p: 0.3",
     "Skew(node: N, by: 50ms",
@@ -59,8 +58,7 @@ fn events(run: &Run) -> Vec<(u64, u32, &'static str, u64)> {
 fn every_kind_that_can_repeat_is_generated() {
     for (name, info) in fault_kinds() {
         let can_repeat =
-            !matches!(info.end, FaultEnd::Never | FaultEnd::Window | FaultEnd::Downtime)
-                && info.start != FaultStart::AtStart;
+            !matches!(info.end, FaultEnd::Never | FaultEnd::Window | FaultEnd::Downtime);
         let is_listed = KINDS.iter().any(|kind| kind.starts_with(&format!("{name}(")));
         assert_eq!(is_listed, can_repeat, "{name}");
     }

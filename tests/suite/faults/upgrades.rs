@@ -15,7 +15,7 @@ use registry::Registry;
 use run::report::Note;
 use run::testing::parse;
 use run::{RunOptions, evaluate};
-use search::{Chaos, Search};
+use search::{Chaos, FaultFamily, Search};
 
 use crate::search::scenario_loader;
 
@@ -243,11 +243,11 @@ fn a_rollout_never_has_two_nodes_down() {
 #[test]
 fn a_search_varies_times_and_orders_but_not_the_sequence_of_versions() {
     let faults = r#"Upgrade(Random(4), {"protocol.a": 1}, at: 100ms, for: 10ms),
-        Upgrade(0..=2, {"protocol.b": 1}, at: 200ms, for: 10ms), Chaos(only: [Pauses])"#;
+        Upgrade(0..=2, {"protocol.b": 1}, at: 200ms, for: 10ms)"#;
     let registry = registry();
     let scenario = &parse(&registry, &text(faults));
     let sources = Sources::new();
-    let chaos = Chaos::new(scenario, scenario.chaos().expect("the scenario should have `Chaos`"));
+    let chaos = Chaos::for_families(scenario, &[FaultFamily::Pauses], None);
     let search = Search {
         loader: scenario_loader(&sources, registry.entries()),
         scenario,
@@ -292,8 +292,8 @@ fn a_saved_run_of_a_search_keeps_its_upgrades(seeds: u64) {
             let drain = rng.random_range(0..2);
             faults += &format!("Upgrade({node}, at: {stage}00ms, for: 5ms, drain: {drain}ms),");
         }
-        let scenario = &parse(&registry, &text(&(faults + "Chaos(only: [Pauses])")));
-        let chaos = Chaos::new(scenario, scenario.chaos().expect("`Chaos` should be present"));
+        let scenario = &parse(&registry, &text(&faults));
+        let chaos = Chaos::for_families(scenario, &[FaultFamily::Pauses], None);
         let loader = scenario_loader(&sources, registry.entries());
         let search = Search { loader, scenario, chaos: Some(&chaos) };
         let saved = search.scenario(seed).expect("the run should be valid").resolved_text();

@@ -23,6 +23,7 @@ const GRAMMAR: &[(&str, &[&str])] = &[
             "(name: \"s\", seed: <count>, nodes: 8, protocol: ReliableLink, {topology: Star(center: <node>), \
         routing: ShortestPath,} network: (<network>), {timing: PartiallySynchronous(<long>, <time>),} \
         workload: [<entry>, {<entry>}], faults: [<fault>, {<fault>}], \
+        {chaos: ({only: [Pauses, Disks],} {except: [Disks],} {faulty: 1}),} \
         stop: (at: 300ms, {when: Never,} {events: 3000,} {memory: 1GiB}))",
         ],
     ),
@@ -72,7 +73,6 @@ const GRAMMAR: &[(&str, &[&str])] = &[
             "Eavesdrop({from: <set>,} {to: <set>,} <period>)",
             "SlowDisk(<set>, <delay>, <period>)",
             "LostWrites(<set>, <count>, <period>)",
-            "TornWrite(<set>, <period>)",
             "FullDisk(<set>, 4100B, <period>)",
             "FailingDisk(<set>, <p>, <period>)",
             "Skew(<set>, by: {-}<time>, <period>)",
@@ -86,7 +86,6 @@ const GRAMMAR: &[(&str, &[&str])] = &[
             "Bridge(<node>, <start>, {<end>})",
             "MajorityRing(<start>, {<end>})",
             "Isolate(<set>, <start>, {<end>})",
-            "Chaos({only: [Pauses, Disks],} {except: [Disks],} {faulty: 1})",
         ],
     ),
     (
@@ -196,6 +195,7 @@ fn a_written_scenario_keeps_its_values_and_its_fingerprint(count: usize) {
         assert_eq!(copy.network, original.network, "{text}");
         assert_eq!(copy.workload, original.workload, "{text}");
         assert_eq!(copy.faults, original.faults, "{text}");
+        assert_eq!(copy.chaos, original.chaos, "{text}");
         assert_eq!((&copy.timing, copy.stop), (&original.timing, original.stop), "{text}");
         assert_eq!(fingerprint(&scenario(&original.text())), fingerprint(&original), "{text}");
         missing.retain(|name| original.faults.iter().all(|it| it.kind.name() != *name));

@@ -84,9 +84,8 @@ fn faults_and_workload_entries_share_their_timing_fields() {
     for path in paths.chain(["scenario.workload".to_owned()]) {
         let fields = children(&all, &path);
         let has = |name| fields.contains(&name);
-        // A drift and a Byzantine behavior describe a node for the whole run, and `Chaos`
-        // configures a search.
-        let is_permanent = ["Drift", "Byzantine", "Chaos"].iter().any(|it| path.ends_with(it));
+        // A drift and a Byzantine behavior describe a node for the whole run.
+        let is_permanent = ["Drift", "Byzantine"].iter().any(|it| path.ends_with(it));
         assert!(has("at") || is_permanent, "{path} cannot start");
         // The `for` of an upgrade applies to each of its targets in turn.
         let has_one_period = has("for") && !path.ends_with("Upgrade");

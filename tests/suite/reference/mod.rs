@@ -508,13 +508,17 @@ fn compare_checkers(mutations: u32, enough: u64, seeds: fn(&Scenario) -> u64) {
     comparison.assert_complete();
 }
 
+fn is_for_search(scenario: &Scenario) -> bool {
+    scenario.name.starts_with("chaos-") || scenario.name_and_variant().0 == "extra"
+}
+
 #[test]
 fn online_checkers_agree_with_the_reference() {
-    compare_checkers(3, 2, |scenario| 2 * u64::from(scenario.chaos().is_some()));
+    compare_checkers(3, 2, |scenario| 2 * u64::from(is_for_search(scenario)));
 }
 
 #[test]
 #[ignore = "slow: random faults in every scenario, and many more mutations"]
 fn online_checkers_agree_with_the_reference_on_many_histories() {
-    compare_checkers(30, u64::MAX, |scenario| if scenario.chaos().is_some() { 20 } else { 1 });
+    compare_checkers(30, u64::MAX, |scenario| if is_for_search(scenario) { 20 } else { 1 });
 }

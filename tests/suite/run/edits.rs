@@ -115,12 +115,7 @@ fn an_edit_changes_no_earlier_event((max_events, stride): (u64, usize)) {
     let mut failures = Vec::new();
     for tested in library_runs(max_events).step_by(stride) {
         let t = (tested.run.metrics.virtual_time_ns / 3).max(1_000);
-        // `Chaos` samples its faults from a run of the whole scenario.
-        let has_chaos = tested.scenario.faults.iter().any(|it| it.kind.chaos().is_some());
         let Some(base) = with_random_entries(tested, t) else { continue };
-        if has_chaos {
-            continue;
-        }
         let expected = events(&base);
         for (effective, set) in edits(&base, t) {
             let Some(scenario) = edited(tested, &base, std::slice::from_ref(&set)) else {

@@ -167,14 +167,14 @@ fn chaos_injects_only_supported_faults() {
     let registry = Registry::new().with::<BlackBox>();
     for nodes in [1, 3] {
         let mut sources = Sources::new();
-        let text = format!(r#"(name: "s", nodes: {nodes}, protocol: BlackBox, faults: [Chaos()])"#);
+        let text = format!(r#"(name: "s", nodes: {nodes}, protocol: BlackBox)"#);
         let file = sources.add("s.ron", text);
         let parsed = read(&sources, file, &Overrides::default(), registry.entries());
         let scenario = &parsed.scenario.unwrap();
         let search = Search {
             loader: scenario_loader(&sources, registry.entries()),
             scenario,
-            chaos: Some(&Chaos::new(scenario, scenario.chaos().unwrap())),
+            chaos: Some(&Chaos::new(scenario, &scenario.chaos)),
         };
         let faults = (0..60).flat_map(|seed| {
             search.scenario(seed).expect("the faults should be valid").environment.faults

@@ -209,7 +209,7 @@ fn a_minimized_failure_passes_with_the_corrected_protocol() {
         workload: [(at: "10ms", node: 0, do: Propose("a")), (at: "100ms", node: 2, do: Propose("b"))]"#,
     );
     for seed in 0..3 {
-        let faults = RandomFaults { defaults_to_all: true, ..RandomFaults::default() };
+        let faults = RandomFaults::default();
         let mut plan = SearchPlan::new(loader, &base).with_faults(&faults).unwrap();
         plan.seed = Some(seed);
         let text = search(&plan, &()).minimized.remove(0).scenario;
@@ -229,7 +229,7 @@ fn the_default_number_of_runs_falls_with_their_work() {
         let scenario = scenario(&format!(
             r#"nodes: 3, protocol: Raft, stop: (at: "{seconds}s", when: Never)"#
         ));
-        Search { loader, scenario: &scenario, chaos: None }.default_seeds().count()
+        SearchPlan::new(loader, &scenario).default_seeds().count()
     };
     assert!((5..=20).contains(&(runs(2) / runs(20))), "{} and {}", runs(2), runs(20));
     assert_eq!(runs(2), runs(2));

@@ -39,7 +39,6 @@ const FAULTS: &[(&str, bool)] = &[
     ("Omission(node: N, send: 0.3, receive: 0.2)", true),
     (r#"SlowDisk(node: N, latency: Uniform(min: "1ms", max: "4ms"))"#, true),
     ("LostWrites(node: N, writes: 2)", true),
-    ("TornWrite(node: N)", true),
     (r#"FullDisk(node: N, capacity: "64B")"#, true),
     ("FailingDisk(node: N, p: 0.3)", true),
     ("Drift(node: N, ppm: -20000)", true),
@@ -58,7 +57,7 @@ const SCENARIOS: &[(&str, &str)] = &[
     (
         r#"protocol: Raft, network: (latency: "1ms", loss: 0.01), stop: (at: "3s", when: Never),
         workload: [(every: "10ms", until: "1s", node: Random(count: 2), do: Append("c"))],
-        faults: [Pause(node: 4, at: "100ms", for: "30ms", every: "250ms", until: "2s"), Chaos()]"#,
+        faults: [Pause(node: 4, at: "100ms", for: "30ms", every: "250ms", until: "2s")]"#,
         r#"Append("c")"#,
     ),
     (
@@ -151,10 +150,7 @@ fn a_recording_repeats_the_scripted_run(seeds: u64) {
         }
     }
     let others = Vec::from_iter(fault_kinds().map(|it| it.0).filter(|it| !injected.contains(it)));
-    assert_eq!(
-        others,
-        ["Kill", "CorruptFile", "Join", "Churn", "Byzantine", "Eavesdrop", "Skew", "Chaos"]
-    );
+    assert_eq!(others, ["Kill", "CorruptFile", "Join", "Churn", "Byzantine", "Eavesdrop", "Skew"]);
 }
 
 in_both_tiers!(a_recording_repeats_the_scripted_run, 3, 400);
@@ -204,7 +200,7 @@ fn a_violation_is_explained_and_is_in_the_recording() {
         sim.request(NodeId(1), r#"Append("b")"#);
     });
     assert!(message.starts_with("✘ always single_leader"), "{message}");
-    for part in ["the run failed with seed 3", "minimized", "also log_agreement"] {
+    for part in ["the run failed with seed 3", "minimized", "also violates log_agreement"] {
         assert!(message.contains(part), "{message}");
     }
     assert_eq!(
@@ -317,13 +313,13 @@ fn a_script_and_a_search_agree_on_panics_and_nondeterminism() {
     let report = Check::new::<Panics>(&path).without_random_faults().run().unwrap();
     assert_eq!(report.verdict, Verdict::Panicked);
     for text in [script, report.text] {
-        assert!(text.contains("PANICKED   1 of 1 run failed"), "{text}");
+        assert!(text.contains("PANICKED   run 1 ends with an error"), "{text}");
     }
     let (script, _) = failure(|_| simulate::<Drifts>(with_protocol("Drifts"), [1], |_| ()));
     let report = Check::new::<Drifts>(&path).without_random_faults().run().unwrap();
     assert_eq!(report.verdict, Verdict::Nondeterministic);
     for text in [script, report.text] {
-        assert!(text.contains("NONDETERMINISM   1 of 1 run failed"), "{text}");
+        assert!(text.contains("NONDETERMINISM   run 1 differs from its repetition"), "{text}");
     }
 }
 

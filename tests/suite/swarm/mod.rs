@@ -18,15 +18,15 @@ use search::{Chaos, Search, SearchSeeds};
 use crate::golden::{library_runs, run_prefixes};
 use crate::search::{never_cancel, scenario_loader};
 
-/// Calls `test` for each library scenario that contains `Chaos(..)`. The search passed to `test`
+/// Calls `test` for each library scenario in the directory `chaos`. The search passed to `test`
 /// varies both settings and faults.
 fn for_each_search(mut test: impl FnMut(&Search<'_>)) {
     // Creating a generator takes several runs, so all tests share the generators.
     static GENERATORS: LazyLock<Vec<(&Scenario, Chaos)>> = LazyLock::new(|| {
         let mut generators = Vec::new();
         for scenario in run_prefixes().iter().map(|library_run| &library_run.scenario) {
-            if let Some(settings) = scenario.chaos() {
-                generators.push((scenario, Chaos::new(scenario, settings).vary_settings()));
+            if scenario.name.starts_with("chaos-") {
+                generators.push((scenario, Chaos::new(scenario, &scenario.chaos).vary_settings()));
             }
         }
         generators

@@ -69,7 +69,7 @@ impl Sample {
 
     /// Runs a modified scenario. Returns `None` if it is invalid, or if the protocol panics.
     pub fn edited(&self, edit: Edit) -> Option<Sample> {
-        let scripted = self.scenario.faults.iter().filter(|it| it.kind.chaos().is_none());
+        let scripted = self.scenario.faults.iter();
         let faults = Vec::from_iter(scripted.map(|it| it.to_string()).chain(edit.faults));
         let mut sets = vec![format!("faults=[{}]", faults.join(", "))];
         if !edit.expect.is_empty() {

@@ -4,7 +4,7 @@
 //! 2. Raising `within` never adds a violation.
 //! 3. A fault that never fires changes no property's result.
 //! 4. A restart before the first request hides no planted bug.
-//! 5. Correct protocols pass `--chaos`, and finite flapping of any length.
+//! 5. Correct protocols pass random faults, and finite flapping of any length.
 //! 6. A protocol without outputs never passes through waivers.
 //! 7. Opened = met + violated + waived + open. `accounting.rs` tests this.
 //! 8. A single-owner property fails exactly if it fails for some one-node scope.
@@ -231,12 +231,11 @@ in_both_tiers!(an_early_restart_hides_no_bug, &super::REGULAR, &super::SLOW);
 fn correct_protocols_pass_chaos_and_flapping() {
     let sources = Sources::new();
     let mut tally = Tally::default();
-    for tested in run_prefixes() {
-        let Some(settings) = tested.scenario.chaos() else { continue };
+    for tested in run_prefixes().iter().filter(|it| it.scenario.name.starts_with("chaos-")) {
         let search = Search {
             loader: scenario_loader(&sources, builtin_registry().entries()),
             scenario: &tested.scenario,
-            chaos: Some(&Chaos::new(&tested.scenario, settings)),
+            chaos: Some(&Chaos::new(&tested.scenario, &tested.scenario.chaos)),
         };
         search.run(&SearchSeeds::unsharded(1, 10), 1, &never_cancel, &mut |trial| {
             let scenario = search.scenario(trial.seed).expect("the faults should be valid");

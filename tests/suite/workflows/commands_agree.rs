@@ -33,7 +33,7 @@ fn holds(tier: Tier) {
 }
 
 fn compare(project: &mut Project, mistake: &str, has_nodes: bool) -> Result<(), String> {
-    // The first run of a search has the seed 1.
+    // The first run of a search has the seed 1, and no random faults.
     let run = project.report(&[mistake, "--seed=1", "--junit=run.xml"])?;
     let check = ["check", FILE, mistake, "--seeds=1", "--junit=check.xml"];
     let check = project.json(&check)?["scenarios"][0].take();
@@ -79,7 +79,7 @@ fn check_proof(project: &mut Project) -> Result<(), String> {
     if proven.is_empty() {
         return Ok(());
     }
-    let search = ["check", FILE, "--chaos=crashes", "--seeds=30"];
+    let search = ["check", FILE, "--chaos=crashes", "--seeds=30", "--keep-going"];
     let result = project.json(&[&search[..], &model].concat())?;
     let failures = result["scenarios"][0]["failures"].as_array().ok_or("`check` has no result")?;
     match failures.iter().find(|it| proven.contains(&text(&it["property"]))) {

@@ -1,11 +1,11 @@
-//! Law 1: a correct protocol passes `run`, `check --chaos` and a sweep of the nodes. No command is
+//! Law 1: a correct protocol passes `run`, `check` and a sweep of the nodes. No command is
 //! inconclusive as a whole.
 
 use super::project::FILE;
 use super::{Outcome, Tier, check_law};
 
 /// Maximum length of the report of a template's search, so that users read all of it.
-const LINES_MAX: usize = 15;
+const LINES_MAX: usize = 12;
 
 fn holds(tier: Tier) {
     check_law(tier, |input, project| {
@@ -17,7 +17,7 @@ fn holds(tier: Tier) {
         project.pass(&["run", FILE])?;
         // Each false suspicion can lengthen a detector's timeout, so no deadline suits every cluster.
         if !input.is_detector() || input.edits.is_empty() {
-            let report = project.pass(&["check", FILE, "--chaos", "--seeds", seeds])?;
+            let report = project.pass(&["check", FILE, "--seeds", seeds])?;
             if input.edits.is_empty() && report.lines().count() > LINES_MAX {
                 return Err(format!("the report has more than {LINES_MAX} lines"));
             }

@@ -317,7 +317,7 @@ fn templates(tier: Tier) -> Vec<Input> {
     templates
 }
 
-fn template(origin: &'static str) -> Input {
+pub fn template(origin: &'static str) -> Input {
     let entry = builtin_registry().entries().iter().find(|it| it.info.name == origin);
     Input {
         origin,

@@ -19,6 +19,8 @@ mod programs_recover;
 mod project;
 mod runs_replay;
 mod saved_failures_are_tests;
+mod searches_stop;
+mod settled_runs_are_complete;
 mod udp_agrees;
 mod upgrades_are_restarts;
 

@@ -45,15 +45,7 @@ fn check_workloads(count: usize, law: impl Fn(&mut Project) -> Result<(), String
 
 fn a_correct_program_passes(&(workloads, runs): &(usize, &str)) {
     check_workloads(workloads, |project| {
-        let report = project.pass(&[
-            "check",
-            FILE,
-            "--chaos",
-            "--seeds",
-            runs,
-            "--max-inconclusive",
-            "2",
-        ])?;
+        let report = project.pass(&["check", FILE, "--seeds", runs, "--max-inconclusive", "2"])?;
         if report.contains("undetected") {
             return Err("a pass has a caveat".to_owned());
         }
@@ -67,8 +59,7 @@ in_both_tiers!(a_correct_program_passes, &(1, "4"), &(super::WORKLOADS.len(), "5
 fn a_program_that_hangs_fails_until_it_is_fixed() {
     check_workloads(WORKLOADS.len(), |project| {
         project.write("node.py", &NODE.replace("GIVES_UP = True", "GIVES_UP = False"));
-        let (_, report) =
-            project.execute(&["check", FILE, "--chaos", "--seeds", "40", "--fail-fast"]);
+        let (_, report) = project.execute(&["check", FILE, "--seeds", "40"]);
         if !report.contains("failed 3 times") {
             return Err("the search misses the bug".to_owned());
         }

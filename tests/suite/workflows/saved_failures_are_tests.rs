@@ -16,7 +16,7 @@ fn finds_and_fixes(
     options: &[&str],
 ) -> Result<Outcome, String> {
     let bug = input.bug.as_deref().expect("the input should have a bug");
-    let search = project.json(&[&["check", FILE, "--fail-fast", bug], options].concat());
+    let search = project.json(&[&["check", FILE, bug], options].concat());
     // Some bugs are invalid without another setting.
     if !search.is_ok_and(|it| it["scenarios"][0]["failures"][0].is_object()) {
         return Ok(Outcome::Exempt);
@@ -51,7 +51,7 @@ fn holds_for_planted_bugs(tier: Tier) {
     let inputs = planted_bugs(tier);
     assert!(!inputs.is_empty());
     let seeds = if tier == Tier::Regular { "--seeds=100" } else { "--seeds=2000" };
-    check_inputs(&inputs, |input, project| finds_and_fixes(input, project, &["--chaos", seeds]));
+    check_inputs(&inputs, |input, project| finds_and_fixes(input, project, &[seeds]));
 }
 
 in_both_tiers!(holds_for_planted_bugs, super::Tier::Regular, super::Tier::Slow);
@@ -59,7 +59,7 @@ in_both_tiers!(holds_for_planted_bugs, super::Tier::Regular, super::Tier::Slow);
 fn holds_for_bugs_of_new_versions(tier: Tier) {
     let seeds = if tier == Tier::Regular { "--seeds=100" } else { "--seeds=1000" };
     check_inputs(&bugs_of_new_versions(tier), |input, project| {
-        finds_and_fixes(input, project, &["--chaos", seeds])
+        finds_and_fixes(input, project, &[seeds])
     });
 }
 
@@ -67,7 +67,7 @@ in_both_tiers!(holds_for_bugs_of_new_versions, super::Tier::Regular, super::Tier
 
 fn holds_for_short_timeouts(count: usize) {
     check_inputs(&short_timeouts(count), |input, project| {
-        finds_and_fixes(input, project, &["--seeds=20"])
+        finds_and_fixes(input, project, &["--chaos=none", "--seeds=20"])
     });
 }
 
@@ -89,7 +89,7 @@ fn holds_for_edited_messages((seeds, mutants): (u64, usize)) {
     }
     for seed in 0..seeds {
         check_inputs(&super::inputs::python_mutants()[..mutants], |input, project| {
-            let options = ["--chaos", &format!("--seed={seed}")];
+            let options = [&*format!("--seed={seed}")];
             if let Outcome::Exempt = finds_and_fixes(input, project, &options)? {
                 return Err("the default search should find the bug".to_owned());
             }
@@ -123,6 +123,6 @@ fn a_failure_beyond_the_fault_tolerance_has_a_warning() -> Result<(), String> {
             workload: [(at: "1ms", node: 0, do: Write("a"))],
             expect: ["eventually termination within 1s"])"#,
     );
-    project.json(&["check", FILE, "--chaos=crashes", "--faulty=2", "--fail-fast"])?;
+    project.json(&["check", FILE, "--chaos=crashes", "--faulty=2"])?;
     expect(&mut project, &[], "have a warning", |it| it["deviation"] == "too_many_faulty")
 }

@@ -26,16 +26,12 @@ use crate::runner::minimize::{failures_dir, save_and_run, scenario_dir};
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
 Each bound limits one execution, over all nodes. The bounds replace the scenario's faults and all
-of its times. With --from, the default for each bound except --timers is 0, and the scenario
-cannot be changed: pass --set to `run` instead. `expect_violation` is ignored.")]
+of its times. After an event of a run, the default for each bound except --timers is 0, and the
+scenario cannot be changed: pass --set to `run` instead. `expect_violation` is ignored.")]
 pub struct ExploreArgs {
-    /// A scenario file
-    #[arg(value_name = "FILE", required_unless_present = "from")]
-    pub file: Option<PathBuf>,
-    /// Start after an event of a saved run, such as `latest#120`
-    #[arg(long, value_name = "RUN#EVENT", value_parser = parse_start)]
-    #[arg(conflicts_with_all = ["file", "params", "set", "without", "seed", "variant", "all_variants"])]
-    pub from: Option<(String, u64)>,
+    /// A scenario file, or the event of a saved run after which to start, such as `latest#120`
+    #[arg(value_name = "FILE|RUN#EVENT")]
+    pub start: PathBuf,
     /// Maximum number of crashes [default: enough for `faults` and `fault_model`]
     #[arg(long, value_name = "N")]
     pub crashes: Option<u8>,
@@ -75,20 +71,20 @@ pub struct ExploreArgs {
     pub runs_dir: PathBuf,
 }
 
-fn parse_start(text: &str) -> Result<(String, u64), &'static str> {
-    let start =
-        text.rsplit_once('#').and_then(|(run, event)| Some((run.to_owned(), event.parse().ok()?)));
-    start.ok_or("expected a run and an event number, such as `latest#120`")
-}
-
 impl ExploreArgs {
+    /// Returns the run and the number of the event, unless the start is a scenario.
+    pub(crate) fn event(&self) -> Option<(&str, u64)> {
+        let (run, event) = self.start.to_str()?.rsplit_once('#')?;
+        Some((run, event.parse().ok()?))
+    }
+
     fn bounds(&self, scenario: &Scenario) -> Result<Bounds, Error> {
         let mut defaults = default_bounds(scenario);
-        if self.from.is_some() {
+        if self.event().is_some() {
             defaults = Bounds { timers: defaults.timers, ..Bounds::default() };
         }
         let crashes = self.crashes.unwrap_or(defaults.crashes);
-        if self.from.is_none() && self.restarts > Some(crashes) {
+        if self.event().is_none() && self.restarts > Some(crashes) {
             return Err(Error::usage(format!(
                 "only crashed nodes restart, but `--crashes` is {crashes}; increase it"
             )));
@@ -104,6 +100,13 @@ impl ExploreArgs {
     }
 }
 
+/// Returns whether the overrides can change the events of a run.
+fn changes_run(overrides: &OverrideArgs) -> bool {
+    let OverrideArgs { params, set, without, seed, variant, all_variants, .. } = overrides;
+    let has_edits = [params, set, without].iter().any(|it| !it.is_empty());
+    has_edits || seed.is_some() || variant.is_some() || *all_variants
+}
+
 /// Explores each selected scenario or variant.
 pub fn explore(
     out: Console,
@@ -111,24 +114,22 @@ pub fn explore(
     received: Trust,
     args: &ExploreArgs,
 ) -> Result<Exit, Error> {
-    let (file, found) = match (&args.from, &args.file) {
-        (Some((run, _)), _) => {
+    let paths = [args.start.clone()];
+    let found = match args.event() {
+        Some(_) if changes_run(&args.overrides) => {
+            return Err(Error::usage("a saved run cannot be changed; pass the overrides to `run`"));
+        }
+        Some((run, _)) => {
             let (_, path) = run_directory::read(&args.runs_dir, run, run_directory::RESOLVED)
                 .map_err(Error::read)?;
-            (path.clone(), vec![ScenarioFile { path, trust: received, bundle: None }])
+            vec![ScenarioFile { path, trust: received, bundle: None }]
         }
-        (None, file) => {
-            let file = file.clone().unwrap_or_default();
-            (
-                file.clone(),
-                files::find_scenario_files(registry, received, Some(&args.runs_dir), &[file])?,
-            )
-        }
+        None => files::find_scenario_files(registry, received, Some(&args.runs_dir), &paths)?,
     };
     let overrides = OverrideArgs { no_expect_violation: true, ..args.overrides.clone() };
     let (sources, planned) = plan_runs(out, registry, &found, &overrides)?;
     if planned.is_empty() {
-        return Err(files::nothing_to_check(&[file]));
+        return Err(files::nothing_to_check(&paths));
     }
     interrupt::install_handler();
     let time_limit = args.time_limit.map(|limit| Duration::from_nanos(limit.as_nanos()));
@@ -157,7 +158,7 @@ fn explore_one(
     let PlannedRun { scenario, file, .. } = planned;
     let loader = planned.loader(sources, registry);
     let bounds = args.bounds(scenario)?;
-    let from = args.from.as_ref().map_or(0, |(_, event)| *event);
+    let from = args.event().map_or(0, |(_, event)| event);
     let defaults = ExploreOptions::new(scenario, bounds);
     let options = ExploreOptions {
         from,
@@ -183,7 +184,7 @@ fn explore_one(
     if let Some(counterexample) = &explored.counterexample {
         // The counterexample of a saved run belongs in the current directory, not in the run
         // directory.
-        let default = scenario_dir(if args.from.is_some() { "" } else { file });
+        let default = scenario_dir(if args.event().is_some() { "" } else { file });
         let dir = failures_dir(
             &args.output_dir.as_ref().map_or(default, OutputPath::named),
             &scenario.name,

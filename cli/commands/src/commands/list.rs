@@ -172,19 +172,14 @@ fn format_protocols(registry: &Registry, reference: &Reference, layout: TableLay
     let mut text = layout.render(header, rows);
     for entry in registry.entries() {
         text.push('\n');
-        text.push_str(&describe_protocol(entry, reference));
+        text.push_str(&describe_protocol(entry, reference, true));
     }
     text
 }
 
 /// The first fault of each family, in the order of their declarations.
-const FAULT_FAMILIES: [(&str, &str); 5] = [
-    ("Crash", "Processes"),
-    ("SlowDisk", "Disks"),
-    ("Skew", "Clocks"),
-    ("Partition", "Network"),
-    ("Chaos", "Random faults"),
-];
+const FAULT_FAMILIES: [(&str, &str); 4] =
+    [("Crash", "Processes"), ("SlowDisk", "Disks"), ("Skew", "Clocks"), ("Partition", "Network")];
 
 /// Lists the kinds of fault. In verbose mode, also describes their fields.
 fn format_faults(reference: &Reference, layout: TableLayout) -> String {

@@ -223,7 +223,6 @@ pub fn maelstrom(out: Console, registry: &Registry, args: &MaelstromArgs) -> Res
     let mut run_args = RunArgs {
         files: vec![path.to_path_buf()],
         overrides: OverrideArgs::default(),
-        seeds: None,
         measure: metrics.into_iter().map(str::to_owned).collect(),
         runner: RunnerArgs { twice: true, ..RunnerArgs::with_runs_dir(&args.runs_dir) },
         allow_empty: false,
@@ -259,7 +258,7 @@ pub fn maelstrom(out: Console, registry: &Registry, args: &MaelstromArgs) -> Res
     match exit {
         _ if args.mode.1.effective() == Mode::RealTime => (),
         Exit::Success => out.print(format_args!(
-            "search     {} check {file} --chaos --for 1min{runs_flag}\n",
+            "search     {} check {file} --for 1min{runs_flag}\n",
             program_name()
         )),
         Exit::Violated => {

@@ -72,7 +72,7 @@ enum Action {
     Measure(NodeId),
     /// Returns a copy of the state of a node, if it has one.
     Export(NodeId),
-    /// Saves the recording so far, and returns it with its last event, in the syntax of `--from`.
+    /// Saves the recording so far, and returns it with its last event, as `RUN#EVENT`.
     Checkpoint(()),
     /// Ends the test for this seed, with its failure if it has one.
     Finish(Option<TestFailure>),
@@ -180,7 +180,7 @@ impl Server {
         Ok(())
     }
 
-    /// Saves the recording so far as a run directory that `explore --from` can read.
+    /// Saves the recording so far as a run directory that `explore` can read.
     fn save_checkpoint(&self, session: &Session) -> Result<String, ScriptError> {
         let (scenario, event) = session.checkpoint()?;
         let hash = digest(scenario.resolved_text().as_str()).hash >> 40;

@@ -5,47 +5,51 @@ use std::collections::BTreeMap;
 use format::confidentiality;
 use kernel::property::{PropertyInfo, PropertyKind};
 use registry::{Registry, RegistryEntry};
+use run::report::wrap;
 
 use crate::output::reference::Reference;
 
-/// Describes one protocol: its layers, operations, properties, metrics, marks and parameters.
-pub fn describe_protocol(entry: &RegistryEntry, reference: &Reference) -> String {
+/// Describes one protocol: its main settings, operations and properties. A verbose description has
+/// all settings, and also the layers, metrics and marks.
+pub fn describe_protocol(entry: &RegistryEntry, reference: &Reference, is_verbose: bool) -> String {
     let info = entry.info;
     let path = format!("scenario.protocol.{}", info.name);
-    let signature = reference.signature("scenario.protocol", info.name);
+    let mut title = format!("{}: {}", info.name, info.description);
+    if !info.source.is_empty() {
+        title += &format!("   ({})", info.source);
+    }
+    let mut settings = reference.argument_names(&path);
+    let mut other_settings = Vec::new();
+    if !is_verbose && !info.main_settings.is_empty() {
+        other_settings = std::mem::replace(&mut settings, info.main_settings.to_vec());
+        other_settings.retain(|it| !settings.contains(it));
+    }
     let operations_path = format!("{path}.do");
     let operations = reference.get(&operations_path).map_or(&[][..], |doc| &doc.options);
-    let operations: Vec<String> = operations
-        .iter()
-        .map(|operation| reference.signature(&operations_path, operation))
-        .collect();
-    let marks: String = entry
-        .marks
-        .iter()
-        .map(|mark| format!("  marks      {}: {}\n", mark.name, mark.description))
-        .collect();
-    let metrics = match &Vec::from_iter(entry.metrics.iter().map(|it| it.name))[..] {
-        [] => String::new(),
-        names => format!("  metrics    {}\n", names.join(", ")),
-    };
-    let source = match info.source {
-        "" => String::new(),
-        source => format!("   ({source})"),
-    };
-    let layers = match info.layers {
-        [] => String::new(),
-        layers => format!("  layers     {}\n", layers.join(" over ")),
-    };
-    format!(
-        "{signature}: {}{source}\n\
-         {layers}  faults     {}\n  operations {}\n  properties {}\n\
-         {metrics}{marks}{}",
-        info.description,
-        entry.info.fault_model.name(),
-        operations.join(", "),
-        Vec::from_iter(entry.properties.iter().map(|it| it.name)).join(", "),
-        reference.format_arguments(&path),
-    )
+    let operations = operations.iter().map(|it| reference.signature(&operations_path, it));
+    let mut facts = vec![
+        ("operations", Vec::from_iter(operations).join(", ")),
+        ("properties", Vec::from_iter(entry.properties.iter().map(|it| it.name)).join(", ")),
+        ("faults", info.fault_model.name().to_owned()),
+    ];
+    if is_verbose {
+        facts.push(("layers", info.layers.join(" over ")));
+        facts.push(("metrics", Vec::from_iter(entry.metrics.iter().map(|it| it.name)).join(", ")));
+        let marks = entry.marks.iter();
+        facts.extend(marks.map(|it| ("marks", format!("{}: {}", it.name, it.description))));
+    }
+    let mut text = format!("{title}\n{}", reference.format_arguments(&path, &settings, is_verbose));
+    if !other_settings.is_empty() {
+        text += &wrap("  other settings: ", &other_settings.join(", "), "    ");
+    }
+    text.extend((!settings.is_empty()).then_some('\n'));
+    for (label, fact) in facts.iter().filter(|(_, it)| !it.is_empty()) {
+        text += &wrap(&format!("  {label:11}"), fact, &" ".repeat(13));
+    }
+    if !is_verbose {
+        text += "\n`-v` describes all settings, and lists the metrics and marks.\n";
+    }
+    text
 }
 
 /// A property and the protocols that offer it.

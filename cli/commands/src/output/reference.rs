@@ -294,7 +294,6 @@ impl Reference {
                 FaultStart::Simultaneous => "at, when; all nodes together",
                 FaultStart::OptionalTrigger => "from the start, at, when",
                 FaultStart::OptionalTime => "from the start, at",
-                FaultStart::AtStart => "from the start",
             };
             let end_condition = match info.end {
                 FaultEnd::Never => "never",
@@ -324,16 +323,36 @@ impl Reference {
         self.get(path).is_some_and(|doc| doc.options.iter().any(|existing| existing == option))
     }
 
-    /// Lists the arguments of an option in two columns.
-    pub fn format_arguments(&self, path: &str) -> String {
-        format_entries(&self.entries(path, "  "))
+    /// Returns the names of the arguments of an option.
+    pub fn argument_names(&self, path: &str) -> Vec<&str> {
+        self.children(path).map(|doc| last_segment(&doc.path)).collect()
+    }
+
+    /// Lists some arguments of an option in two columns. Only a verbose list has more than two
+    /// levels.
+    pub fn format_arguments(&self, path: &str, names: &[&str], is_verbose: bool) -> String {
+        let docs = names.iter().filter_map(|name| self.get(&format!("{path}.{name}")));
+        format_entries(&self.entries_of(docs, "  ", if is_verbose { usize::MAX } else { 2 }))
     }
 
     /// Returns the entries below a path, including the fields of nested structs.
     fn entries(&self, path: &str, indent: &str) -> Vec<ReferenceEntry> {
+        self.entries_of(self.children(path), indent, usize::MAX)
+    }
+
+    fn entries_of<'d>(
+        &self,
+        docs: impl Iterator<Item = &'d FieldDoc>,
+        indent: &str,
+        levels: usize,
+    ) -> Vec<ReferenceEntry> {
+        let below = |path: &str, indent: String, levels| {
+            self.entries_of(self.children(path), &indent, levels)
+        };
         let mut entries = Vec::new();
-        for doc in self.children(path) {
-            let lists_options = path.starts_with("scenario.protocol.")
+        for doc in docs.filter(|_| levels > 0) {
+            let lists_options = levels > 1
+                && doc.path.starts_with("scenario.protocol.")
                 && doc.explains_options()
                 && !self.is_recursive(doc);
             let mut type_description = self.type_description(doc);
@@ -354,9 +373,11 @@ impl Reference {
                         description: self.option_description(&doc.path, option).to_owned(),
                         type_description: vec![],
                     });
-                    entries.extend(
-                        self.entries(&format!("{}.{option}", doc.path), &format!("{indent}    ")),
-                    );
+                    entries.extend(below(
+                        &format!("{}.{option}", doc.path),
+                        format!("{indent}    "),
+                        levels - 2,
+                    ));
                 }
             }
             if doc.options.is_empty() {
@@ -368,7 +389,7 @@ impl Reference {
                     };
                     entries.iter().any(is_outer_entry)
                 };
-                let inner = self.entries(&doc.path, &format!("{indent}  "));
+                let inner = below(&doc.path, format!("{indent}  "), levels - 1);
                 let inner: Vec<ReferenceEntry> =
                     inner.into_iter().filter(|inner| !is_described(inner)).collect();
                 entries.extend(inner);

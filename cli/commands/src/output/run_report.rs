@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use format::Scenario;
 use run::Verdict;
-use run::report::{RunReport, TextOptions};
+use run::report::{Parts, RunReport, TextOptions};
 
 use crate::output::console::{Console, Style, sanitize};
 use crate::shell::{program_name, shell_quote};
@@ -36,12 +36,14 @@ pub fn render(
     report: &RunReport,
     name: Option<&RunName>,
     wall_time: Option<Duration>,
+    parts: Parts,
 ) -> String {
     let explain_command = name.map(|it| it.command("explain"));
     report.render(TextOptions {
         emphasize: &|emphasis, text| out.emphasize(emphasis, text),
         explain_command: explain_command.as_deref(),
         wall_time,
+        parts,
         starts_with_failure: out.is_for_test(),
         ..TextOptions::default()
     })

@@ -1,8 +1,10 @@
 //! The parts of a search's report that depend on the command line: colors and commands.
 
+use std::path::Path;
+
 use format::Scenario;
-use run::report::{Emphasis, format_divergent_events, nondeterminism_causes};
-use search::{FailedRun, FrontEnd, MinimizedScenario, SearchResult, SearchVerdict};
+use run::report::{Emphasis, format_divergent_events, nondeterminism_causes, wrap};
+use search::{FailedRun, FrontEnd, SearchResult, SearchVerdict, Varied};
 use serde::{Deserialize, Serialize};
 
 use super::console::{Console, Style, wrap_words};
@@ -16,8 +18,8 @@ const WIDTH: usize = 100;
 pub struct SearchArguments {
     /// The arguments that select and override the scenario, apart from its seed.
     pub scenario: Vec<String>,
-    /// The arguments that select the random faults, or `None` if there are no random faults.
-    pub faults: Option<Vec<String>>,
+    /// The arguments that select the random faults.
+    pub faults: Vec<String>,
 }
 
 impl SearchArguments {
@@ -27,14 +29,14 @@ impl SearchArguments {
         if let Some(seed) = seed {
             arguments.extend(["--seed".to_owned(), seed.to_string()]);
         }
-        arguments.extend(self.faults.iter().flatten().cloned());
+        arguments.extend(self.faults.iter().cloned());
         arguments.extend(extra.iter().map(|it| (*it).to_owned()));
         format!("{} check {}", program_name(), shell_join(&arguments))
     }
 
     /// Returns the command that repeats a run of the search.
     pub fn reproduce(&self, result: &SearchResult, run: u64) -> String {
-        if self.faults.is_some() {
+        if result.varied != Varied::Seed {
             return self.check(result.seed, &["--run", &run.to_string()]);
         }
         let scenario = shell_join(&self.scenario);
@@ -42,15 +44,21 @@ impl SearchArguments {
     }
 }
 
-/// The front end of `check`, `merge` and `run --seeds`.
+/// The front end of `check` and `merge`.
 pub struct CommandLine<'c> {
     pub out: Console,
     pub result: &'c SearchResult,
     pub arguments: &'c SearchArguments,
-    /// The option that selects one run.
-    pub run_option: &'static str,
-    /// The run whose own report precedes that of the search, if any.
-    pub shown_run: Option<u64>,
+    pub detail: Detail,
+}
+
+/// The optional parts of a search's report.
+#[derive(Clone, Copy, Default)]
+pub struct Detail {
+    /// Whether the files of the minimized scenarios have already been named.
+    pub has_named_files: bool,
+    /// Whether to show the coverage and the next command.
+    pub is_verbose: bool,
 }
 
 impl FrontEnd for CommandLine<'_> {
@@ -59,34 +67,37 @@ impl FrontEnd for CommandLine<'_> {
     }
 
     fn name_run(&self, run: u64) -> String {
-        format!("{} {run}", self.run_option)
+        format!("--run {run}")
     }
 
     fn reproduce(&self, run: u64) -> Option<String> {
-        (self.shown_run != Some(run)).then(|| self.arguments.reproduce(self.result, run))
+        Some(self.arguments.reproduce(self.result, run))
+    }
+
+    fn has_named_files(&self) -> bool {
+        self.detail.has_named_files
+    }
+
+    fn is_verbose(&self) -> bool {
+        self.detail.is_verbose
     }
 }
 
-/// Returns the lines that announce a failure before it is minimized.
-pub fn format_failed(out: Console, name: &str, run: u64, failed: &FailedRun) -> String {
-    let title = out.style(Style::Bold, name);
-    let message = failed.message().lines().next().unwrap_or_default();
-    let violation = wrap_note(&format!("{}: {message}", failed.failure.property));
-    format!("{title}   run {run} fails\n  {violation}\n")
-}
-
-/// Returns the lines that precede a minimized scenario.
-pub fn format_found(out: Console, name: &str, run: u64, minimized: &MinimizedScenario) -> String {
-    let failure = &minimized.failure;
-    let label = if minimized.obstacle.is_none() { "minimized" } else { "partly minimized" };
-    let text =
-        format!("run {run} violates {}{}, {label}:", failure.property, failure.describe_needs());
-    let title = out.style(Style::Bold, name);
-    if name.chars().count() + 3 + text.chars().count() <= WIDTH {
-        format!("{title}   {text}\n")
-    } else {
-        format!("{title}\n  {}\n", wrap_note(&text))
+/// Returns the lines that announce a failure before it is minimized. `file` has its run meanwhile.
+pub fn format_failed(
+    out: Console,
+    scenario: &Scenario,
+    run: u64,
+    failed: &FailedRun,
+    file: Option<&Path>,
+) -> String {
+    let mut text = format!("{}   run {run} fails\n", out.style(Style::Bold, &scenario.name));
+    // The explanation can be minutes away.
+    if scenario.protocol.hosting.program.is_some() {
+        text += &wrap("  ", &format!("{}: {}", failed.failure.property, failed.message()), "    ");
     }
+    text.extend(file.map(|it| format!("  saved while it is shrunk: {}\n", it.display())));
+    text + "\n"
 }
 
 /// Returns the likely causes if the search has found nondeterminism, or else an empty string.

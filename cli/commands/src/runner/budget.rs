@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use format::Scenario;
 
-/// Time by which a scenario may exceed its budget, to start its first run or to minimize a failure
-/// in its last run.
+/// Time by which a scenario may exceed its budget, to start its first run or to minimize the
+/// failures that it found after the first.
 const GRACE_PERIOD: Duration = Duration::from_secs(10);
 
 /// Maximum duration of a minimization with external programs, whose runs are thousands of times
@@ -62,16 +62,10 @@ impl Budget {
         Budget { start, share }
     }
 
-    /// Returns whether the search must stop. After a failure, the second half of the share is left
-    /// for shrinking.
-    pub fn is_exhausted(self, has_failure: bool) -> bool {
-        self.start.elapsed() >= if has_failure { self.share / 2 } else { self.share }
-    }
-
     /// Returns whether no further run may start. A search without a result may use the grace period
     /// to get one.
     pub fn cancels_runs(self, has_result: bool) -> bool {
-        self.is_exhausted(false) && (has_result || self.overrun() == GRACE_PERIOD)
+        self.start.elapsed() >= self.share && (has_result || self.overrun() == GRACE_PERIOD)
     }
 
     /// Returns how much of the grace period has been used.
@@ -89,7 +83,7 @@ mod tests {
         let deadline = Instant::now() + Duration::from_secs(3_600);
         let budget = Budget::share(deadline, 4);
         assert_eq!(budget.share, (deadline - budget.start) / 4);
-        assert!(!budget.is_exhausted(true));
+        assert!(!budget.cancels_runs(true));
     }
 
     #[test]

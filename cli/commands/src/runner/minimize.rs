@@ -7,6 +7,7 @@ use std::time::Instant;
 use std::{fs, io};
 
 use format::{FAILURES_EXTENSION, Scenario, Sources, Trust};
+use run::report::{Parts, TextOptions};
 use run::storage::OutputPath;
 use search::{
     FailedRun, Failure, KnownFailure, MinimizedScenario, ORIGINAL_EXTENSION, SavedFailure,
@@ -19,7 +20,7 @@ use crate::exit::Exit;
 use crate::interrupt;
 use crate::output::console::Console;
 use crate::output::progress::Progress;
-use crate::output::run_report;
+use crate::output::run_report::{self, render_footer};
 use crate::plan::PlannedRun;
 use crate::runner::budget::shrink_deadline;
 use crate::runner::{RunnerArgs, run_all, run_without_saving};
@@ -161,8 +162,8 @@ impl FailureDirs {
 /// A minimized scenario that has been written to a file, or should have been.
 struct SavedScenario {
     path: String,
-    /// The lines that name the saved files.
-    footer: String,
+    /// The labels and the paths of the saved files.
+    files: Vec<(&'static str, String)>,
     /// The text of the minimized scenario. An existing file may also have comments.
     text: String,
     write_result: io::Result<()>,
@@ -207,15 +208,13 @@ fn save(
     if let (Some(planned), Some(own)) = (&mut planned, &own) {
         planned.scenario.inherit_permit(own);
     }
-    let mut footer = format!("minimized  {path}\n");
-    if original.is_some() {
-        footer += &format!("test       {}\n", original_path(&file).display());
-    }
-    SavedScenario { path, footer, text, write_result, sources, planned }
+    let mut files = vec![("minimized", path.clone())];
+    files.extend(original.map(|_| ("test", original_path(&file).display().to_string())));
+    SavedScenario { path, files, text, write_result, sources, planned }
 }
 
-/// Saves a minimized scenario, runs it and prints its report. The run becomes `latest`. Also
-/// returns the file's path.
+/// Saves a minimized scenario, runs it and prints its report without a verdict. The run becomes
+/// `latest`. Also returns the file's path.
 pub fn save_and_run(
     out: Console,
     loader: ScenarioLoader<'_>,
@@ -223,7 +222,7 @@ pub fn save_and_run(
     minimized: &MinimizedScenario,
     args: &RunnerArgs,
 ) -> Result<(Exit, String), Error> {
-    let SavedScenario { path, footer, text, write_result, sources, planned } =
+    let SavedScenario { path, files, text, write_result, sources, planned } =
         save(loader, dir, minimized);
     if !out.is_for_test() {
         out.print(format_args!("{text}\n"));
@@ -232,27 +231,24 @@ pub fn save_and_run(
     match planned {
         // The report of a saved run refers to the file, so the file must exist.
         Some(planned) if write_result.is_err() => {
-            out.print(run_report::render(
-                out,
-                &run_without_saving(&sources, &planned.scenario),
-                None,
-                None,
-            ));
+            let report = run_without_saving(&sources, &planned.scenario);
+            out.print(run_report::render(out, &report, None, None, Parts::Evidence));
         }
         Some(mut planned) => {
             planned.reproduce_command =
                 Some(format!("{} run {}", program_name(), shell_quote(&path)));
-            let run_exit = run_all(out, args, &OverrideArgs::default(), &sources, &[planned]);
+            let args = RunnerArgs { counterexample_files: files, ..args.clone() };
+            let run_exit = run_all(out, &args, &OverrideArgs::default(), &sources, &[planned]);
             // A minimized scenario is expected to fail, so only I/O errors and nondeterminism
             // affect the exit status.
             if matches!(run_exit, Exit::Io | Exit::Nondeterminism) {
                 exit = run_exit;
             }
         }
+        None if write_result.is_ok() => out.print(render_footer(&files)),
         None => (),
     }
     write_result.map_err(Error::io)?;
-    out.print(footer);
     Ok((exit, path))
 }
 
@@ -266,7 +262,8 @@ pub fn describe_minimized(
 ) -> Result<Option<String>, Error> {
     let mut describe = |text: &str, sources: &Sources, planned: Option<PlannedRun>| {
         *report += &format!("{text}\n");
-        report.extend(planned.map(|it| run_without_saving(sources, &it.scenario).to_string()));
+        let options = TextOptions { parts: Parts::Evidence, ..TextOptions::default() };
+        report.extend(planned.map(|it| run_without_saving(sources, &it.scenario).render(options)));
     };
     let Some(dir) = dir else {
         let ScenarioLoader { path, trust, registry, .. } = loader;
@@ -278,7 +275,7 @@ pub fn describe_minimized(
     let saved = save(loader, dir, minimized);
     describe(&saved.text, &saved.sources, saved.planned);
     saved.write_result.map_err(Error::io)?;
-    *report += &saved.footer;
+    *report += &format!("\n{}", render_footer(&saved.files));
     Ok(Some(saved.path))
 }
 

@@ -17,8 +17,7 @@ use engine::sim::StopReason;
 use format::{Scenario, Sources, TraceLevel as Level, format_size};
 use kernel::property::MetricUnit;
 use kernel::protocol_spec::Terminal;
-use registry::NodeKind;
-use run::report::{Document, Note, RunReport};
+use run::report::{Document, Note, Parts, RunReport};
 use run::storage::OutputPath;
 use run::storage::run_directory::{self, RunFiles, SavedRun, TraceFile};
 use run::storage::trace::TraceHeader;
@@ -72,6 +71,10 @@ pub struct RunnerArgs {
     /// Whether the typed command performs only this run, so that it reproduces the run
     #[arg(skip)]
     pub is_typed_run: bool,
+    /// The labels and the files of a counterexample. Its report has no verdict, because that of its
+    /// search follows.
+    #[arg(skip)]
+    pub counterexample_files: Vec<(&'static str, String)>,
     /// The terminal for the prints and the debugger of third-party code
     #[arg(skip)]
     pub terminal: Option<Arc<dyn Terminal>>,
@@ -91,13 +94,14 @@ impl RunnerArgs {
             runs_dir: dir.to_owned(),
             has_more_runs: false,
             is_typed_run: false,
+            counterexample_files: Vec::new(),
             terminal: None,
         }
     }
 }
 
 /// Returns the simulator options that the arguments select.
-pub fn run_options(args: &RunnerArgs) -> RunOptions {
+fn run_options(args: &RunnerArgs) -> RunOptions {
     RunOptions {
         check_determinism: args.twice,
         strict: args.strict,
@@ -124,16 +128,28 @@ pub fn run_all(
     let mut progress = Progress::new(planned.len(), args.json || out.is_quiet());
     for planned_run in planned {
         progress.set_message(&planned_run.scenario.name);
-        let mut finished = run_one(out, args, overrides, sources, planned_run);
+        let separator = if counts.last_was_one_line() { "\n" } else { "" };
+        let mut early_verdict = None;
+        let mut finished = run_one(out, args, overrides, sources, planned_run, &mut |report| {
+            if !args.json && args.counterexample_files.is_empty() && !out.is_for_test() {
+                let text = run_report::render(out, report, None, None, Parts::All);
+                progress.suspend(|| out.print(format_args!("{separator}{text}\n")));
+                early_verdict = Some(report.verdict);
+            }
+        });
         let is_interrupted = finished.report.notes.contains(&Note::Interrupted);
         let has_snapshot = (args.snapshot || args.update_snapshots) && !is_interrupted;
         let snapshot = has_snapshot.then(|| finished.compare_snapshot(planned_run, args));
         let mut case = TestCase::of_run(&finished.report, &planned_run.file);
         progress.suspend(|| {
-            if !args.json {
-                let is_full = finished.report.verdict != Verdict::Pass;
-                out.print(if is_full && counts.last_was_one_line() { "\n" } else { "" });
-                out.print(finished.render(out, args, title_width));
+            let verdict = finished.report.verdict;
+            if early_verdict == Some(verdict) {
+                out.print(finished.render(out, args, title_width, Parts::Explanation));
+            } else if !args.json {
+                let is_own_verdict = args.counterexample_files.is_empty();
+                let parts = if is_own_verdict { Parts::All } else { Parts::Evidence };
+                out.print(if verdict == Verdict::Pass { "" } else { separator });
+                out.print(finished.render(out, args, title_width, parts));
             }
             exit =
                 exit.worst(report_saving(out, &finished.saved, &finished.report, args.trace_limit));
@@ -198,13 +214,15 @@ struct FinishedRun {
 }
 
 /// Runs a scenario, saves it and explains its failure. The explanation can take many reruns, so an
-/// interrupt during it must not lose the run.
+/// interrupt during it must not lose the run. If they are slow, `on_verdict` first receives the
+/// report without the explanation.
 fn run_one(
     out: Console,
     args: &RunnerArgs,
     overrides: &OverrideArgs,
     sources: &Sources,
     planned: &PlannedRun,
+    on_verdict: &mut dyn FnMut(&RunReport),
 ) -> FinishedRun {
     let scenario = &planned.scenario;
     let start_time = Instant::now();
@@ -233,11 +251,11 @@ fn run_one(
         RunFiles { scenario, id, report: &report, run: &run, wall_time, build: build_id(out) };
     let mut saved = run_directory::write(&args.runs_dir, &files, trace);
     let has_failed = matches!(run.verdict, Verdict::Fail | Verdict::Panicked);
-    if has_failed && saved.is_ok() && scenario.protocol.nodes == NodeKind::BlackBox {
-        out.note(format_args!(
-            "saved the run and its logs in {}; finding the cause",
-            directory.display()
-        ));
+    if has_failed && run::is_slow_to_diagnose(scenario, &run) {
+        on_verdict(&report);
+        if saved.is_ok() {
+            out.note(format_args!("saved the run in {}; finding the cause", directory.display()));
+        }
     }
     run::diagnose(scenario, &mut run);
     if run.explanation.is_some() || run.divergence.is_some() {
@@ -257,7 +275,7 @@ fn run_one(
         planned.reproduce_command = Some(format!("{command} --set stop.at={stop}"));
         planned.scenario = extended;
         let args = RunnerArgs { terminal: None, ..args.clone() };
-        saved = saved.and(run_one(out, &args, overrides, sources, &planned).saved);
+        saved = saved.and(run_one(out, &args, overrides, sources, &planned, &mut |_| ()).saved);
     }
     let metrics = if run.panicked.is_none() { scenario.measure.as_slice() } else { &[] };
     let measured = metrics.iter().map(|it| format!("{it} = {}", format_metric(scenario, &run, it)));
@@ -272,7 +290,7 @@ pub fn run_and_save(
     planned: &PlannedRun,
 ) -> Result<(Verdict, PathBuf), Error> {
     let FinishedRun { report, saved, .. } =
-        run_one(out, args, &OverrideArgs::default(), sources, planned);
+        run_one(out, args, &OverrideArgs::default(), sources, planned, &mut |_| ());
     let saved = saved.map_err(Error::io)?;
     let directory = saved.path.to_path_buf();
     report_saving(out, &Ok(saved), &report, args.trace_limit);
@@ -298,14 +316,22 @@ impl FinishedRun {
 
     /// Returns the report and the commands that follow from it. `title_width` is set if several
     /// runs are reported. A passing run then has one line.
-    fn render(&self, out: Console, args: &RunnerArgs, title_width: Option<usize>) -> String {
+    fn render(
+        &self,
+        out: Console,
+        args: &RunnerArgs,
+        title_width: Option<usize>,
+        parts: Parts,
+    ) -> String {
         let FinishedRun { report, saved, .. } = self;
         let mut footer = Vec::from_iter(self.measured.iter().map(|it| ("measured", it.clone())));
         if let (Some(width), Verdict::Pass) = (title_width, report.verdict) {
             return run_report::render_line(out, report, width) + &render_footer(&footer);
         }
         let is_reproducible = !report.notes.contains(&Note::NotReproducible);
-        if report.verdict != Verdict::Pass && is_reproducible && !args.is_typed_run {
+        if !args.counterexample_files.is_empty() {
+            footer.extend(args.counterexample_files.clone());
+        } else if report.verdict != Verdict::Pass && is_reproducible && !args.is_typed_run {
             footer.push(("reproduce", report.reproduce.clone()));
         }
         let name = saved.as_ref().ok().map(|saved| {
@@ -323,8 +349,9 @@ impl FinishedRun {
             });
         }
         let wall_time = out.is_terminal().then_some(self.wall_time);
-        let text = run_report::render(out, report, name.as_ref(), wall_time);
-        text + &render_footer(&footer) + title_width.map_or("", |_| "\n")
+        let text = run_report::render(out, report, name.as_ref(), wall_time, parts);
+        let gap = if parts == Parts::All || text.is_empty() { "" } else { "\n" };
+        text + gap + &render_footer(&footer) + title_width.map_or("", |_| "\n")
     }
 }
 

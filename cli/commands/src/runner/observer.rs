@@ -15,8 +15,8 @@ use crate::output::console::Console;
 use crate::output::progress::Progress as ProgressBar;
 use crate::output::search::format_failed;
 
-/// A function that shows a minimized failure of a run, and returns the file in which it saved it.
-type OnFound<'f> = dyn Fn(u64, &MinimizedScenario) -> Option<String> + Sync + 'f;
+/// A function that shows a minimized failure, and returns the file in which it saved it.
+type OnFound<'f> = dyn Fn(&MinimizedScenario) -> Option<String> + Sync + 'f;
 
 /// The observer of a search in a command or a test.
 pub struct SearchObserver<'o> {
@@ -117,7 +117,6 @@ impl Observer for SearchObserver<'_> {
         let is_over = match activity {
             Activity::Starting => self.budget.is_some_and(|it| it.cancels_runs(false)),
             Activity::Searching => self.budget.is_some_and(|it| it.cancels_runs(true)),
-            Activity::SearchingAfterFailure => self.budget.is_some_and(|it| it.is_exhausted(true)),
             Activity::Shrinking => {
                 matches!(*self.stage(), Stage::Shrinking(_, Some(end)) if Instant::now() > end)
             }
@@ -146,9 +145,9 @@ impl Observer for SearchObserver<'_> {
         }
     }
 
-    fn found(&self, run: u64, minimized: &MinimizedScenario) -> Option<String> {
+    fn found(&self, minimized: &MinimizedScenario) -> Option<String> {
         *self.stage() = Stage::Idle;
-        let file = self.on_found?(run, minimized);
+        let file = self.on_found?(minimized);
         match file {
             Some(_) => self.remove_unshrunk(),
             None => *self.unshrunk() = None,
@@ -160,14 +159,12 @@ impl Observer for SearchObserver<'_> {
         let Some(dir) = self.dir else { return };
         *self.stage() = Stage::Idle;
         self.remove_unshrunk();
-        // A test shows its message only when the search has ended.
-        let print = |text: String| (!self.out.is_for_test()).then(|| self.out.print(text));
-        print(format_failed(self.out, &self.scenario.name, run, failed));
         // If the directory is not writable, saving the minimized scenario reports that.
-        if let Ok(file) = save_unshrunk(dir, run, failed) {
-            print(format!("  saved while it is shrunk: {}\n", file.display()));
-            *self.unshrunk() = Some(file);
+        let file = save_unshrunk(dir, run, failed).ok();
+        // A test shows its message only when the search has ended.
+        if !self.out.is_for_test() {
+            self.out.print(format_failed(self.out, self.scenario, run, failed, file.as_deref()));
         }
-        print("\n".to_owned());
+        *self.unshrunk() = file;
     }
 }

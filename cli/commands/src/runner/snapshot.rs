@@ -90,7 +90,8 @@ fn first_difference(scenario: &Scenario, snapshot: &Snapshot, stored: &str) -> V
         let advice = match snapshot.events() {
             0 => "the scenario records no trace; use `trace: Messages` to locate a difference",
             _ => {
-                "the recorded events are equal; a timer, a write or a truncated payload may differ"
+                "the recorded events are equal; a timer, a write, a truncated payload or a later event \
+                 may differ"
             }
         };
         let actual = snapshot.to_string();
@@ -101,7 +102,8 @@ fn first_difference(scenario: &Scenario, snapshot: &Snapshot, stored: &str) -> V
         }
         return lines;
     };
-    let mut context = trace_lines(scenario, index.saturating_sub(CONTEXT)..index + 1);
+    let end = snapshot.events().min(index + 1);
+    let mut context = trace_lines(scenario, index.saturating_sub(CONTEXT)..end);
     let new = if index < snapshot.events() { context.pop() } else { None };
     let mut lines = vec![format!("first difference at trace line {}:", index + 1)];
     lines.extend(context.iter().map(|line| format!("    {line}")));

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::exit::Exit;
 use crate::output::ci::{Annotation, Location, TestCase};
 use crate::output::console::Console;
-use crate::output::search::{CommandLine, SearchArguments};
+use crate::output::search::{CommandLine, Detail, SearchArguments};
 
 /// The name and version of the schema.
 pub const SCHEMA: &str = "stormglass.check/1";
@@ -126,16 +126,17 @@ impl ScenarioResult {
         }));
     }
 
-    /// Returns the report of the search, and the suggested command.
-    pub fn render(&self, out: Console) -> String {
-        let mut text = self.search.render(&CommandLine {
-            out,
-            result: &self.search,
-            arguments: &self.arguments,
-            run_option: "--run",
-            shown_run: None,
-        });
-        if let Some(NextStep { command, reason }) = &self.next {
+    /// Returns the report of the search.
+    pub fn render(&self, out: Console, detail: Detail) -> String {
+        let search = &self.search;
+        let mut text =
+            search.render(&CommandLine { out, result: search, arguments: &self.arguments, detail });
+        if search.remaining_failures() > 0 && !search.keeps_going {
+            text += "  note: `--keep-going` searches for other failures\n";
+        }
+        if let Some(NextStep { command, reason }) = &self.next
+            && detail.is_verbose
+        {
             text += &format!("next   {command}\n");
             text.extend(reason.iter().map(|reason| format!("       {reason}\n")));
         }

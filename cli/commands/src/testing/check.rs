@@ -22,7 +22,7 @@ use crate::error::Error;
 use crate::exit::Exit;
 use crate::files::{find_scenario_files, nothing_to_check};
 use crate::output::console::Console;
-use crate::output::search::{format_found, format_nondeterminism};
+use crate::output::search::format_nondeterminism;
 use crate::plan::PlannedRun;
 use crate::runner::budget::{Budget, Deadline};
 use crate::runner::exploration::explore_and_report;
@@ -30,10 +30,11 @@ use crate::runner::minimize::{FailureDirs, describe_minimized};
 use crate::runner::observer::SearchObserver;
 use crate::runner::run_without_saving;
 
-/// A search for failures, like `stormglass check --chaos --fail-fast`, that runs inside a test.
+/// A search for failures, like `stormglass check`, that runs inside a test.
 ///
 /// The first failure is minimized and saved in the directory `NAME.failures` next to the
-/// scenario. Later searches start by running the saved failures, which makes them regression tests.
+/// scenario. Later searches start by running the saved failures, which makes them regression tests. If
+/// one still fails, the search is skipped.
 #[must_use = "the search starts only with `run`, `assert_passes` or `assert_fails`"]
 pub struct Check {
     registry: Registry,
@@ -97,7 +98,7 @@ impl Check {
             registry: Registry::new().with::<P>(),
             path: scenario.as_ref().into(),
             overrides: OverrideArgs::default(),
-            faults: RandomFaults { defaults_to_all: true, ..RandomFaults::default() },
+            faults: RandomFaults::default(),
             seeds: None,
             budget: None,
             only_run: None,
@@ -167,9 +168,9 @@ impl Check {
         self
     }
 
-    /// Varies only the seed, and injects only the faults that the scenario requests.
+    /// Varies only the seed, and injects only the scenario's own faults, like `--chaos none`.
     pub fn without_random_faults(mut self) -> Check {
-        self.faults.defaults_to_all = false;
+        self.faults.families = Some(Vec::new());
         self
     }
 
@@ -275,7 +276,7 @@ impl Check {
         plan.seeds = match &self.seeds {
             _ if budget.is_some() || self.only_run.is_some() => SearchSeeds::unsharded(1, u64::MAX),
             Some(seeds) => seeds.clone(),
-            None => plan.runs().default_seeds(),
+            None => plan.default_seeds(),
         };
         if let Some(number) = self.only_run {
             let (sources, planned) = PlannedRun::from_search(&plan, number)?;
@@ -290,9 +291,8 @@ impl Check {
         let (saved_failures, errors) = dirs.as_ref().map(FailureDirs::read).unwrap_or_default();
         plan.saved_failures = saved_failures;
         let found = Mutex::new((&mut report.text, errors));
-        let on_found = |run, minimized: &MinimizedScenario| {
+        let on_found = |minimized: &MinimizedScenario| {
             let (text, errors) = &mut *found.lock().unwrap_or_else(PoisonError::into_inner);
-            text.push_str(&format_found(out, &planned.scenario.name, run, minimized));
             let dir = dirs.as_ref().map(|it| &it.output);
             let file = describe_minimized(text, plan.runs().loader, dir, minimized);
             text.push('\n');
@@ -337,7 +337,7 @@ impl Check {
 
     fn validate_exhaustive(&self, bounds: Bounds) -> Result<(), Error> {
         if self.faults.varies_settings
-            || self.faults.families.is_some()
+            || self.faults.families.as_ref().is_some_and(|it| !it.is_empty())
             || self.only_run.is_some()
             || self.seeds.is_some()
         {

@@ -10,7 +10,7 @@ use kernel::port_spec::PortSpec;
 use kernel::protocol_spec::{ProtocolSpec, Terminal};
 use kernel::time::format_instant;
 use registry::{LinkRequirement, Registry};
-use run::report::TextOptions;
+use run::report::{Parts, TextOptions};
 use run::storage::OutputPath;
 use run::{Run, Verdict};
 use search::script::{self, ScriptFailure, ScriptResult, Session, ShownRun};
@@ -195,7 +195,11 @@ fn describe_run(
     };
     *text += &own_failure;
     let render = |sources: &Sources, saved: PlannedRun| {
-        let options = TextOptions { starts_with_failure: true, ..TextOptions::default() };
+        let options = TextOptions {
+            starts_with_failure: true,
+            parts: Parts::Evidence,
+            ..TextOptions::default()
+        };
         run_without_saving(sources, &saved.scenario).render(options) + "\n"
     };
     // A recording that a failed test has cut short is often inconclusive, which explains nothing.

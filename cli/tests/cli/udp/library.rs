@@ -86,7 +86,7 @@ impl UntimedScenario {
         let needs_schedule = !scenario.expect_violation.is_empty()
             || scenario.protocol_brief.contains("bug:")
             || scenario.interleaving.is_some();
-        if scenario.nodes > nodes_max || scenario.chaos().is_some() || needs_schedule {
+        if scenario.nodes > nodes_max || scenario.name.starts_with("chaos-") || needs_schedule {
             return None;
         }
         let mut simulated = run(&scenario, RunOptions::default());

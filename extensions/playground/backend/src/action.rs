@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 
 use engine::trace::{CountedSend, TraceEvent, TraceEventKind, TraceSink, ValueInfo};
 use format::editor::{Change, edit};
-use format::{DelayedMessage, FaultKind, MessageSelector, Scenario};
+use format::{DelayedMessage, MessageSelector, Scenario};
 use kernel::id::NodeId;
 use kernel::time::{SimDuration, SimTime};
 use run::{RunOptions, evaluate_into};
@@ -59,20 +59,7 @@ impl Backend<'_> {
         let apply = |path: &[&str], change| {
             edit(&document.text, document.variant.as_deref(), path, &change)
         };
-        // `Chaos` must remain the last fault.
-        let add_fault = |fault| match before
-            .faults
-            .iter()
-            .position(|it| matches!(it.kind, FaultKind::Chaos { .. }))
-        {
-            Some(index) => {
-                let path = ["faults", &index.to_string()];
-                let chaos = Change::Append(document.source_of(&path)?);
-                let text = apply(&path, Change::Set(fault))?;
-                edit(&text, document.variant.as_deref(), &["faults"], &chaos)
-            }
-            None => apply(&["faults"], Change::Append(fault)),
-        };
+        let add_fault = |fault| apply(&["faults"], Change::Append(fault));
         let delay = |send, by: SimDuration| -> Outcome<_> {
             let message = find_send(&before, send)?.message;
             let earlier = &before.network.delayed_messages;

@@ -17,8 +17,7 @@ impl Backend<'_> {
             trust: self.trust,
             registry: self.registry.entries(),
         };
-        let faults = RandomFaults { defaults_to_all: true, ..RandomFaults::default() };
-        let plan = SearchPlan::new(loader, &scenario).with_faults(&faults);
+        let plan = SearchPlan::new(loader, &scenario).with_faults(&RandomFaults::default());
         let mut plan = plan.map_err(|error| error.to_string())?;
         plan.shrink_runs_max = Some(SHRINK_RUNS_MAX);
         let result = search(&plan, &Page { send: self.send, runs: plan.seeds.count() });

@@ -193,7 +193,6 @@ impl ProtocolSpec for ServersSettings {
         fault_model: FaultModel::CrashRecovery,
         unsupported_faults: &[
             ("LostWrites", "use `Crash`, which loses unsynced writes"),
-            ("TornWrite", "use `Crash`, which tears unsynced writes"),
             ("Leave", "use `Kill` or `Crash`"),
             ("Churn", "use `Kill` or `Crash` with `every`"),
             ("FullDisk", "use `SlowDisk` or `Crash`"),

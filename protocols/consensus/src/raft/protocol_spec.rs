@@ -35,6 +35,7 @@ impl ProtocolSpec for RaftSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "Raft",
         description: "leader-based consensus on a replicated log",
+        main_settings: &["timeout", "heartbeat_every", "members", "pre_vote"],
         messages: MessageComplexity::Approximate("2*(n-1) per command, plus heartbeats"),
         source: "Ongaro, Ousterhout 2014",
         layers: &["Raft"],

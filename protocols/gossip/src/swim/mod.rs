@@ -615,6 +615,7 @@ impl ProtocolSpec for SwimSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "Swim",
         description: "gossip-based membership and failure detection (SWIM)",
+        main_settings: &["every", "timeout", "proxies", "suspicion_timeout"],
         messages: MessageComplexity::Approximate("2*n per period"),
         source: "Das et al. 2002",
         layers: &["Swim"],

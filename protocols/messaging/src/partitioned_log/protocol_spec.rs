@@ -27,6 +27,7 @@ impl ProtocolSpec for PartitionedLogSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "PartitionedLog",
         description: "Kafka-style partitioned log with consumer groups",
+        main_settings: &["consumers", "partitions", "idempotent", "durability", "commit"],
         messages: MessageComplexity::Approximate("6 per record"),
         source: "Kreps, Narkhede, Rao 2011",
         layers: &["Producer, Broker or Member"],

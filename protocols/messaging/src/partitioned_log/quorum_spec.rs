@@ -35,6 +35,7 @@ impl ProtocolSpec for QuorumLogSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "QuorumLog",
         description: "partitioned log replicated with Raft (Redpanda)",
+        main_settings: &["brokers", "consumers", "partitions", "idempotent", "commit"],
         messages: MessageComplexity::Approximate("6 per record, plus 2*(brokers-1) per write"),
         source: "Ongaro 2014; Redpanda",
         layers: &["Client or Broker", "Raft beside IdentityLink"],

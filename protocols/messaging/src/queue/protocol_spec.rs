@@ -159,6 +159,14 @@ impl ProtocolSpec for QueueSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "Queue",
         description: "message queue with competing consumers (RabbitMQ, SQS)",
+        main_settings: &[
+            "like",
+            "consumers",
+            "durability",
+            "acknowledge",
+            "visibility",
+            "prefetch",
+        ],
         messages: MessageComplexity::Approximate("4 per message"),
         source: "AMQP 0-9-1; Amazon SQS",
         layers: &["Producer, Broker or Consumer"],

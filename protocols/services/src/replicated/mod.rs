@@ -63,6 +63,7 @@ impl ProtocolSpec for ReplicatedServiceSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "ReplicatedService",
         description: "linearizable RPC service replicated with Raft",
+        main_settings: &["servers", "timeout", "retries", "idempotency", "reads"],
         messages: MessageComplexity::Approximate("2 per call, plus 2*(servers-1) for the log"),
         source: "Ongaro 2014; RIFL 2015",
         layers: &["Client or Replica", "Raft beside IdentityLink"],

@@ -1,15 +1,14 @@
-//! The `Chaos(..)` fault, which configures the random faults that a search injects.
+//! The field `chaos`, which configures the random faults that a search injects.
 
-use serde::ser::SerializeStructVariant;
+use serde::ser::SerializeStruct;
+use serde::{Serialize, Serializer};
 
-use crate::faults::value::{FaultFields, FaultValue};
 use crate::syntax::choices::options;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
-use crate::syntax::forms::list;
+use crate::syntax::forms::{list, structure};
 use crate::syntax::scalars::integer;
-use crate::syntax::serialize::Literal;
-use crate::values::reduce::irreducible;
+use crate::syntax::serialize::{Literal, OptionalFields};
 
 pub use kernel::protocol_spec::FaultFamily;
 
@@ -27,10 +26,17 @@ pub struct ChaosSettings {
     pub max_faulty: Option<u32>,
 }
 
+/// All families within the protocol's fault model.
+impl Default for ChaosSettings {
+    fn default() -> ChaosSettings {
+        ChaosSettings { is_explicit: false, families: FAMILIES.values.to_vec(), max_faulty: None }
+    }
+}
+
 options! {
     FAMILIES: FaultFamily = {
         noun: "fault family",
-        example_template: "faults: [Chaos(only: [..])]",
+        example_template: "chaos: (only: [..])",
     }
     /// Nodes crash permanently
     "Crashes" => FaultFamily::Crashes,
@@ -56,8 +62,13 @@ options! {
     "Workloads" => FaultFamily::Workloads,
 }
 
-pub(crate) fn chaos(f: &mut Fields<'_>) -> ChaosSettings {
-    let doc = "Fault families to inject. An empty list enables all families.";
+/// Parses `chaos`.
+pub(crate) fn parse_chaos(f: &mut Fields<'_>) -> ChaosSettings {
+    f.field("chaos", structure(parse_settings), "Random faults that `stormglass check` adds")
+}
+
+fn parse_settings(f: &mut Fields<'_>) -> ChaosSettings {
+    let doc = "Fault families to inject. Default: all within the fault model.";
     let only = f.field("only", list(FAMILIES.choice()), doc);
     let except = f.field("except", list(FAMILIES.choice()), "Fault families to exclude");
     let doc =
@@ -68,26 +79,23 @@ pub(crate) fn chaos(f: &mut Fields<'_>) -> ChaosSettings {
         .retain(|family| (only.is_empty() || only.contains(family)) && !except.contains(family));
     if families.is_empty() && !f.is_describing() {
         let diagnostic =
-            Diagnostic::error(Code::S106, f.span_of("except"), "this `Chaos` injects no faults");
-        f.report(diagnostic.label("all fault families are excluded"));
+            Diagnostic::error(Code::S106, f.span_of("except"), "`chaos` injects no faults");
+        let diagnostic = diagnostic.label("all fault families are excluded");
+        f.report(diagnostic.help("`check --chaos none` varies only the seed", Vec::new()));
     }
     ChaosSettings { is_explicit: !only.is_empty(), families, max_faulty }
 }
 
-irreducible!(ChaosSettings);
-
-impl FaultValue for ChaosSettings {
-    fn write<S: SerializeStructVariant>(
-        &self,
-        _: &'static str,
-        out: &mut FaultFields<'_, S>,
-    ) -> Result<(), S::Error> {
+impl Serialize for ChaosSettings {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let listed = FAMILIES.names().zip(FAMILIES.values);
         let listed = listed.filter(|(_, it)| self.families.contains(it) == self.is_explicit);
         let listed = Vec::from_iter(listed.map(|(name, _)| Literal(name)));
+        let mut out = serializer.serialize_struct("Chaos", 1)?;
         if !listed.is_empty() {
-            out.add(if self.is_explicit { "only" } else { "except" }, listed)?;
+            out.serialize_field(if self.is_explicit { "only" } else { "except" }, &listed)?;
         }
-        self.max_faulty.map(u64::from).write("faulty", out)
+        out.optional("faulty", self.max_faulty)?;
+        out.end()
     }
 }

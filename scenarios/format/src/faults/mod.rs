@@ -10,7 +10,7 @@ pub(crate) mod value;
 pub(crate) mod versions;
 
 use FaultEnd::{Heal, Instant, Never, Optional, Required, Restart, Window};
-use FaultStart::{AtStart, AtTime, OnTrigger, OptionalTime, OptionalTrigger, Simultaneous};
+use FaultStart::{AtTime, OnTrigger, OptionalTime, OptionalTrigger, Simultaneous};
 use engine::sim::{FaultDuration, Repetition};
 use kernel::id::NodeId;
 use kernel::random::{Delay, Probability};
@@ -21,7 +21,6 @@ use serde::{Serialize, Serializer};
 
 use crate::FaultFamily;
 use crate::faults::byzantine::{BEHAVIORS, BEHAVIORS_MAX, BehaviorSpec};
-use crate::faults::chaos::{ChaosSettings, chaos};
 use crate::faults::clocks::{Drift, Skew, parse_drift, parse_skew, report_zero};
 use crate::faults::partitions::{parse_groups, require_nodes};
 use crate::faults::triggers::{
@@ -319,11 +318,6 @@ declare_keywords! {
         /// Number of most recent writes that a crash loses
         writes: u64 = integer(1..=u64::MAX),
     }
-    /// The last write before a crash is torn
-    TornWrite("TornWrite(node: 0), Crash(node: 0, at: \"5ms\", for: \"1s\")", ONGOING) {
-        /// Nodes whose last write before a crash is torn
-        node: NodeSet = fault_targets(),
-    }
     /// A disk has limited capacity, and a failed write stops the process
     FullDisk("FullDisk(node: 0, capacity: \"4KiB\")", ONGOING) {
         /// Nodes with limited disk space. A failed write stops the process.
@@ -403,12 +397,6 @@ declare_keywords! {
         /// Nodes to isolate
         node: NodeSet = fault_targets(),
     }
-    // This placeholder has no effect in a single run.
-    /// `stormglass check` injects different random faults in each run
-    Chaos("Chaos(except: [Clocks])", timing(AtStart, Never)) {
-        /// Fault families and the maximum number of faulty nodes
-        settings: ChaosSettings => chaos,
-    }
 }
 
 impl FaultKind {
@@ -432,7 +420,7 @@ impl FaultKind {
                 traits.makes_node_faulty = true;
                 traits.has_no_steps = true;
             }
-            FaultKind::LostWrites { .. } | FaultKind::TornWrite { .. } => {
+            FaultKind::LostWrites { .. } => {
                 traits.loses_writes = true;
                 traits.has_no_steps = true;
             }
@@ -453,7 +441,7 @@ impl FaultKind {
             | FaultKind::Bridge { .. }
             | FaultKind::MajorityRing { .. }
             | FaultKind::Isolate { .. } => traits.is_partition = true,
-            FaultKind::Crash { .. } | FaultKind::Chaos { .. } => {}
+            FaultKind::Crash { .. } => {}
         }
         traits
     }
@@ -514,7 +502,6 @@ impl FaultKind {
             }
             FaultKind::SlowDisk { .. }
             | FaultKind::LostWrites { .. }
-            | FaultKind::TornWrite { .. }
             | FaultKind::FullDisk { .. }
             | FaultKind::CorruptFile { .. }
             | FaultKind::FailingDisk { .. } => FaultFamily::Disks,
@@ -526,8 +513,7 @@ impl FaultKind {
             FaultKind::Leave { .. }
             | FaultKind::Join { .. }
             | FaultKind::Upgrade { .. }
-            | FaultKind::Eavesdrop { .. }
-            | FaultKind::Chaos { .. } => return None,
+            | FaultKind::Eavesdrop { .. } => return None,
         })
     }
 
@@ -541,15 +527,6 @@ impl FaultKind {
     pub(crate) const fn setting_changes_mut(&mut self) -> Option<&mut SettingChanges> {
         match self {
             FaultKind::Upgrade { set, .. } => Some(set),
-            _ => None,
-        }
-    }
-
-    /// Returns the settings if this fault is `Chaos(..)`.
-    #[must_use]
-    pub const fn chaos(&self) -> Option<&ChaosSettings> {
-        match self {
-            FaultKind::Chaos { settings } => Some(settings),
             _ => None,
         }
     }
@@ -724,21 +701,7 @@ pub(crate) fn parse_faults(
         *placeholder = changes;
     }
     check_behavior_limits(f, &faults);
-    check_chaos_is_last(f, &faults);
     faults
-}
-
-/// Reports an error if a fault follows `Chaos`. The generated faults replace `Chaos` in the list,
-/// which would change the index of any later fault.
-fn check_chaos_is_last(f: &Fields<'_>, faults: &[FaultSpec]) {
-    let mut rest = faults.iter().skip_while(|fault| fault.kind.chaos().is_none());
-    if let (Some(chaos), Some(next)) = (rest.next(), rest.next()) {
-        let diagnostic = Diagnostic::error(Code::S106, next.span, "`Chaos` must be the last fault");
-        let diagnostic = diagnostic
-            .label("listed after `Chaos`")
-            .secondary_label(chaos.span, "random faults are inserted here");
-        f.report(diagnostic.help("use a single `Chaos` at the end of the list", Vec::new()));
-    }
 }
 
 /// Maximum number of copies of one message. With several `Flood` behaviors, the total is the

@@ -210,9 +210,6 @@ pub(crate) fn parse_trigger(
     info: &FaultInfo,
     marks: Option<&[&'static str]>,
 ) -> Option<TriggerSpec> {
-    if info.start == FaultStart::AtStart {
-        return None;
-    }
     let simultaneous = info.start == FaultStart::Simultaneous;
     let is_upgrade = info.end == FaultEnd::Downtime;
     let doc = match info.start {
@@ -499,8 +496,6 @@ pub enum FaultStart {
     OptionalTrigger,
     /// Starts at a fixed time if one is given, and otherwise at the start of the run.
     OptionalTime,
-    /// Always starts at the start of the run.
-    AtStart,
 }
 
 /// The ways in which a kind of fault can end. An end is either a time in `until` or a duration in

@@ -12,6 +12,7 @@ use kernel::protocol_spec::Trust;
 use kernel::time::SimDuration;
 
 use crate::expect::Assertion;
+use crate::faults::chaos::ChaosSettings;
 use crate::read::invalid::InvalidScenario;
 use crate::read::{Overrides, read_generated};
 use crate::scenario::environment::Environment;
@@ -39,6 +40,14 @@ impl Scenario {
         self.with(environment)
     }
 
+    /// Returns this scenario with another `stop.at`.
+    #[must_use]
+    pub fn ending_at(&self, at: SimDuration) -> Scenario {
+        let mut scenario = self.clone();
+        scenario.environment.stop.at = at;
+        scenario
+    }
+
     /// Returns this scenario with one of the values that a setting declares in scenario syntax.
     /// Returns `None` if the protocol rejects the value.
     pub fn with_setting(&self, setting: &FreeSetting, value: &str) -> Option<Scenario> {
@@ -47,11 +56,12 @@ impl Scenario {
         self.rebuild(&self.environment, self.origin.trust, &[(&path, value)]).ok()
     }
 
-    /// Returns this scenario without its description, its trace level and the conditions of its
-    /// assertions. The parameters are removed too, unless an assertion refers to them.
+    /// Returns this scenario without its description, its trace level, its `chaos` and the conditions
+    /// of its assertions. The parameters are removed too, unless an assertion refers to them.
     #[must_use]
     pub fn without_annotations(mut self) -> Scenario {
         self.description.clear();
+        self.environment.chaos = ChaosSettings::default();
         self.stated_trace = TraceLevel::Messages;
         self.environment.expect.retain(Assertion::is_enabled);
         for assertion in &mut self.environment.expect {

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use registry::{NodeKind, RegistryEntry};
 
 use crate::expect::AssertionVocabulary;
+use crate::faults::chaos::parse_chaos;
 use crate::faults::parse_faults;
 use crate::faults::versions::parse_versions;
 use crate::network::links::{links_brief, parse_links};
@@ -63,6 +64,7 @@ pub(super) fn parse_scenario(
     let stated_fault_model = parse_fault_model(f);
     let faults = parse_faults(f, protocol.as_ref(), changes);
     check_lossy_faults(f, links, &faults);
+    let chaos = parse_chaos(f);
     let interleaving = parse_interleaving(f);
 
     // The expected results.
@@ -97,6 +99,7 @@ pub(super) fn parse_scenario(
             timing,
             workload,
             faults,
+            chaos,
             interleaving,
             expect,
             expect_violation,

@@ -5,6 +5,7 @@ use kernel::random::Probability;
 use kernel::time::SimDuration;
 
 use crate::expect::Assertion;
+use crate::faults::chaos::ChaosSettings;
 use crate::faults::upgrade::SettingChanges;
 use crate::faults::{FaultDefinition, FaultSpec};
 use crate::network::links::AssumedGuarantee;
@@ -38,6 +39,8 @@ pub struct Environment {
     pub workload: Vec<WorkloadEntry>,
     /// The faults to inject.
     pub faults: Vec<FaultSpec>,
+    /// The random faults that a search adds. A single run ignores them.
+    pub chaos: ChaosSettings,
     /// The steps that determine a part of the run, if any.
     pub interleaving: Option<Interleaving>,
     /// The assertions to check.
@@ -74,6 +77,7 @@ impl Environment {
             timing: _,
             workload,
             faults,
+            chaos: _,
             interleaving,
             expect: _,
             expect_violation: _,
@@ -188,6 +192,7 @@ impl Reduce for Environment {
             timing,
             workload,
             faults,
+            chaos: _,
             interleaving,
             expect,
             expect_violation: _,

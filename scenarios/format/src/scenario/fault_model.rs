@@ -33,7 +33,7 @@ pub(crate) fn parse_fault_model(f: &mut Fields<'_>) -> Option<StatedFaultModel> 
             max_faulty: f.optional("faulty", integer(range), doc),
         }
     });
-    let doc = "Node failures that the protocol must tolerate, and that `check --chaos` injects. \
+    let doc = "Node failures that the protocol must tolerate, and that `check` injects. \
         Default: the protocol's own claim.";
     f.optional("fault_model", form, doc)
 }

@@ -23,14 +23,12 @@ use registry::{ConfiguredProtocol, LinkGuarantee, RegistryEntry};
 
 use crate::expect::labels::labeled_metric;
 use crate::expect::{AssertionVocabulary, MetricError, MetricExpr, parse_metric_text};
-use crate::faults::chaos::ChaosSettings;
 use crate::faults::versions::Versions;
 use crate::network::Routing;
 use crate::network::links::{AssumedGuarantee, LinkSpec};
 use crate::overlay::TopologySpec;
 use crate::scenario::environment::Environment;
 use crate::sweep::Sweep;
-use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::resolved::RonValue;
 use crate::syntax::source_span::SourceSpan;
 use crate::syntax::source_span::Sources;
@@ -150,25 +148,6 @@ impl Scenario {
             self.names.name_of(node).unwrap_or_else(|| role.to_owned())
         };
         (0..self.nodes).map(name).collect()
-    }
-
-    /// Returns the settings of the scenario's `Chaos(..)` fault, if it has one.
-    #[must_use]
-    pub fn chaos(&self) -> Option<&ChaosSettings> {
-        self.faults.iter().find_map(|fault| fault.kind.chaos())
-    }
-
-    /// Returns the number of faults other than `Chaos(..)`, which is always the last.
-    pub fn fixed_fault_count(&self) -> usize {
-        self.faults.len() - usize::from(self.chaos().is_some())
-    }
-
-    /// Returns a warning that sweeps ignore `Chaos(..)`, if the scenario uses it.
-    pub fn unused_chaos_warning(&self) -> Option<Diagnostic> {
-        self.chaos()?;
-        let chaos = self.faults.last()?;
-        let diagnostic = Diagnostic::warning(Code::W201, chaos.span, "sweeps ignore `Chaos`");
-        Some(diagnostic.label("only `stormglass check` injects random faults"))
     }
 
     /// Sets the seed as if it had been given in the file.

@@ -9,6 +9,7 @@ use kernel::time::SimDuration;
 use serde::ser::SerializeStruct;
 use serde::{Serialize, Serializer};
 
+use crate::faults::chaos::ChaosSettings;
 use crate::faults::{FaultSpec, NamedFault};
 use crate::network::{NetworkSpec, Timing};
 use crate::scenario::environment::Environment;
@@ -138,6 +139,7 @@ impl Scenario {
             timing,
             workload,
             faults,
+            chaos,
             interleaving,
             expect,
             expect_violation,
@@ -164,6 +166,7 @@ impl Scenario {
         file.list("workload", workload);
         file.setting("fault_model", settings.field("fault_model"), Detail::Changed);
         file.list("faults", faults.iter().map(|fault| NamedFault { fault, names }));
+        file.optional("chaos", unless(&ChaosSettings::default(), chaos));
         file.optional("interleaving", interleaving.as_ref().map(Steps));
         file.list("expect", assertions);
         file.list("expect_violation", expect_violation);

@@ -134,7 +134,7 @@ fn resolved_scenario_round_trips() {
                 Silent(kinds: ["Rumour"], to: [0, 1]), Silent(), Equivocate(values: ["a", "\"b\""], to: First(2)),
                 Mutate(kinds: ["Rumour", "Pull"]), Replay(), Delay(by: "lag"), Forge(sender: "f"), Flood(copies: 3),
             ], at: "lag"),
-            SlowDisk(node: 0, latency: Fixed("lag"), for: "1s"), LostWrites(node: 0, writes: "f"), TornWrite(node: 0, at: "1s"),
+            SlowDisk(node: 0, latency: Fixed("lag"), for: "1s"), LostWrites(node: 0, writes: "f"),
             FullDisk(node: 0, capacity: "1KiB"), FailingDisk(node: 0, p: 0.25, until: "1h"),
             Skew(node: 0, by: "-500ms"), Skew(node: All, within: "lag"), Skew(node: 1, by: "+1us"),
             Drift(node: 0, ppm: "-100 * f"), Drift(node: 0, within: 50, at: "1s"), Step(node: 0, by: "-1h", at: "1s"),

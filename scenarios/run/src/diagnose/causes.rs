@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use engine::sim::StopReason;
 use engine::trace::FaultNumber;
-use format::{FaultKind, Scenario, Timing};
+use format::{Scenario, Timing};
 
 use super::trials::{Budget, Trials};
 use crate::execute::{CheckSelection, FaultSelection, Variation};
@@ -71,15 +71,9 @@ impl Target {
     }
 }
 
-/// Returns the faults of a run that an experiment can remove, in the order of their first effects.
-fn removable_faults<'r>(scenario: &Scenario, run: &'r Run) -> Vec<&'r FaultReport> {
-    let is_placeholder = |number: FaultNumber| {
-        scenario
-            .faults
-            .get(number.index())
-            .is_some_and(|it| matches!(it.kind, FaultKind::Chaos { .. }))
-    };
-    let mut faults: Vec<_> = run.faults.iter().filter(|it| !is_placeholder(it.number)).collect();
+/// Returns the faults of a run in the order of their first effects.
+fn faults_by_first_effect(run: &Run) -> Vec<&FaultReport> {
+    let mut faults = Vec::from_iter(&run.faults);
     faults.sort_by_key(|it| it.first.map_or(u64::MAX, |moment| moment.event));
     faults
 }
@@ -118,7 +112,7 @@ pub(super) fn find(trials: &mut Trials<'_>, run: &Run, target: Target) -> Option
             (rerun.stop_reason != StopReason::Violation).then_some(Rerun::DoesNotFail)
         }
     };
-    let all = removable_faults(scenario, run);
+    let all = faults_by_first_effect(run);
     let fired = Vec::from_iter(all.iter().copied().filter(|it| it.has_fired()));
     if fired.is_empty() {
         return None;

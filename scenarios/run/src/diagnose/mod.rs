@@ -31,6 +31,13 @@ pub fn diagnose(scenario: &Scenario, run: &mut Run) {
     }
 }
 
+/// Returns whether [`diagnose()`] may take more than a few seconds. The result is the same on every
+/// machine.
+#[must_use]
+pub const fn is_slow_to_diagnose(scenario: &Scenario, run: &Run) -> bool {
+    run.metrics.events >= Policy::of(scenario).slow_rerun_events
+}
+
 /// Executes a scenario twice with a full trace, and returns the first divergence, if any.
 #[must_use]
 pub fn locate_divergence(scenario: &Scenario) -> Option<RunDivergence> {

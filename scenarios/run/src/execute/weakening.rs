@@ -71,7 +71,6 @@ impl FaultClass {
             FaultKind::Byzantine { .. } => FaultClass::Byzantine,
             FaultKind::Omission { .. } if scenario.links.is_assumed() => FaultClass::Omission,
             FaultKind::LostWrites { .. }
-            | FaultKind::TornWrite { .. }
             | FaultKind::FullDisk { .. }
             | FaultKind::CorruptFile { .. }
             | FaultKind::FailingDisk { .. } => FaultClass::Disk,

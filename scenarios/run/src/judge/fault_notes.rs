@@ -87,7 +87,7 @@ const fn why_no_effect(kind: &FaultKind) -> &'static str {
         FaultKind::SlowDisk { .. } | FaultKind::FullDisk { .. } | FaultKind::FailingDisk { .. } => {
             "it affected no write of its target"
         }
-        FaultKind::LostWrites { .. } | FaultKind::TornWrite { .. } => "it lost no write",
+        FaultKind::LostWrites { .. } => "it lost no write",
         FaultKind::Skew { .. } | FaultKind::Drift { .. } | FaultKind::Step { .. } => {
             "it changed no clock reading"
         }
@@ -96,7 +96,6 @@ const fn why_no_effect(kind: &FaultKind) -> &'static str {
         | FaultKind::Bridge { .. }
         | FaultKind::MajorityRing { .. }
         | FaultKind::Isolate { .. } => "it blocked no message",
-        FaultKind::Chaos { .. } => "only `stormglass check` injects it",
     }
 }
 

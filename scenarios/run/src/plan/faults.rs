@@ -198,7 +198,6 @@ impl<'a> FaultPlanner<'a> {
                 let count = u32::try_from(*writes).unwrap_or(u32::MAX);
                 self.add_to_disks(node, list, DiskFault::LosesWrites(count));
             }
-            FaultKind::TornWrite { node } => self.add_to_disks(node, list, DiskFault::TornWrite),
             FaultKind::FullDisk { node, capacity } => {
                 self.add_to_disks(node, list, DiskFault::Full(capacity.0));
             }
@@ -254,7 +253,6 @@ impl<'a> FaultPlanner<'a> {
             FaultKind::Isolate { node } => {
                 self.add_partition(NetworkPartition::Isolated(bit_set(node)), list);
             }
-            FaultKind::Chaos { .. } => {}
         }
     }
 
@@ -597,13 +595,11 @@ impl FaultWording {
             | FaultKind::Isolate { .. } => {
                 (end, repair) = ("healed at", Some("the partition healed"))
             }
-            FaultKind::Chaos { .. } => action += ", injected only by `stormglass check`",
             FaultKind::Churn { .. } => repair = Some("the last node returned"),
             FaultKind::Leave { .. }
             | FaultKind::Pause { .. }
             | FaultKind::BrownOut { .. }
-            | FaultKind::Omission { .. }
-            | FaultKind::TornWrite { .. } => {}
+            | FaultKind::Omission { .. } => {}
         }
         FaultWording {
             action,

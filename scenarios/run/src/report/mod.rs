@@ -29,7 +29,9 @@ pub use assertion::{
 pub use metrics::{MessageFate, MetricsReport};
 pub use note::{Level, Note, NoteCount};
 pub use note_counts::NoteCounts;
-pub use text::{Emphasis, Form, TextOptions, WIDTH, format_divergent_events, format_note, wrap};
+pub use text::{
+    Emphasis, Form, Parts, TextOptions, WIDTH, format_divergent_events, format_note, wrap,
+};
 pub use udp::{DatagramCounts, Latencies, SimulatedRun, UdpReport};
 pub use versions::{NodeVersion, VersionReport, VersionSettings};
 

@@ -165,6 +165,12 @@ pub enum Note {
         "not reproducible: the nodes ran in real time, and the saved trace is the only record"
     )]
     NotReproducible,
+    #[display(
+        "the run ended at {}, when its simulation had settled; `--set stop.at={}` runs it to the end",
+        SimDuration::from_nanos(*at_ns),
+        SimDuration::from_nanos(*stop_ns)
+    )]
+    Settled { at_ns: u64, stop_ns: u64 },
     #[display("not applied over UDP: {limitation}")]
     NotAppliedOverUdp { limitation: String },
     #[display("`{expect}` {real} over UDP, but {simulated} in the simulation")]
@@ -269,6 +275,7 @@ impl Note {
             | Note::StillActive { .. }
             | Note::StoppedAfterViolation { .. }
             | Note::NotReproducible
+            | Note::Settled { .. }
             | Note::NotAppliedOverUdp { .. }
             | Note::Suspended { .. }
             | Note::LateStart { .. }

@@ -35,6 +35,18 @@ pub enum Form {
     Long,
 }
 
+/// The parts of a report that a text has.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Parts {
+    /// The whole report.
+    #[default]
+    All,
+    /// All but the verdict, because that of a search follows.
+    Evidence,
+    /// Only the explanation, because the rest was shown while it was being computed.
+    Explanation,
+}
+
 /// The meaning of a highlighted text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Emphasis {
@@ -63,6 +75,8 @@ pub struct TextOptions<'a> {
     pub wall_time: Option<Duration>,
     /// Whether the text starts with the failure, as the message of a failed test does.
     pub starts_with_failure: bool,
+    /// The parts to show.
+    pub parts: Parts,
 }
 
 impl Default for TextOptions<'_> {
@@ -73,6 +87,7 @@ impl Default for TextOptions<'_> {
             explain_command: None,
             wall_time: None,
             starts_with_failure: false,
+            parts: Parts::All,
         }
     }
 }
@@ -117,6 +132,12 @@ impl RunReport {
     #[must_use]
     pub fn render(&self, options: TextOptions<'_>) -> String {
         let text = Text { report: self, options };
+        let mut explanation =
+            Vec::from_iter(self.explanation.iter().flat_map(|it| text.explanation(it)));
+        if options.parts == Parts::Explanation {
+            explanation.retain(|it| !it.is_empty());
+            return explanation.join("\n");
+        }
         let explained = self.explanation.as_ref().and_then(|it| it.assertion);
         let mut violated =
             Vec::from_iter(self.assertions.iter().enumerate().filter(|it| it.1.is_violated()));
@@ -125,7 +146,7 @@ impl RunReport {
         failures.extend(violated.into_iter().map(|(_, assertion)| text.violation(assertion)));
         let mut failures = failures.into_iter();
         let mut sections = Vec::from_iter(failures.next());
-        sections.extend(self.explanation.iter().flat_map(|it| text.explanation(it)));
+        sections.extend(explanation);
         sections.push(failures.collect());
         sections.extend(self.assertions.iter().map(|it| text.open_obligations(it)));
         let position = if options.starts_with_failure { sections.len() } else { 0 };
@@ -133,7 +154,7 @@ impl RunReport {
         sections.push(text.snapshot_mismatch());
         sections.push(text.divergence());
         sections.extend(self.udp.iter().map(|udp| text.comparison(udp)));
-        sections.push(text.verdict());
+        sections.extend((options.parts == Parts::All).then(|| text.verdict()));
         sections.retain(|it| !it.is_empty());
         sections.join("\n")
     }

@@ -16,7 +16,6 @@ use super::Chaos;
 use super::byzantine::TWINS_PERCENT;
 use super::perturbation::Perturbation;
 use crate::sampling::{Stream, event_count, fault_probability, log_uniform, one_of};
-use crate::seeds::RUNS_PER_SEARCH_SEED;
 
 /// The percentage of the runs that are random walks, if the scenario allows them.
 const WALKS_PERCENT: u32 = 50;
@@ -74,9 +73,7 @@ impl Chaos {
             };
             return self.confine(perturbation, rng);
         }
-        // Even a search with one run checks every assertion as it is stated.
-        let may_be_relaxed = run % RUNS_PER_SEARCH_SEED != 1;
-        if may_be_relaxed && self.allows_walks && rng.random_ratio(WALKS_PERCENT, 100) {
+        if self.allows_walks && rng.random_ratio(WALKS_PERCENT, 100) {
             let mut walk = self.generate_walk(run, rng);
             self.may_add_twins(WALKING_TWINS_PERCENT, rng, &mut walk);
             return walk;
@@ -86,10 +83,7 @@ impl Chaos {
         } else {
             self.generate_within_horizon(rng)
         };
-        if may_be_relaxed
-            && !self.workload_sizes.is_empty()
-            && rng.random_ratio(RESIZED_PERCENT, 100)
-        {
+        if !self.workload_sizes.is_empty() && rng.random_ratio(RESIZED_PERCENT, 100) {
             perturbation.workload_size = Some(*one_of(rng, &self.workload_sizes));
         } else if let Some(longest) = self.longest_outage
             && self.families.contains(&FaultFamily::Partitions)
@@ -409,10 +403,8 @@ impl Chaos {
             }
             (3 | 4, Some(node)) => {
                 let restart = crash(node.clone());
-                let kind = match choice {
-                    3 => FaultKind::TornWrite { node },
-                    _ => FaultKind::LostWrites { node, writes: rng.random_range(1..=3) },
-                };
+                let writes = if choice == 3 { 1 } else { rng.random_range(1..=3) };
+                let kind = FaultKind::LostWrites { node, writes };
                 let trigger = self.node_trigger(rng);
                 let duration = self.random_duration(rng);
                 let restart = restart.starting(trigger).lasting(duration);

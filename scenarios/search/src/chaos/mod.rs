@@ -23,7 +23,7 @@ use kernel::protocol_spec::{FaultModel, FaultTolerance};
 use kernel::time::SimDuration;
 use registry::LinkGuarantee;
 use run::report::{Note, NoteCounts};
-use run::{CheckSelection, Replications, Run, RunOptions, evaluate_into, percentile};
+use run::{CheckSelection, Replications, Run, RunOptions, Settlement, evaluate_into, percentile};
 
 use crate::policy::Policy;
 use baseline::{Activity, Baseline};
@@ -65,6 +65,8 @@ pub struct Chaos {
     /// Whether the scenario's own faults already exceed the protocol's fault tolerance. If so, runs
     /// that exceed the tolerance are not discarded.
     baseline_exceeds_tolerance: bool,
+    /// The number of crashes in the run without random faults.
+    baseline_crashes: u64,
     /// The notes of the run without random faults.
     baseline_notes: NoteCounts,
     /// The inclusive range of nodes that may be faulty.
@@ -132,13 +134,23 @@ impl Chaos {
         Chaos::new(scenario, &settings)
     }
 
-    /// Creates a generator from the settings of a scenario's `Chaos(..)` or of the command line.
+    /// Creates a generator from the settings of a scenario's `chaos` or of the command line.
     ///
     /// The fault model decides which faults are injected. A run without faults and a few runs with
     /// faults only show where and when to inject them.
     #[must_use]
     pub fn new(scenario: &Scenario, settings: &ChaosSettings) -> Chaos {
         Chaos::profile(scenario, settings, Policy::of(scenario).profiled_runs)
+    }
+
+    /// Like [`Chaos::new`], for a scenario that settles. Its faults start before its work is done.
+    pub(super) fn until_settled(
+        scenario: &Scenario,
+        settings: &ChaosSettings,
+        settlement: Settlement,
+    ) -> Chaos {
+        let chaos = Chaos::new(&scenario.ending_at(settlement.end_of_work), settings);
+        Chaos { event_limit: event_limit(scenario, settlement.full_events), ..chaos }
     }
 
     /// Like [`Chaos::new`], with the number of runs with faults.
@@ -277,6 +289,7 @@ impl Chaos {
         }
         let mut chaos = Chaos {
             settings: settings.clone(),
+            baseline_crashes: crash_count(&baseline),
             baseline_notes: NoteCounts::of_run(&baseline.notes(scenario)),
             varies_settings: false,
             has_scaled_durations: false,
@@ -304,8 +317,7 @@ impl Chaos {
             extended_stop: (!has_processes
                 && scenario.stop.at < extended_horizon.saturating_mul(2))
             .then(|| recovery_time(scenario).saturating_add(extended_horizon)),
-            event_limit: (baseline.metrics.events.saturating_mul(30) + 10_000)
-                .min(scenario.stop.events),
+            event_limit: event_limit(scenario, baseline.metrics.events),
             latency_bound: max_latency.clamp(SimDuration::from_micros(1), horizon),
             writes: 0,
             sends_max: profile.nodes.values().map(|it| it.sends).fold(1, u64::max),
@@ -350,6 +362,11 @@ impl Chaos {
     pub(super) fn makes_routine(&self, note: &Note) -> bool {
         note.is_routine_under_faults()
             && (self.baseline_notes.is_empty() || !self.baseline_notes.contains(&note.count()))
+    }
+
+    /// Returns whether a run has more crashes than the scenario's own faults cause.
+    pub(super) fn has_added_crash(&self, run: &Run) -> bool {
+        crash_count(run) > self.baseline_crashes
     }
 
     /// Adds the message kinds, the marks and the writes of a run.
@@ -411,7 +428,7 @@ impl Chaos {
     ) -> bool {
         // The run can have several upgrades in place of one.
         let upgrades = |it: &Scenario| it.faults.iter().filter(|it| it.kind.is_upgrade()).count();
-        let first = base.fixed_fault_count() + upgrades(scenario) - upgrades(base);
+        let first = base.faults.len() + upgrades(scenario) - upgrades(base);
         let excess = run.excess_crashes.iter().map(|it| it.index());
         let excess =
             BTreeSet::from_iter(excess.filter(|it| *it >= first && !self.overrides_tolerance));
@@ -440,8 +457,8 @@ impl Chaos {
     }
 
     /// Turns `scenario`, a copy of `base` or an earlier run of it, into the run with a
-    /// perturbation, which replaces `Chaos(..)`. Returns whether the result is known to be valid,
-    /// so that the parser need not check it.
+    /// perturbation. Returns whether the result is known to be valid, so that the parser need not
+    /// check it.
     pub(super) fn apply(
         &self,
         mut perturbation: Perturbation,
@@ -463,13 +480,21 @@ impl Chaos {
             } else {
                 None
             };
-        scenario.environment.stop.at = self
-            .extended_stop
-            .map_or(base.stop.at, |it| it.saturating_add(overhang.unwrap_or_default()));
+        let extended = self.extended_stop.map(|it| it.saturating_add(overhang.unwrap_or_default()));
+        scenario.environment.stop.at = base.stop.at.max(extended.unwrap_or_default());
         let is_valid = perturbation.is_always_valid(base);
         perturbation.apply(base, scenario);
         is_valid
     }
+}
+
+fn crash_count(run: &Run) -> u64 {
+    run.crashed.len() as u64 + run.metrics.counters.recoveries
+}
+
+/// Returns the limit that stops a runaway execution, given the events of the baseline run.
+fn event_limit(scenario: &Scenario, events: u64) -> u64 {
+    (events.saturating_mul(30) + 10_000).min(scenario.stop.events)
 }
 
 /// Returns how long a run continues after the last fault: long enough for every liveness deadline

@@ -123,7 +123,7 @@ impl Perturbation {
         }
         let faults = &mut scenario.environment.faults;
         faults.clear();
-        for (position, fault) in base.faults[..base.fixed_fault_count()].iter().enumerate() {
+        for (position, fault) in base.faults.iter().enumerate() {
             let count = faults.len();
             for (_, upgrade) in self.upgrades.iter().filter(|it| it.0 == position) {
                 faults.push(FaultSpec { definition: upgrade.clone(), ..*fault });

@@ -61,10 +61,8 @@ pub(crate) fn has_relaxed_runs(scenario: &Scenario) -> bool {
 pub(crate) fn allows_walks(scenario: &Scenario, families: &[FaultFamily]) -> bool {
     // A walk has no time scale, so it cannot follow a schedule of faults.
     let has_schedule = scenario.faults.iter().any(|fault| {
-        let is_static = matches!(
-            fault.kind,
-            FaultKind::Chaos { .. } | FaultKind::Byzantine { .. } | FaultKind::Skew { .. }
-        ) && fault.trigger.is_none()
+        let is_static = matches!(fault.kind, FaultKind::Byzantine { .. } | FaultKind::Skew { .. })
+            && fault.trigger.is_none()
             && fault.end == FaultDuration::Forever;
         !is_static && !fault.is_initial_upgrade()
     });

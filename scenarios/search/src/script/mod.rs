@@ -133,8 +133,7 @@ impl Recording {
     }
 }
 
-/// Runs a script on a scenario. `Chaos(..)` is ignored, as in a plain run. `terminal` shows the
-/// prints of third-party code.
+/// Runs a script on a scenario. `terminal` shows the prints of third-party code.
 ///
 /// # Errors
 /// Fails if the scenario runs in real time or has an interleaving, or if the recording is too
@@ -150,9 +149,7 @@ pub fn record(
     if scenario.interleaving.is_some() {
         return Err(ScriptError::Unsupported("a script cannot be combined with `interleaving`"));
     }
-    let mut scenario = scenario.clone();
-    scenario.environment.faults.truncate(scenario.fixed_fault_count());
-    LiveRun::drive(&scenario, terminal, |run| {
+    LiveRun::drive(scenario, terminal, |run| {
         let mut session = Session {
             scenario: scenario.clone(),
             requests: Vec::new(),
@@ -459,7 +456,6 @@ fn can_inject(kind: &FaultKind) -> bool {
         | FaultKind::Omission { .. }
         | FaultKind::SlowDisk { .. }
         | FaultKind::LostWrites { .. }
-        | FaultKind::TornWrite { .. }
         | FaultKind::FullDisk { .. }
         | FaultKind::FailingDisk { .. }
         | FaultKind::Drift { .. }
@@ -474,8 +470,7 @@ fn can_inject(kind: &FaultKind) -> bool {
         | FaultKind::Churn { .. }
         | FaultKind::Byzantine { .. }
         | FaultKind::Eavesdrop { .. }
-        | FaultKind::Skew { .. }
-        | FaultKind::Chaos { .. } => false,
+        | FaultKind::Skew { .. } => false,
     };
     is_late_bound && kind.target_mark().is_none()
 }

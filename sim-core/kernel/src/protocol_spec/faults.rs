@@ -29,7 +29,7 @@ impl FaultAssumptions {
         self.exclusions.retain(|(it, _)| *it != family);
     }
 
-    /// Excludes a family of faults. `check --chaos` then injects it only if the user names it, and
+    /// Excludes a family of faults. `check` then injects it only if the user names it, and
     /// a run that has such a fault reports `reason`.
     #[must_use]
     pub fn exclude(self, family: FaultFamily, reason: &'static str) -> FaultAssumptions {

@@ -19,7 +19,7 @@ pub struct ProtocolInfo {
     pub source: &'static str,
     /// The layers of the protocol stack, from top to bottom.
     pub layers: &'static [&'static str],
-    /// The node failures that the protocol tolerates. `check --chaos` injects them, and a run
+    /// The node failures that the protocol tolerates. `check` injects them, and a run
     /// reports a fault outside this model. A protocol that leaves the default but has a `Disk` type
     /// claims the crash-recovery model.
     pub fault_model: FaultModel,
@@ -65,6 +65,9 @@ pub struct ProtocolInfo {
     pub metrics: &'static [Metric],
     /// The names of the settings, at any depth, that an `Upgrade` cannot change.
     pub fixed_settings: &'static [&'static str],
+    /// The names of the settings that most users need. `explain` describes the others only on
+    /// request. Default: all settings.
+    pub main_settings: &'static [&'static str],
     /// The template for new scenarios that use this protocol.
     pub template: Template,
     /// The top-level field that selects this protocol, if there is one.
@@ -92,10 +95,7 @@ impl ProtocolInfo {
             source: "",
             layers: &[],
             fault_model: FaultModel::CrashStop,
-            unsupported_faults: &[
-                ("Kill", "use `Crash`"),
-                ("CorruptFile", "use `TornWrite` or `LostWrites`"),
-            ],
+            unsupported_faults: &[("Kill", "use `Crash`"), ("CorruptFile", "use `LostWrites`")],
             implied_property: None,
             is_black_box: false,
             has_final_phase: false,
@@ -109,6 +109,7 @@ impl ProtocolInfo {
             warning_settings: &[],
             metrics: &[],
             fixed_settings: &[],
+            main_settings: &[],
             template: Template::DEFAULT,
             shorthand: None,
         }

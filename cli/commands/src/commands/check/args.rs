@@ -20,44 +20,45 @@ pub struct CheckArgs {
     pub overriding: OverrideArgs,
     /// Instead of searching, shrink the failure of a saved run [default: latest]
     #[arg(long, value_name = "RUN", num_args = 0..=1, default_missing_value = "latest")]
-    #[arg(conflicts_with_all = ["files", "OverrideArgs", "seeds", "long", "max_inconclusive", "first", "only", "chaos"])]
-    #[arg(conflicts_with_all = ["faulty", "vary_settings", "check_determinism", "shard", "jobs", "json", "CiArgs"])]
+    #[arg(conflicts_with_all = ["files", "OverrideArgs", "seeds", "long", "max_inconclusive", "keep_going", "only", "chaos"])]
+    #[arg(conflicts_with_all = ["faulty", "vary_settings", "check_determinism", "shard", "jobs", "verbose", "json", "CiArgs"])]
     pub shrink: Option<String>,
     /// Number of runs per scenario, or their seeds: `--seeds 1001..=5000`, `--seeds 1,5,9` [default:
     /// as many as take about five seconds of one core, or longer with Python and programs]
     #[arg(long, value_name = "SEEDS")]
     pub seeds: Option<SearchSeeds>,
-    /// Time budget for the whole command, instead of a number of runs: `--for 60s`
+    /// Time budget for the whole command, instead of a number of runs: `--for 60s`. Implies
+    /// `--keep-going`
     #[arg(long = "for", value_name = "TIME", value_parser = parse_duration, conflicts_with = "seeds")]
     pub long: Option<SimDuration>,
     /// Exit with code 3 if more than this percentage of the runs are inconclusive. With random
     /// faults, a run with nothing to check does not count
     #[arg(long, value_name = "PERCENT", default_value_t = SearchPlan::MAX_INCONCLUSIVE, value_parser = clap::value_parser!(u64).range(0..=100))]
     pub max_inconclusive: u64,
-    /// Stop each search at the first failure
-    #[arg(long = "fail-fast")]
-    pub first: bool,
+    /// Continue after a failure, whether new or saved, and list the distinct failures
+    #[arg(long)]
+    pub keep_going: bool,
     /// Repeat only the Nth run of the search, check every assertion, and print the full report
-    #[arg(long = "run", value_name = "N", value_parser = parse_integer::<u64>, conflicts_with_all = ["seeds", "long", "first", "shard", "junit"])]
+    #[arg(long = "run", value_name = "N", value_parser = parse_integer::<u64>, conflicts_with_all = ["seeds", "long", "keep_going", "shard", "junit"])]
     pub only: Option<u64>,
-    /// Inject random faults within the protocol's fault model. A list of families overrides
-    /// `Chaos(except: ..)` in the scenario. [possible values: all, crashes, restarts, partitions,
-    /// pauses, delays, targeted-delays, losses, clocks, disks, byzantine, workloads]
-    #[arg(long, value_name = "FAMILIES", num_args = 0..=1, default_missing_value = "all", value_parser = parse_fault_families)]
+    /// Fault families to inject, or `none` to vary only the seed: crashes, restarts, partitions,
+    /// pauses, delays, targeted-delays, losses, clocks, disks, byzantine, workloads [default: the
+    /// scenario's `chaos`, or all within the protocol's fault model]
+    #[arg(long, value_name = "FAMILIES", value_parser = parse_fault_families)]
     pub chaos: Option<FaultFamilies>,
     /// Exceed the protocol's fault model: make up to N nodes Byzantine or omit messages, wipe their
     /// disks or partition them permanently
     #[arg(long, value_name = "N", value_parser = parse_integer::<u32>)]
     pub faulty: Option<u32>,
     /// Randomize the protocol settings that the scenario leaves unset, and add random operations to
-    /// the workload. Implies `--chaos`.
+    /// the workload
     #[arg(long)]
     pub vary_settings: bool,
     /// Execute every run twice and compare the results, instead of only the first run
     #[arg(long)]
     pub check_determinism: bool,
     /// Run one shard of the search: `3/8`, or `auto` to detect it from Slurm, HyperQueue,
-    /// Kubernetes, PBS, Grid Engine or MPI
+    /// Kubernetes, PBS, Grid Engine or MPI. Implies `--keep-going`
     #[arg(long, value_name = "I/N|auto")]
     pub shard: Option<String>,
     /// Total number of shards, if the scheduler does not provide it
@@ -66,6 +67,9 @@ pub struct CheckArgs {
     /// Number of parallel jobs [default: number of CPUs]
     #[arg(short, long, value_name = "N", value_parser = parse_positive)]
     pub jobs: Option<usize>,
+    /// Also print the coverage, and a command that may find what this search missed
+    #[arg(short, long)]
+    pub verbose: bool,
     /// Print one JSON document
     #[arg(long, conflicts_with = "only")]
     pub json: bool,
@@ -87,18 +91,22 @@ impl CheckArgs {
             families: self.chaos.clone().map(|it| it.0),
             max_faulty: self.faulty,
             varies_settings: self.vary_settings,
-            defaults_to_all: false,
         }
+    }
+
+    /// Returns whether a search continues after a failure. A time limit is meant to be used up, and
+    /// the shards of a search must not depend on each other's results.
+    pub(super) const fn keeps_going(&self) -> bool {
+        self.keep_going || self.long.is_some() || self.shard.is_some()
     }
 
     /// Returns the arguments that repeat this selection of random faults.
     pub(super) fn fault_arguments(&self) -> Vec<String> {
         let mut arguments = Vec::new();
         if let Some(FaultFamilies(families)) = &self.chaos {
-            arguments.push("--chaos".to_owned());
-            if families.len() < FaultFamily::ALL.len() {
-                arguments.push(Vec::from_iter(families.iter().map(|it| it.name())).join(","));
-            }
+            let names = Vec::from_iter(families.iter().map(|it| it.name()));
+            let list = if names.is_empty() { "none".to_owned() } else { names.join(",") };
+            arguments.extend(["--chaos".to_owned(), list]);
         }
         if let Some(faulty) = self.faulty {
             arguments.extend(["--faulty".to_owned(), faulty.to_string()]);
@@ -115,17 +123,15 @@ impl CheckArgs {
 pub struct FaultFamilies(pub Vec<FaultFamily>);
 
 fn parse_fault_families(text: &str) -> Result<FaultFamilies, String> {
-    if text == "all" {
-        return Ok(FaultFamilies(FaultFamily::ALL.map(|(_, family)| family).to_vec()));
+    if text == "none" {
+        return Ok(FaultFamilies(Vec::new()));
     }
     let parse_family = |name: &str| {
         let found =
             FaultFamily::ALL.iter().find(|(known, _)| known.eq_ignore_ascii_case(name.trim()));
         let names = FaultFamily::ALL.map(|(name, _)| name).join(", ");
         found.map(|(_, family)| *family).ok_or_else(|| {
-            let is_file = name.ends_with(".ron");
-            let hint = if is_file { "; put the file before `--chaos`" } else { "" };
-            format!("unknown fault family `{name}`: expected all, or some of {names}{hint}")
+            format!("unknown fault family `{name}`: expected none, or some of {names}")
         })
     };
     let all: Result<Vec<FaultFamily>, String> = text.split(',').map(parse_family).collect();

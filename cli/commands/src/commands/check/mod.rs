@@ -11,13 +11,13 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use format::{AssertionKind, Sources, Trust};
+use format::{Sources, Trust};
 use registry::Registry;
 use run::Shard;
 use run::storage::OutputPath;
 use search::{
-    Gap, InconclusiveReason, MinimizedScenario, SearchPlan, SearchResult, SearchSeeds,
-    SearchVerdict, search,
+    CheckedAssertion, Gap, InconclusiveReason, MinimizedScenario, SearchPlan, SearchResult,
+    SearchSeeds, SearchVerdict, search,
 };
 
 use crate::args::{OverrideArgs, resolve_shard};
@@ -26,8 +26,8 @@ use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::ci::Location;
 use crate::output::console::Console;
-use crate::output::search::{SearchArguments, format_found, format_nondeterminism, wrap_note};
-use crate::plan::{PlannedRun, plan_runs_in_ci, search_arguments};
+use crate::output::search::{Detail, SearchArguments, format_nondeterminism, wrap_note};
+use crate::plan::{PlannedRun, plan_runs_in_ci, reproduce_arguments_for};
 use crate::runner::budget::{Budget, Deadline};
 use crate::runner::minimize::{FailureDirs, save_and_run};
 use crate::runner::observer::SearchObserver;
@@ -67,9 +67,11 @@ pub fn check(
     }
     interrupt::install_handler();
     let checks = Vec::from_iter(planned.iter().enumerate().map(|(index, planned_run)| {
-        let has_faults = args.faults().settings(&planned_run.scenario).is_some();
-        let mut arguments = search_arguments(planned_run, &args.overriding);
-        arguments.faults = has_faults.then(|| args.fault_arguments());
+        let PlannedRun { file, variant, .. } = planned_run;
+        let arguments = SearchArguments {
+            scenario: reproduce_arguments_for(file, variant.as_deref(), None, &args.overriding),
+            faults: args.fault_arguments(),
+        };
         let remaining = planned.len() - index;
         ScenarioCheck {
             registry,
@@ -149,16 +151,16 @@ impl ScenarioCheck<'_> {
     fn plan(&self) -> Result<SearchPlan<'_>, Error> {
         let args = self.args;
         let mut plan = self.planned_run.search_plan(self.sources, self.registry, &args.faults())?;
+        plan.seed = args.overriding.seed.map(|seed| seed.value);
+        plan.keeps_going = args.keeps_going();
         plan.seeds = match &args.seeds {
             Some(seeds) => seeds.clone(),
             None if args.long.is_some() || args.only.is_some() => {
                 SearchSeeds::unsharded(1, u64::MAX)
             }
-            None => plan.runs().default_seeds(),
+            None => plan.default_seeds(),
         };
         plan.seeds.shard = self.shard;
-        plan.seed = args.overriding.seed.map(|seed| seed.value);
-        plan.fails_fast = args.first;
         plan.max_inconclusive = args.max_inconclusive;
         plan.jobs = args.jobs.unwrap_or(plan.jobs);
         plan.options.check_determinism = args.check_determinism;
@@ -170,7 +172,8 @@ impl ScenarioCheck<'_> {
     fn show_run(&self, out: Console, number: u64) -> Result<Exit, Error> {
         let plan = self.plan()?;
         let (sources, mut planned) = PlannedRun::from_search(&plan, number)?;
-        for change in plan.runs().changes(plan.seed_of(number)) {
+        let seed = plan.seed_of(number);
+        for change in plan.source(seed).changes(seed) {
             out.print(format_args!("{}\n", wrap_note(&format!("note: {change}"))));
         }
         planned.reproduce_command =
@@ -220,8 +223,8 @@ impl ScenarioCheck<'_> {
         let (saved_failures, errors) = dirs.read();
         plan.saved_failures = saved_failures;
         let exits = Mutex::new(Vec::from_iter(errors.into_iter().map(|it| out.report(it))));
-        let on_found = |run, minimized: &MinimizedScenario| {
-            let (exit, file) = self.show_failure(out, &dirs.output, run, minimized);
+        let on_found = |minimized: &MinimizedScenario| {
+            let (exit, file) = self.show_failure(out, &dirs.output, minimized);
             exits.lock().unwrap_or_else(PoisonError::into_inner).push(exit);
             file
         };
@@ -250,7 +253,9 @@ impl ScenarioCheck<'_> {
         if result.search.verdict() == SearchVerdict::Pass {
             result.next = Some(self.next_step(&plan, &result.search));
         }
-        out.print(result.render(out));
+        out.print(
+            result.render(out, Detail { has_named_files: true, is_verbose: self.args.verbose }),
+        );
         out.print(format_nondeterminism(&result.search, scenario));
         note_options(out, &result.search);
     }
@@ -275,14 +280,10 @@ impl ScenarioCheck<'_> {
         &self,
         out: Console,
         dir: &OutputPath,
-        run: u64,
         minimized: &MinimizedScenario,
     ) -> (Exit, Option<String>) {
-        if !out.is_for_test() {
-            out.print(format_found(out, &self.planned_run.scenario.name, run, minimized));
-        }
         let args = RunnerArgs {
-            has_more_runs: self.remaining > 1 || !self.args.first,
+            has_more_runs: self.remaining > 1 || self.args.keeps_going(),
             ..RunnerArgs::with_runs_dir(&self.args.runs)
         };
         let loader = self.planned_run.loader(self.sources, self.registry);
@@ -298,14 +299,9 @@ impl ScenarioCheck<'_> {
     fn locations(&self) -> BTreeMap<String, Location> {
         let mut locations = BTreeMap::new();
         for assertion in self.planned_run.scenario.expect.iter().filter(|it| it.is_enabled()) {
-            let property = match &assertion.kind {
-                AssertionKind::Always { property } | AssertionKind::Eventually { property, .. } => {
-                    property
-                }
-                _ => &assertion.text,
-            };
+            let property = CheckedAssertion::new(assertion).name;
             if let Some(location) = Location::of(self.sources, assertion.span) {
-                locations.entry(property.clone()).or_insert(location);
+                locations.entry(property).or_insert(location);
             }
         }
         locations
@@ -316,7 +312,7 @@ impl ScenarioCheck<'_> {
 fn note_options(out: Console, result: &SearchResult) {
     match result.verdict() {
         SearchVerdict::Inconclusive(InconclusiveReason::NoAssertions) => {
-            out.note("note: `--expect` adds an assertion, which is checked under any faults");
+            out.note("note: `--expect` adds an assertion");
         }
         SearchVerdict::Inconclusive(InconclusiveReason::TooManyInconclusive(_)) => {
             out.note("note: `--max-inconclusive` sets the limit");

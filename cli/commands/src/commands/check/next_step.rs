@@ -5,6 +5,7 @@ use kernel::protocol_spec::FaultModel;
 use search::{SearchPlan, SearchResult};
 
 use super::ScenarioCheck;
+use crate::output::search::SearchArguments;
 use crate::saved::search::NextStep;
 use crate::shell::{program_name, shell_join};
 
@@ -27,7 +28,11 @@ impl ScenarioCheck<'_> {
             reason: None,
         };
         let Some(chaos) = search.chaos else {
-            return check(&["--chaos"], "injects random faults, which this search did not");
+            let arguments = SearchArguments { faults: Vec::new(), ..self.arguments.clone() };
+            return NextStep {
+                command: arguments.check(result.seed, &[]),
+                reason: Some("injects random faults, which this search did not".to_owned()),
+            };
         };
         let is_skipped = |family| chaos.skipped_families().iter().any(|it| it.0 == family);
         let is_model_implicit = scenario.stated_fault_model.is_none()

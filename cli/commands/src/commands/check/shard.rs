@@ -20,15 +20,8 @@ pub(super) fn search_id(planned: &[PlannedRun], args: &CheckArgs, shard: Shard) 
         );
     }
     let seed = args.overriding.seed.map(|seed| seed.value);
-    let options = (
-        seed,
-        &args.seeds,
-        args.long,
-        args.vary_settings,
-        args.first,
-        args.max_inconclusive,
-        shard.count,
-    );
+    let options =
+        (seed, &args.seeds, args.long, args.vary_settings, args.max_inconclusive, shard.count);
     hasher.update(format!("{options:?}").as_bytes());
     format!("{:08x}", hasher.finalize())
 }

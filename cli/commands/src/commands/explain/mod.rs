@@ -32,6 +32,9 @@ pub struct ExplainArgs {
     /// (`latest#19`), a field (`scenario.network.loss`), an error code (`S110`), a protocol, a
     /// property or a metric
     pub query: String,
+    /// Describe all settings of a protocol, and list its metrics and marks
+    #[arg(short, long)]
+    pub verbose: bool,
     /// Directory in which runs are saved
     #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
     pub runs_dir: PathBuf,
@@ -50,7 +53,7 @@ pub fn explain(out: Console, registry: &Registry, args: &ExplainArgs) -> Result<
     } else if let Some(code) = explain_error_code(query) {
         code.map_err(Error::usage)?
     } else {
-        explain_name(registry, query).map_err(Error::usage)?
+        explain_name(registry, query, args.verbose).map_err(Error::usage)?
     };
     out.print(explanation);
     Ok(Exit::Success)
@@ -82,7 +85,12 @@ const MAX_FIELDS: usize = 3;
 
 /// Explains the fields, options, protocols, properties, metrics and marks that have exactly this
 /// name.
-fn look_up(registry: &Registry, reference: &Reference, query: &str) -> Option<String> {
+fn look_up(
+    registry: &Registry,
+    reference: &Reference,
+    query: &str,
+    is_verbose: bool,
+) -> Option<String> {
     if is_path(query) {
         return explain_field(reference, query);
     }
@@ -91,7 +99,7 @@ fn look_up(registry: &Registry, reference: &Reference, query: &str) -> Option<St
             .entries()
             .iter()
             .find(|entry| entry.info.name.eq_ignore_ascii_case(query))
-            .map(|entry| describe_protocol(entry, reference)),
+            .map(|entry| describe_protocol(entry, reference, is_verbose)),
         explain_properties(registry, query),
         explain_metric(registry, query),
         explain_mark(registry, query),
@@ -137,9 +145,9 @@ fn is_path(query: &str) -> bool {
 }
 
 /// Explains a name. Falls back to a full-text search if nothing has that name.
-fn explain_name(registry: &Registry, query: &str) -> Result<String, String> {
+fn explain_name(registry: &Registry, query: &str, is_verbose: bool) -> Result<String, String> {
     let reference = Reference::new(registry);
-    if let Some(text) = look_up(registry, &reference, query) {
+    if let Some(text) = look_up(registry, &reference, query, is_verbose) {
         return Ok(text);
     }
     if is_path(query) {
@@ -370,7 +378,7 @@ mod tests {
         // A term of the language takes precedence over an option with the same name.
         let options = options.iter().filter(|(name, _)| name.starts_with(char::is_alphabetic));
         for (name, _) in options.step_by(stride) {
-            assert!(look_up(registry, &reference, name).is_some(), "{name}");
+            assert!(look_up(registry, &reference, name, false).is_some(), "{name}");
         }
         let mut add = |name: &str, description| names.insert((name.to_owned(), description));
         for entry in entries {
@@ -392,12 +400,24 @@ mod tests {
         // Explanations wrap their lines.
         let words = |text: &str| Vec::from_iter(text.split_whitespace()).join(" ");
         names.retain(|(name, description)| {
-            let text = look_up(registry, &reference, name).unwrap_or_default();
+            let text = look_up(registry, &reference, name, false).unwrap_or_default();
             description.is_empty() || !words(&text).contains(&words(description))
         });
         assert!(names.is_empty(), "{names:#?}");
         for code in Code::ALL {
             assert!(matches!(explain_error_code(&code.to_string()), Some(Ok(_))), "{code}");
+        }
+    }
+
+    #[test]
+    fn the_main_settings_of_a_protocol_exist_and_fit_on_a_screen() {
+        let registry = builtin::builtin_registry();
+        let reference = Reference::new(registry);
+        for entry in registry.entries() {
+            let all = reference.argument_names(&format!("scenario.protocol.{}", entry.info.name));
+            assert!(entry.info.main_settings.iter().all(|it| all.contains(it)), "{all:?}");
+            let text = describe_protocol(entry, &reference, false);
+            assert!(text.lines().count() <= 50, "{text}");
         }
     }
 

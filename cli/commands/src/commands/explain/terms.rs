@@ -36,10 +36,10 @@ pub(super) const TERMS: [(&str, &str); 18] = [
     ),
     (
         "chaos",
-        "`stormglass check FILE --chaos` injects random faults into each run, within the \
+        "`stormglass check FILE` injects random faults into its runs, within the \
          protocol's fault model: crashes, restarts, partitions, pauses, delays, reordering, \
-         message loss, clock faults, disk faults and Byzantine nodes. `--run 7` repeats run 7. In \
-         a file, `faults: [Chaos()]` has the same effect.",
+         message loss, clock faults, disk faults and Byzantine nodes. `--run 7` repeats run 7. \
+         `--chaos crashes,delays` selects families, and `--chaos none` varies only the seed.",
     ),
     (
         "within",

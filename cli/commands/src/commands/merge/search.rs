@@ -12,7 +12,7 @@ use super::MergeArgs;
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
-use crate::output::search::wrap_note;
+use crate::output::search::{Detail, wrap_note};
 use crate::runner::minimize::{failure_path, failures_dir, write_failure};
 use crate::saved::search::{SCHEMA, ScenarioResult, SearchResults};
 
@@ -171,7 +171,7 @@ fn save_failures(dir: &OutputPath, result: &mut SearchResult) -> Result<(), Erro
 fn format_report(out: Console, result: &ScenarioResult) -> String {
     match &result.error {
         Some(message) if result.failures.is_empty() => format!("{message}\n"),
-        _ => result.render(out),
+        _ => result.render(out, Detail::default()),
     }
 }
 

@@ -4,21 +4,17 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use clap::Args;
-use format::{Sources, TraceLevel, Trust};
+use format::{TraceLevel, Trust};
 use registry::Registry;
-use run::Verdict;
-use search::{Gap, SearchPlan, SearchSeeds, SearchVerdict, search};
 
 use crate::args::OverrideArgs;
 use crate::build_id::build_id;
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
-use crate::output::search::CommandLine;
 use crate::output::terminal::StandardStreams;
-use crate::plan::{PlannedRun, cpu_count, plan_runs, plan_runs_in_ci, search_arguments};
-use crate::runner::observer::SearchObserver;
-use crate::runner::{RunnerArgs, run_all, run_and_save, run_options};
+use crate::plan::{PlannedRun, plan_runs, plan_runs_in_ci};
+use crate::runner::{RunnerArgs, run_all, run_and_save};
 use crate::shell::{program_name, shell_quote};
 use crate::{files, interrupt};
 
@@ -31,12 +27,8 @@ pub struct RunArgs {
     /// Overrides
     #[command(flatten)]
     pub overrides: OverrideArgs,
-    /// Try these seeds in order, and stop at the first failure: `--seeds 1..=100`, `--seeds 1,5,9`,
-    /// `--seeds 100`
-    #[arg(long, value_name = "SEEDS", conflicts_with_all = ["seed", "json", "junit", "snapshot", "update_snapshots"])]
-    pub seeds: Option<SearchSeeds>,
     /// Print a metric without asserting anything: `--measure 'p99(call_latency)'`. Can be repeated
-    #[arg(long, value_name = "METRIC", conflicts_with = "seeds")]
+    #[arg(long, value_name = "METRIC")]
     pub measure: Vec<String>,
     /// Runner options
     #[command(flatten)]
@@ -85,78 +77,14 @@ pub fn run(
         planned.iter_mut().for_each(|it| it.scenario.environment.stop.keep_running());
     }
     let runner = RunnerArgs {
-        is_typed_run: args.seeds.is_none() && matches!(&planned[..], [only] if only.file != "-"),
+        is_typed_run: matches!(&planned[..], [only] if only.file != "-"),
         terminal: Some(Arc::new(StandardStreams)),
         ..args.runner.clone()
     };
     // Hash the executable now, because it may be replaced during the runs.
     build_id(out);
     interrupt::install_handler();
-    if let Some(seeds) = &args.seeds {
-        if planned.iter().any(|planned_run| planned_run.scenario.chaos().is_some()) {
-            out.note("note: only `stormglass check` injects faults for `Chaos`");
-        }
-        let mut exit = Exit::Success;
-        for (index, base) in planned.iter().enumerate() {
-            if index > 0 {
-                out.print("\n");
-            }
-            let next = try_seeds(out, registry, (&sources, base), seeds, &args.overrides, &runner)?;
-            exit = exit.worst(next);
-            if !matches!(exit, Exit::Success | Exit::Inconclusive) {
-                break;
-            }
-        }
-        return Ok(exit);
-    }
     Ok(run_all(out, &runner, &args.overrides, &sources, &planned))
-}
-
-/// Searches the seeds of one scenario. The first run that fails is reported and saved like any
-/// other run.
-fn try_seeds(
-    out: Console,
-    registry: &Registry,
-    (sources, base): (&Sources, &PlannedRun),
-    seeds: &SearchSeeds,
-    overrides: &OverrideArgs,
-    runner: &RunnerArgs,
-) -> Result<Exit, Error> {
-    let mut plan = SearchPlan::new(base.loader(sources, registry), &base.scenario);
-    plan.seeds = seeds.clone();
-    plan.shrink_runs_max = None;
-    plan.jobs = cpu_count();
-    plan.options = run_options(runner);
-    let result = search(&plan, &SearchObserver::new(out, &plan, None));
-    let mut exit = match result.gap {
-        Some(Gap::Interrupted) => Exit::Interrupted,
-        _ => Verdict::from(result.verdict()).into(),
-    };
-    let shown_run = result.report.first_failing_run;
-    if let Some(seed) = shown_run {
-        let mut sources = sources.clone();
-        let failed = base.with_seed(&mut sources, registry, seed).map_err(|_| {
-            Error::new(Exit::Internal, format!("cannot parse the scenario with seed {seed}"))
-        })?;
-        let twice = runner.twice || result.verdict() == SearchVerdict::Nondeterministic;
-        let runner = RunnerArgs { twice, ..runner.clone() };
-        // The verdict is that of the search, because a run in real time may pass when repeated.
-        if run_all(out, &runner, overrides, &sources, &[failed]) == Exit::Io {
-            exit = exit.worst(Exit::Io);
-        }
-        out.print("\n");
-    }
-    let mut arguments = search_arguments(base, overrides);
-    arguments.scenario.extend(runner.strict.then(|| "--strict".to_owned()));
-    let front_end = CommandLine {
-        out,
-        result: &result,
-        arguments: &arguments,
-        run_option: "--seed",
-        shown_run,
-    };
-    out.print(result.render(&front_end));
-    Ok(exit)
 }
 
 /// Makes each run measure a metric. Variants can have different protocols, and only one of them

@@ -12,7 +12,7 @@ use cluster::{
 use format::{Scenario, Sources, Trust};
 use kernel::time::SimTime;
 use registry::Registry;
-use run::report::Document;
+use run::report::{Document, Parts};
 use run::storage::OutputPath;
 use udp::recording::Mode;
 
@@ -141,7 +141,7 @@ pub fn collect(
         out.print(Document::new(std::slice::from_ref(&report)).to_json());
     } else {
         let name = RunName::latest(&args.runs_dir);
-        out.print(run_report::render(out, &report, Some(&name), None));
+        out.print(run_report::render(out, &report, Some(&name), None, Parts::All));
         out.print(render_footer(&saved_run_footer(&scenario, &name, &dir)));
     }
     Ok(report_saving(out, &saved, &report, u64::MAX).worst(report.verdict.into()))

@@ -13,8 +13,8 @@ use cluster::{
 use format::{Sources, Trust};
 use kernel::time::SimDuration;
 use registry::Registry;
-use run::report::{Document, RunReport};
-use run::{Run, Verdict};
+use run::report::{Document, Note, Parts, RunReport};
+use run::{Run, Settlement, Verdict};
 use udp::event_loop::LoopError;
 
 use super::report::{FinishedRun, saved_run_footer};
@@ -84,7 +84,7 @@ pub fn run(
     let (sources, planned) = plan::plan_runs(out, registry, &found, &args.overrides)?;
     let has_scenarios = !planned.is_empty();
     let mut selected = Vec::new();
-    for planned in planned {
+    for mut planned in planned {
         if planned.scenario.protocol.nodes == registry::NodeKind::BlackBox {
             return Err(Error::usage(format!(
                 "{}: servers run only in a simulation; use `run`",
@@ -100,10 +100,14 @@ pub fn run(
             ));
             continue;
         }
+        let full_time = planned.scenario.stop.at;
+        if let Some(settlement) = Settlement::of(&planned.scenario) {
+            planned.scenario.environment.stop.at = settlement.end;
+        }
         let simulated = simulate(&planned.scenario);
         let duration = SimDuration::from_nanos(simulated.metrics.virtual_time_ns);
         if args.longest.is_none_or(|longest| duration <= longest) {
-            selected.push((planned, simulated));
+            selected.push((planned, simulated, full_time));
         } else {
             out.note(format_args!(
                 "note: {} takes {} and is skipped (--max-duration)",
@@ -131,10 +135,10 @@ pub fn run(
     let mut worst_exit = Exit::Success;
     let mut reports = Vec::new();
     let mut counts = run_report::VerdictCounts::default();
-    let names = selected.iter().map(|(planned, _)| planned.scenario.name.chars().count());
+    let names = selected.iter().map(|(planned, ..)| planned.scenario.name.chars().count());
     let name_width = if selected.len() > 1 { names.max() } else { None };
     let mut progress = Progress::new(selected.len(), args.json || out.is_quiet());
-    for (planned, simulated) in selected {
+    for (planned, simulated, full_time) in selected {
         progress.set_message(&planned.scenario.name);
         let duration = simulated.metrics.virtual_time_ns / 1_000_000_000;
         if duration >= LONG_RUN_SECONDS && name_width.is_none() {
@@ -142,7 +146,7 @@ pub fn run(
         }
         let mut output = String::new();
         let udp_run = RunCommand { out, args, sources: &sources, stop, name_width };
-        match udp_run.run(&planned, simulated) {
+        match udp_run.run(&planned, simulated, full_time) {
             Ok((report, text, saving)) => {
                 let verdict = report.verdict;
                 if counts.last_was_one_line() && verdict != Verdict::Pass {
@@ -196,10 +200,12 @@ struct RunCommand<'a> {
 
 impl RunCommand<'_> {
     /// Executes one run, and returns its report, the text to print and the status of saving it.
+    /// `full_time` is the scenario's own `stop.at`, which is later if the run ends once settled.
     fn run(
         &self,
         planned: &PlannedRun,
         simulated: Run,
+        full_time: SimDuration,
     ) -> Result<(RunReport, String, Exit), LoopError> {
         let RunCommand { out, args, sources, stop, .. } = *self;
         let scenario = &planned.scenario;
@@ -238,11 +244,17 @@ impl RunCommand<'_> {
         let arguments = plan::reproduce_arguments(planned, &args.overrides);
         let start_time = Instant::now();
         let mut checked = if args.processes {
+            let end = ["--set".to_owned(), format!("stop.at={}", scenario.stop.at)];
+            let arguments = [&arguments[..], &end].concat();
             udp_run.in_processes(&|| child_command(&arguments, &dir), simulated)?
         } else {
             udp_run.in_one_process(simulated)?
         };
         let wall_time = start_time.elapsed();
+        if scenario.stop.at < full_time {
+            let at_ns = scenario.stop.at.as_nanos();
+            checked.notes.push(Note::Settled { at_ns, stop_ns: full_time.as_nanos() });
+        }
         if interrupt::requested_exit().is_some() {
             checked.run.object(run::Objection::Interrupted);
         }
@@ -284,7 +296,7 @@ impl RunCommand<'_> {
             None => RunName::latest(&self.args.runs_dir),
         };
         footer.extend(saved_run_footer(scenario, &name, dir));
-        let text = run_report::render(self.out, report, Some(&name), None);
+        let text = run_report::render(self.out, report, Some(&name), None, Parts::All);
         text + &render_footer(&footer) + self.name_width.map_or("", |_| "\n")
     }
 }

@@ -68,6 +68,7 @@ impl ProtocolSpec for InSyncReplicasSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "InSyncReplicas",
         description: "Kafka-style partitioned log with in-sync replicas (ISR)",
+        main_settings: &["brokers", "consumers", "partitions", "acks", "min_in_sync", "unclean"],
         messages: MessageComplexity::Approximate("6 per record, plus 2 per write and follower"),
         source: "Wang et al. 2015; Apache Kafka",
         layers: &["Client, Broker or Controller"],

@@ -223,8 +223,6 @@ pub enum DiskFault {
     /// The disk acknowledges writes before they are durable. A crash loses up to this many of the
     /// most recent writes.
     LosesWrites(u32),
-    /// A crash tears the last write. The disk detects this on read, so the write is lost.
-    TornWrite,
     /// The disk is full after this many more bytes. A node crashes when a write fails.
     Full(u64),
     /// Each write fails with this probability. A node crashes when a write fails.

@@ -5,8 +5,7 @@
 //!
 //! * A slow write blocks the node and its later effects. A crash in the meantime loses the write.
 //! * A write fails, at random or because the disk is full. The node then crashes permanently.
-//! * The disk acknowledges writes early, so a crash loses the most recent ones. A torn write is
-//!   detected, and counts as lost.
+//! * The disk acknowledges writes early, so a crash loses the most recent ones.
 //!
 //! Source: Cachin, Guerraoui and Rodrigues, §2.2.4. `engine/disk.rs` executes the writes.
 
@@ -26,7 +25,6 @@ use crate::trace::FaultNumber;
 pub(super) struct DiskFaults {
     pub(super) latency: ActiveFaults<Sampler>,
     pub(super) lost_writes: ActiveFaults<u32>,
-    pub(super) torn_writes: ActiveFaults<()>,
     pub(super) capacity_limits: ActiveFaults<u64>,
     pub(super) write_failures: ActiveFaults<Probability>,
     /// Bytes written since the first disk fault began.
@@ -38,8 +36,7 @@ pub(super) struct DiskFaults {
 impl DiskFaults {
     /// Returns the number of recent writes that a crash would lose.
     fn writes_at_risk(&self) -> usize {
-        let lost = self.lost_writes.iter().map(|(count, _)| *count as usize).max();
-        lost.unwrap_or(0).max(usize::from(!self.torn_writes.is_empty()))
+        self.lost_writes.iter().map(|(count, _)| *count as usize).max().unwrap_or(0)
     }
 }
 
@@ -95,9 +92,6 @@ impl Processes {
         for (count, fault) in state.disk.lost_writes.iter() {
             faults.extend(std::iter::repeat_n(fault, writes.len().min(*count as usize)));
         }
-        if !writes.is_empty() {
-            faults.extend(state.disk.torn_writes.iter().map(|(_, fault)| fault));
-        }
         LostWrites { writes, faults }
     }
 
@@ -113,6 +107,6 @@ impl Processes {
 #[derive(Default)]
 pub(crate) struct LostWrites {
     pub(crate) writes: VecDeque<WriteSlot>,
-    /// The faults that fire: a lost-write fault once per write, and a torn-write fault once.
+    /// The faults that fire, each once per write that it has lost.
     pub(crate) faults: Vec<FaultNumber>,
 }

@@ -123,7 +123,6 @@ impl Processes {
                 match kind {
                     DiskFault::Slow(latency) => disk.latency.add(latency, number),
                     DiskFault::LosesWrites(count) => disk.lost_writes.add(count, number),
-                    DiskFault::TornWrite => disk.torn_writes.add((), number),
                     DiskFault::Full(capacity) => disk
                         .capacity_limits
                         .add(disk.bytes_written.saturating_add(capacity), number),
@@ -220,7 +219,6 @@ impl Processes {
                 match kind {
                     DiskFault::Slow(_) => disk.latency.remove(number),
                     DiskFault::LosesWrites(_) => disk.lost_writes.remove(number),
-                    DiskFault::TornWrite => disk.torn_writes.remove(number),
                     DiskFault::Full(_) => disk.capacity_limits.remove(number),
                     DiskFault::Fails(_) => disk.write_failures.remove(number),
                 }
