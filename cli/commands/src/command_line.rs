@@ -375,7 +375,7 @@ See also:
   stormglass trace      prints the events of a run, and `stormglass export` writes them to a file"
     )]
     Run(RunArgs),
-    /// Search for failures over many seeds and random faults, and shrink each failure
+    /// Search many seeds and random faults for a failure, and shrink it
     #[command(arg_required_else_help = true)]
     Check(CheckArgs),
     /// Check every order of messages, timers and faults in a small scenario, within bounds

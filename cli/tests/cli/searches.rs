@@ -126,10 +126,14 @@ fn one_run_in_eight_checks_a_bound_that_random_faults_exclude() {
     check("sends <= 12", "--seeds 79", 0, only);
     check("sends <= 11", "--seeds 79", 1, "FAIL   run 1 violates sends <= 11");
     check("sends <= 11", "--seeds 2..=79", 1, "FAIL   run 8 violates sends <= 11");
-    check("sends <= 11", "--seeds 2..=7", 0, "? sends <= 11   not checked in any run");
+    check("sends <= 11", "--seeds 2..=7", 3, "did not decide");
     // The other seven runs in eight must not make up for a bound that no run can decide.
     let undecided = GOSSIP.replace("1s\"", "1s\", \"messages < 99999\"");
-    project_with(&undecided).expect("check s.ron --seeds 20", 3, &["too few runs without"]);
+    project_with(&undecided).expect(
+        "check s.ron --seeds 20",
+        3,
+        &["without random faults did not decide"],
+    );
 }
 
 #[test]
@@ -138,12 +142,18 @@ fn a_periodic_protocol_ends_early_except_in_run() {
     project.expect("run s.ron --update-snapshots", 0, &["virtual time 1min"]);
     let snapshot = std::fs::read_to_string(project.path().join("snapshots/s.snap")).unwrap();
     assert!(snapshot.lines().count() < 100 && snapshot.contains("the trace ends at"), "{snapshot}");
-    project.expect("check s.ron --seeds 9", 0, &["the scenario settles at 1"]);
+    project.expect(
+        "check s.ron --seeds 9",
+        0,
+        &["7 runs ended early, because the scenario settles at 1"],
+    );
     project.expect("udp run s.ron --processes", 0, &["when its simulation had settled"]);
     for (run, is_full) in [(1, true), (4, false), (5, true)] {
         let command = format!("check s.ron --chaos none --run {run}");
         assert_eq!(project.expect(&command, 0, &[]).contains("virtual time 1min"), is_full);
     }
+    let random = "--set workload=[(rate:\"0.2/s\",count:1,node:0,do:Multicast(\"r\"))]";
+    project.expect(&format!("check s.ron --chaos none --seeds 12 {random}"), 0, &["PASS"]);
     let stated = project.expect("check s.ron --seeds 9 --set stop.at=60s", 0, &[]);
     assert!(!stated.contains("settles"), "{stated}");
 }

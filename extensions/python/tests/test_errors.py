@@ -263,5 +263,5 @@ def test_results_of_other_code_are_not_reused(project):
 
 def test_a_failure_of_one_solution_is_replayed_with_another(project):
     project.write("wrong.py", NODE.replace("STATEMENT", "self.send(1, 'data', text=1)"))
-    run(project, "pass", 1, command="check --chaos none --seeds 1 --set 'protocol.node=\"wrong.py\"' --expect 'messages == 0'")
+    run(project, "pass", 1, command="check --seeds 1 --set 'protocol.node=\"wrong.py\"' --expect 'messages == 0'")
     project.run("stormglass check s.ron --chaos none --seeds 1", 0, "known  ")

@@ -26,8 +26,6 @@ pub struct Settlement {
     pub end: SimDuration,
     /// That time without the deadlines. Faults after it find the protocol at rest.
     pub end_of_work: SimDuration,
-    /// The number of events in the full run.
-    pub full_events: u64,
 }
 
 impl Settlement {
@@ -56,7 +54,6 @@ impl Settlement {
         let settlement = Settlement {
             end: round_up(last.saturating_add(longest)),
             end_of_work: round_up(last.saturating_add(quiet_period)),
-            full_events: full.metrics.events,
         };
         let short = || evaluate(&scenario.ending_at(settlement.end), RunOptions::default());
         (settlement.end < scenario.stop.at && has_same_results(&full, &short()))

@@ -1,7 +1,8 @@
 //! The amount of work from which the default number of runs of a search follows.
 //!
 //! The work of a run is estimated from its events, and never measured, so that a search has the
-//! same runs on every machine.
+//! same runs on every machine. The costs are fitted to the templates of all protocols. A fast core
+//! takes about half of the estimate, and a slow one half as much again.
 
 use format::Scenario;
 use kernel::time::SimDuration;
@@ -27,15 +28,15 @@ pub(super) struct Costs {
 
 impl Costs {
     pub(super) const NATIVE: Costs = Costs {
-        budget: 5 * SECOND,
-        trial: 50 * MICROSECOND,
-        node: 10 * MICROSECOND,
-        event: 400,
+        budget: 10 * SECOND,
+        trial: 40 * MICROSECOND,
+        node: 20 * MICROSECOND,
+        event: 800,
         second: 0,
         samples: 40,
     };
     pub(super) const HOSTED: Costs =
-        Costs { node: 50 * MICROSECOND, event: MICROSECOND, ..Costs::NATIVE };
+        Costs { node: 100 * MICROSECOND, event: 2 * MICROSECOND, ..Costs::NATIVE };
     pub(super) const INTERPRETED: Costs = Costs {
         budget: 20 * SECOND,
         trial: 0,

@@ -2,7 +2,11 @@
 
 use std::ops::ControlFlow;
 
-use format::{Assertion, AssertionClass, ChaosSettings, FaultFamily, Scenario};
+use format::{
+    Assertion, AssertionClass, ChaosSettings, Delay, FaultFamily, RequestInterval, RequestSchedule,
+    Scenario, TriggerSpec,
+};
+use kernel::time::SimDuration;
 use run::{RunOptions, Settlement};
 use serde::{Deserialize, Serialize};
 
@@ -25,6 +29,8 @@ pub struct SearchPlan<'p> {
     chaos: Option<Chaos>,
     /// The scenario with the time at which it has settled as its `stop.at`, if it has such a time.
     pub(super) settled: Option<Scenario>,
+    /// The generator for that scenario, whose faults start before its work is done.
+    settled_chaos: Option<Chaos>,
     /// The assertions that only a run without random faults can check.
     pub(super) fault_free_assertions: Vec<&'p Assertion>,
     /// The numbers of the runs. Default: 1 to 1,000. [`SearchPlan::default_seeds`] fits them to the
@@ -133,6 +139,7 @@ impl<'p> SearchPlan<'p> {
             scenario,
             chaos: None,
             settled: None,
+            settled_chaos: None,
             fault_free_assertions: Vec::new(),
             seeds: SearchSeeds::default(),
             seed: None,
@@ -161,10 +168,7 @@ impl<'p> SearchPlan<'p> {
             return Ok(self);
         }
         let settings = faults.settings(scenario);
-        let mut chaos = match settlement {
-            Some(settlement) => Chaos::until_settled(scenario, &settings, settlement),
-            None => Chaos::new(scenario, &settings),
-        };
+        let mut chaos = Chaos::new(scenario, &settings);
         if let Some(message) = chaos.hosting_error.take() {
             return Err(PlanError::Hosting(message));
         }
@@ -176,6 +180,7 @@ impl<'p> SearchPlan<'p> {
             return self.with_faults(&RandomFaults::NONE);
         }
         chaos.varies_settings = faults.varies_settings;
+        self.settled_chaos = settlement.map(|it| chaos.until(scenario, it.end_of_work));
         self.chaos = Some(chaos);
         // The user can repeat an assertion of the scenario to have it checked in all runs.
         let is_checked = |assertion: &Assertion| {
@@ -187,7 +192,7 @@ impl<'p> SearchPlan<'p> {
         Ok(self)
     }
 
-    /// Returns the seeds whose runs take about five seconds of one core with a Rust protocol, 20
+    /// Returns the seeds whose runs take about ten seconds of one core with a Rust protocol, 20
     /// with a Python class, and one or two minutes with programs. It executes the first few.
     #[must_use]
     pub fn default_seeds(&self) -> SearchSeeds {
@@ -239,7 +244,9 @@ impl<'p> SearchPlan<'p> {
     pub fn source(&self, seed: u64) -> Search<'_> {
         match (self.kind(seed), &self.settled) {
             (RunKind::FaultFree, _) => Search { chaos: None, ..self.runs() },
-            (RunKind::Settled, Some(scenario)) => Search { scenario, ..self.runs() },
+            (RunKind::Settled, Some(scenario)) => {
+                Search { scenario, chaos: self.settled_chaos.as_ref(), ..self.runs() }
+            }
             _ => self.runs(),
         }
     }
@@ -292,14 +299,37 @@ impl<'p> SearchPlan<'p> {
     }
 }
 
-/// Returns the early end of the runs of a search, if its assertions allow one.
+/// Returns the early end of the runs of a search, if its assertions and inputs allow one.
 fn settlement(scenario: &Scenario, faults: &RandomFaults) -> Option<Settlement> {
     let mut checked = scenario.clone();
     let is_checked = |it: &Assertion| faults.is_none() || is_checked_under_faults(scenario, it);
     checked.environment.expect.retain(|it| it.is_enabled() && is_checked(it));
     // With another seed, an early end could violate a bound such as `count(delivered) >= 3`.
     let has_metric = checked.expect.iter().any(|it| it.kind.class() == AssertionClass::Metric);
-    if has_metric || Policy::of(scenario).has_processes { None } else { Settlement::of(&checked) }
+    if has_metric || Policy::of(scenario).has_processes {
+        return None;
+    }
+    Settlement::of(&checked).filter(|it| end_of_random_inputs(scenario) <= it.end_of_work)
+}
+
+/// Returns the latest time of a request or a fault whose time depends on the seed.
+fn end_of_random_inputs(scenario: &Scenario) -> SimDuration {
+    let requests =
+        scenario.workload.iter().filter_map(|entry| match &entry.schedule {
+            RequestSchedule::Once { .. }
+            | RequestSchedule::Repeated {
+                every:
+                    RequestInterval::Period(_)
+                    | RequestInterval::ClosedLoop { think: Delay::Fixed(_), .. },
+                ..
+            } => None,
+            RequestSchedule::Repeated { until, .. } => Some(until.unwrap_or(SimDuration::MAX)),
+        });
+    let faults = scenario.faults.iter().filter_map(|fault| match fault.trigger {
+        Some(TriggerSpec::Between(_, latest)) => Some(latest),
+        _ => None,
+    });
+    requests.chain(faults).max().unwrap_or_default()
 }
 
 /// Returns the seed of a run in the search with `search_seed`.

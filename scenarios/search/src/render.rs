@@ -210,7 +210,9 @@ impl SearchResult {
             tried = self.fault_shares();
         }
         tried.extend((self.varied == Varied::FaultsAndSettings).then(|| "other settings".into()));
-        let named = Vec::from_iter(self.untried_families.iter().filter(|it| it.was_named));
+        let named = Vec::from_iter(
+            self.untried_families.iter().filter(|it| it.was_named || front_end.is_verbose()),
+        );
         untried.retain(|name| named.iter().all(|it| it.family != *name));
         let mut lines = vec![list("tried", tried, ", "), list("not tried", untried, ", ")];
         lines.extend(
@@ -240,10 +242,13 @@ impl SearchResult {
             let runs = pluralize(report.unexercised_runs, "run");
             lines.push(format!("in {runs}, {cause} nothing to check{scope}"));
         }
-        lines.extend(self.settled_at.map(|at| {
-            format!("seven runs in eight ended early, because the scenario settles at {at}")
-        }));
-        if report.runs > 1 && report.common_fingerprint.is_some() {
+        if let Some(at) = self.settled_at.filter(|_| report.settled_runs > 0) {
+            let runs = pluralize(report.settled_runs, "run");
+            lines.push(format!("{runs} ended early, because the scenario settles at {at}"));
+        }
+        if report.runs > report.settled_runs.saturating_add(1)
+            && report.common_fingerprint.is_some()
+        {
             lines.push("the runs are identical: the seed made no difference".to_owned());
         }
         lines

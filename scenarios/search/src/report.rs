@@ -24,6 +24,8 @@ pub struct SearchReport {
     pub runs: u64,
     /// Number of runs without random faults.
     pub fault_free_runs: u64,
+    /// Number of runs that ended once the scenario had settled.
+    pub settled_runs: u64,
     /// Number of runs with longer deadlines or none, such as random walks.
     pub relaxed_runs: u64,
     /// Number of those runs that ended before an assertion was decided.
@@ -40,7 +42,7 @@ pub struct SearchReport {
     pub skipped_runs: u64,
     /// The lowest number of a skipped run.
     pub first_skipped_run: Option<u64>,
-    /// The fingerprint of all runs, if they are identical.
+    /// The fingerprint of all runs that took the full time, if they are identical.
     pub common_fingerprint: Option<u64>,
     /// The reasons why runs were inconclusive, in ascending order.
     #[doc(hidden)]
@@ -142,8 +144,12 @@ impl SearchReport {
     /// Adds the result of a run. The order of the runs does not matter.
     #[doc(hidden)]
     pub fn add(&mut self, run: u64, trial: Trial) {
+        if !trial.is_settled {
+            self.add_fingerprint(Some(trial.fingerprint));
+        }
         self.runs += 1;
         self.fault_free_runs += u64::from(!trial.has_random_faults);
+        self.settled_runs += u64::from(trial.is_settled);
         self.add_decided(trial.decided);
         self.relaxed_runs += u64::from(trial.is_relaxed);
         let is_undecided = trial.doubts.iter().any(|it| it.kind == DoubtKind::Undecided);
@@ -177,11 +183,6 @@ impl SearchReport {
         self.add_parts(&trial.parts);
         self.notes.merge(&trial.notes);
         self.coverage.add(&trial.reached);
-        if self.runs == 1 {
-            self.common_fingerprint = Some(trial.fingerprint);
-        } else {
-            self.common_fingerprint.take_if(|it| *it != trial.fingerprint);
-        }
         if !trial.failures.is_empty() {
             self.add_pattern(&trial.failures, &occurrence());
         }
@@ -218,9 +219,13 @@ impl SearchReport {
         if self.runs == 0 {
             self.clone_from(other);
         } else if other.runs > 0 {
+            if other.runs > other.settled_runs {
+                self.add_fingerprint(other.common_fingerprint);
+            }
             for (own, other) in [
                 (&mut self.runs, other.runs),
                 (&mut self.fault_free_runs, other.fault_free_runs),
+                (&mut self.settled_runs, other.settled_runs),
                 (&mut self.relaxed_runs, other.relaxed_runs),
                 (&mut self.undecided_relaxed_runs, other.undecided_relaxed_runs),
                 (&mut self.inconclusive_runs, other.inconclusive_runs),
@@ -234,7 +239,6 @@ impl SearchReport {
             self.first_hosting_error =
                 lowest(&self.first_hosting_error, &other.first_hosting_error);
             self.first_suspect = lowest(&self.first_suspect, &other.first_suspect);
-            self.common_fingerprint.take_if(|it| Some(*it) != other.common_fingerprint);
             for (doubt, occurrences) in &other.doubts {
                 self.add_doubt(doubt, occurrences);
             }
@@ -271,6 +275,13 @@ impl SearchReport {
             Ok(index) => patterns[index].1.merge(occurrences),
             Err(index) => patterns.insert(index, (failures.to_vec(), occurrences.clone())),
         }
+    }
+
+    /// Adds the common fingerprint of full runs that have not been counted yet.
+    fn add_fingerprint(&mut self, fingerprint: Option<u64>) {
+        let is_first = self.runs == self.settled_runs;
+        self.common_fingerprint =
+            fingerprint.filter(|_| is_first || fingerprint == self.common_fingerprint);
     }
 
     fn add_decided(&mut self, decided: impl IntoIterator<Item = bool>) {
@@ -417,6 +428,7 @@ mod tests {
                 Trial {
                     seed,
                     fingerprint: seed / 9,
+                    is_settled: seed % 4 == 1,
                     failures: failures.collect(),
                     events_to_failure: seed % 7,
                     inconclusive: (seed % 5 == 0).then(String::new),

@@ -184,7 +184,7 @@ pub enum InconclusiveReason {
     #[display("less than 10% of the runs exercised `{_0}`")]
     RarelyExercised(String),
     /// Too few of the runs without random faults decided this assertion, which only they check.
-    #[display("too few runs without random faults decided `{_0}`")]
+    #[display("the runs without random faults did not decide `{_0}`")]
     UndecidedWithoutFaults(String),
     /// No run reached this goal.
     #[display("no run {} `{}`", _0.verb(), _0.assertion)]
@@ -259,8 +259,6 @@ impl SearchResult {
         let unchecked = self.known_failures.iter().filter(|it| it.status != KnownStatus::Passes);
         // A random fault can leave nothing to check, for example by crashing the only sender.
         let excused_runs = if self.varied == Varied::Seed { 0 } else { report.unexercised_runs };
-        let has_fault_free_checks =
-            !self.fault_free_assertions.is_empty() && report.fault_free_runs > 0;
         Some(if let Some(gap) = &self.gap {
             InconclusiveReason::Incomplete(gap.clone())
         } else if let (Varied::Seed, Some(run)) = (self.varied, report.first_skipped_run) {
@@ -275,7 +273,7 @@ impl SearchResult {
             InconclusiveReason::Suspect(run)
         } else if let count @ 1.. = unchecked.count() {
             InconclusiveReason::UncheckedKnownFailures(count as u64)
-        } else if !report.has_assertions && !has_fault_free_checks {
+        } else if !report.has_assertions && self.fault_free_assertions.is_empty() {
             InconclusiveReason::NoAssertions
         } else if report.full_runs() == 0 {
             InconclusiveReason::OnlyRelaxedRuns
@@ -303,8 +301,7 @@ impl SearchResult {
         let is_undecided = |assertion: &&String| {
             let doubts = self.report.doubts.iter().filter(|(it, _)| it.subject == **assertion);
             let runs = doubts.map(|(_, it)| it.runs).fold(0, u64::saturating_add);
-            runs > 0 && runs == total
-                || runs.saturating_mul(100) > self.max_inconclusive.saturating_mul(total)
+            runs == total || runs.saturating_mul(100) > self.max_inconclusive.saturating_mul(total)
         };
         self.fault_free_assertions.iter().find(is_undecided).map(String::as_str)
     }

@@ -29,6 +29,8 @@ pub struct Trial {
     pub duration: SimDuration,
     /// Whether the run had longer deadlines or none. It can fail, but is never inconclusive.
     pub is_relaxed: bool,
+    /// Whether the run ended once its scenario had settled.
+    pub is_settled: bool,
     /// Whether the search added faults to the run.
     pub has_random_faults: bool,
     /// Whether one of those faults crashed a node.

@@ -221,6 +221,27 @@ fn a_minimized_failure_passes_with_the_corrected_protocol() {
     }
 }
 
+/// A bug can need a fault long after the last output, for example after a garbage collection.
+#[test]
+fn only_the_full_runs_of_a_scenario_that_settles_have_late_faults() {
+    let sources = Sources::new();
+    let loader = scenario_loader(&sources, builtin_registry().entries());
+    let base = scenario(
+        r#"nodes: 2, protocol: AntiEntropy, expect: ["always no_duplication"],
+        workload: [(at: "1ms", node: 0, do: Multicast("a"))]"#,
+    );
+    let families = Some(vec![FaultFamily::Crashes]);
+    let faults = RandomFaults { families, ..RandomFaults::default() };
+    let plan = SearchPlan::new(loader, &base).with_faults(&faults).unwrap();
+    let runs = (2..=200).filter_map(|run| plan.scenario_of(run));
+    let (full, settled): (Vec<_>, Vec<_>) = runs.partition(|it| it.stop.at >= base.stop.at);
+    let has_late_fault = |run: &format::Scenario| {
+        run.faults.iter().any(|it| it.earliest_start() > kernel::time::SimDuration::from_secs(10))
+    };
+    assert_eq!(full.len(), 25);
+    assert!(full.iter().any(has_late_fault) && !settled.iter().any(has_late_fault));
+}
+
 #[test]
 fn the_default_number_of_runs_falls_with_their_work() {
     let sources = Sources::new();

@@ -36,7 +36,7 @@ impl SearchArguments {
 
     /// Returns the command that repeats a run of the search.
     pub fn reproduce(&self, result: &SearchResult, run: u64) -> String {
-        if result.varied != Varied::Seed {
+        if result.varied != Varied::Seed || result.settled_at.is_some() {
             return self.check(result.seed, &["--run", &run.to_string()]);
         }
         let scenario = shell_join(&self.scenario);

@@ -237,7 +237,7 @@ pub fn save_and_run(
         Some(mut planned) => {
             planned.reproduce_command =
                 Some(format!("{} run {}", program_name(), shell_quote(&path)));
-            let args = RunnerArgs { counterexample_files: files, ..args.clone() };
+            let args = RunnerArgs { counterexample_files: Some(files), ..args.clone() };
             let run_exit = run_all(out, &args, &OverrideArgs::default(), &sources, &[planned]);
             // A minimized scenario is expected to fail, so only I/O errors and nondeterminism
             // affect the exit status.

@@ -74,7 +74,7 @@ pub struct RunnerArgs {
     /// The labels and the files of a counterexample. Its report has no verdict, because that of its
     /// search follows.
     #[arg(skip)]
-    pub counterexample_files: Vec<(&'static str, String)>,
+    pub counterexample_files: Option<Vec<(&'static str, String)>>,
     /// The terminal for the prints and the debugger of third-party code
     #[arg(skip)]
     pub terminal: Option<Arc<dyn Terminal>>,
@@ -94,7 +94,7 @@ impl RunnerArgs {
             runs_dir: dir.to_owned(),
             has_more_runs: false,
             is_typed_run: false,
-            counterexample_files: Vec::new(),
+            counterexample_files: None,
             terminal: None,
         }
     }
@@ -125,20 +125,25 @@ pub fn run_all(
     let mut counts = run_report::VerdictCounts::default();
     let titles = planned.iter().map(|planned| planned.scenario.name.chars().count());
     let title_width = if planned.len() > 1 { titles.max() } else { None };
+    let compares_snapshots = args.snapshot || args.update_snapshots;
+    let has_own_verdicts = args.counterexample_files.is_none();
+    // A test shows its message only at its end, and a snapshot can change the report.
+    let shows_verdict_early =
+        has_own_verdicts && !args.json && !compares_snapshots && !out.is_for_test();
     let mut progress = Progress::new(planned.len(), args.json || out.is_quiet());
     for planned_run in planned {
         progress.set_message(&planned_run.scenario.name);
         let separator = if counts.last_was_one_line() { "\n" } else { "" };
         let mut early_verdict = None;
         let mut finished = run_one(out, args, overrides, sources, planned_run, &mut |report| {
-            if !args.json && args.counterexample_files.is_empty() && !out.is_for_test() {
+            if shows_verdict_early {
                 let text = run_report::render(out, report, None, None, Parts::All);
                 progress.suspend(|| out.print(format_args!("{separator}{text}\n")));
                 early_verdict = Some(report.verdict);
             }
         });
         let is_interrupted = finished.report.notes.contains(&Note::Interrupted);
-        let has_snapshot = (args.snapshot || args.update_snapshots) && !is_interrupted;
+        let has_snapshot = compares_snapshots && !is_interrupted;
         let snapshot = has_snapshot.then(|| finished.compare_snapshot(planned_run, args));
         let mut case = TestCase::of_run(&finished.report, &planned_run.file);
         progress.suspend(|| {
@@ -146,8 +151,7 @@ pub fn run_all(
             if early_verdict == Some(verdict) {
                 out.print(finished.render(out, args, title_width, Parts::Explanation));
             } else if !args.json {
-                let is_own_verdict = args.counterexample_files.is_empty();
-                let parts = if is_own_verdict { Parts::All } else { Parts::Evidence };
+                let parts = if has_own_verdicts { Parts::All } else { Parts::Evidence };
                 out.print(if verdict == Verdict::Pass { "" } else { separator });
                 out.print(finished.render(out, args, title_width, parts));
             }
@@ -329,8 +333,8 @@ impl FinishedRun {
             return run_report::render_line(out, report, width) + &render_footer(&footer);
         }
         let is_reproducible = !report.notes.contains(&Note::NotReproducible);
-        if !args.counterexample_files.is_empty() {
-            footer.extend(args.counterexample_files.clone());
+        if let Some(files) = &args.counterexample_files {
+            footer.extend(files.clone());
         } else if report.verdict != Verdict::Pass && is_reproducible && !args.is_typed_run {
             footer.push(("reproduce", report.reproduce.clone()));
         }

@@ -132,7 +132,8 @@ impl ScenarioResult {
         let mut text =
             search.render(&CommandLine { out, result: search, arguments: &self.arguments, detail });
         if search.remaining_failures() > 0 && !search.keeps_going {
-            text += "  note: `--keep-going` searches for other failures\n";
+            text +=
+                "  note: `run` explains its file, and `--keep-going` searches for other failures\n";
         }
         if let Some(NextStep { command, reason }) = &self.next
             && detail.is_verbose

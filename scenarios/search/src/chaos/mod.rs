@@ -23,7 +23,7 @@ use kernel::protocol_spec::{FaultModel, FaultTolerance};
 use kernel::time::SimDuration;
 use registry::LinkGuarantee;
 use run::report::{Note, NoteCounts};
-use run::{CheckSelection, Replications, Run, RunOptions, Settlement, evaluate_into, percentile};
+use run::{CheckSelection, Replications, Run, RunOptions, evaluate_into, percentile};
 
 use crate::policy::Policy;
 use baseline::{Activity, Baseline};
@@ -143,14 +143,11 @@ impl Chaos {
         Chaos::profile(scenario, settings, Policy::of(scenario).profiled_runs)
     }
 
-    /// Like [`Chaos::new`], for a scenario that settles. Its faults start before its work is done.
-    pub(super) fn until_settled(
-        scenario: &Scenario,
-        settings: &ChaosSettings,
-        settlement: Settlement,
-    ) -> Chaos {
-        let chaos = Chaos::new(&scenario.ending_at(settlement.end_of_work), settings);
-        Chaos { event_limit: event_limit(scenario, settlement.full_events), ..chaos }
+    /// Returns a generator for the same scenario whose faults start before `horizon`.
+    pub(super) fn until(&self, scenario: &Scenario, horizon: SimDuration) -> Chaos {
+        let early = Chaos::new(&scenario.ending_at(horizon), &self.settings);
+        // The run continues after its faults, for as long as the deadlines require.
+        Chaos { event_limit: self.event_limit, varies_settings: self.varies_settings, ..early }
     }
 
     /// Like [`Chaos::new`], with the number of runs with faults.
@@ -317,7 +314,8 @@ impl Chaos {
             extended_stop: (!has_processes
                 && scenario.stop.at < extended_horizon.saturating_mul(2))
             .then(|| recovery_time(scenario).saturating_add(extended_horizon)),
-            event_limit: event_limit(scenario, baseline.metrics.events),
+            event_limit: (baseline.metrics.events.saturating_mul(30) + 10_000)
+                .min(scenario.stop.events),
             latency_bound: max_latency.clamp(SimDuration::from_micros(1), horizon),
             writes: 0,
             sends_max: profile.nodes.values().map(|it| it.sends).fold(1, u64::max),
@@ -490,11 +488,6 @@ impl Chaos {
 
 fn crash_count(run: &Run) -> u64 {
     run.crashed.len() as u64 + run.metrics.counters.recoveries
-}
-
-/// Returns the limit that stops a runaway execution, given the events of the baseline run.
-fn event_limit(scenario: &Scenario, events: u64) -> u64 {
-    (events.saturating_mul(30) + 10_000).min(scenario.stop.events)
 }
 
 /// Returns how long a run continues after the last fault: long enough for every liveness deadline

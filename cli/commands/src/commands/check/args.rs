@@ -24,7 +24,7 @@ pub struct CheckArgs {
     #[arg(conflicts_with_all = ["faulty", "vary_settings", "check_determinism", "shard", "jobs", "verbose", "json", "CiArgs"])]
     pub shrink: Option<String>,
     /// Number of runs per scenario, or their seeds: `--seeds 1001..=5000`, `--seeds 1,5,9` [default:
-    /// as many as take about five seconds of one core, or longer with Python and programs]
+    /// as many as take about ten seconds of one core, or longer with Python and programs]
     #[arg(long, value_name = "SEEDS")]
     pub seeds: Option<SearchSeeds>,
     /// Time budget for the whole command, instead of a number of runs: `--for 60s`. Implies
@@ -131,7 +131,7 @@ fn parse_fault_families(text: &str) -> Result<FaultFamilies, String> {
             FaultFamily::ALL.iter().find(|(known, _)| known.eq_ignore_ascii_case(name.trim()));
         let names = FaultFamily::ALL.map(|(name, _)| name).join(", ");
         found.map(|(_, family)| *family).ok_or_else(|| {
-            format!("unknown fault family `{name}`: expected none, or some of {names}")
+            format!("unknown fault family `{name}`: expected `none` alone, or some of {names}")
         })
     };
     let all: Result<Vec<FaultFamily>, String> = text.split(',').map(parse_family).collect();

@@ -250,6 +250,11 @@ impl ScenarioCheck<'_> {
                 scenario.name
             )));
         }
+        if let Some(run) = result.search.report.first_failing_run
+            && !scenario.protocol.nodes.is_reproducible()
+        {
+            result.error_exit = result.error_exit.worst(self.show_repetition(out, &plan, run));
+        }
         if result.search.verdict() == SearchVerdict::Pass {
             result.next = Some(self.next_step(&plan, &result.search));
         }
@@ -258,6 +263,26 @@ impl ScenarioCheck<'_> {
         );
         out.print(format_nondeterminism(&result.search, scenario));
         note_options(out, &result.search);
+    }
+
+    /// Reports and saves another run with the seed of one that failed in real time, which cannot be
+    /// minimized. Returns the status of saving it.
+    fn show_repetition(&self, out: Console, plan: &SearchPlan<'_>, run: u64) -> Exit {
+        let Ok((sources, planned)) = PlannedRun::from_search(plan, run) else {
+            return Exit::Success;
+        };
+        let name = &planned.scenario.name;
+        out.print(format_args!(
+            "{name}   run {run} fails; in real time, this repetition may differ\n\n"
+        ));
+        let args = RunnerArgs {
+            counterexample_files: Some(Vec::new()),
+            has_more_runs: self.remaining > 1,
+            ..RunnerArgs::with_runs_dir(&self.args.runs)
+        };
+        let exit = run_all(out, &args, &OverrideArgs::default(), &sources, &[planned]);
+        out.print("\n");
+        if exit == Exit::Io { exit } else { Exit::Success }
     }
 
     fn note_varied_settings(&self, out: Console) {
