@@ -170,3 +170,11 @@ fn a_search_finds_a_violation_long_after_the_last_output() {
     project.expect("run s.ron", 1, &[]);
     project.expect("check s.ron", 1, &["FAIL   run 1 violates strong_accuracy"]);
 }
+
+/// In these runs, delays and pauses of seconds inflate a retransmission timeout beyond 10 s.
+#[test]
+fn a_template_allows_for_the_longest_timeout_of_its_links() {
+    let project = Project::with_script("");
+    project.expect("new scenario paxos --protocol Paxos", 0, &[]);
+    project.expect("check paxos.ron --seeds 1,6449,6840,9500,83950,98594", 0, &["PASS"]);
+}

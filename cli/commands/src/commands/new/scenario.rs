@@ -262,20 +262,26 @@ impl ScenarioSkeleton<'_> {
             return declared.iter().map(ToString::to_string).collect();
         }
         let properties = self.entry.properties.clone().into_iter();
-        // Under heavy loss, these links need many timeouts, and so a longer deadline.
-        let deadline = match (self.entry.required_links, self.entry.info.template) {
-            (
-                LinkGuarantee::Reliable
+        let has_retransmission = matches!(
+            self.entry.required_links,
+            LinkGuarantee::Reliable
                 | LinkGuarantee::Logged
                 | LinkGuarantee::Fifo
-                | LinkGuarantee::Authenticated,
-                Template::DEFAULT,
-            ) => Template::LONG_DEADLINE.deadline,
-            (_, template) => template.deadline,
+                | LinkGuarantee::Authenticated
+        );
+        let deadline = match self.entry.info.template {
+            // Under heavy loss, the links need many timeouts, and so a longer deadline.
+            Template::DEFAULT if has_retransmission => Template::LONG_DEADLINE.deadline,
+            template => template.deadline,
         };
         let guaranteed = properties.filter(|info| self.entry.guarantees(info.name));
         let assertion = |info: kernel::property::PropertyInfo| match info.kind {
             PropertyKind::Safety => format!("always {}", info.name),
+            // Quiescence waits for the slowest channel. After long delays, the only bound on its
+            // retransmission timeout is the maximum of RFC 6298.
+            PropertyKind::Liveness if has_retransmission && info.name == Quiescence::INFO.name => {
+                format!("eventually {} within 60s", info.name)
+            }
             // Failure detectors need several timeouts.
             PropertyKind::Liveness if self.workload.is_empty() => {
                 format!("eventually {} within 10s", info.name)
