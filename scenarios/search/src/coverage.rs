@@ -70,7 +70,9 @@ impl Reached {
         ];
         let mut fault_families =
             Vec::from_iter(listed.chain(others.into_iter().filter(|it| it.1).map(|it| it.0)));
-        fault_families.retain(|_| search.chaos.is_some());
+        if search.chaos.is_none() {
+            fault_families.clear();
+        }
         fault_families.sort();
         fault_families.dedup();
         Reached {

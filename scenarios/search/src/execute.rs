@@ -82,7 +82,8 @@ impl Worker {
             self.combination = search.combination(seed);
             self.engines.clear();
         }
-        let search = search.with_combination(self.combination.as_ref().filter(|_| varies_settings));
+        let combination = if varies_settings { self.combination.as_ref() } else { None };
+        let search = search.with_combination(combination);
         let (perturbation, checks) = search.generate(seed);
         let key = (kind, checks, perturbation.as_ref().is_some_and(|it| it.walk.is_some()));
         let reused = self.engines.remove(&key);

@@ -104,7 +104,7 @@ impl Failure {
             && self.needs.iter().all(|it| other.needs.contains(it))
     }
 
-    /// Describes what a run with this failure does, such as `violates agreement`.
+    /// Describes the failure as a predicate of its run, such as `violates agreement`.
     #[must_use]
     pub fn describe(&self) -> String {
         let action = match self.kind {

@@ -134,7 +134,8 @@ impl KnownFailure {
             }
             _ => None,
         };
-        let message = failure_message(&run, |it| !is_goal(it)).filter(|_| status.is_failure());
+        let message =
+            if status.is_failure() { failure_message(&run, |it| !is_goal(it)) } else { None };
         KnownFailure { file, status, message: message.map(str::to_owned), deviation }
     }
 

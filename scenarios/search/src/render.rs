@@ -242,7 +242,17 @@ impl SearchResult {
             let runs = pluralize(report.unexercised_runs, "run");
             lines.push(format!("in {runs}, {cause} nothing to check{scope}"));
         }
-        if let Some(at) = self.settled_at.filter(|_| report.settled_runs > 0) {
+        let undecided = report.doubts.iter().filter(|(it, _)| it.kind == DoubtKind::Undecided);
+        if let Some((doubt, most)) = undecided.clone().max_by_key(|(_, it)| it.runs)
+            && self.verdict() == SearchVerdict::Pass
+        {
+            let runs = pluralize(most.runs, "run");
+            let others = if undecided.count() > 1 { "; so were other assertions" } else { "" };
+            lines.push(format!("in {runs}, `{}` was undecided at the end{others}", doubt.subject));
+        }
+        if let Some(at) = self.settled_at
+            && report.settled_runs > 0
+        {
             let runs = pluralize(report.settled_runs, "run");
             lines.push(format!("{runs} ended early, because the scenario settles at {at}"));
         }
@@ -399,7 +409,8 @@ impl SearchResult {
         let mut rows = Vec::new();
         for (doubt, occurrences) in &self.report.doubts {
             // The header counts these runs.
-            if doubt.kind == DoubtKind::NotExercised && is_pass && !front_end.is_verbose() {
+            let is_counted = matches!(doubt.kind, DoubtKind::NotExercised | DoubtKind::Undecided);
+            if is_counted && is_pass && !front_end.is_verbose() {
                 continue;
             }
             let (problem, all) = match doubt.kind {
@@ -449,9 +460,11 @@ impl SearchResult {
             text += "  note: if a known failure is obsolete, delete its files\n";
         }
         let has_file = |group| self.example(group).is_some_and(|it| it.file.is_some());
-        let is_unsaved = self.has_stopped_at_failure() && !self.failures().iter().all(has_file);
-        let unsaved_run = self.report.first_failing_run.filter(|_| is_unsaved);
-        let run = unsaved_run.or(self.inconclusive_run().map(|(run, _)| run));
+        let run = if self.has_stopped_at_failure() && !self.failures().iter().all(has_file) {
+            self.report.first_failing_run
+        } else {
+            self.inconclusive_run().map(|(run, _)| run)
+        };
         let command = run.and_then(|it| front_end.reproduce(it));
         text.extend(command.map(|it| format!("reproduce  {it}\n")));
         text

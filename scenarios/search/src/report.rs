@@ -280,8 +280,8 @@ impl SearchReport {
     /// Adds the common fingerprint of full runs that have not been counted yet.
     fn add_fingerprint(&mut self, fingerprint: Option<u64>) {
         let is_first = self.runs == self.settled_runs;
-        self.common_fingerprint =
-            fingerprint.filter(|_| is_first || fingerprint == self.common_fingerprint);
+        let is_common = is_first || fingerprint == self.common_fingerprint;
+        self.common_fingerprint = if is_common { fingerprint } else { None };
     }
 
     fn add_decided(&mut self, decided: impl IntoIterator<Item = bool>) {

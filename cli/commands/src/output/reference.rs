@@ -340,17 +340,21 @@ impl Reference {
         self.entries_of(self.children(path), indent, usize::MAX)
     }
 
+    /// Returns the entries of some fields, down to `levels` levels of nesting.
     fn entries_of<'d>(
         &self,
         docs: impl Iterator<Item = &'d FieldDoc>,
         indent: &str,
         levels: usize,
     ) -> Vec<ReferenceEntry> {
+        if levels == 0 {
+            return Vec::new();
+        }
         let below = |path: &str, indent: String, levels| {
             self.entries_of(self.children(path), &indent, levels)
         };
         let mut entries = Vec::new();
-        for doc in docs.filter(|_| levels > 0) {
+        for doc in docs {
             let lists_options = levels > 1
                 && doc.path.starts_with("scenario.protocol.")
                 && doc.explains_options()

@@ -33,8 +33,8 @@ use crate::runner::run_without_saving;
 /// A search for failures, like `stormglass check`, that runs inside a test.
 ///
 /// The first failure is minimized and saved in the directory `NAME.failures` next to the
-/// scenario. Later searches start by running the saved failures, which makes them regression tests. If
-/// one still fails, the search is skipped.
+/// scenario. Later searches start by running the saved failures, which makes them regression tests.
+/// If one still fails, the search is skipped.
 #[must_use = "the search starts only with `run`, `assert_passes` or `assert_fails`"]
 pub struct Check {
     registry: Registry,

@@ -379,7 +379,9 @@ impl Note {
                 "`messages` includes spurious retransmissions".into()
             }
             Note::StillActive { .. } => {
-                "the system was not idle at its end; `stop: (at: .., when: Never)` counts until a time".into()
+                "the system was not idle at `stop.at`, so counts depend on that limit; add \
+                 `when: Never` to `stop` to count only until then"
+                    .into()
             }
             Note::EventLimit { .. } => {
                 "`stop.events` was reached, so the results are incomplete".into()

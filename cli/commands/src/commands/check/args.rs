@@ -67,7 +67,7 @@ pub struct CheckArgs {
     /// Number of parallel jobs [default: number of CPUs]
     #[arg(short, long, value_name = "N", value_parser = parse_positive)]
     pub jobs: Option<usize>,
-    /// Also print the coverage, and a command that may find what this search missed
+    /// Also print the coverage, and suggest a further search
     #[arg(short, long)]
     pub verbose: bool,
     /// Print one JSON document
