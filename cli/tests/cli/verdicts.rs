@@ -482,9 +482,10 @@ fn failures_that_need_different_faults_are_separate() {
         &copy_inputs(),
         "check two-bugs-one-report.ron --seeds 30 --keep-going",
         1,
-        "triggered by a restart, minimized",
+        "triggered by a restart\n",
     );
-    assert!(report.contains("triggered by a duplicated message, minimized"), "{report}");
+    assert!(report.contains("triggered by a duplicated message\n"), "{report}");
+    assert_eq!(report.matches("\nminimized  ").count(), 2, "{report}");
 }
 
 #[test]
