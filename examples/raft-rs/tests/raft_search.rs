@@ -39,7 +39,14 @@ fn panic_of_a_removed_leader_is_found() {
 #[test]
 fn runs_repeat_exactly() {
     let output = std::process::Command::new(env!("CARGO_BIN_EXE_raft-rs-example"))
-        .args(["check", "scenarios/cluster.ron", "--chaos=none", "--seeds", "1000", "--check-determinism"])
+        .args([
+            "check",
+            "scenarios/cluster.ron",
+            "--chaos=none",
+            "--seeds",
+            "1000",
+            "--check-determinism",
+        ])
         .output()
         .unwrap();
     assert!(output.status.success(), "{output:?}");
