@@ -330,6 +330,23 @@ fn real_time_run_is_recorded_and_marked_as_not_reproducible() {
     project.expect("trace", 0, &["ok 7"]);
     project.expect("view latest -o run.html", 0, &[]);
     project.expect("check s.ron", 2, &["cannot be reproduced"]);
+    let expected = ["this repetition may differ", "pop from empty list", "view latest"];
+    project.expect("check s.ron --chaos none --seeds 1", 5, &expected);
+}
+
+#[test]
+fn the_verdict_of_a_program_precedes_its_explanation() {
+    if !has_python_and_ptrace() {
+        return;
+    }
+    let project = Project::with_handler("def handle(body): return {'id': 7}");
+    project.write_scenario("mode: Supervised", "");
+    let report = project.expect("run s.ron", 1, &[]);
+    let [_, after_verdict] = Vec::from_iter(report.split("\nFAIL "))[..] else {
+        panic!("the report should have one verdict:\n{report}");
+    };
+    assert!(after_verdict.contains("^ the violation"), "{report}");
+    project.expect("run s.ron --snapshot", 1, &["there is no snapshot", "^ the violation"]);
 }
 
 #[test]

@@ -67,14 +67,14 @@ impl Outcome {
         let reason = Vec::from_iter([first].into_iter().chain(rest.map(|it| it.trim()))).join(" ");
         let rows = summary.iter().filter_map(|it| it.strip_prefix("✘ ")?.split("   ").next());
         // A search that has stopped at a failure names it only in its verdict.
-        let failures = match reason.strip_prefix("run ").filter(|_| verdict == "FAIL") {
-            Some(reason) => {
+        let failures = match reason.strip_prefix("run ") {
+            Some(reason) if verdict == "FAIL" => {
                 let parts = reason.split(" violates ").skip(1);
                 parts
                     .map(|it| it.trim_end_matches(" and").split(", trig").next().unwrap())
                     .collect()
             }
-            None => Vec::from_iter(rows),
+            _ => Vec::from_iter(rows),
         };
         let failures = failures.into_iter().map(str::to_owned).collect();
         Outcome { verdict: verdict.to_lowercase(), reason, failures }
