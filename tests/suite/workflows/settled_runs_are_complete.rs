@@ -1,7 +1,8 @@
 //! A run that ends once it has settled has all requests and outputs of the full run, and its
 //! verdict. The inputs lose their `stop`, so that each periodic protocol runs for the default time.
 
-use format::StopConditions;
+use format::{RequestSchedule, StopConditions};
+use kernel::time::SimDuration;
 use run::{Run, RunOptions, Settlement, evaluate};
 
 use super::inputs::{Input, template};
@@ -12,15 +13,21 @@ fn holds(inputs: &[Input]) {
         let Some(mut scenario) = input.scenario() else { continue };
         scenario.environment.stop = StopConditions::default_for(scenario.protocol.nodes);
         scenario.spans.stop_at = None;
+        // No assertion notices if a run omits this request, which follows a long quiet period.
+        if let Some(mut late) = scenario.workload.first().cloned() {
+            late.schedule = RequestSchedule::Once { at: SimDuration::from_secs(30) };
+            scenario = scenario.edited(|it| it.workload.push(late)).unwrap_or(scenario);
+        }
         let Some(settlement) = Settlement::of(&scenario) else { continue };
-        let results = |run: Run| {
-            let counters = run.metrics.counters;
-            (run.verdict, counters.requests, counters.indications, counters.recoveries)
+        let run_until = |end| evaluate(&scenario.ending_at(end), RunOptions::default());
+        let activity = |run: &Run| {
+            let counters = &run.metrics.counters;
+            (counters.requests, counters.indications, counters.recoveries)
         };
-        let full = evaluate(&scenario, RunOptions::default());
-        let short = evaluate(&scenario.ending_at(settlement.end), RunOptions::default());
+        let full = run_until(scenario.stop.at);
         assert!(settlement.end_of_work <= settlement.end && settlement.end < scenario.stop.at);
-        assert_eq!(results(short), results(full), "{input}");
+        assert_eq!(activity(&run_until(settlement.end_of_work)), activity(&full), "{input}");
+        assert_eq!(run_until(settlement.end).verdict, full.verdict, "{input}");
         settled += 1;
     }
     assert!(settled > 0);
