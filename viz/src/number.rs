@@ -190,12 +190,6 @@ fn group_thousands(text: &str) -> String {
     out + &digits[integer_part.len()..]
 }
 
-/// Formats a value, such as an exponent, with two decimals.
-pub(crate) fn format_two_decimals(value: f64) -> String {
-    let text = format!("{value:.2}");
-    use_minus_sign(if text == "-0.00" { "0.00" } else { &text })
-}
-
 fn use_minus_sign(text: &str) -> String {
     text.replacen('-', "−", 1)
 }

@@ -7,7 +7,11 @@ use viz::{Body, Chart, Scale, Series, Unit};
 const SWEEP: &str = r#"{
   "format": 2, "scenario": "eager", "variants": ["", "no-relay"], "protocols": ["EagerMulticast", "EagerMulticast"],
   "axes": [{"name": "n", "values": [4, 8, 16, 32, 64]}, {"name": "k", "values": [0, 1]}], "seeds": 2,
-  "theory": [{"variant": "", "metric": "messages", "formula": "n*(n-1)"}], "cost": "messages",
+  "theory": [{"variant": "", "metric": "messages", "formula": "n*(n-1)"}], "size": "n",
+  "series": [
+    {"variant": "", "costs": ["messages"], "points": ["0", "1", "2", "3", "4", "5", "6", "7", "8", "9"]},
+    {"variant": "no-relay", "costs": ["messages"], "points": ["0", "1", "2", "3", "4", "5", "6", "7", "8", "9"]}
+  ],
   "columns": [
     {"name": "messages", "label": "messages", "metric": "messages", "unit": "number"},
     {"name": "steps", "label": "steps", "metric": "steps", "unit": "number"},
@@ -79,7 +83,7 @@ fn only_seeds_are_averaged() {
     assert!((point.high - 25.706).abs() < 1e-3, "{point:?}");
     let theory =
         series(chart)[0].theory.as_ref().expect("the base scenario has a theoretical curve");
-    assert_eq!((theory.label.as_str(), theory.points[0]), ("n·(n−1)", (4.0, 12.0)));
+    assert_eq!((theory.label.as_str(), theory.points[0]), ("theory: n(n−1)", (4.0, 12.0)));
     assert_eq!(series(chart)[1].theory, None);
     assert_eq!(chart.title, "eager: messages vs. n");
     assert_eq!(chart.subtitle, "EagerMulticast, 2 seeds per point; error bars: 95% CI of the mean");
@@ -104,16 +108,15 @@ fn power_law_fit_reports_confidence_interval() {
         runs += &format!("{point},8,,{n},{point},pass,{}\n", messages + 1);
     }
     let results = Results::parse(SWEEP, &runs).expect("the sweep is valid");
-    let chart = &charts(&[results], &ChartSpec { fit: true, ..ChartSpec::default() })
-        .expect("the columns exist")[0];
+    let chart = &charts(&[results], &ChartSpec::default()).expect("the columns exist")[0];
     // An independent computation gives the factor 10.09098 and the exponent 1.49849, with a
     // confidence interval of 1.44726 to 1.54972.
     assert_eq!(
         chart.notes,
         [
+            "Growth: the order is undecided (95% CI of the exponent: 1.45 to 1.55); add larger sizes \
+             or more seeds.",
             "Varied together with n: k.",
-            "Fit: 10·n^1.50, exponent 1.45 to 1.55 (95 %); form: none; the closest is n·log n (12% \
-             error)."
         ]
     );
 }
@@ -121,7 +124,7 @@ fn power_law_fit_reports_confidence_interval() {
 #[test]
 fn columns_have_units_and_missing_values_are_reported() {
     let axis = &panels(metric("p99(delivery)"))[0].y;
-    assert_eq!((axis.label.as_str(), &axis.unit), ("p99(delivery)", &Unit::Nanoseconds));
+    assert_eq!((axis.label.as_str(), &axis.unit), ("p99 delivery", &Unit::Nanoseconds));
     let chart = &panels(metric("steps"))[0];
     assert_eq!(series(chart)[2].points[0].y, 2.0, "a missing value is not zero");
     assert_eq!(
@@ -202,8 +205,8 @@ fn invalid_results_directory_is_rejected() {
     assert_eq!(Results::parse(&older, ""), Err(ResultsError::UnsupportedFormat(1)));
     assert!(matches!(Results::parse("{", ""), Err(ResultsError::InvalidSweepJson(_))));
     assert!(matches!(Results::parse(SWEEP, "a,b\n1\n"), Err(ResultsError::InvalidCsv(_))));
-    let words =
-        Results::parse(SWEEP, "n,verdict,messages\nfew,pass,1\n").expect("the table is valid");
+    let words = Results::parse(SWEEP, "point,n,verdict,messages\n0,few,pass,1\n")
+        .expect("the table is valid");
     assert!(matches!(
         charts(&[words], &ChartSpec::default()),
         Err(ResultsError::NotANumber { .. })

@@ -198,7 +198,7 @@ fn a_plot_varies_the_size_parameter_and_reports_heartbeats() {
         json!({ "protocols": ["LazyMulticast"], "with_faults": false }),
     );
     let chart = reply["result"][0].to_string();
-    assert!(chart.contains("vs. k") && chart.contains("background sends"), "{reply}");
+    assert!(chart.contains("vs. k") && chart.contains("background traffic"), "{reply}");
 }
 
 #[test]

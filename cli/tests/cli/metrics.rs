@@ -114,7 +114,7 @@ fn n_varies_the_nodes_and_selects_points() {
         dir,
         r#"sweep: (vary: {"nodes": [2, 3]}, where: "n < 16", theory: {"deliveries": "6*n"})"#,
     );
-    run_successfully(dir, &["sweep", "m.ron", "-s", "n=5,8,16"]);
+    run_successfully(dir, &["sweep", "m.ron", "-s", "n=5,8,16", "--seeds", "1"]);
     assert_eq!(plotted(dir, &["deliveries".to_owned()]), [(30.0, Some(30.0))]);
     let results = Results::read(&latest(&dir.join("runs"))).expect("the sweep should exist");
     assert_eq!(results.run_ids().len(), 2);

@@ -31,12 +31,11 @@ fn sweep_chart_includes_theory_and_fit() {
     let dir = directory.path();
     let file = library_path("sweeps/eager-messages.ron");
     run_successfully(dir, &["sweep", &file, "-s", "n=16,32,64", "--seeds", "3"]);
-    let svg = render_twice(dir, &["plot", "latest", "--log", "--fit"], "plot.svg");
+    let svg = render_twice(dir, &["plot", "latest", "--log"], "plot.svg");
     let svg = String::from_utf8(svg).expect("the output should be UTF-8");
     for fragment in [
-        "eager-messages: messages per request vs. n",
-        "n·(n−1)",
-        "Fit for measured: n(n-1), at all 3 points",
+        "eager-messages: messages per request vs. number of nodes",
+        "theory: n(n−1), matched exactly",
         ">64<",
     ] {
         assert!(svg.contains(fragment), "{fragment} is missing from {svg}");
@@ -149,7 +148,9 @@ fn directory_of_runs_renders_as_a_report() {
         let (run, _) = link.split_once('"').expect("the link should have a closing quote");
         assert!(dir.join(run).is_file(), "{run}");
     }
-    assert!(expect_usage_error(dir, &["view", "runs", "-x", "n"]).contains("apply to sweeps"));
+    assert!(
+        expect_usage_error(dir, &["view", "runs", "-y", "sends"]).contains("applies to sweeps")
+    );
 }
 
 #[test]
@@ -163,9 +164,9 @@ fn protocols_are_compared_on_the_same_seeds() {
     let printed = run_successfully(dir, &compare_args);
     assert!(printed.contains("difference from EagerMulticast on the same seeds"), "{printed}");
     assert!(printed.contains(" 32             992 "), "{printed}");
-    assert!(printed.contains("fit  EagerMulticast   messages_per_request = n(n-1)"), "{printed}");
+    assert!(printed.contains("messages_per_request  exactly n*(n-1)"), "{printed}");
     let svg = fs::read_to_string(dir.join("compare.svg")).expect("the chart should be readable");
-    for fragment in ["EagerMulticast", "PushGossip", "n·(n−1)"] {
+    for fragment in ["EagerMulticast", "PushGossip", "n(n−1)"] {
         assert!(svg.contains(fragment), "{fragment} is missing from the chart");
     }
     let seeds = |name: &str| -> Vec<String> {
@@ -198,10 +199,11 @@ fn protocols_are_compared_on_the_same_seeds() {
     // A violated assertion determines the exit code.
     let eager = library_path("sweeps/eager-messages.ron");
     let bracha = library_path("sweeps/bracha-messages.ron");
-    let failing = run_in(dir, &["sweep", &eager, &bracha, "-s", "n=4,5,6", "--seeds", "2"]);
+    let linear = r#"--set=sweep.expect=["exponent(messages_per_request, n) in 0.9..=1.1"]"#;
+    let failing = run_in(dir, &["sweep", &eager, &bracha, "-s", "n=4,5,6", "--seeds=2", linear]);
     let printed = String::from_utf8_lossy(&failing.stdout);
     assert_eq!(failing.status.code(), Some(1), "{printed}");
-    assert!(printed.contains("✘ exponent(messages_per_request, n) in 1.95..=2.05"), "{printed}");
+    assert!(printed.contains("✘ exponent(messages_per_request, n) in 0.9..=1.1"), "{printed}");
 }
 
 #[test]
@@ -359,6 +361,7 @@ fn runs_that_were_cut_short_are_neither_plotted_nor_fitted() {
 #[test]
 fn a_heat_map_of_integers_is_drawn() {
     let directory = temp_dir();
-    let sweep = "sweep push -s n=4,8 -s fanout=2,3 -y messages --heat fanout --plot heat.svg";
-    run_successfully(directory.path(), &sweep.split(' ').collect::<Vec<_>>());
+    for command in ["sweep push -s n=4,8 -s fanout=2,3", "plot latest -y messages --heat fanout"] {
+        run_successfully(directory.path(), &command.split(' ').collect::<Vec<_>>());
+    }
 }

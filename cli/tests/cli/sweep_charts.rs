@@ -94,12 +94,12 @@ fn every_plotted_value_follows_from_the_csv_file() {
                     );
                     let n = point.x;
                     let (label, expected) = match key[0].as_str() {
-                        "BestEffortMulticast" => ("n−1", n - 1.0),
-                        "EagerMulticast" => ("n·(n−1)", n * (n - 1.0)),
-                        _ => ("2·n", 2.0 * n),
+                        "BestEffortMulticast" => ("theory: n−1, matched exactly", n - 1.0),
+                        "EagerMulticast" => ("theory: n(n−1), matched exactly", n * (n - 1.0)),
+                        _ => ("theory: 2n", 2.0 * n),
                     };
                     assert!(
-                        theory.label == label && theory.points.contains(&(n, expected)),
+                        theory.label.starts_with(label) && theory.points.contains(&(n, expected)),
                         "{key:?}: {theory:?}"
                     );
                     assert!(key[0] == "PushGossip" || mean == expected, "{key:?}: {mean}");
@@ -113,8 +113,8 @@ fn every_plotted_value_follows_from_the_csv_file() {
         if by.is_none() {
             assert!(read(dir.join("plot.svg")) == read(dir.join("sweep.svg")));
             assert_eq!(
-                panels[0].notes,
-                ["Excludes link overhead (0% to 100% on Reliable or FairLoss links)."]
+                panels[0].notes[panels[0].notes.len() - 1],
+                "Excludes link overhead (0% to 100% on Reliable or FairLoss links)."
             );
         }
     }
@@ -338,20 +338,20 @@ fn sweep_rows(scenario: &str, jobs: &str) -> String {
     read(latest(&dir.path().join("runs")).join("runs.csv"))
 }
 
-/// Without these rows, the mean would be too high.
+/// The mean of the other runs would be too high.
 #[test]
-fn a_sweep_keeps_runs_that_send_less_than_their_background_traffic() {
+fn one_run_that_sends_less_than_its_background_traffic_makes_the_cost_a_rate() {
     let scenario = r#"(name: "a", nodes: 7, network: (latency: Uniform(1ms, 5ms), loss: 20%), protocol: Raft,
         workload: (at: 1s, node: 0, do: Append("a")), stop: (at: 10s, when: Never), sweep: (seeds: 8))"#;
-    let rows = sweep_rows(scenario, "1");
-    let mut lowest = 0;
-    for row in csv::Reader::from_reader(rows.as_bytes()).deserialize() {
-        let row: std::collections::BTreeMap<String, String> = row.unwrap();
-        let number = |name: &str| row[name].parse::<i64>().unwrap();
-        assert_eq!(number("messages_per_request"), number("sends") - number("background_sends"));
-        lowest = lowest.min(number("messages_per_request"));
-    }
-    assert!(lowest < 0);
+    let dir = temp_dir();
+    fs::write(dir.path().join("a.ron"), scenario).expect("writing the file should succeed");
+    let printed = run_successfully(dir.path(), &["sweep", "a.ron"]);
+    assert!(printed.contains(" runs  messages_per_second "), "{printed}");
+    let sweep = latest(&dir.path().join("runs"));
+    let results = Results::read(&sweep).expect("the results should be readable");
+    assert!(results.has_nonzero("messages_per_request"));
+    let panels = charts(&[results], &ChartSpec::default()).expect("the sweep should have a chart");
+    assert_eq!(Vec::from_iter(panels.iter().map(|it| &it.y.label)), ["messages per second"]);
 }
 
 #[test]
@@ -365,8 +365,8 @@ fn inspection_commands_run_a_scenario_first() {
     run("plot");
     let chart = read(dir.path().join("plot.svg"));
     assert!(
-        chart.contains("messages per request vs. nodes")
-            && chart.contains("background sends vs. nodes")
+        chart.contains("messages per request vs. number of nodes")
+            && chart.contains("Excludes background traffic")
     );
 }
 

@@ -174,14 +174,14 @@ class SweepResult(Result):
         A metric has the name that an assertion uses, such as "mean(hops)". Times are in nanoseconds.
         """
 
-    def plot(self, y: str | None = None, *, x: str | None = None, by: str | None = None, fit: bool = False) -> Chart:
+    def plot(self, y: str | None = None, *, x: str | None = None, by: str | None = None) -> Chart:
         """Plots a metric against a parameter, like `stormglass plot`, whose defaults it has.
 
         Raises:
             SimulationFailure: The sweep has no such metric or parameter.
         """
         flags = [f"{flag}={value}" for flag, value in {"-y": y, "-x": x, "--by": by}.items() if value is not None]
-        return Chart([str(self._directory), *flags, *(["--fit"] if fit else [])])
+        return Chart([str(self._directory), *flags])
 
     def _repr_svg_(self) -> str | None:
         with contextlib.suppress(SimulationFailure):

@@ -9,6 +9,9 @@ use kernel::text::Text;
 
 use crate::{IdentityLink, PointToPoint};
 
+/// The workload of a new scenario.
+const WORKLOAD: &[&str] = &[r#"(every: "2ms", count: 3, node: 1, do: Send(2, "hello"))"#];
+
 /// Declares a protocol without parameters that exposes a link directly.
 macro_rules! link {
     ($name:ident, $guarantee:ident, $model:ident, $description:literal, $messages:literal, $source:literal) => {
@@ -24,6 +27,7 @@ macro_rules! link {
                 source: $source,
                 layers: &[],
                 fault_model: FaultModel::$model,
+                template: Template { workload: WORKLOAD, ..Template::DEFAULT },
                 ..ProtocolInfo::DEFAULT
             };
             type Port = PointToPoint<$guarantee>;

@@ -8,13 +8,15 @@ use format::{
 };
 use kernel::property::MetricUnit;
 use kernel::summary::pluralize;
+use registry::metrics::{MESSAGES_PER_REQUEST, WORKLOAD_SENDS};
 use run::decide;
-use stats::{ComplexityRanking, Mean, PowerLaw, SeededPoint, exact_formula, exponent_interval};
+use stats::{Growth, PowerLaw, SeededPoint};
 
 use super::columns::{Column, EstimateNames, UNBOUNDED, UNFINISHED};
 use super::plan::SweepDescription;
 use super::points::{SweepPoint, group_by_point, statistic};
 use super::row::{RunRow, VIOLATION_PREFIX, format_number};
+use super::series::group_along;
 
 /// The verdict of a sweep assertion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -48,8 +50,6 @@ pub struct SweepAssertionResult {
     pub verdict: SweepVerdict,
     /// Human-readable summary of the observed values.
     pub detail: String,
-    /// Descriptions of the fitted curves, one per series.
-    pub fits: Vec<String>,
 }
 
 /// Evaluates a complete sweep.
@@ -97,7 +97,6 @@ fn inconclusive(text: &str, detail: impl Into<String>) -> SweepAssertionResult {
         text: text.to_owned(),
         verdict: SweepVerdict::Inconclusive,
         detail: detail.into(),
-        fits: Vec::new(),
     }
 }
 
@@ -129,7 +128,7 @@ fn missed_goals(
             ),
             None => "not observed in any run".to_owned(),
         };
-        SweepAssertionResult { text, verdict, detail, fits: Vec::new() }
+        SweepAssertionResult { text, verdict, detail }
     };
     missed.into_iter().map(describe).collect()
 }
@@ -147,6 +146,17 @@ impl Evaluator<'_> {
             points.iter().copied().filter(|point| self.applies_to(point)).collect();
         if selected.is_empty() {
             return inconclusive(&self.assertion.text, "no point matches the `where` condition");
+        }
+        // A statistic of only the runs with a positive cost would be biased.
+        let lacks_cost =
+            |row: &&RunRow| row.json(WORKLOAD_SENDS).is_none() && row.json("requests") != Some("0");
+        if [MESSAGES_PER_REQUEST, WORKLOAD_SENDS].contains(&self.column.metric.as_str())
+            && selected.iter().flat_map(|it| &it.rows).any(lacks_cost)
+        {
+            return inconclusive(
+                &self.assertion.text,
+                "background traffic hides the cost of some runs",
+            );
         }
         match &self.assertion.kind {
             SweepAssertionKind::Exponent { param, low, high, .. } => {
@@ -292,150 +302,70 @@ impl Evaluator<'_> {
                 format!("{detail}; violated at {violated} of {} points", points.len()),
             )
         };
-        SweepAssertionResult {
-            text: self.assertion.text.clone(),
-            verdict,
-            detail,
-            fits: Vec::new(),
-        }
+        SweepAssertionResult { text: self.assertion.text.clone(), verdict, detail }
     }
 
+    /// Checks the exponent of each series against the bounds and reports the worst one. If a
+    /// polynomial matches the series, the exponent is its degree. If none matches, it is the slope
+    /// of a log-log fit.
     fn check_exponent(
         &self,
         points: &[&SweepPoint<'_>],
         param: &str,
         limits: [&str; 2],
     ) -> SweepAssertionResult {
-        let mut series: Vec<(String, Vec<SeededPoint>)> = Vec::new();
-        let mut skipped = 0;
-        for point in points {
-            let Some(x) = point.param(param).and_then(|value| value.as_number()) else {
-                return inconclusive(&self.assertion.text, format!("`{param}` is not numeric"));
-            };
-            let Some(Mean { value: y, .. }) = Mean::from_samples(&point.numbers(&self.column.name))
-            else {
-                skipped += 1;
-                continue;
-            };
-            if x <= 0.0 || y <= 0.0 {
-                skipped += 1;
-                continue;
-            }
-            let rows = point.rows.iter();
-            let runs =
-                rows.filter_map(|it| it.get("seed").zip(it.number(&self.column.name))).collect();
-            let name = self.series_name(point, param);
-            match series.iter_mut().find(|(known, _)| *known == name) {
-                Some((_, series)) => series.push((x, runs)),
-                None => series.push((name, vec![(x, runs)])),
-            }
+        let text = &self.assertion.text;
+        if points.iter().any(|it| it.param(param).and_then(|it| it.as_number()).is_none()) {
+            return inconclusive(text, format!("`{param}` is not numeric"));
         }
         // Bounds that use parameters are evaluated at the first point.
         let limits = limits.map(|limit| evaluate_threshold(limit, &|name| points[0].param(name)));
         let [Some(low), Some(high)] = limits else {
-            return inconclusive(&self.assertion.text, "the bounds cannot be evaluated");
+            return inconclusive(text, "the bounds cannot be evaluated");
         };
-        self.check_exponents(series, param, skipped, [low, high])
-    }
-
-    /// Checks the exponent of each series against the bounds and reports the worst one. If an exact
-    /// formula matches the series, the exponent is the degree of that formula. If none matches, it
-    /// is the slope of a log-log fit.
-    fn check_exponents(
-        &self,
-        series: Vec<(String, Vec<SeededPoint>)>,
-        param: &str,
-        skipped: usize,
-        [low, high]: [f64; 2],
-    ) -> SweepAssertionResult {
-        let mut fits = Vec::new();
-        let mut worst: Option<(f64, f64, String)> = None;
-        let mut violated = false;
-        for (name, runs) in series {
-            let series = means(&runs);
-            let Some(fit) = PowerLaw::fit(&series) else {
-                continue;
-            };
+        let mut exponents = Vec::new();
+        let mut skipped = 0;
+        for series in group_along(self.description, points.iter().copied(), param) {
+            let samples = series.samples(param, &self.column.name);
+            let unusable =
+                samples.iter().filter(|(x, runs)| *x <= 0.0 || runs.iter().all(|it| it.1 <= 0.0));
+            skipped += unusable.count();
+            let Some(law) = PowerLaw::fit(&samples) else { continue };
             // Prefer the exact degree: for small n, a log-log fit of n(n-1) has a slope above 2.
-            let degree = exact_formula(&series, param).and_then(|formula| formula.degree);
-            let exponent = degree.unwrap_or(fit.exponent);
-            let excess = (low - exponent).max(exponent - high);
-            violated |= excess > 0.0;
-            fits.extend(describe_fit(&name, &self.column.name, param, &runs));
-            if worst.as_ref().is_none_or(|(max_excess, ..)| excess > *max_excess) {
-                worst = Some((excess, exponent, name));
-            }
+            let exponent = exact_degree(&samples).unwrap_or(law.exponent);
+            exponents.push(((low - exponent).max(exponent - high), exponent, series.name));
         }
-        let Some((_, exponent, name)) = worst else {
-            let detail = format!("too few points: `{param}` takes fewer than two values");
-            return inconclusive(&self.assertion.text, detail);
+        let Some((excess, exponent, name)) = exponents.iter().max_by(|a, b| a.0.total_cmp(&b.0))
+        else {
+            return inconclusive(
+                text,
+                format!("too few points: `{param}` takes fewer than two values"),
+            );
         };
-        let mut detail = match (fits.len(), name.as_str()) {
+        let mut detail = match (exponents.len(), name.as_str()) {
             (1, _) | (_, "") => format!("{exponent:.3}"),
             _ => format!("worst {exponent:.3} ({name})"),
         };
         if skipped > 0 {
             detail.push_str(&format!("; {skipped} points skipped: no usable value"));
         }
-        let verdict = if violated { SweepVerdict::Violated } else { SweepVerdict::Held };
-        SweepAssertionResult { text: self.assertion.text.clone(), verdict, detail, fits }
-    }
-
-    /// Returns the name of the point's series: its values on all axes except `param`.
-    fn series_name(&self, point: &SweepPoint<'_>, param: &str) -> String {
-        // `n` is the number of nodes, unless it is a parameter.
-        let is_param = |name: &str| {
-            name == param
-                || name == "nodes" && param == "n" && point.param(name) == point.param("n")
-        };
-        let others = self.description.axes.iter().filter(|axis| !is_param(&axis.name));
-        let values =
-            others.filter_map(|axis| Some(format!("{}={}", axis.name, point.param(&axis.name)?)));
-        values.collect::<Vec<_>>().join(" ")
+        let verdict = if *excess > 0.0 { SweepVerdict::Violated } else { SweepVerdict::Held };
+        SweepAssertionResult { text: text.clone(), verdict, detail }
     }
 }
 
-/// Describes the growth of a series. Prefers an exact formula that matches all points, then a power
-/// law or common complexity class that fits well. If neither exists, the description states that
-/// nothing fits. Returns `None` if there are fewer than two points.
-#[must_use]
-pub fn describe_fit(
-    series: &str,
-    metric: &str,
-    param: &str,
-    runs: &[SeededPoint],
-) -> Option<String> {
-    let points = &means(runs);
-    let power_law = PowerLaw::fit(points)?;
-    let series = if series.is_empty() { String::new() } else { format!("{series}   ") };
-    let count = points.len();
-    if let Some(formula) = exact_formula(points, param) {
-        return Some(format!("{series}{metric} = {}, at all {count} points", formula.text));
-    }
-    let power = power_law.is_good_fit().then(|| {
-        let factor = power_law.factor;
-        let exponent = power_law.exponent;
-        let interval =
-            exponent_interval(runs).map(|(low, high)| format!(" (95% CI {low:.3} to {high:.3})"));
-        format!("{factor:.3} {param}^{exponent:.3}{}", interval.unwrap_or_default())
-    });
-    let form = ComplexityRanking::fit(points).and_then(|forms| forms.describe_if_unique(param));
-    let fits: Vec<String> = power.into_iter().chain(form).collect();
-    Some(match fits.as_slice() {
-        [] if power_law.points < 3 => {
-            format!("{series}{metric}: too few points for a fit")
+/// Returns the degree of the polynomial that matches every run. Most costs are zero for one node and
+/// for none, so these two points can make up for missing sizes.
+fn exact_degree(samples: &[SeededPoint]) -> Option<f64> {
+    let mut samples = samples.to_vec();
+    for size in [None, Some(1.0), Some(0.0)] {
+        let missing = size.filter(|x| samples.iter().all(|it| it.0 != *x));
+        samples.extend(missing.map(|x| (x, vec![(String::new(), 0.0)])));
+        if let Some(Growth::Exact(polynomial, _)) = Growth::of(&samples) {
+            return Some(polynomial.degree());
         }
-        [] => format!("{series}{metric}: no power law in {param} or common growth function fits"),
-        fits => format!("{series}{metric} ~ {}   {count} points", fits.join(", or ")),
-    })
-}
-
-fn means(points: &[SeededPoint]) -> Vec<(f64, f64)> {
-    let mean = |(x, runs): &SeededPoint| {
-        let values = Vec::from_iter(runs.iter().map(|(_, value)| *value));
-        Some((*x, Mean::from_samples(&values)?.value))
-    };
-    points.iter().filter_map(mean).collect()
+    }
+    None
 }
 
 /// Formats a metric value for display, with durations in milliseconds.
@@ -575,26 +505,6 @@ mod tests {
             &linear_rows,
         );
         assert_eq!(results[0].verdict, SweepVerdict::Held, "{results:?}");
-        assert_eq!(results[0].fits.len(), 2);
-        assert_eq!(results[0].fits[0], "k=1   messages = n, at all 3 points");
-    }
-
-    #[test]
-    fn only_good_fits_are_reported() {
-        let point = |x, y| (x, vec![("1".to_owned(), y)]);
-        let describe = |cost: fn(f64) -> f64| {
-            let points = [4.0, 8.0, 16.0, 32.0, 64.0, 128.0].map(|n| point(n, cost(n)));
-            describe_fit("", "messages", "n", &points)
-                .expect("six points should be enough for a fit")
-        };
-        assert_eq!(describe(|n| n * (n - 1.0)), "messages = n(n-1), at all 6 points");
-        assert_eq!(describe(|n| n * n.sqrt()), "messages ~ 1.000 n^1.500   6 points");
-        assert_eq!(
-            describe(|n| n * n + 40.0 * n),
-            "messages: no power law in n or common growth function fits"
-        );
-        let two = describe_fit("k=1", "messages", "n", &[point(4.0, 9.0), point(8.0, 13.0)]);
-        assert_eq!(two.as_deref(), Some("k=1   messages: too few points for a fit"));
     }
 
     #[test]

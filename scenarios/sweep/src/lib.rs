@@ -23,21 +23,25 @@ mod examples;
 mod execute;
 mod output;
 mod packed_strings;
+mod pilot;
 mod plan;
 mod points;
 mod row;
+mod series;
 mod shard_file;
 mod theory;
 mod unmet;
 
-pub use assertions::{SweepAssertionResult, SweepVerdict, describe_fit, evaluate_assertions};
+pub use assertions::{SweepAssertionResult, SweepVerdict, evaluate_assertions};
 pub use columns::Column;
 pub use examples::{copy_examples, example_path, save_examples};
 pub use execute::execute;
 pub use output::{SweepResults, format_results, point_summaries, write_results};
-pub use plan::{Axis, Plan, PlannedRun, SweepDescription, directory, plan};
+pub use pilot::is_noisy;
+pub use plan::{Axis, NOISY_SEEDS, Plan, PlannedRun, SweepDescription, directory, plan};
 pub use points::{SweepPoint, group_by_point};
 pub use row::RunRow;
+pub use series::{GrowthSummary, Series, group_by_series, growth};
 pub use shard_file::{
     BuildSelection, CompletedRuns, MergedSweep, ShardContents, ShardError, ShardFile, merge, read,
 };

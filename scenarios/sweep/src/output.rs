@@ -11,6 +11,7 @@ use super::assertions::{SweepAssertionResult, evaluate_assertions};
 use super::plan::SweepDescription;
 use super::points::{SweepPoint, group_by_point};
 use super::row::{LEADING_COLUMNS, RunRow, TEXT_COLUMNS, THEORY_PREFIX, VERDICT, format_number};
+use super::series::{Series, group_by_series, growth};
 use super::shard_file::MergedSweep;
 use super::unmet::VerdictCounts;
 
@@ -53,11 +54,10 @@ pub fn write_results(directory: &OutputPath, merged: &MergedSweep) -> io::Result
             "text": result.text,
             "verdict": result.verdict.as_str(),
             "detail": result.detail,
-            "fits": result.fits,
         })
     });
     let expect: Vec<Value> = expect.collect();
-    let mut document = serde_json::to_value(description).map_err(io::Error::other)?;
+    let mut document = document(description, rows)?;
     document["expect"] = Value::from(expect);
     document["notes"] = json!(RunRow::notes(rows));
     document["builds"] = Value::from(builds.clone());
@@ -75,7 +75,26 @@ pub fn format_results(description: &SweepDescription, rows: &[RunRow]) -> io::Re
     let columns = all_columns(rows);
     let mut runs = Vec::new();
     write_runs_csv(&mut runs, &columns, rows.iter().map(|it| Cow::Owned(it.project(&columns))))?;
-    Ok([serde_json::to_string(description)?, String::from_utf8(runs).map_err(io::Error::other)?])
+    let runs = String::from_utf8(runs).map_err(io::Error::other)?;
+    Ok([document(description, rows)?.to_string(), runs])
+}
+
+/// Returns the description, with the costs of each series and their growth.
+fn document(description: &SweepDescription, rows: &[RunRow]) -> serde_json::Result<Value> {
+    let points = group_by_point(rows);
+    let series = group_by_series(description, &points);
+    let describe = |series: &Series<'_>| {
+        let points = series.points.iter().filter_map(|it| it.rows[0].get("point"));
+        json!({
+            "variant": series.points[0].variant(),
+            "points": Vec::from_iter(points),
+            "costs": series.costs(description),
+        })
+    };
+    let mut document = serde_json::to_value(description)?;
+    document["series"] = series.iter().map(describe).collect();
+    document["growth"] = json!(growth(description, &series));
+    Ok(document)
 }
 
 fn write_runs_csv<'r>(

@@ -21,6 +21,9 @@ use description::describe;
 
 pub use description::{Axis, SweepDescription};
 
+/// The number of runs per point if a plotted value depends on the seed.
+pub const NOISY_SEEDS: u64 = 5;
+
 /// Maximum number of points. A larger grid is assumed to be a user error.
 const POINTS_MAX: usize = 1_000_000;
 
@@ -56,6 +59,10 @@ pub struct Plan {
     pub points: Vec<Vec<(String, String)>>,
     /// Warnings about the file.
     pub warnings: Vec<Diagnostic>,
+    /// Whether something varies, and neither the file nor an override states the seeds.
+    pub(super) has_automatic_seeds: bool,
+    /// The largest number of nodes of each point.
+    pub(super) sizes: Vec<u32>,
     file: SourceId,
     overrides: Overrides,
     settings: Vec<Vec<AxisOverride>>,
@@ -121,8 +128,11 @@ pub fn plan(
     let mut plan = Plan {
         description: describe(&scenario, names, points.len()),
         runs: Vec::new(),
+        sizes: vec![0; points.len()],
         points,
         warnings: diagnostics,
+        has_automatic_seeds: scenario.sweep.seeds == SweepSeeds::Automatic
+            && !scenario.sweep.axes.is_empty(),
         file,
         overrides: base,
         settings,
@@ -332,13 +342,16 @@ impl Plan {
                 let limit = scenario.stop.memory;
                 self.concurrency_max.push(limit / scenario.unmeasured_memory().max(1));
                 self.smallest_memory_limit = self.smallest_memory_limit.min(limit);
+                self.sizes[point] = self.sizes[point].max(scenario.nodes);
                 inputs[point].write_bytes(scenario.environment_text().as_bytes());
                 let mut identity = StableHasher::default();
                 identity.write_bytes(scenario.identity().as_bytes());
                 for replicate in 0..self.description.seeds {
                     let seed = match &base.sweep.seeds {
                         SweepSeeds::Explicit(seeds) => seeds[replicate as usize],
-                        SweepSeeds::Count(_) => scenario.seed.wrapping_add(replicate.into()),
+                        SweepSeeds::Automatic | SweepSeeds::Count(_) => {
+                            scenario.seed.wrapping_add(replicate.into())
+                        }
                     };
                     let id = run_id(identity, seed);
                     hash.write_word(id);
@@ -360,6 +373,10 @@ impl Plan {
             let diagnostic = Diagnostic::error(format::Code::S140, axis.span, title);
             return Err(vec![diagnostic.label("varied here").help(help, Vec::new())]);
         }
+        self.description.size = self.size_axis();
+        self.description.counts_nodes = self.points.iter().zip(&self.sizes).all(|(point, size)| {
+            point.contains(&(self.description.size.clone().unwrap_or_default(), size.to_string()))
+        });
         let mut labels: Vec<String> = sweep_metrics(&base.sweep).collect();
         let mut measured: Vec<String> =
             base.sweep.measure.iter().map(ToString::to_string).collect();
@@ -377,15 +394,17 @@ impl Plan {
         if !errors.is_empty() {
             return Err(errors);
         }
+        self.description.requested = self.description.columns_of(&labels);
         let enabled = base.expect.iter().filter(|it| it.is_enabled());
         labels.extend(enabled.filter_map(|assertion| match &assertion.kind {
             AssertionKind::Metric { expr, .. } => Some(expr.to_string()),
             _ => None,
         }));
-        self.description.select_reported(&labels);
+        self.description.reported = self.description.columns_of(&labels);
         // Measured metrics and theoretical predictions appear in the rows, so the hash includes
         // them.
-        for text in self.description.expect.iter().chain(&measured) {
+        let axes = self.description.axes.iter().map(|it| &it.name);
+        for text in axes.chain(&self.description.expect).chain(&measured) {
             hash.write_bytes(text.as_bytes());
         }
         for theory in &self.description.theory {
@@ -404,6 +423,23 @@ impl Plan {
         Ok(())
     }
 
+    /// Returns the numeric axis that sets the number of nodes.
+    fn size_axis(&self) -> Option<String> {
+        let sizes = &self.sizes;
+        sizes.iter().find(|it| **it != sizes[0])?;
+        let is_named = |axis: &Axis| matches!(axis.name.as_str(), "n" | "nodes");
+        let determines_size = |axis: &Axis| {
+            let mut by_value = BTreeMap::new();
+            self.points.iter().zip(sizes).all(|(point, size)| {
+                let value = point.iter().find(|(name, _)| *name == axis.name);
+                *by_value.entry(value).or_insert(size) == size
+            })
+        };
+        let numeric = || self.description.axes.iter().filter(|it| it.is_numeric());
+        let axis = numeric().find(|it| is_named(it));
+        Some(axis.or_else(|| numeric().find(|it| determines_size(it)))?.name.clone())
+    }
+
     /// Returns whether some points differ only in `axis`, and all such points have equal `inputs`.
     fn is_ineffective(&self, axis: &str, inputs: &[StableHasher]) -> bool {
         let mut by_other_axes = BTreeMap::new();
@@ -412,6 +448,23 @@ impl Plan {
             *by_other_axes.entry(others).or_insert(input.finish()) == input.finish()
         });
         are_equal && by_other_axes.len() < self.points.len()
+    }
+
+    /// Returns this plan with [`NOISY_SEEDS`], unless the file or an override states its seeds.
+    /// `None` also stands for a plan that would have too many runs.
+    pub fn with_noisy_seeds(
+        &self,
+        sources: &mut Sources,
+        registry: &[RegistryEntry],
+    ) -> Option<Plan> {
+        if !self.has_automatic_seeds {
+            return None;
+        }
+        let mut overrides = self.overrides.clone();
+        overrides.sets.push(sources.add("--seeds", format!("sweep.seeds={NOISY_SEEDS}")));
+        let variants = self.variants.iter().map(|it| it.map(|it| sources.text(it).to_owned()));
+        let variants = Vec::from_iter(variants);
+        plan(sources, self.file, &overrides, &variants, registry).ok()
     }
 
     fn overrides_at(&self, point: usize, variant: usize) -> Overrides {

@@ -120,6 +120,10 @@ pub(super) fn documented_cost(
     if scenario.protocol.versions.len() > 1 {
         return None;
     }
+    // A reader would take the `n` of the formula for the parameter.
+    if param(scenario, "n") != Some(Value::Number(f64::from(scenario.nodes))) {
+        return None;
+    }
     // Other operations have other costs.
     let operation = entry.operation_names().next()?;
     if operations(scenario).any(|it| it.operation.name != operation) {

@@ -5,21 +5,22 @@
 //! from the kernel's deterministic math, so fits are bit-identical on every platform.
 //!
 //! ```
-//! use stats::{Mean, PowerLaw};
+//! use stats::{Growth, Mean};
 //!
-//! let points = [4.0, 8.0, 16.0].map(|n: f64| (n, 3.0 * n * n));
-//! assert!((PowerLaw::fit(&points).unwrap().exponent - 2.0).abs() < 1e-12);
+//! let run = |n: f64| vec![("seed".to_owned(), n * (n - 1.0))];
+//! let growth = Growth::of(&[4.0, 8.0, 16.0, 32.0].map(|n| (n, run(n)))).unwrap();
+//! assert_eq!(growth.format("n", ""), "exactly n(n-1)");
 //! assert_eq!(Mean::from_samples(&[7.0, 7.0]).unwrap().interval, Some((7.0, 7.0)));
 //! ```
 
-mod fit;
-mod formula;
-mod jackknife;
+mod growth;
+mod polynomial;
+mod power_law;
 mod samples;
 
-pub use fit::{ComplexityClass, ComplexityFit, ComplexityRanking, PowerLaw};
-pub use formula::{Formula, exact_formula};
-pub use jackknife::{SeededPoint, exponent_interval};
+pub use growth::{Fit, Form, Growth};
+pub use polynomial::Polynomial;
+pub use power_law::{PowerLaw, SeededPoint};
 pub use samples::{Mean, percentile, t_critical_value};
 
 #[expect(clippy::cast_precision_loss, reason = "sample counts are far below 2^53")]

@@ -293,7 +293,7 @@ fn the_cost_of_a_request_excludes_background_traffic() {
         );
         let run = run(&fields, &format!("messages_per_request == {}", nodes - 1));
         assert_eq!(run.verdict, Verdict::Pass, "{fields}");
-        assert!(run.metrics.background.is_some_and(|it| it.sends > 0));
+        assert!(run.metrics.traffic.is_some_and(|it| it.background > 0));
     }
     let raft = |fault| {
         format!(
@@ -307,7 +307,7 @@ fn the_cost_of_a_request_excludes_background_traffic() {
     // Without the request, this fault does not fire, so the difference between the runs means
     // nothing.
     assert_eq!(
-        run(&raft("Crash(0, when: AfterWrites(4))"), "background_sends >= 0").metrics.background,
+        run(&raft("Crash(0, when: AfterWrites(4))"), "background_sends >= 0").metrics.traffic,
         None
     );
 }

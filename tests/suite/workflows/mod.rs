@@ -6,6 +6,7 @@
 
 mod commands_agree;
 mod correct_protocols_pass;
+mod costs_are_the_protocols;
 mod idle_is_final;
 pub mod inputs;
 mod links_do_not_matter;
@@ -21,6 +22,7 @@ mod runs_replay;
 mod saved_failures_are_tests;
 mod searches_stop;
 mod settled_runs_are_complete;
+mod templates_show_their_growth;
 mod udp_agrees;
 mod upgrades_are_restarts;
 

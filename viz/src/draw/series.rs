@@ -123,11 +123,17 @@ fn axis_mappings(chart: &Chart, all_series: &[Series]) -> (AxisMapping, AxisMapp
     let clamp_fraction = |point: &Point, end: f64| {
         if is_fraction && (0.0..=1.0).contains(&point.y) { end.clamp(0.0, 1.0) } else { end }
     };
+    // A constant should not lie on the upper edge.
+    let first = points().next().map(|it| it.y);
+    let headroom = first.filter(|y| !is_fraction && points().all(|it| it.y == *y)).map(|y| 1.1 * y);
     let ys = points()
         .flat_map(|point| {
             [point.y, clamp_fraction(point, point.low), clamp_fraction(point, point.high)]
         })
-        .chain(curves().map(|(_, y)| *y));
+        .chain(curves().map(|(_, y)| *y))
+        // Without zero, the noise of a count or a cost would look like a trend.
+        .chain((!is_fraction).then_some(0.0))
+        .chain(headroom);
     let x_limits =
         if all_series.iter().all(is_curve) { AxisLimits::Exact } else { AxisLimits::Padded };
     (AxisMapping::new(&chart.x, xs, x_limits), AxisMapping::new(&chart.y, ys, AxisLimits::AtTicks))

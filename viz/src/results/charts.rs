@@ -5,29 +5,28 @@ use std::collections::BTreeSet;
 
 use stats::Mean;
 
-use super::columns::{BACKGROUND_SENDS, Quantity};
-use super::layout::{Case, Named, SeriesBy, entry, layout};
+use super::columns::{Quantity, parameter_words};
+use super::layout::{Case, Layout, Named, SeriesBy, entry, layout};
 use super::{Results, ResultsError, curves, notes};
-use crate::chart::{Axis, Chart, Curve, HeatMap, Point, Scale, Series, Shape, Unit};
+use crate::chart::{Axis, Body, Chart, Curve, HeatMap, Point, Scale, Series, Shape, Unit};
+use crate::theme::SERIES_COLORS;
 
 /// The content of a chart. Whatever is not set is chosen from the results.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ChartSpec<'a> {
     /// The type of chart.
     pub kind: ChartKind<'a>,
-    /// The parameter or metric on the horizontal axis. Default: `n` if it varies, or else the first
-    /// numeric parameter that varies.
+    /// The parameter or metric on the horizontal axis. Default: the number of nodes if it varies, or
+    /// else the first numeric parameter that varies.
     pub x: Option<&'a str>,
-    /// The metric. Default: the messages per request.
+    /// The metric. Default: the cost of each series.
     pub y: Option<&'a str>,
     /// The parameter, or `variant`, that distinguishes the series of a panel. Default: all that
     /// vary, if there are few.
     pub by: Option<&'a str>,
     /// The scales of the two axes. Default: [`Scale::for_values`] for a chart of means, and
-    /// otherwise linear. If the default y-axis is logarithmic, so is an x-axis named `n` or `nodes`.
+    /// otherwise linear. If the default y-axis is logarithmic, so is the number of nodes.
     pub scales: Option<[Scale; 2]>,
-    /// Whether to fit a power law.
-    pub fit: bool,
 }
 
 /// The type of a chart.
@@ -77,28 +76,22 @@ pub struct Comparison {
     pub notes: Vec<String>,
 }
 
-/// Returns the panels of a chart of one or more sweeps. The default chart also shows any background
-/// traffic.
+/// Returns the panels of a chart of one or more sweeps. The default chart has panels for each
+/// kind of cost.
 ///
 /// # Errors
 /// Fails if a name in `spec` is unknown, if the metric was not measured, if `x` is not numeric, or
 /// if the chart would have too many panels.
 pub fn charts(sweeps: &[Results], spec: &ChartSpec<'_>) -> Result<Vec<Chart>, ResultsError> {
-    let plot = Plot::new(sweeps, spec)?;
-    let mut charts = match spec.kind {
-        ChartKind::Means => plot.means()?,
-        ChartKind::Cdf => plot.distributions()?,
-        ChartKind::HeatMap(parameter) => plot.heat_maps(parameter)?,
-    };
-    let has_background =
-        |it: &Results| it.has_nonzero(BACKGROUND_SENDS) && it.has_nonzero("requests");
-    if spec.y.is_none() && spec.kind == ChartKind::Means && sweeps.iter().any(has_background) {
-        let background = ChartSpec { y: Some(BACKGROUND_SENDS), ..*spec };
-        let mut panels = Plot::new(sweeps, &background)?.means()?;
-        // Most protocols have none, and a logarithmic axis cannot show zero.
-        panels.iter_mut().for_each(|it| it.y.scale = Scale::Linear);
-        charts.extend(panels);
+    let mut charts = Vec::new();
+    for plot in Plot::all(sweeps, spec)? {
+        charts.extend(match spec.kind {
+            ChartKind::Means => plot.means()?,
+            ChartKind::Cdf => plot.distributions()?,
+            ChartKind::HeatMap(parameter) => plot.heat_maps(parameter)?,
+        });
     }
+    align_colors(&mut charts);
     for chart in &mut charts {
         if let [sweep] = sweeps {
             chart.title = format!("{}: {}", sweep.info.scenario, chart.title);
@@ -116,8 +109,11 @@ pub fn comparisons(
     sweeps: &[Results],
     spec: &ChartSpec<'_>,
 ) -> Result<Vec<Comparison>, ResultsError> {
-    let panels = Plot::new(sweeps, spec)?.sample()?;
-    Ok(panels.into_iter().map(|(comparison, _)| comparison).collect())
+    let mut comparisons = Vec::new();
+    for plot in Plot::all(sweeps, spec)? {
+        comparisons.extend(plot.sample()?.into_iter().map(|(comparison, _)| comparison));
+    }
+    Ok(comparisons)
 }
 
 /// The label of the theoretical curve of each series in a panel.
@@ -134,21 +130,52 @@ struct Plot<'a> {
 }
 
 impl<'a> Plot<'a> {
-    fn new(sweeps: &'a [Results], spec: &'a ChartSpec<'a>) -> Result<Plot<'a>, ResultsError> {
+    /// Returns the plot of the requested metric, or one plot for each kind of cost.
+    fn all(sweeps: &'a [Results], spec: &'a ChartSpec<'a>) -> Result<Vec<Plot<'a>>, ResultsError> {
         let first = sweeps.first().ok_or(ResultsError::NoRuns)?;
-        // Without a workload, there is no cost per request.
-        let has_same_cost = sweeps.iter().all(|it| it.info.cost == first.info.cost);
-        let cost = if has_same_cost { &first.info.cost } else { "messages" };
         let default_x = default_parameter(first, spec);
         let in_all = |find: &dyn Fn(&Results) -> Result<Quantity, ResultsError>| {
             sweeps.iter().try_for_each(|sweep| find(sweep).map(drop))?;
             find(first)
         };
         let x = in_all(&|sweep| sweep.quantity(spec.x.unwrap_or(default_x)))?;
-        let y = in_all(&|sweep| sweep.metric(spec.y.unwrap_or(cost)))?;
         let along =
             if x.is_parameter { x.clone() } else { in_all(&|sweep| sweep.quantity(default_x))? };
-        Ok(Plot { sweeps, spec, x, y, along })
+        let plot = |y| Plot { sweeps, spec, x: x.clone(), y, along: along.clone() };
+        if let Some(y) = spec.y {
+            // A note counts the runs that had nothing to measure.
+            let (empty, others): (Vec<_>, Vec<_>) = (sweeps.iter().map(|it| it.metric(y)))
+                .partition(|it| matches!(it, Err(ResultsError::NoValue { .. })));
+            let found = if others.is_empty() { empty } else { others };
+            return Ok(vec![plot(found.into_iter().collect::<Result<Vec<_>, _>>()?.remove(0))]);
+        }
+        let mut plots: Vec<Plot<'a>> = Vec::new();
+        for sweep in sweeps {
+            for cost in sweep.info.series.iter().flat_map(|it| &it.costs) {
+                if plots.iter().all(|it| it.y.column != *cost) {
+                    plots.push(plot(sweep.metric(cost)?));
+                }
+            }
+        }
+        Ok(plots)
+    }
+
+    /// Divides the cases that the plot shows. A cost is shown only for the cases that have it.
+    fn layout(&self, position: &[&str], by: SeriesBy<'_>) -> Result<Layout<'a>, ResultsError> {
+        let mut layout = layout(self.sweeps, position, by)?;
+        for (_, series) in &mut layout.panels {
+            for (_, cases) in series.iter_mut() {
+                cases.retain(|it| self.spec.y.is_some() || it.has_cost(&self.y.column));
+            }
+            series.retain(|(_, cases)| !cases.is_empty());
+        }
+        layout.panels.retain(|(_, series)| !series.is_empty());
+        Ok(layout)
+    }
+
+    /// Returns whether the horizontal axis is the number of nodes.
+    fn has_sizes(&self) -> bool {
+        self.sweeps.iter().all(|it| it.info.size.as_ref() == Some(&self.x.label))
     }
 
     fn series_by(&self) -> SeriesBy<'a> {
@@ -156,7 +183,7 @@ impl<'a> Plot<'a> {
     }
 
     fn sample(&self) -> Result<Vec<(Comparison, TheoryLabels)>, ResultsError> {
-        let layout = layout(self.sweeps, &[&self.along.label], self.series_by())?;
+        let layout = self.layout(&[&self.along.label], self.series_by())?;
         let mut panels = Vec::new();
         for (panel, series) in &layout.panels {
             let mut notes = notes::conditions(series, &self.y.column);
@@ -199,13 +226,18 @@ impl<'a> Plot<'a> {
         Ok(points.into_iter().map(|(_, point)| point).collect())
     }
 
-    /// Returns the scales of a chart of means. Costs are polynomial in the number of nodes, so they
-    /// would seem to level off if only the y-axis were logarithmic.
+    /// Returns the scales of a chart of means. With only one logarithmic axis, a polynomial cost
+    /// would seem to level off or to explode.
     fn default_scales(&self, xs: &[f64], ys: &[f64]) -> [Scale; 2] {
-        let is_size = matches!(self.x.label.as_str(), "n" | "nodes") && xs.iter().all(|x| *x > 0.0);
-        match Scale::for_values(ys) {
-            Scale::Log if is_size => [Scale::Log; 2],
-            y_scale => [Scale::for_values(xs), y_scale],
+        let scales = [Scale::for_values(xs), Scale::for_values(ys)];
+        // Whether the values grow faster than the square root of the size.
+        let is_steep = span(ys) * span(ys) > span(xs);
+        match scales {
+            _ if !self.has_sizes() || !span(xs).is_finite() => scales,
+            [_, Scale::Log] => [Scale::Log; 2],
+            [Scale::Log, _] if !span(ys).is_finite() => [Scale::Linear; 2],
+            [Scale::Log, _] if is_steep => [Scale::Log; 2],
+            _ => scales,
         }
     }
 
@@ -232,10 +264,14 @@ impl<'a> Plot<'a> {
                 .map(|((name, points), label)| series_of_means(name, points, label, is_log_log))
                 .collect();
             let mut notes = panel.notes;
-            if self.spec.fit {
-                for (series, (_, points)) in all.iter_mut().zip(&panel.series) {
-                    let runs = Vec::from_iter(points.iter().map(|it| (it.x, it.values.clone())));
-                    notes.extend(curves::add_fit(series, &runs, &self.x.label, &self.y.unit));
+            for (series, (_, points)) in all.iter_mut().zip(&panel.series) {
+                if self.has_sizes() {
+                    let runs = points.iter().map(|it| (it.x, it.values.clone())).collect();
+                    notes.splice(..0, curves::add_growth(series, runs, &self.x, &self.y));
+                }
+                // The legend must distinguish an unnamed series from its curves.
+                if series.name.is_empty() && (series.theory.is_some() || series.fit.is_some()) {
+                    "measured".clone_into(&mut series.name);
                 }
             }
             let has_intervals = all.iter().flat_map(|it| &it.points).any(Point::has_interval);
@@ -269,7 +305,7 @@ impl<'a> Plot<'a> {
                 ..Chart::from_series(&title, x.clone(), y.clone(), cdfs.collect())
             }
         };
-        Ok(layout(self.sweeps, &[], self.series_by())?.panels.iter().map(chart).collect())
+        Ok(self.layout(&[], self.series_by())?.panels.iter().map(chart).collect())
     }
 
     fn heat_maps(&self, row_parameter: &str) -> Result<Vec<Chart>, ResultsError> {
@@ -280,7 +316,7 @@ impl<'a> Plot<'a> {
         let x = parameter(&self.x.label)?;
         let y = parameter(row_parameter)?;
         let [_, scale] = self.spec.scales.unwrap_or_default();
-        let layout = layout(self.sweeps, &[&x.label, &y.label], SeriesBy::Nothing)?;
+        let layout = self.layout(&[&x.label, &y.label], SeriesBy::Nothing)?;
         let chart = |(panel, series): &(String, Named<Vec<Case<'_>>>)| {
             let cases = &series[0].1;
             let columns = distinct_values(cases, &x);
@@ -313,7 +349,7 @@ impl<'a> Plot<'a> {
     }
 }
 
-/// Returns `n` if it varies, or else the first numeric parameter that varies and has no other role
+/// Returns the number of nodes if it varies, or else the first numeric parameter that varies and has no other role
 /// in the chart.
 fn default_parameter<'a>(sweep: &'a Results, spec: &ChartSpec<'_>) -> &'a str {
     let candidates = sweep.info.axes.iter().filter(|axis| {
@@ -322,7 +358,34 @@ fn default_parameter<'a>(sweep: &'a Results, spec: &ChartSpec<'_>) -> &'a str {
         let has_role = spec.by == Some(&axis.name) || spec.kind == ChartKind::HeatMap(&axis.name);
         axis.values.len() > 1 && is_numeric && !has_role
     });
-    candidates.map(|axis| axis.name.as_str()).min_by_key(|name| *name != "n").unwrap_or("n")
+    let size = sweep.info.size.as_deref().unwrap_or("n");
+    candidates.map(|axis| axis.name.as_str()).min_by_key(|name| *name != size).unwrap_or("n")
+}
+
+/// Returns the ratio of the largest value to the smallest one. It is not finite if that is zero.
+fn span(values: &[f64]) -> f64 {
+    let low = values.iter().copied().fold(f64::INFINITY, f64::min);
+    values.iter().copied().fold(0.0, f64::max) / low.max(0.0)
+}
+
+/// Gives a series the same color in all panels, by inserting empty series for the missing ones.
+fn align_colors(charts: &mut [Chart]) {
+    let mut panels = Vec::from_iter(charts.iter_mut().filter_map(|chart| match &mut chart.body {
+        Body::Series(series) => Some(series),
+        Body::HeatMap(_) => None,
+    }));
+    let mut names: Named<()> = Vec::new();
+    for series in panels.iter().flat_map(|it| it.iter()) {
+        entry(&mut names, series.name.clone());
+    }
+    if names.len() > SERIES_COLORS || panels.iter().any(|it| it[0].name.is_empty()) {
+        return;
+    }
+    for series in &mut panels {
+        let find = |(name, ()): &(String, ())| series.iter().find(|it| it.name == *name).cloned();
+        let missing = || Series::new("", Shape::Line, Vec::new());
+        **series = names.iter().map(|it| find(it).unwrap_or_else(missing)).collect();
+    }
 }
 
 fn series_of_means(
@@ -337,8 +400,6 @@ fn series_of_means(
         Some(Point { x: point.x, y: mean.value, low, high })
     });
     let theory: Vec<(f64, f64)> = points.iter().filter_map(|it| Some((it.x, it.theory?))).collect();
-    // The legend must distinguish an unnamed series from its theoretical curve.
-    let name = if name.is_empty() && !theory.is_empty() { "measured" } else { name };
     Series {
         theory: (!theory.is_empty()).then(|| Curve {
             label: theory_label,
@@ -361,8 +422,8 @@ fn distinct_values(cases: &[Case<'_>], parameter: &Quantity) -> Vec<String> {
 }
 
 fn dependence_note(dependent: &[&str], position: &str) -> Option<String> {
-    (!dependent.is_empty())
-        .then(|| format!("Varied together with {position}: {}.", dependent.join(", ")))
+    let names = Vec::from_iter(dependent.iter().map(|it| parameter_words(it))).join(", ");
+    (!dependent.is_empty()).then(|| format!("Varied together with {position}: {names}."))
 }
 
 fn title(content: &str, panel: &str) -> String {
@@ -377,7 +438,7 @@ fn subtitle(sweeps: &[Results]) -> String {
     let protocols: BTreeSet<&str> =
         sweeps.iter().flat_map(|it| &it.info.protocols).map(String::as_str).collect();
     let protocol = match Vec::from_iter(protocols)[..] {
-        [name] if !name.is_empty() => format!("{name}, "),
+        [name] if !name.is_empty() && name != sweeps[0].info.scenario => format!("{name}, "),
         _ => String::new(),
     };
     let seeds = sweeps.iter().map(|sweep| sweep.info.seeds);

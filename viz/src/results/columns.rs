@@ -15,19 +15,33 @@ pub(super) struct Quantity {
     pub(super) column: String,
     /// The name that the user knows it by.
     pub(super) label: String,
+    /// The name in titles and on axes.
+    pub(super) words: String,
     pub(super) unit: Unit,
     pub(super) is_parameter: bool,
 }
 
 impl Quantity {
     pub(super) fn axis(&self, scale: Scale) -> Axis {
-        // Only the metric's own name consists of words. Its argument can be the name of a service.
-        let label = match self.label.split_once('(') {
-            Some((name, argument)) => format!("{}({argument}", name.replace('_', " ")),
-            None => self.label.replace('_', " "),
-        };
-        Axis { unit: self.unit.clone(), scale, ..Axis::linear(&label) }
+        Axis { unit: self.unit.clone(), scale, ..Axis::linear(&self.words) }
     }
+}
+
+/// Returns a parameter or the path of a field in words, such as `fanout` for `protocol.fanout`.
+pub(super) fn parameter_words(name: &str) -> String {
+    name.strip_prefix("protocol.").unwrap_or(name).replace(['.', '_'], " ")
+}
+
+/// Returns a metric in words, such as `p99 call latency` for `p99(call_latency)`. Other arguments
+/// are unchanged, because they can be the names of services.
+fn metric_words(Column { label, metric, .. }: &Column) -> String {
+    let metric = metric.split('(').next().unwrap_or_default();
+    let words = match metric {
+        "sends" => "messages sent by the protocol".to_owned(),
+        "workload_sends" => "total messages of all requests".to_owned(),
+        name => name.replace('_', " "),
+    };
+    label.replace(&format!("({metric})"), &format!(" {metric}")).replacen(metric, &words, 1)
 }
 
 impl Results {
@@ -46,6 +60,11 @@ impl Results {
         (self.position(&column) < self.position("verdict")).then(|| Quantity {
             column,
             label: name.to_owned(),
+            words: if self.info.counts_nodes && self.info.size.as_deref() == Some(name) {
+                "number of nodes".to_owned()
+            } else {
+                parameter_words(name)
+            },
             unit,
             is_parameter: true,
         })
@@ -69,19 +88,27 @@ impl Results {
             return false;
         };
         let is_complete = self.cases().all(|it| it.numbers(&column.name).len() == it.rows.len());
-        is_complete || self.info.reported.contains(&column.name) || column.name == self.info.cost
+        is_complete || self.is_reported(label)
+    }
+
+    /// Returns whether the sweep has a metric as a cost, or has predicted, asserted or requested it.
+    #[must_use]
+    pub fn is_reported(&self, label: &str) -> bool {
+        let mut names = self.info.series.iter().flat_map(|it| &it.costs).chain(&self.info.reported);
+        self.column(label).is_some_and(|column| names.any(|it| *it == column.name))
     }
 
     /// Returns the metric with this label.
     pub(super) fn metric(&self, name: &str) -> Result<Quantity, ResultsError> {
-        let quantity = |column: &str, label: &str, unit| Quantity {
+        let quantity = |column: &str, label: &str, words, unit| Quantity {
             column: column.to_owned(),
             label: label.to_owned(),
+            words,
             unit,
             is_parameter: false,
         };
         if name == PASSED && self.position(PASSED).is_some() {
-            return Ok(quantity(PASSED, PASSED, Unit::Fraction));
+            return Ok(quantity(PASSED, PASSED, "runs that passed".to_owned(), Unit::Fraction));
         }
         let Some(column) = self.column(name) else {
             let metrics = self.info.columns.iter().map(|it| it.metric.as_str());
@@ -89,7 +116,12 @@ impl Results {
             return Err(ResultsError::unknown(name, axes.chain(metrics).chain([PASSED])));
         };
         if self.cases().any(|case| !case.numbers(&column.name).is_empty()) {
-            return Ok(quantity(&column.name, &column.label, column.unit.into()));
+            return Ok(quantity(
+                &column.name,
+                &column.label,
+                metric_words(column),
+                column.unit.into(),
+            ));
         }
         let scenario = self.info.scenario.clone();
         let metric = column.label.clone();

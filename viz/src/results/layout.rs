@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::columns::Quantity;
+use super::columns::{Quantity, parameter_words};
 use super::{Results, ResultsError};
 use crate::theme::SERIES_COLORS;
 use engine::sim::StopReason;
@@ -18,14 +18,14 @@ const PANELS_MAX: usize = 24;
 pub(super) struct Case<'a> {
     pub(super) sweep: &'a Results,
     /// Never empty.
-    pub(super) rows: &'a [Vec<String>],
+    pub(super) rows: &'a [csv::StringRecord],
 }
 
 impl<'a> Case<'a> {
     /// Returns the cell of each run. There are no cells if the column is missing.
     pub(super) fn cells(self, column: &str) -> impl Iterator<Item = &'a str> + use<'a> {
         let column = self.sweep.position(column);
-        self.rows.iter().filter_map(move |row| Some(row[column?].as_str()))
+        self.rows.iter().filter_map(move |row| row.get(column?))
     }
 
     /// Returns a cell that is the same in all runs, or an empty string if the column is missing.
@@ -49,6 +49,15 @@ impl<'a> Case<'a> {
     pub(super) fn numbers_by_seed(self, column: &str) -> Vec<(String, f64)> {
         let cells = self.complete_cells("seed").zip(self.complete_cells(column));
         cells.filter_map(|(seed, cell)| Some((seed.to_owned(), number(cell)?))).collect()
+    }
+
+    /// Returns whether the sweep states the cost of this case in the column.
+    pub(super) fn has_cost(self, column: &str) -> bool {
+        self.sweep.info.series.iter().any(|series| {
+            series.variant == self.cell(VARIANT)
+                && series.costs.iter().any(|it| it == column)
+                && series.points.contains(self.cell("point"))
+        })
     }
 
     /// Returns the value of a parameter as it appears in `runs.csv`.
@@ -143,7 +152,7 @@ pub(super) fn layout<'a>(
         let values = dimensions.iter().filter_map(|name| match (*name, case.parameter(name)) {
             (VARIANT, _) => Some(variant.clone()),
             (_, "") => None,
-            (name, value) => Some(format!("{name} = {value}")),
+            (name, value) => Some(format!("{} = {value}", parameter_words(name))),
         });
         values.collect::<Vec<_>>().join(", ")
     };

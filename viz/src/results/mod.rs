@@ -22,12 +22,14 @@ mod sweep_info;
 pub use charts::{ChartKind, ChartSpec, Comparison, SampledPoint, charts, comparisons};
 pub use columns::PASSED;
 pub use error::ResultsError;
-pub use sweep_info::{Column, NumericValues, Parameter, SweepInfo, Theory};
+pub use sweep_info::{Column, NumericValues, Parameter, SeriesCosts, SweepInfo, Theory};
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
+
+use csv::StringRecord;
 
 use layout::Case;
 
@@ -37,7 +39,7 @@ pub struct Results {
     /// The contents of `sweep.json`.
     pub info: SweepInfo,
     columns: Vec<String>,
-    rows: Vec<Vec<String>>,
+    rows: Vec<StringRecord>,
 }
 
 impl Results {
@@ -64,18 +66,14 @@ impl Results {
         let info = SweepInfo::parse(sweep)?;
         let mut reader = csv::Reader::from_reader(runs.as_bytes());
         let csv_error = |error: csv::Error| ResultsError::InvalidCsv(error.to_string());
-        let to_strings = |record: &csv::StringRecord| record.iter().map(str::to_owned).collect();
-        let mut columns: Vec<String> = to_strings(reader.headers().map_err(csv_error)?);
-        let mut rows: Vec<Vec<String>> = Vec::new();
-        for record in reader.records() {
-            rows.push(to_strings(&record.map_err(csv_error)?));
-        }
+        let headers = reader.headers().map_err(csv_error)?;
+        let mut columns = Vec::from_iter(headers.iter().map(str::to_owned));
+        let mut rows: Vec<_> = reader.records().collect::<Result<_, _>>().map_err(csv_error)?;
         // Add a 0/1 column whose mean is the pass rate, as in the sweep summary table.
         if let Some(verdict) = columns.iter().position(|column| column == "verdict") {
             columns.push(PASSED.to_owned());
             for row in &mut rows {
-                let passed = u8::from(row[verdict] == "pass");
-                row.push(passed.to_string());
+                row.push_field(if &row[verdict] == "pass" { "1" } else { "0" });
             }
         }
         Ok(Results { info, columns, rows })
@@ -98,7 +96,7 @@ impl Results {
     /// consecutive.
     fn cases(&self) -> impl Iterator<Item = Case<'_>> {
         let key = ["point", "variant"].map(|name| self.position(name));
-        let is_same_case = move |a: &Vec<String>, b: &Vec<String>| {
+        let is_same_case = move |a: &StringRecord, b: &StringRecord| {
             key.iter().flatten().all(|column| a[*column] == b[*column])
         };
         let groups = self.rows.chunk_by(is_same_case);

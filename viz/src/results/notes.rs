@@ -14,7 +14,8 @@ use crate::number::format_significant;
 /// importance. `metric` is the plotted column.
 pub(super) fn conditions(series: &Named<Vec<Case<'_>>>, metric: &str) -> Vec<String> {
     let mut notes = Vec::new();
-    let counts_messages = ["messages_per_request", "sends", "messages", "bytes"].contains(&metric);
+    let is_of_requests = ["messages_per_request", "workload_sends"].contains(&metric);
+    let is_count = ["sends", "messages", "bytes"].contains(&metric);
     let count = |cases: &[Case<'_>], column: &str, is_counted: &dyn Fn(&str) -> bool| {
         let cells = cases.iter().flat_map(|case| case.cells(column));
         let runs: usize = cases.iter().map(|case| case.rows.len()).sum();
@@ -34,53 +35,39 @@ pub(super) fn conditions(series: &Named<Vec<Case<'_>>>, metric: &str) -> Vec<Str
     let cases: Vec<&Case<'_>> = series.iter().flat_map(|(_, cases)| cases).collect();
     note_runs("without a value, which are omitted", metric, &str::is_empty);
     notes.extend(run_notes(series));
-    let has_background =
-        |case: &Case<'_>| case.numbers(BACKGROUND_SENDS).iter().any(|sends| *sends > 0.0);
-    let is_per_request = metric == "messages_per_request";
     let timed_out = describe_each(series, |cases| {
-        if counts_messages && !(is_per_request && cases.iter().any(has_background)) {
-            count(cases, "stop_reason", &|cell| cell.parse() == Ok(StopReason::Time))
-        } else {
-            None
-        }
+        count(cases, "stop_reason", &|cell| is_count && cell.parse() == Ok(StopReason::Time))
     });
     notes.extend(timed_out.map(|text| {
         format!("Runs that reached the time limit (their counts depend on that limit): {text}.")
     }));
     let inclusion = if ["messages", "bytes"].contains(&metric) { "Includes" } else { "Excludes" };
-    if counts_messages {
+    if is_of_requests || is_count {
+        let overhead = link_overhead(&cases, is_of_requests);
+        notes.extend(overhead.map(|text| format!("{inclusion} link overhead ({text}).")));
+    }
+    if is_of_requests {
+        let rates = describe_each(series, |cases| {
+            let rates = cases.iter().filter_map(|case| {
+                let sum = |column| case.numbers(column).iter().sum::<f64>();
+                Some(sum(BACKGROUND_SENDS) * 1e9 / sum("virtual_time_ns")).filter(|it| *it > 0.0)
+            });
+            range(rates, "").map(|text| format!("{text} messages per second"))
+        });
         notes.extend(
-            link_overhead(&cases, is_per_request)
-                .map(|text| format!("{inclusion} link overhead ({text}).")),
+            rates.map(|it| format!("Excludes background traffic, such as heartbeats ({it}).")),
         );
     }
-    let is_negative = |case: &&Case<'_>| {
-        let sum = |column| case.numbers(column).iter().sum::<f64>();
-        has_background(case) && sum("messages_per_request").min(sum("link_overhead")) < 0.0
-    };
-    if is_per_request && cases.iter().any(is_negative) {
-        notes.push(
-            "Costs are differences from a run without requests, so they can be negative if the \
-             background traffic is random or the requests suppress it."
-                .to_owned(),
-        );
-    }
-    match metric {
-        "messages_per_request" => notes.extend(
-            describe_each(series, |cases| {
-                cases.iter().any(has_background).then(|| "background traffic".to_owned())
-            })
-            .map(|text| format!("Excludes {text}, such as heartbeats.")),
-        ),
-        BACKGROUND_SENDS => notes.push(
-            "Heartbeats and other messages that the protocol also sends without requests."
-                .to_owned(),
-        ),
-        _ if counts_messages => {
-            let requests = range(cases.iter().flat_map(|it| it.numbers("requests")), "");
-            notes.extend(requests.map(|text| format!("Requests per run: {text}.")));
-        }
-        _ => (),
+    let requests = range(cases.iter().flat_map(|it| it.numbers("requests")), "");
+    let requests = requests.filter(|it| it != "0");
+    if is_count || metric == "workload_sends" {
+        notes.extend(requests.map(|text| format!("Requests per run: {text}.")));
+    } else if metric == "messages_per_second"
+        && requests.is_some()
+        && cases.iter().all(|it| it.has_cost(metric))
+    {
+        let note = "The cost of a request cannot be separated from the background traffic.";
+        notes.push(note.to_owned());
     }
     notes
 }
@@ -113,8 +100,9 @@ fn run_notes(series: &Named<Vec<Case<'_>>>) -> Vec<String> {
             let amount = amount.map(|it| format!("{it} per run in ")).unwrap_or_default();
             (!notes.is_empty()).then(|| format!("{amount}{} of {runs}", notes.len()))
         })?;
-        let label = if is_detail { "Note" } else { "Warning" };
-        Some(format!("{label}: {} ({counts}).", text.replace('`', "")))
+        let text = format!("{} ({counts}).", text.replace('`', "").replace('_', " "));
+        let (first, rest) = text.split_at_checked(1)?;
+        Some(if is_detail { first.to_uppercase() + rest } else { format!("Warning: {text}") })
     };
     distinct.into_iter().filter_map(describe).collect()
 }

@@ -1,5 +1,7 @@
 //! The contents of `sweep.json`. Unknown fields are ignored for forward compatibility.
 
+use std::collections::BTreeSet;
+
 use kernel::property::MetricUnit;
 use serde::Deserialize;
 
@@ -37,12 +39,28 @@ pub struct SweepInfo {
     /// The numeric columns that the rows can have.
     #[serde(default)]
     pub columns: Vec<Column>,
-    /// The column that a chart shows by default.
+    /// The parameter that sets the number of nodes, if that varies.
     #[serde(default)]
-    pub cost: String,
+    pub size: Option<String>,
+    /// Whether the values of that parameter are the numbers of nodes themselves.
+    #[serde(default)]
+    pub counts_nodes: bool,
+    /// The columns that a chart shows by default, by series.
+    pub series: Vec<SeriesCosts>,
     /// The columns of the metrics that the sweep predicts, asserts or requests.
     #[serde(default)]
     pub reported: Vec<String>,
+}
+
+/// The cost of some points of one variant.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+pub struct SeriesCosts {
+    /// The variant. Empty for the base scenario.
+    pub variant: String,
+    /// The cells of the points in the column `point`.
+    pub points: BTreeSet<String>,
+    /// The columns that state the cost.
+    pub costs: Vec<String>,
 }
 
 /// A numeric column of `runs.csv`.
@@ -130,15 +148,30 @@ impl SweepInfo {
         protocols.find(|(name, _)| *name == variant).map_or("", |(_, protocol)| protocol)
     }
 
-    /// Returns the legend label of a theoretical curve: the typeset formula, such as `n·(n−1)`, the
-    /// citation, or both.
+    /// Returns the legend label of a theoretical curve: the typeset formula, such as `n(n−1)`, the
+    /// citation, or both, after the word `theory`.
     pub(super) fn theory_label(&self, variant: &str, metric: &str) -> String {
         let theory = self.theory.iter().find(|it| it.variant == variant && it.metric == metric);
         let (formula, source) = theory.map_or(("", ""), |it| (&it.formula, &it.source));
-        match (formula.replace('*', "·").replace('-', "−").as_str(), source) {
+        match (typeset(formula).as_str(), source) {
             ("", "") => "theory".to_owned(),
-            ("", label) | (label, "") => label.to_owned(),
-            (formula, source) => format!("{formula} ({source})"),
+            ("", label) | (label, "") => format!("theory: {label}"),
+            (formula, source) => format!("theory: {formula} ({source})"),
         }
     }
+}
+
+/// Replaces the operators of a formula. A product has no sign where a textbook has none.
+fn typeset(formula: &str) -> String {
+    let mut text = String::new();
+    for factor in formula.split('*') {
+        let follows_number = text.ends_with(|it: char| it.is_ascii_digit());
+        let is_juxtaposed =
+            factor.starts_with('(') || follows_number && factor.starts_with(char::is_alphabetic);
+        if !text.is_empty() && !is_juxtaposed {
+            text.push('·');
+        }
+        text += factor;
+    }
+    text.replace('-', "−")
 }

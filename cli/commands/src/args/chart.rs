@@ -1,4 +1,4 @@
-//! The options that select the chart of a sweep. `sweep`, `plot` and `view` share them.
+//! The options that select the chart of a sweep. `sweep` and `view` take only the metric.
 
 use std::convert::Infallible;
 
@@ -15,7 +15,7 @@ pub struct ChartArgs {
     /// Parameter or metric on the x-axis [default: `n`, or the first parameter that varies]
     #[arg(short, value_name = "NAME", value_parser = parse_quantity)]
     pub x: Option<String>,
-    /// Metric on the y-axis. Repeat it for several charts. [default: messages_per_request]
+    /// Metric on the y-axis. Repeat it for several charts. [default: the protocol's cost]
     #[arg(short, value_name = "METRIC", value_parser = parse_metric)]
     pub y: Vec<String>,
     /// Draw one series per value of this parameter or of `variant`, and one panel per value of the
@@ -35,19 +35,16 @@ pub struct ChartArgs {
     /// Use linear axes
     #[arg(long, group = "scales")]
     pub linear: bool,
-    /// Fit a power law, and show its exponent in the chart
-    #[arg(long)]
-    pub fit: bool,
     /// Plot the cumulative distribution of the metric over seeds
-    #[arg(long, conflicts_with_all = ["fit", "heat", "x"])]
+    #[arg(long, conflicts_with_all = ["heat", "x"])]
     pub cdf: bool,
     /// Plot a heat map with this parameter on the y-axis
-    #[arg(long, value_name = "NAME", conflicts_with_all = ["fit", "by", "log_x"])]
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["by", "log_x"])]
     pub heat: Option<String>,
 }
 
 /// Returns the canonical spelling of a metric, which is the label of its column.
-fn parse_metric(text: &str) -> Result<String, String> {
+pub fn parse_metric(text: &str) -> Result<String, String> {
     MetricSyntax::parse(text).map(|it| it.to_string()).map_err(|(_, label)| label)
 }
 
@@ -57,6 +54,11 @@ fn parse_quantity(text: &str) -> Result<String, Infallible> {
 }
 
 impl ChartArgs {
+    /// Returns the default options for these metrics.
+    pub fn of_metrics(y: &[String]) -> ChartArgs {
+        ChartArgs { y: y.to_vec(), ..ChartArgs::default() }
+    }
+
     /// Returns the metrics of a run that the charts show. `is_parameter` decides whether the name
     /// on the x-axis is that of a parameter.
     pub fn metrics(&self, is_parameter: impl Fn(&str) -> bool) -> Vec<&String> {
@@ -78,7 +80,6 @@ impl ChartArgs {
             by: self.by.as_deref(),
             scales: (self.linear || scales.contains(&true))
                 .then(|| scales.map(|is_log| if is_log { Scale::Log } else { Scale::Linear })),
-            fit: self.fit,
         };
         match self.y.as_slice() {
             [] => vec![spec],

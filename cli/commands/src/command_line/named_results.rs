@@ -6,6 +6,7 @@ use format::Trust;
 use registry::Registry;
 
 use super::Command;
+use crate::args::chart::ChartArgs;
 use crate::commands;
 use crate::commands::sweep::{measure_for_chart, sweep_for_chart};
 use crate::error::Error;
@@ -28,14 +29,15 @@ pub(super) fn run_named_scenarios(
         }
         Command::Export(args) => (&args.runs, vec![&mut args.run], None, false),
         Command::View(args) if args.live.is_none() => {
-            (&args.runs, args.run.iter_mut().collect(), Some(&args.chart), false)
+            let chart = ChartArgs::of_metrics(&args.y);
+            (&args.runs, args.run.iter_mut().collect(), Some(chart), false)
         }
         Command::Plot(args) => {
             let is_sweep = args.plots_sweeps();
             (
                 &args.runs,
                 args.results.iter_mut().collect(),
-                is_sweep.then_some(&args.chart),
+                is_sweep.then(|| args.chart.clone()),
                 is_sweep,
             )
         }
@@ -48,7 +50,7 @@ pub(super) fn run_named_scenarios(
     let mut has_swept = false;
     for (name, dir) in &mut names {
         let file = Path::new(name.as_str());
-        let results = match (crate::files::is_scenario(registry, name), chart) {
+        let results = match (crate::files::is_scenario(registry, name), &chart) {
             (true, Some(chart)) if is_sweep => {
                 Some(sweep_for_chart(out, registry, received, root, file, chart)?)
             }

@@ -1,13 +1,17 @@
-//! The summary of a sweep: one row per point, the fits, and the results of the assertions.
+//! The summary of a sweep: one row per point, the growth, and the results of the assertions.
+
+use std::collections::BTreeMap;
 
 use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
 use kernel::summary::pluralize;
-use registry::metrics::{BACKGROUND_SENDS, LINK_OVERHEAD};
-use run::report::{NoteCounts, WIDTH, format_note};
+use registry::metrics::{
+    BACKGROUND_SENDS, LINK_OVERHEAD, MESSAGES_PER_REQUEST, MESSAGES_PER_SECOND, WORKLOAD_SENDS,
+};
+use run::report::{Level, NoteCounts, WIDTH, format_note};
 use stats::Mean;
 use sweep::{
-    RunRow, SweepAssertionResult, SweepDescription, SweepPoint, SweepVerdict, UnmetAssertion,
-    group_by_point,
+    GrowthSummary, RunRow, SweepAssertionResult, SweepDescription, SweepPoint, SweepVerdict,
+    UnmetAssertion, group_by_point, group_by_series,
 };
 use viz::Unit;
 
@@ -25,7 +29,13 @@ const MAX_SEEDS: usize = 3;
 /// Formats one row per point and variant: the cost, the other reported metrics, and the verdicts.
 pub fn format_table(description: &SweepDescription, rows: &[RunRow], out: Console) -> String {
     let points = group_by_point(rows);
-    let mut table = PointTable { description, points: &points, columns: Vec::new() };
+    let series = group_by_series(description, &points);
+    let mut costs = BTreeMap::new();
+    for series in &series {
+        let columns = series.costs(description);
+        costs.extend(series.points.iter().map(|it| (it.rows[0].id(), columns)));
+    }
+    let mut table = PointTable { description, points: &points, costs: &costs, columns: Vec::new() };
     table.add_variant_columns();
     table.add_axis_columns();
     table.add_column("runs", |point| point.rows.len().to_string()).role = Role::Runs;
@@ -43,7 +53,28 @@ pub fn format_table(description: &SweepDescription, rows: &[RunRow], out: Consol
         text.push_str("  * A limit or an error ended some runs, so the value is incomplete.\n");
     }
     text += &format_notes(description, &points, out);
-    format!("\n{text}\n")
+    let has_hidden_cost = |point: &SweepPoint<'_>| {
+        costs[&point.rows[0].id()] == [MESSAGES_PER_SECOND]
+            && point.numbers("requests").iter().any(|it| *it > 0.0)
+    };
+    if points.iter().any(has_hidden_cost) {
+        let note = "the cost of a request cannot be separated from the background traffic, so \
+            `messages_per_second` counts all messages";
+        text += &format_note(Level::Note, note, &|style, it| out.emphasize(style, it));
+    }
+    format!("\n{text}\n{}", format_growth(&sweep::growth(description, &series)))
+}
+
+/// Formats one line per growth. A doubt follows on its own line.
+fn format_growth(all: &[GrowthSummary]) -> String {
+    let subject = |it: &GrowthSummary| format!("{} {}", it.series, it.metric).trim().to_owned();
+    let width = all.iter().map(|it| subject(it).chars().count()).max().unwrap_or(0);
+    let mut text = String::new();
+    for growth in all.iter().take(MAX_POINTS) {
+        text += &format!("  growth  {:width$}  {}\n", subject(growth), growth.text);
+        text.extend(growth.doubt.iter().map(|it| format!("          {it}\n")));
+    }
+    if all.is_empty() { text } else { text + "\n" }
 }
 
 /// A table with a row for each of the first [`MAX_POINTS`] points. All points decide which columns
@@ -51,6 +82,8 @@ pub fn format_table(description: &SweepDescription, rows: &[RunRow], out: Consol
 struct PointTable<'a> {
     description: &'a SweepDescription,
     points: &'a [SweepPoint<'a>],
+    /// The columns that state the cost of each point, by the ID of its first run.
+    costs: &'a BTreeMap<String, &'static [&'static str]>,
     columns: Vec<TableColumn>,
 }
 
@@ -115,20 +148,27 @@ impl<'a> PointTable<'a> {
 
     /// Returns the names of the metrics that have values, starting with the costs.
     fn metrics(&self) -> Vec<&'a str> {
-        let SweepDescription { cost, reported, .. } = self.description;
-        let mut costs = vec![cost.as_str(), LINK_OVERHEAD];
+        let costs = [MESSAGES_PER_REQUEST, WORKLOAD_SENDS, "sends", MESSAGES_PER_SECOND];
+        let mut metrics = Vec::from_iter(costs.into_iter().filter(|it| self.is_cost(it)));
         let mut background_sends = self.points.iter().flat_map(|it| it.numbers(BACKGROUND_SENDS));
-        if cost != "messages" && background_sends.any(|sends| sends > 0.0) {
-            costs.push(BACKGROUND_SENDS);
+        let has_background = background_sends.any(|sends| sends > 0.0);
+        let mut others = Vec::new();
+        if self.is_cost(MESSAGES_PER_REQUEST) {
+            others.push(LINK_OVERHEAD);
+            others.extend(has_background.then_some(MESSAGES_PER_SECOND));
         }
-        let mut metrics = costs.clone();
-        for metric in reported {
-            if !costs.contains(&metric.as_str()) {
+        for metric in others.into_iter().chain(self.description.reported.iter().map(String::as_str))
+        {
+            if !metrics.contains(&metric) {
                 metrics.push(metric);
             }
         }
         metrics.retain(|metric| self.has_values(metric));
         metrics
+    }
+
+    fn is_cost(&self, metric: &str) -> bool {
+        self.costs.values().any(|it| it.contains(&metric))
     }
 
     fn has_values(&self, metric: &str) -> bool {
@@ -142,14 +182,18 @@ impl<'a> PointTable<'a> {
             return;
         };
         let unit = Unit::from(column.unit);
-        let has_interval =
-            metric == self.description.cost && self.points.iter().any(|it| varies(it, metric));
+        let costs = self.costs;
+        // Only some runs of a series that shows a rate have these values, so their mean is biased.
+        let may_be_hidden = [MESSAGES_PER_REQUEST, WORKLOAD_SENDS, LINK_OVERHEAD].contains(&metric)
+            && self.description.requested.iter().all(|it| it != metric);
+        let mean = |point: &SweepPoint<'_>, metric| {
+            let is_hidden = may_be_hidden && costs[&point.rows[0].id()] == [MESSAGES_PER_SECOND];
+            mean(point, metric).filter(|_| !is_hidden)
+        };
+        let is_main_cost = costs.values().any(|it| it[0] == metric);
+        let has_interval = is_main_cost && self.points.iter().any(|it| varies(it, metric));
         self.add_column(&column.label, |point| {
-            let mut cell = if has_interval {
-                format_estimate(mean(point, metric), &unit)
-            } else {
-                format_mean(point, metric, &unit)
-            };
+            let mut cell = format_estimate(mean(point, metric), &unit);
             if point.rows.iter().any(|row| row.is_cut_short()) {
                 cell.push('*');
             }
@@ -448,14 +492,11 @@ pub fn format_number(number: Option<f64>, unit: f64) -> String {
     }
 }
 
-/// Formats the results of the sweep-level assertions and their fits.
+/// Formats the results of the sweep-level assertions.
 pub fn format_assertion_results(results: &[SweepAssertionResult], out: Console) -> String {
     let mut text = String::new();
     let width = results.iter().map(|result| result.text.chars().count()).max().unwrap_or(0);
     for result in results {
-        for fit in &result.fits {
-            text.push_str(&format_fit(fit));
-        }
         let sign = match result.verdict {
             SweepVerdict::Held => out.style(Style::Success, "✔"),
             SweepVerdict::Inconclusive => out.style(Style::Warning, "?"),
@@ -469,11 +510,6 @@ pub fn format_assertion_results(results: &[SweepAssertionResult], out: Console) 
         text.push('\n');
     }
     text
-}
-
-/// Formats the description of a fit, with a label and a hanging indent.
-pub fn format_fit(fit: &str) -> String {
-    format!("  fit  {}\n", fit.replace('\n', "\n       "))
 }
 
 /// Returns the worst verdict of the runs.

@@ -4,16 +4,15 @@ use std::ops::ControlFlow;
 
 use format::{Overrides, Sources};
 use serde_json::json;
-use sweep::Plan;
+use sweep::{NOISY_SEEDS, Plan};
+use viz::Theme;
 use viz::results::{ChartSpec, Results, charts};
-use viz::{Scale, Theme};
 
 use crate::document::first_error;
 use crate::{Backend, Document, Outcome, Reply};
 
 /// The smallest cluster, unless the scenario needs a larger one. The size then doubles three times.
 const FIRST_SIZE: u32 = 4;
-const SEEDS: u32 = 5;
 /// The size of the chart in pixels, which fits between the editor and the verdict.
 const CHART_SIZE: (u32, u32) = (560, 400);
 
@@ -58,9 +57,7 @@ impl Backend<'_> {
                 sweep::format_results(&plan.description, &rows).map_err(|it| it.to_string())?;
             results.push(Results::parse(&info, &runs).map_err(|it| it.to_string())?);
         }
-        // With these axes, the slope of a line is the exponent of its growth.
-        let spec = ChartSpec { scales: Some([Scale::Log; 2]), ..ChartSpec::default() };
-        let mut panels = charts(&results, &spec).map_err(|it| it.to_string())?;
+        let mut panels = charts(&results, &ChartSpec::default()).map_err(|it| it.to_string())?;
         panels.iter_mut().for_each(|it| it.size = CHART_SIZE);
         let charts = [Theme::Light, Theme::Dark].map(|theme| viz::svg_of_panels(&panels, theme));
         Ok(json!(charts))
@@ -88,10 +85,10 @@ impl Backend<'_> {
         let (mut sources, file) = self.sources(document);
         let mut overrides = Overrides::default();
         let sizes = [1, 2, 4, 8].map(|factor| first * factor);
-        overrides.sets.push(
-            sources
-                .add("sweep", format!("sweep=(vary: {{\"{axis}\": {sizes:?}}}, seeds: {SEEDS})")),
-        );
+        overrides.sets.push(sources.add(
+            "sweep",
+            format!("sweep=(vary: {{\"{axis}\": {sizes:?}}}, seeds: {NOISY_SEEDS})"),
+        ));
         if !with_faults {
             overrides
                 .sets

@@ -154,6 +154,11 @@ impl ProtocolSpec for ChandyLamportSettings {
         ]),
         source: "Chandy and Lamport 1985",
         layers: &["ChandyLamport"],
+        template: Template {
+            workload: &[r#"(at: "1ms", node: 1, do: Snapshot)"#],
+            comment: &["Requests such as `Transfer(2, 10)` move money during a snapshot."],
+            ..Template::DEFAULT
+        },
         ..ProtocolInfo::DEFAULT
     };
     type Port = Snapshot;

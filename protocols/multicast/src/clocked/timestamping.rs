@@ -146,6 +146,10 @@ impl ProtocolSpec for ClockedMulticastSettings {
         messages: MessageComplexity::Exact(&[MessageCost::new("n-1", "n", "1")]),
         source: "Lamport 1978; Fidge 1988, Mattern 1989; Kulkarni et al. 2014",
         layers: &["ClockedMulticast", "BestEffortMulticast"],
+        template: Template {
+            workload: &[r#"(every: "2ms", count: 3, node: [1, 2], do: Multicast("hello"))"#],
+            ..Template::DEFAULT
+        },
         ..ProtocolInfo::DEFAULT
     };
     type Port = Clocked<Text, AnyTime, BestEffort>;

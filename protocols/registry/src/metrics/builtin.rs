@@ -11,20 +11,54 @@ pub const MESSAGES_PER_REQUEST: &str = "messages_per_request";
 pub const LINK_OVERHEAD: &str = "link_overhead";
 /// The name of the metric that counts the messages which a protocol sends without any request.
 pub const BACKGROUND_SENDS: &str = "background_sends";
+/// The name of the metric that counts the messages which all requests cause.
+pub const WORKLOAD_SENDS: &str = "workload_sends";
+/// The name of the metric by which sweeps compare protocols whose requests have no cost of their own.
+pub const MESSAGES_PER_SECOND: &str = "messages_per_second";
+/// The names of the metrics that need a [`TrafficSplit`].
+pub const SPLIT_METRICS: [&str; 4] =
+    [MESSAGES_PER_REQUEST, WORKLOAD_SENDS, LINK_OVERHEAD, BACKGROUND_SENDS];
 
-/// The messages that are sent even without requests.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Background {
-    /// The messages of the protocol.
-    pub sends: u64,
-    /// The messages on the network, including those of the links.
-    pub messages: u64,
+/// The division of a run's messages between its workload and its background traffic.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TrafficSplit {
+    /// The messages that the protocol sends without its workload.
+    pub background: u64,
+    /// The messages of the protocol that the workload causes. It is never negative, and `None` if
+    /// the background traffic hides it.
+    pub sends: Option<WorkloadShare>,
+    /// The messages that the links add to those.
+    pub overhead: Option<WorkloadShare>,
 }
 
-impl Background {
-    /// Returns the traffic of a run that had no requests.
-    pub const fn of(counters: &Counters) -> Background {
-        Background { sends: counters.sends, messages: counters.messages }
+/// The difference between the messages of a run and those of the same run without its workload.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WorkloadShare {
+    /// The number of messages.
+    pub messages: i128,
+    /// The part of the run that it covers.
+    pub coverage: Coverage,
+}
+
+/// The part of a run in which messages are counted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Coverage {
+    /// The whole run, which a later end would not change.
+    Complete,
+    /// The periods in which some request lacked a result.
+    UntilResults,
+    /// The whole run, which ended before its results did.
+    Unfinished,
+}
+
+impl TrafficSplit {
+    /// Returns the split of a run whose workload causes all its messages.
+    #[must_use]
+    pub fn without_background(counters: &Counters) -> TrafficSplit {
+        let share = |messages| Some(WorkloadShare { messages, coverage: Coverage::Complete });
+        let sends = i128::from(counters.sends);
+        let overhead = i128::from(counters.messages) - sends;
+        TrafficSplit { background: 0, sends: share(sends), overhead: share(overhead) }
     }
 }
 
@@ -37,8 +71,8 @@ pub struct EngineTotals<'a> {
     pub operations: u64,
     /// Latency of the last delivery in message delays, if it was computed.
     pub steps: Option<u32>,
-    /// The messages that the protocol sends without its workload, if they are known.
-    pub background: Option<Background>,
+    /// The division of the messages, if it is known.
+    pub traffic: Option<TrafficSplit>,
     /// Number of events, as numbered in the trace.
     pub events: u64,
     /// Elapsed virtual time, in nanoseconds.
@@ -47,14 +81,6 @@ pub struct EngineTotals<'a> {
     pub in_flight: u64,
     /// Number of nodes.
     pub nodes: u32,
-}
-
-impl EngineTotals<'_> {
-    /// Returns the protocol's messages beyond its background traffic. Random background traffic can
-    /// make the number negative, and omitting such runs would bias the mean of a sweep.
-    fn workload_sends(&self) -> Option<i128> {
-        Some(i128::from(self.counters.sends) - i128::from(self.background?.sends))
-    }
 }
 
 /// A function that extracts a metric from a run. Returns `None` if the value is unknown.
@@ -133,12 +159,29 @@ pub const BUILTIN_METRICS: &[BuiltinMetric] = &[
     ),
     BuiltinMetric {
         windowing: Windowing::WholeRun,
-        is_signed: true,
         ..builtin_metric(
             MESSAGES_PER_REQUEST,
-            |run| MetricValue::ratio(run.workload_sends()?, run.operations),
-            "message complexity: the protocol's messages (`sends` - `background_sends`) per \
-             request that starts an operation",
+            |run| MetricValue::ratio(run.traffic?.sends?.messages, run.operations),
+            "message complexity: `workload_sends` per request that starts an operation",
+        )
+    },
+    BuiltinMetric {
+        windowing: Windowing::WholeRun,
+        ..builtin_metric(
+            WORKLOAD_SENDS,
+            |run| Some(u64::try_from(run.traffic?.sends?.messages).ok()?.into()),
+            "the protocol's messages that the requests cause: `sends` without background traffic",
+        )
+    },
+    BuiltinMetric {
+        windowing: Windowing::WholeRun,
+        ..builtin_metric(
+            MESSAGES_PER_SECOND,
+            |run| {
+                let scaled = i128::from(run.counters.sends) * 1_000_000_000;
+                MetricValue::ratio(scaled, run.virtual_time_ns)
+            },
+            "`sends` per second of virtual time, including background traffic",
         )
     },
     BuiltinMetric {
@@ -146,11 +189,7 @@ pub const BUILTIN_METRICS: &[BuiltinMetric] = &[
         is_signed: true,
         ..traffic_metric(
             LINK_OVERHEAD,
-            |run| {
-                let messages =
-                    i128::from(run.counters.messages) - i128::from(run.background?.messages);
-                MetricValue::ratio(messages - run.workload_sends()?, run.operations)
-            },
+            |run| MetricValue::ratio(run.traffic?.overhead?.messages, run.operations),
             "messages per request that the links add: acknowledgments, retransmissions and \
              forwarding; negative if the links combine messages",
         )
@@ -159,7 +198,7 @@ pub const BUILTIN_METRICS: &[BuiltinMetric] = &[
         windowing: Windowing::WholeRun,
         ..builtin_metric(
             BACKGROUND_SENDS,
-            |run| Some(run.background?.sends.into()),
+            |run| Some(run.traffic?.background.into()),
             "background traffic, such as heartbeats: `sends` in the same run without its workload",
         )
     },

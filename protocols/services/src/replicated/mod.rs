@@ -71,7 +71,12 @@ impl ProtocolSpec for ReplicatedServiceSettings {
         // A paused client cannot end a call at its deadline.
         fault_free_only: &["deadline_respected"],
         // `no_lost_call` holds only while the client keeps retrying.
-        template: Template { parameters: "retries: 1000", ..Template::LONG_DEADLINE },
+        template: Template {
+            parameters: "retries: 1000",
+            // An earlier call would be retried until the first election ends.
+            workload: &[r#"(at: "1s", node: "n-1", do: Call(Add))"#],
+            ..Template::LONG_DEADLINE
+        },
         ..ProtocolInfo::DEFAULT
     };
     type Port = Rpc<ExampleServices>;

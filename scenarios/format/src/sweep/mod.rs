@@ -107,18 +107,15 @@ impl SweepAxis {
 }
 
 /// The seeds of the runs, which are the same at every point (common random numbers).
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum SweepSeeds {
+    /// One run, unless the sweep finds that its values depend on the seed.
+    #[default]
+    Automatic,
     /// The number of runs. Their seeds count up from the scenario's seed.
     Count(u32),
     /// An explicit list of seeds.
     Explicit(Vec<u64>),
-}
-
-impl Default for SweepSeeds {
-    fn default() -> SweepSeeds {
-        SweepSeeds::Count(1)
-    }
 }
 
 impl SweepSeeds {
@@ -126,6 +123,7 @@ impl SweepSeeds {
     #[must_use]
     pub fn count(&self) -> u32 {
         match self {
+            SweepSeeds::Automatic => 1,
             SweepSeeds::Count(count) => *count,
             SweepSeeds::Explicit(seeds) => u32::try_from(seeds.len()).unwrap_or(u32::MAX),
         }
@@ -254,7 +252,7 @@ fn can_vary(cx: &Context<'_>, name: &str, span: SourceSpan) -> bool {
     let known = join_names_or_none(params.names());
     let note = format!(
         "parameters of this scenario: {known}; to vary a field, use its path, such as \
-         `nodes` or `network.loss`"
+         `network.loss` or `protocol.fanout`"
     );
     cx.report(diagnostic.note(note));
     false
@@ -346,7 +344,8 @@ fn parse_seeds(f: &mut Fields<'_>) -> SweepSeeds {
             u32::try_from(count).ok().map(SweepSeeds::Count)
         }
     });
-    let doc = "Number of runs per point, or explicit seeds such as `100..=119`";
+    let doc = "Number of runs per point, or explicit seeds such as `100..=119`. The default \
+        becomes 5 if a plotted value depends on the seed.";
     f.field("seeds", seeds.or(SweepSeeds::default()), doc)
 }
 

@@ -6,6 +6,7 @@ mod continuation;
 mod live;
 mod panic;
 mod time_series;
+mod traffic;
 mod variation;
 mod weakening;
 
@@ -23,7 +24,7 @@ use engine::sim::{
     StopReason,
 };
 use engine::trace::Recorder;
-use format::{AssertionKind, Scenario, TraceLevel, TriggerSpec};
+use format::{AssertionKind, Scenario, TraceLevel};
 use kernel::id::NodeId;
 use kernel::interposer::SystemInputs;
 use kernel::property::RunEnd;
@@ -31,7 +32,7 @@ use kernel::protocol_spec::Terminal;
 use kernel::time::SimDuration;
 use links::byzantine::ByzantineBehavior;
 use registry::engine_builder::{Experiment, Keys, RecordedObservation, SharedHistory};
-use registry::metrics::{BACKGROUND_SENDS, Background, LINK_OVERHEAD, MESSAGES_PER_REQUEST};
+use registry::metrics::TrafficSplit;
 
 use super::plan::{self, LatencyMode};
 use crate::metrics::{Metrics, Tables, final_measurements, split_tables};
@@ -132,10 +133,9 @@ impl Execution {
             Metrics::from_outcome(&outcome, scenario.nodes, steps, scenario.port_metrics());
         // A simulation shows whether there is background traffic, but not how much of it a real run
         // has.
-        metrics.background = metrics.background.or_else(|| {
-            background_traffic(scenario, &Variation::default(), &mut metrics)
-                .filter(|it| it.sends == 0)
-        });
+        if metrics.traffic.is_none() && traffic::has_no_background(scenario) {
+            metrics.traffic = Some(TrafficSplit::without_background(&outcome.counters));
+        }
         let time_series = MetricSampler::from_real_time(std::mem::take(&mut outcome.real_time))
             .finish(scenario, &outcome, metrics, split_tables(final_measurements(&outcome)).1);
         Execution { outcome, time_series, continuation: None, panicked, repeated_step: None }
@@ -570,8 +570,11 @@ impl Simulation {
             Metrics::from_outcome(&outcome, scenario.nodes, None, scenario.port_metrics());
         metrics.is_memory_limited |= self.is_out_of_memory;
         metrics.steps = communication_steps(scenario, variation, &outcome, &mut metrics);
-        if metrics.background.is_none() && !has_stopped_early(&outcome) {
-            metrics.background = background_traffic(scenario, variation, &mut metrics);
+        if metrics.traffic.is_none() && !has_stopped_early(&outcome) {
+            match traffic::split(scenario, variation, &outcome) {
+                Ok(split) => metrics.traffic = split,
+                Err(reason) => metrics.is_memory_limited |= reason == StopReason::Memory,
+            }
         }
         let mut time_series = sampler.finish(scenario, &outcome, metrics, tables);
         time_series.recovery = recovery_series(scenario, variation, &outcome).map(Box::new);
@@ -614,27 +617,6 @@ const fn has_stopped_early(outcome: &SimOutcome) -> bool {
     matches!(outcome.stop_reason, StopReason::Violation | StopReason::Interrupted)
 }
 
-/// Returns the messages that are sent without its workload, if a selected check needs it.
-///
-/// A second execution finds heartbeats in any protocol, even if they have the same kind as other
-/// messages, as in Raft.
-fn background_traffic(
-    scenario: &Scenario,
-    variation: &Variation,
-    metrics: &mut Metrics,
-) -> Option<Background> {
-    let is_needed = |name| scenario.uses_metric(name) && variation.checks.includes(name);
-    if ![MESSAGES_PER_REQUEST, LINK_OVERHEAD, BACKGROUND_SENDS].into_iter().any(is_needed) {
-        return None;
-    }
-    let idle = Variation { omits_workload: true, ..variation.unchecked() };
-    let idle = execute_again(scenario, &idle, metrics)?;
-    // A fault that an event triggers starts at another time without the workload.
-    let has_other_faults = idle.counters.sends > 0
-        && scenario.faults.iter().any(|it| matches!(it.trigger, Some(TriggerSpec::When(_))));
-    (!has_other_faults).then(|| Background::of(&idle.counters))
-}
-
 /// Returns the number of communication steps: the time of the last delivery if every message takes
 /// one time unit.
 ///
@@ -660,16 +642,7 @@ fn communication_steps(
         return None;
     }
     let unit = Variation { has_unit_latency: true, ..variation.unchecked() };
-    Some(execute_again(scenario, &unit, metrics)?.counters.depth)
-}
-
-/// Executes a variation that a metric needs. Returns `None` if a limit or a panic cuts it short.
-fn execute_again(
-    scenario: &Scenario,
-    variation: &Variation,
-    metrics: &mut Metrics,
-) -> Option<SimOutcome> {
-    let outcome = execute(scenario, variation, Probes::default()).outcome;
+    let outcome = execute(scenario, &unit, Probes::default()).outcome;
     metrics.is_memory_limited |= outcome.stop_reason == StopReason::Memory;
-    (!outcome.stop_reason.is_cut_short()).then_some(outcome)
+    (!outcome.stop_reason.is_cut_short()).then_some(outcome.counters.depth)
 }

@@ -8,7 +8,10 @@ use kernel::id::{NodeId, VersionId};
 use kernel::summary::node_list;
 use kernel::time::{SimDuration, SimTime};
 use registry::marks;
-use registry::metrics::{IGNORED_REQUESTS, counts_retransmissions};
+use registry::metrics::{
+    Coverage, IGNORED_REQUESTS, LINK_OVERHEAD, MESSAGES_PER_REQUEST, MESSAGES_PER_SECOND,
+    WORKLOAD_SENDS, WorkloadShare, counts_retransmissions,
+};
 
 use super::Note;
 use crate::judge::describe_delayers;
@@ -56,6 +59,7 @@ fn collect(scenario: &Scenario, run: &Run) -> Vec<Note> {
         notes.push(Note::Fragmented { messages: counters.fragmented });
     }
     notes.extend(spurious_retransmissions(scenario, run));
+    notes.extend(cost_notes(scenario, run));
     let measures_operations = run.metrics.operations.iter().any(|it| scenario.uses_metric(it.0));
     if let Some(client) = run.blocked_client
         && (asserted.next().is_some() || measures_operations)
@@ -315,6 +319,23 @@ fn model_limits(scenario: &Scenario, run: &Run) -> impl Iterator<Item = Note> {
     marked.chain(interpreted).map(|description| Note::ModelLimit { description })
 }
 
+fn cost_notes(scenario: &Scenario, run: &Run) -> Vec<Note> {
+    let Some(split) = run.metrics.traffic else { return Vec::new() };
+    let shares = [(MESSAGES_PER_REQUEST, split.sends), (LINK_OVERHEAD, split.overhead)];
+    let partial =
+        shares.into_iter().find(|it| it.1.is_some_and(|it| it.coverage == Coverage::UntilResults));
+    let mut notes =
+        Vec::from_iter(partial.map(|it| Note::CountedUntilResults { metric: it.0.to_owned() }));
+    let operations = scenario.workload.iter().map(|it| &it.operation);
+    let counted =
+        operations.filter(|it| scenario.protocol.spec.operation_start(it.index).is_some());
+    let names = Vec::from_iter(BTreeSet::from_iter(counted.map(|it| it.name.to_string())));
+    if names.len() > 1 && split.sends.is_some() && scenario.uses_metric(MESSAGES_PER_REQUEST) {
+        notes.push(Note::MixedOperations { operations: names.join(", ") });
+    }
+    notes
+}
+
 fn stop_note(scenario: &Scenario, run: &Run) -> Option<Note> {
     let stop = scenario.stop;
     match run.stop_reason {
@@ -326,7 +347,15 @@ fn stop_note(scenario: &Scenario, run: &Run) -> Option<Note> {
         {
             let is_undecided =
                 run.assertions.iter().any(|it| it.status == AssertionStatus::Pending);
-            let is_final = |it: &MetricExpr| run.time_series.is_final(scenario, it.metric.name);
+            let split = run.metrics.traffic;
+            let has_ended =
+                |it: Option<WorkloadShare>| it.is_none_or(|it| it.coverage != Coverage::Unfinished);
+            let is_final = |it: &MetricExpr| match it.metric.name {
+                MESSAGES_PER_REQUEST | WORKLOAD_SENDS => has_ended(split.and_then(|it| it.sends)),
+                LINK_OVERHEAD => has_ended(split.and_then(|it| it.overhead)),
+                MESSAGES_PER_SECOND => true,
+                name => run.time_series.is_final(scenario, name),
+            };
             let affects_result = is_undecided || !scenario.measure.iter().all(is_final);
             affects_result.then_some(Note::StillActive { stop_ns: stop.at.as_nanos() })
         }

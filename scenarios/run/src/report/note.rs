@@ -136,6 +136,13 @@ pub enum Note {
     )]
     EndlessRetransmission { metric: String },
     #[display(
+        "`{metric}` counts only the periods in which a request lacked a result, because the \
+         messages continue after the last result"
+    )]
+    CountedUntilResults { metric: String },
+    #[display("`messages_per_request` is the mean over different operations: {operations}")]
+    MixedOperations { operations: String },
+    #[display(
         "the system was not idle at {} (stop.at); raise `stop.at`, or add `when: Never` to `stop` \
          to count only until then",
         SimDuration::from_nanos(*stop_ns)
@@ -272,6 +279,8 @@ impl Note {
             | Note::EqualPayloads
             | Note::SpuriousRetransmissions { .. }
             | Note::EndlessRetransmission { .. }
+            | Note::CountedUntilResults { .. }
+            | Note::MixedOperations { .. }
             | Note::StillActive { .. }
             | Note::StoppedAfterViolation { .. }
             | Note::NotReproducible
@@ -310,6 +319,7 @@ impl Note {
                 | Note::BlockedClient { .. }
                 | Note::SpuriousRetransmissions { .. }
                 | Note::EndlessRetransmission { .. }
+                | Note::CountedUntilResults { .. }
                 | Note::StillActive { .. }
                 | Note::StoppedAfterViolation { .. }
         )

@@ -2,7 +2,6 @@
 
 use engine::trace::MODEL_VERSION;
 use format::{Amount, Dimension, Scenario, Value};
-use registry::metrics::MESSAGES_PER_REQUEST;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
@@ -47,10 +46,15 @@ pub struct SweepDescription {
     /// The numeric columns that the rows can have.
     #[serde(default)]
     pub columns: Vec<Column>,
-    /// The column by which protocols are compared: `messages_per_request`, or `messages` if there
-    /// is no workload.
+    /// The axis that sets the number of nodes, if that varies.
     #[serde(default)]
-    pub cost: String,
+    pub size: Option<String>,
+    /// Whether the values of that axis are the numbers of nodes themselves.
+    #[serde(default)]
+    pub counts_nodes: bool,
+    /// The columns of the metrics that `sweep` or an option names.
+    #[serde(default)]
+    pub requested: Vec<String>,
     /// The columns of the metrics that the scenario predicts, asserts or requests.
     #[serde(default)]
     pub reported: Vec<String>,
@@ -78,9 +82,6 @@ impl SweepDescription {
             Some(name) if name != protocol => name.clear(),
             Some(_) => (),
         }
-        if scenario.workload.is_empty() {
-            "messages".clone_into(&mut self.cost);
-        }
         for column in columns {
             if self.column(&column.name).is_none() {
                 self.columns.push(column);
@@ -101,16 +102,18 @@ impl SweepDescription {
         }
     }
 
-    /// Selects the reported columns by their labels, once all columns are known.
-    pub(super) fn select_reported(&mut self, labels: &[String]) {
+    /// Returns the distinct columns with these labels, once all columns are known.
+    pub(super) fn columns_of(&self, labels: &[String]) -> Vec<String> {
+        let mut names = Vec::new();
         for label in labels {
             let is_named = |it: &&Column| it.label == *label || it.short_label == *label;
             if let Some(column) = self.columns.iter().find(is_named)
-                && !self.reported.contains(&column.name)
+                && !names.contains(&column.name)
             {
-                self.reported.push(column.name.clone());
+                names.push(column.name.clone());
             }
         }
+        names
     }
 }
 
@@ -131,6 +134,14 @@ pub struct Axis {
     /// The values in base units (`ns`, `bytes` or `bit/s`), if they are durations, sizes or rates.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub numeric_values: Option<NumericValues>,
+}
+
+impl Axis {
+    /// Returns whether all values are numbers, with or without a unit.
+    pub(crate) fn is_numeric(&self) -> bool {
+        let is_number = |value: &RawValue| value.get().parse::<f64>().is_ok();
+        self.numeric_values.is_some() || self.values.iter().all(|it| is_number(it))
+    }
 }
 
 /// Axis values converted to a base unit.
@@ -168,7 +179,9 @@ pub(super) fn describe(
         protocols: Vec::new(),
         theory: Vec::new(),
         columns: Vec::new(),
-        cost: MESSAGES_PER_REQUEST.to_owned(),
+        size: None,
+        counts_nodes: false,
+        requested: Vec::new(),
         reported: Vec::new(),
         expect: sweep.expect.iter().map(|assertion| assertion.text.clone()).collect(),
     }

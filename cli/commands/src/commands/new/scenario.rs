@@ -3,6 +3,7 @@
 //! The workload and assertions are derived from the protocol's port. The generator runs several
 //! candidate scenarios and keeps the one that exercises the most assertions.
 
+use std::cmp::Reverse;
 use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
@@ -129,25 +130,29 @@ pub(super) fn create_file(path: &str, text: &str) -> Result<(), Error> {
     }
 }
 
-/// Candidate workloads, as pairs of schedule and node set.
-const WORKLOADS: [(&str, &str); 5] = [
-    ("at: \"1ms\"", "0"),
-    ("at: \"1ms\"", "1"),
+/// Candidate workloads, as a schedule and its alternative node sets.
+const WORKLOADS: [(&str, &[&str]); 3] = [
+    ("at: \"1ms\"", &["0", "1"]),
     // If the first nodes are servers, the last node is a client.
-    ("at: \"1ms\"", "4"),
-    ("every: \"2ms\", count: 3", "[0, 1]"),
-    ("every: \"2ms\", count: 3", "1"),
+    ("at: \"1ms\"", &["\"n-1\""]),
+    ("every: \"2ms\", count: 3", &["[0, 1]", "[1, 2]"]),
 ];
 
 /// Returns the candidate scenario that exercises the most assertions.
+///
+/// Among its node sets, it has the one that sends the most messages. Node 0 often has a role, such
+/// as that of a server, whose own requests cost less than the textbook states.
 fn generate_scenario(
     registry: &Registry,
     reference: &Reference,
     entry: &RegistryEntry,
     name: &str,
 ) -> String {
-    let mut best: Option<(usize, ScenarioSkeleton<'_>)> = None;
-    for (schedule, node) in WORKLOADS {
+    let mut best: Option<(_, ScenarioSkeleton<'_>)> = None;
+    let candidates = WORKLOADS.iter().enumerate().flat_map(|(rank, (schedule, node_sets))| {
+        node_sets.iter().map(move |node| (Reverse(rank), schedule, node))
+    });
+    for (rank, schedule, node) in candidates {
         let mut template = ScenarioSkeleton {
             name,
             entry,
@@ -164,6 +169,7 @@ fn generate_scenario(
             template.never_quiescent = true;
             trial_run = template.trial_run(registry, NO_CRASH);
         }
+        let sends = trial_run.as_ref().map(|run| run.metrics.counters.sends);
         template.results = trial_run.map_or(Vec::new(), |run| run.assertions);
         let held_count = template
             .results
@@ -172,8 +178,9 @@ fn generate_scenario(
                 candidate.status == AssertionStatus::Held && is_protocol_property(candidate)
             })
             .count();
-        if best.as_ref().is_none_or(|(best_count, _)| held_count > *best_count) {
-            best = Some((held_count, template));
+        let score = (held_count, rank, sends);
+        if best.as_ref().is_none_or(|(best_score, _)| score > *best_score) {
+            best = Some((score, template));
         }
     }
     best.map_or_else(String::new, |(_, mut template)| {
@@ -238,7 +245,8 @@ fn sample_value(reference: &Reference, doc: &FieldDoc) -> String {
         ("duration", _) => "\"100ms\"".to_owned(),
         ("true or false", _) => "true".to_owned(),
         ("one of", Some(option)) => sample_option(reference, &doc.path, option),
-        _ => "1".to_owned(),
+        // A message to node 1 would often be one to the sender itself.
+        _ => "2".to_owned(),
     }
 }
 

@@ -7,16 +7,12 @@ use std::collections::BTreeMap;
 use std::iter::once;
 
 use stats::Mean;
-use sweep::describe_fit;
-use viz::Unit;
 use viz::results::{Comparison, SampledPoint};
 
-use crate::output::sweep_table::{
-    format_estimate, format_fit, format_interval, format_value, render_table,
-};
+use crate::output::sweep_table::{format_estimate, format_interval, format_value, render_table};
 
-/// Formats the means of each series, their paired differences from the first series, the fits and
-/// the notes.
+/// Formats the means of each series, their paired differences from the first series, and the
+/// notes.
 pub fn format_comparison(comparison: &Comparison) -> String {
     let Comparison { panel, x: (x, x_unit), y: (y, unit), series, notes } = comparison;
     let Some(((baseline_name, baseline), others)) = series.split_first() else {
@@ -52,13 +48,6 @@ pub fn format_comparison(comparison: &Comparison) -> String {
             "difference from {baseline_name} on the same seeds, with a 95% confidence interval if \
              they vary\n\n{differences}\n"
         );
-    }
-    // The coefficients of a fit are in base units, which are readable only for counts.
-    if [x_unit, unit] == [&Unit::None; 2] {
-        for (name, points) in series.iter() {
-            let runs = Vec::from_iter(points.iter().map(|it| (it.x, it.values.clone())));
-            text.extend(describe_fit(name, y, x, &runs).map(|fit| format_fit(&fit)));
-        }
     }
     text.extend(notes.iter().map(|note| format!("  {note}\n")));
     text + "\n"

@@ -10,7 +10,7 @@ use run::storage::OutputPath;
 use serde::{Deserialize, Serialize};
 use viz::results::Results;
 
-use super::{Sweep, SweepArgs};
+use super::{Sweep, SweepArgs, choose_seeds};
 use crate::args::OverrideArgs;
 use crate::args::chart::ChartArgs;
 use crate::error::Error;
@@ -30,7 +30,7 @@ pub(super) struct SweepSource {
     text: String,
     overrides: OverrideArgs,
     vary: Vec<String>,
-    seeds: Option<String>,
+    pub(super) seeds: Option<String>,
     measure: Vec<String>,
 }
 
@@ -72,20 +72,25 @@ pub fn sweep_for_chart(
 ) -> Result<PathBuf, Error> {
     let mut args = SweepArgs { runs_dir: runs_dir.to_owned(), ..SweepArgs::default() };
     args.overrides.all_variants = true;
-    if Sweep::new(out, registry, received, &args, file)?.plan.description.axes.is_empty() {
-        let (_, planned) = plan::plan_runs(
-            Console::new(ColorChoice::Never, true),
-            registry,
-            &[ScenarioFile::named(registry, received, Some(runs_dir), file)?],
-            &OverrideArgs::default(),
-        )?;
-        let scenario = &planned[0].scenario;
-        let name = if scenario.params.iter().any(|(name, _)| name == "n") { "n" } else { "nodes" };
+    let (_, planned) = plan::plan_runs(
+        Console::new(ColorChoice::Never, true),
+        registry,
+        &[ScenarioFile::named(registry, received, Some(runs_dir), file)?],
+        &OverrideArgs::default(),
+    )?;
+    let scenario = &planned[0].scenario;
+    let is_parameter = |name: &str| scenario.params.iter().any(|(param, _)| param == name);
+    let axes = &scenario.sweep.axes;
+    if axes.is_empty() {
+        let name = if is_parameter("n") { "n" } else { "nodes" };
         let sizes = [1, 2, 4, 8].map(|factor| (scenario.nodes * factor).to_string());
         args.sweep.push(format!("{name}={}", sizes.join(",")));
     }
-    args.chart = chart.clone();
-    let sweep = Sweep::new(out, registry, received, &args, file)?;
+    let is_axis =
+        |name: &str| matches!(name, "n" | "nodes") || axes.iter().any(|it| it.name == name);
+    args.measure.extend(chart.metrics(|it| is_parameter(it) || is_axis(it)).into_iter().cloned());
+    let mut sweep = Sweep::new(out, registry, received, &args, file)?;
+    choose_seeds(std::slice::from_mut(&mut sweep));
     sweep.run()?;
     Ok(sweep.dir.to_path_buf())
 }
@@ -105,7 +110,9 @@ pub fn measure_for_chart(
         return Ok(None);
     };
     let mut missing = chart.metrics(|name| results.has_parameter(name));
-    missing.retain(|name| !results.is_measured(name));
+    // A metric can depend on the seed although the cost does not.
+    let may_need_seeds = source.seeds.is_none() && results.info.seeds == 1;
+    missing.retain(|it| !results.is_measured(it) || may_need_seeds && !results.is_reported(it));
     if missing.is_empty() {
         return Ok(None);
     }
@@ -115,10 +122,15 @@ pub fn measure_for_chart(
     let args =
         SweepArgs { sweep: vary, seeds, measure, overrides, runs_dir, ..SweepArgs::default() };
     let location = ScenarioFile { path: path.into(), trust: received, bundle: None };
-    let sweep = Sweep::from_text(out, registry, &args, &location.path, &location, text)?;
+    let mut sweep = Sweep::from_text(out, registry, &args, &location.path, &location, text)?;
+    choose_seeds(std::slice::from_mut(&mut sweep));
     let names = Vec::from_iter(missing.iter().map(|name| format!("`{name}`"))).join(" and ");
     let ids: BTreeSet<&str> = sweep.plan.runs.iter().map(|run| run.id.as_str()).collect();
-    if ids != results.run_ids() {
+    let is_longer = ids.len() > results.run_ids().len() && ids.is_superset(&results.run_ids());
+    if !is_longer && missing.iter().all(|it| results.is_measured(it)) {
+        return Ok(None);
+    }
+    if !is_longer && ids != results.run_ids() {
         return Err(Error::usage(format!(
             "cannot measure {names}, because the scenario's files or Stormglass have changed since \
              this sweep; repeat the sweep with `--measure`"

@@ -14,9 +14,9 @@ use registry::Registry;
 use run::Shard;
 use run::storage::OutputPath;
 use sweep::{BuildSelection, CompletedRuns, MergedSweep, Plan, RunRow, ShardFile};
-use viz::results::{Results, comparisons};
+use viz::results::{PASSED, Results, comparisons};
 
-use crate::args::chart::ChartArgs;
+use crate::args::chart::{ChartArgs, parse_metric};
 use crate::args::{
     OverrideArgs, Seed, parse_image_path, parse_integer, parse_positive, resolve_shard,
 };
@@ -58,13 +58,17 @@ pub struct SweepArgs {
     /// Vary a parameter: `-s n=4,8,16..=64`
     #[arg(short, long = "vary", value_name = "NAME=AXIS")]
     pub sweep: Vec<String>,
-    /// Number of runs per point, or a range of seeds such as `100..=119`
+    /// Number of runs per point, or a range of seeds such as `100..=119` [default: 5 if a
+    /// plotted value depends on the seed, and otherwise 1]
     #[arg(long, value_name = "K")]
     pub seeds: Option<String>,
-    /// Plot the results, as `stormglass plot` does. FILE must be `.svg` or `.png`.
+    /// Plot the results with the defaults of `stormglass plot`. FILE must be `.svg` or `.png`.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["list", "run", "only", "shard", "json"])]
     #[arg(value_parser = parse_image_path)]
     pub plot: Option<PathBuf>,
+    /// Metric to measure and plot. Repeat it for several charts. [default: the protocol's cost]
+    #[arg(short, value_name = "METRIC", value_parser = parse_metric)]
+    pub y: Vec<String>,
     /// Overwrite a file that Stormglass did not create
     #[arg(long, requires = "plot")]
     pub force: bool,
@@ -103,9 +107,6 @@ pub struct SweepArgs {
     /// Succeed if there is nothing to run
     #[arg(long)]
     pub allow_empty: bool,
-    /// Options for the chart
-    #[command(flatten, next_help_heading = "Chart")]
-    pub chart: ChartArgs,
 }
 
 /// Runs the sweep of each scenario, or one shard of a sweep.
@@ -123,10 +124,6 @@ pub fn sweep(
              separately",
         ));
     }
-    let metrics_only = ChartArgs { y: args.chart.y.clone(), ..ChartArgs::default() };
-    if args.plot.is_none() && args.chart != metrics_only {
-        return Err(Error::usage("the chart options require `--plot FILE`"));
-    }
     let mut args = args.clone();
     if is_comparison {
         // The files can have different base seeds.
@@ -134,7 +131,8 @@ pub fn sweep(
     }
     // Validate every file before the first run.
     let sweeps = args.files.iter().map(|file| Sweep::new(out, registry, received, &args, file));
-    let sweeps: Vec<Sweep<'_>> = sweeps.collect::<Result<_, _>>()?;
+    let mut sweeps: Vec<Sweep<'_>> = sweeps.collect::<Result<_, _>>()?;
+    choose_seeds(&mut sweeps);
     let mut exit = Exit::Success;
     for sweep in &sweeps {
         exit = exit.worst(sweep.run()?);
@@ -151,12 +149,33 @@ pub fn sweep(
     Ok(exit)
 }
 
+/// Gives several seeds to the sweeps that state none, if a plotted value of one depends on the seed.
+fn choose_seeds(sweeps: &mut [Sweep<'_>]) {
+    if !sweeps.iter().any(|it| sweep::is_noisy(&it.sources, &it.plan, it.registry.entries())) {
+        return;
+    }
+    for sweep in sweeps {
+        if let Some(plan) =
+            sweep.plan.with_noisy_seeds(&mut sweep.sources, sweep.registry.entries())
+        {
+            sweep.dir = results_dir(sweep.args, &plan);
+            sweep.source.seeds = Some(plan.description.seeds.to_string());
+            sweep.plan = plan;
+        }
+    }
+}
+
+fn results_dir(args: &SweepArgs, plan: &Plan) -> OutputPath {
+    OutputPath::named(&args.runs_dir).join(sweep::directory(&plan.description))
+}
+
 /// Prints the comparison of several completed sweeps, and writes the chart if there is to be one.
 fn compare_and_plot(out: Console, args: &SweepArgs, dirs: &[&Path]) -> Result<(), Error> {
     let results: Vec<Results> =
         dirs.iter().map(|dir| Results::read(dir)).collect::<Result<_, _>>()?;
+    let chart = ChartArgs::of_metrics(&args.y);
     if dirs.len() > 1 {
-        for spec in args.chart.specs() {
+        for spec in chart.specs() {
             for panel in comparisons(&results, &spec)? {
                 out.print(comparison::format_comparison(&panel));
             }
@@ -165,13 +184,9 @@ fn compare_and_plot(out: Console, args: &SweepArgs, dirs: &[&Path]) -> Result<()
         out.print(format_args!("view       {} view {}\n", program_name(), shell_join(&dirs)));
     }
     match &args.plot {
-        Some(file) => write_charts(
-            out,
-            &args.chart.charts(&results)?,
-            false,
-            &OutputPath::named(file),
-            args.force,
-        ),
+        Some(file) => {
+            write_charts(out, &chart.charts(&results)?, false, &OutputPath::named(file), args.force)
+        }
         None => Ok(()),
     }
 }
@@ -225,16 +240,8 @@ impl<'a> Sweep<'a> {
         if let Some(seeds) = &args.seeds {
             overrides.sets.push(sources.add("--seeds", format!("sweep.seeds={seeds}")));
         }
-        // If the scenario is invalid, planning reports that.
-        let is_parameter = |name: &str| {
-            read(&sources, file, &overrides, registry.entries()).scenario.is_none_or(|scenario| {
-                name == "n"
-                    || scenario.params.iter().any(|(param, _)| param == name)
-                    || scenario.sweep.axes.iter().any(|axis| axis.name == name)
-            })
-        };
-        let measure: Vec<String> =
-            args.measure.iter().chain(args.chart.metrics(is_parameter)).cloned().collect();
+        let plotted = args.y.iter().filter(|it| *it != PASSED);
+        let measure: Vec<String> = args.measure.iter().chain(plotted).cloned().collect();
         overrides.measures = measure.iter().map(|it| sources.add("metric", it.as_str())).collect();
         let source = SweepSource::new(args, &location.path, text, measure);
         let mut variants = vec![args.overrides.variant.clone()];
@@ -275,7 +282,7 @@ impl<'a> Sweep<'a> {
                 plan::require_program(&scenario)?;
             }
         }
-        let dir = OutputPath::named(&args.runs_dir).join(sweep::directory(&plan.description));
+        let dir = results_dir(args, &plan);
         Ok(Sweep { out, registry, args, file: path, source, sources, plan, shard, dir })
     }
 

@@ -16,7 +16,7 @@ use registry::Registry;
 use run::storage::OutputPath;
 use viz::view::{ViewerRun, render_html};
 
-use crate::args::chart::ChartArgs;
+use crate::args::chart::parse_metric;
 use crate::args::parse_duration;
 use crate::error::Error;
 use crate::exit::Exit;
@@ -33,7 +33,7 @@ pub struct ViewArgs {
     #[arg(default_value = "latest")]
     pub run: Vec<String>,
     /// Serve the playground on this machine. It reruns SCENARIO whenever that file changes.
-    #[arg(long, value_name = "SCENARIO", conflicts_with_all = ["run", "over_time", "at", "output", "force", "ChartArgs"])]
+    #[arg(long, value_name = "SCENARIO", conflicts_with_all = ["run", "over_time", "at", "output", "force", "y"])]
     pub live: Option<Option<PathBuf>>,
     /// Handle one request of the playground from standard input
     #[arg(long, hide = true, requires = "live")]
@@ -57,9 +57,9 @@ pub struct ViewArgs {
     /// Overwrite a file that Stormglass did not create
     #[arg(long)]
     pub force: bool,
-    /// Options for the charts of sweeps
-    #[command(flatten, next_help_heading = "Charts of sweeps")]
-    pub chart: ChartArgs,
+    /// Metric to plot for a sweep. Repeat it for several charts. [default: the protocol's cost]
+    #[arg(short, value_name = "METRIC", value_parser = parse_metric)]
+    pub y: Vec<String>,
 }
 
 /// Writes the page.
@@ -77,10 +77,9 @@ pub fn view(
     let dirs: Vec<PathBuf> = args.run.iter().map(|it| results_dir(&args.runs, it)).collect();
     let has_sweep = dirs.iter().any(|dir| dir.join("sweep.json").is_file());
     let is_index = matches!(&dirs[..], [dir] if run_index::is_runs_directory(dir));
-    if !has_sweep && args.chart != ChartArgs::default() {
+    if !has_sweep && !args.y.is_empty() {
         return Err(Error::usage(
-            "the chart options apply to sweeps; to plot a metric of a run, use `--over-time \
-             METRIC`",
+            "`-y` applies to sweeps; to plot a metric of a run, use `--over-time METRIC`",
         ));
     }
     if args.at.is_some() && (has_sweep || is_index || dirs.len() > 1) {

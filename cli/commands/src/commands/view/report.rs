@@ -38,7 +38,7 @@ pub fn render_sweeps(
     output: &OutputPath,
 ) -> Result<String, Error> {
     let sweeps = read_results(out, &args.runs, &args.run)?;
-    let mut charts = args.chart.charts(&sweeps)?;
+    let mut charts = ChartArgs::of_metrics(&args.y).charts(&sweeps)?;
     let is_shown = |column: &&str| match *column {
         LINK_OVERHEAD => {
             sweeps.iter().any(|it| it.has_nonzero(column))
@@ -48,8 +48,8 @@ pub fn render_sweeps(
     };
     let y: Vec<String> =
         [LINK_OVERHEAD, "steps", "bytes"].into_iter().filter(is_shown).map(str::to_owned).collect();
-    if args.chart.y.is_empty() && !y.is_empty() {
-        charts.extend(ChartArgs { y, ..args.chart.clone() }.charts(&sweeps)?);
+    if args.y.is_empty() && !y.is_empty() {
+        charts.extend(ChartArgs::of_metrics(&y).charts(&sweeps)?);
     }
     let sections = charts.into_iter().map(|chart| {
         let caption = chart.omitted_notes().join(" ");

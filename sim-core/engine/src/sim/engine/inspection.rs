@@ -120,14 +120,14 @@ impl AnyEngine<'_> {
     }
 
     fn total_counters(&self) -> Counters {
+        Counters { sends: self.sends(), ..self.event_log.counters().clone() }
+    }
+
+    /// Returns the number of messages that the protocol has passed to its links.
+    #[must_use]
+    pub const fn sends(&self) -> u64 {
         let counters = self.event_log.counters();
-        Counters {
-            sends: match self.step.env.link.sends {
-                Some(_) => counters.sends,
-                None => counters.messages,
-            },
-            ..counters.clone()
-        }
+        if self.step.env.link.sends.is_some() { counters.sends } else { counters.messages }
     }
 
     pub(super) fn run_end_at(
