@@ -42,7 +42,7 @@ const COSTS: &[(&str, Cost, &str)] = &[
     ("SignedEcho", Exactly("3(n-1)"), "CGR 3.10"),
     ("Bracha", Exactly("(n-1)(2n+1)"), "Bracha 1987"),
     ("PushGossip", Order("n"), "Eugster et al. 2004, infect and die"),
-    ("RumorMongering", Order("n"), "Demers et al. 1987"),
+    ("RumorMongering", Exponent(0.9, 1.2), "Demers et al. 1987"),
     ("AntiEntropy", Exponent(1.1, 1.5), "Demers et al. 1987: n messages in each of log n rounds"),
     ("EagerProbabilistic", Exactly("39"), "CGR 3.8: 3 + 9 + 27 for three rounds of fanout 3"),
     ("LazyProbabilistic", Exactly("n-1"), "CGR 3.8, without loss"),

@@ -277,11 +277,11 @@ impl ScenarioSkeleton<'_> {
                 | LinkGuarantee::Fifo
                 | LinkGuarantee::Authenticated
         );
-        let deadline = match self.entry.info.template {
-            // Under heavy loss, the links need many timeouts, and so a longer deadline.
-            Template::DEFAULT if has_retransmission => Template::LONG_DEADLINE.deadline,
-            template => template.deadline,
-        };
+        let mut deadline = self.entry.info.template.deadline;
+        // Under heavy loss, the links need many timeouts, and so a longer deadline.
+        if has_retransmission && deadline == Template::DEFAULT.deadline {
+            deadline = Template::LONG_DEADLINE.deadline;
+        }
         let guaranteed = properties.filter(|info| self.entry.guarantees(info.name));
         let assertion = |info: kernel::property::PropertyInfo| match info.kind {
             PropertyKind::Safety => format!("always {}", info.name),
@@ -304,14 +304,14 @@ impl ScenarioSkeleton<'_> {
     fn check_quiescence_after_crash(&mut self, registry: &Registry) {
         let is_quiescence =
             |candidate: &&mut AssertionResult| candidate.subject == Quiescence::INFO.name;
-        let crash_results = self.trial_run(registry, ONE_CRASH);
-        let mut crash_results = crash_results.map_or(Vec::new(), |run| run.assertions);
-        let after_crash =
-            crash_results.iter_mut().find(is_quiescence).map(|candidate| candidate.status);
-        if let (Some(status), Some(result)) =
-            (after_crash, self.results.iter_mut().find(is_quiescence))
-        {
-            result.status = status;
+        for node in [2, 4] {
+            let fault = format!("    faults: [Crash(node: {node}, at: \"2ms\")],\n");
+            let mut results =
+                self.trial_run(registry, &fault).map_or(Vec::new(), |it| it.assertions);
+            let after_crash = results.iter_mut().find(is_quiescence);
+            if let Some((new, old)) = after_crash.zip(self.results.iter_mut().find(is_quiescence)) {
+                old.status = new.status;
+            }
         }
     }
 
@@ -419,9 +419,6 @@ const SUGGESTED_FAULTS: [(&str, &str); 5] = [
     ("Crash(node: 2, at: \"2ms\")", "crashes, and does not restart"),
     ("Partition(groups: [[0, 1], [2, 3, 4]], at: \"1ms\", for: \"100ms\")", "heals after 100 ms"),
 ];
-
-const ONE_CRASH: &str = "    faults: [Crash(node: 4, at: \"2ms\")],
-";
 
 /// A crash for protocols without operations, such as failure detectors.
 const CRASH: &str = "    faults: [Crash(node: 1, at: \"2s\")],
