@@ -5,9 +5,10 @@
 //! document, the document, and the events as columns in typed array layout. `page/src/data.ts`
 //! decodes it.
 
+use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use engine::trace::{EventFields, FaultNumber, StateDiff, Trace, TraceEventKind};
+use engine::trace::{EventFields, FaultNumber, StateDiff, StringId, Trace, TraceEventKind};
 use kernel::id::NodeId;
 use kernel::port_spec::RequestSpan;
 use kernel::protocol::StateSummary;
@@ -25,6 +26,8 @@ pub struct ViewerRun<'a> {
     pub result: Value,
     /// The IDs of the events that concern only the links, in ascending order. May be empty.
     pub link_traffic: &'a [u64],
+    /// The protocol's messages, which label the frames of the links that carry them. May be empty.
+    pub frame_contents: &'a BTreeMap<StringId, String>,
     /// The run's trace.
     pub trace: &'a Trace,
     /// Assertion status changes, in event order. May be empty.
@@ -128,11 +131,13 @@ fn encode_run(run: &ViewerRun<'_>) -> Vec<u8> {
         // JavaScript numbers have only 53 bits of precision.
         *seed = Value::String(seed.to_string());
     }
+    let strings = (0..).map(StringId).zip(&run.trace.strings);
+    let labels = strings.map(|(id, text)| run.frame_contents.get(&id).unwrap_or(text));
     let mut metadata = json!({
         "result": result,
         "kinds": kinds,
         "drop_reasons": drop_reasons,
-        "strings": run.trace.strings,
+        "strings": Vec::from_iter(labels),
         "faults": run.trace.faults,
         "events": run.trace.events.len(),
         "widths": columns.each_ref().map(|(width, _)| *width),

@@ -42,6 +42,7 @@ fn trace() -> Trace {
         link_events: Vec::new(),
         choices: Default::default(),
         incomplete_writes: Vec::new(),
+        delays: Default::default(),
         events: (1..).zip(events).map(record).collect(),
         strings: vec!["</script><img src=x onerror=alert(1)>".into(), "call".into()],
         faults: vec![
@@ -72,6 +73,7 @@ fn embedded_run_contains_no_markup() {
         opens_at: None,
         result,
         link_traffic: &[],
+        frame_contents: const { &std::collections::BTreeMap::new() },
         trace: &trace,
         status_changes: vec![AssertionStatusChange {
             event: 2,

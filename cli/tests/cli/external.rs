@@ -496,3 +496,36 @@ fn closed_loops_and_final_reads_separate_slow_from_stale() {
     project.expect(&test("echo --log-stderr -- extra".into()), 1, &["unexpected field `extra`"]);
     project.expect(&test("echo --key-count 2".into()), 2, &["does not apply"]);
 }
+
+#[test]
+fn exits_differ_by_their_message_but_not_by_its_numbers() {
+    if !has_python_and_ptrace() {
+        return;
+    }
+    let project = Project::with_handler(
+        r#"
+def handle(body):
+    reason = random.choice(["split brain", "disk full"])
+    sys.exit(f"{reason} in term {random.randrange(1000)} of {os.urandom(8).hex()}")"#,
+    );
+    project.write_scenario("", "");
+    let search = "check s.ron --seeds 12 --chaos none --keep-going";
+    let report = project.expect(search, 5, &["split brain", "disk full"]);
+    assert_eq!(report.matches("✘ panic").count(), 2, "{report}");
+}
+
+#[test]
+fn a_log_is_not_part_of_the_steps() {
+    if !has_python_and_ptrace() {
+        return;
+    }
+    let project = Project::with_handler(
+        r#"
+def handle(body):
+    print("handling a request", file=sys.stderr, flush=True)
+    return {"id": 1}"#,
+    );
+    project.write_scenario("", "");
+    let report = project.expect("run s.ron", 1, &["the violation", "trace --kinds log"]);
+    assert!(!report.contains("handling a request"), "{report}");
+}

@@ -8,6 +8,7 @@ mod common;
 mod continuous_integration;
 mod contract;
 mod documents;
+mod explanations;
 mod explore;
 mod export;
 mod external;

@@ -63,6 +63,21 @@ impl Output {
         &self.partial_lines[stream]
     }
 
+    /// Returns the program's own words on its exit: the latest announcement of a crash, or else its
+    /// last line that is not indented.
+    pub fn exit_reason(&self) -> String {
+        let first = self.line_count - self.recent_log.len();
+        let fatal = self.fatal_lines.back().filter(|it| self.line_count - it.0 < DUMP_LINES_MAX);
+        let Some((number, line)) = fatal else {
+            let last =
+                self.recent_log.iter().rfind(|it| it.starts_with(|it: char| !it.is_whitespace()));
+            return last.cloned().unwrap_or_default();
+        };
+        // Rust prints the message of a panic below its location.
+        let next = (number + 1).checked_sub(first).and_then(|it| self.recent_log.get(it));
+        format!("{line} {}", next.filter(|_| line.ends_with(':')).map_or("", String::as_str))
+    }
+
     /// Keeps a logged line for reports, and returns a copy.
     pub fn remember(&mut self, line: &str) -> String {
         if self.recent_log.len() == REPORTED_LINES {

@@ -8,7 +8,7 @@ use std::process::Command;
 
 use hosted_rust::{Context, Log, StateMachine};
 use kernel::prelude::*;
-use kernel::protocol_spec::{ExternalProgram, HostingError, Permit};
+use kernel::protocol_spec::{ExternalProgram, HostingError, Permit, ProgramFailure};
 use kernel::settings::Named;
 use macros::Settings;
 use serde::Deserialize;
@@ -154,7 +154,10 @@ impl<M: StateMachine<Message = Message>> Program<M> {
                 }
                 _ => "",
             };
-            fail(format!("node {} cannot start `{}`: {error}{hint}", me.0, settings.program))
+            fail(
+                format!("node {} cannot start `{}`: {error}{hint}", me.0, settings.program),
+                String::new(),
+            )
         });
         let has_disk = cx.storage().list().iter().any(|name| name == DISK);
         let (disk, records) = has_disk.then(|| Log::<String>::open(cx.storage(), DISK)).unzip();
@@ -233,7 +236,9 @@ impl<M: StateMachine<Message = Message>> Program<M> {
         }
         let deadline = match step.end {
             StepEnd::Idle(deadline) => deadline,
-            StepEnd::Exited(status) => self.fail(format!("exited ({status})")),
+            StepEnd::Exited(status) => {
+                fail(self.report(format!("exited ({status})")), self.streams.exit_reason())
+            }
             StepEnd::TooMuchOutput => self.fail(format!(
                 "wrote more than {} MiB for one event, probably in an endless loop",
                 OUTPUT_MAX >> 20
@@ -324,7 +329,8 @@ impl<M: StateMachine<Message = Message>> Program<M> {
 
     /// Ends the run with a report about this node. `problem` starts with a verb.
     pub fn fail(&self, problem: impl Display) -> ! {
-        fail(self.report(problem))
+        let problem = problem.to_string();
+        fail(self.report(&problem), problem.lines().next().unwrap_or_default().to_owned())
     }
 
     fn report(&self, problem: impl Display) -> String {
@@ -333,8 +339,8 @@ impl<M: StateMachine<Message = Message>> Program<M> {
 }
 
 /// Ends the run like a panic in a protocol, but without a location in this crate.
-fn fail(report: String) -> ! {
-    resume_unwind(Box::new(report))
+fn fail(message: String, reason: String) -> ! {
+    resume_unwind(Box::new(ProgramFailure { message, reason, needs_fault: false }))
 }
 
 fn is_object(json: &str) -> bool {

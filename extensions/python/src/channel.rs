@@ -51,7 +51,7 @@ impl Failure {
     pub(crate) fn raise(self) -> ! {
         let Failure { message, location, is_fatal } = self;
         if is_fatal {
-            resume_unwind(Box::new(HostingError { location, ..HostingError::new(message) }))
+            resume_unwind(Box::new(HostingError { message, location }))
         }
         resume_unwind(Box::new(ForeignPanic { message, location }))
     }

@@ -29,7 +29,7 @@ mod storage;
 mod stubborn;
 pub mod tcp;
 
-pub use any::{AnyLink, WireMessage};
+pub use any::{AnyLink, WireMessage, framed_message};
 pub use any_message::AnyMessage;
 pub use arq::{
     CongestionControl, DEFAULT_MAX_BACKLOG, DeliveryRecord, Frame, MESSAGE_BYTES_MAX,

@@ -18,25 +18,32 @@ pub struct Explanation {
     pub total_steps: usize,
     /// The port's account of a violated bound, which replaces the steps. Indentation shows nesting.
     pub critical_path: Vec<String>,
-    /// The lines in the logs of black boxes that a rerun without the causes lacks.
+    /// Whether the long form is short enough to be the default.
+    pub is_small: bool,
+    /// The event in which the message arrives whose delay explains the failure.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub late_event: Option<u64>,
+    /// The differences between the initial and the final states of the nodes that a missing result
+    /// depends on, by the step that last changed them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub new_log_lines: Vec<LogLine>,
+    pub stuck_state: Vec<NodeLine>,
+    /// The lines in the logs of programs that a rerun without the causes lacks.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub new_log_lines: Vec<NodeLine>,
     /// The causes, and other facts that no single step shows.
     #[serde(serialize_with = "serialize_with_text")]
     pub notes: Vec<ExplanationNote>,
 }
 
-/// A line in the log of a node.
+/// A line of text about a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LogLine {
+pub struct NodeLine {
     /// The virtual time in nanoseconds.
     pub at_ns: u64,
     /// The name of the node.
     pub node: String,
     /// The line.
     pub text: String,
-    /// The number of further new lines between the previous line and this one.
-    pub omitted_before: usize,
 }
 
 /// Some steps of a run, in order of time.
@@ -123,6 +130,12 @@ pub enum ExplanationNote {
     NoFaultNeeded { kept: Vec<String> },
     #[display("this run cannot be repeated, so it is unknown which faults the failure needs")]
     NotRepeatable,
+    /// `model` is the name of the scenario's fault model.
+    #[display(
+        "that crash is permanent; if the protocol need not tolerate such a crash, state \
+         `fault_model: {model}(faulty: 0)`"
+    )]
+    PermanentCrash { model: String },
     #[display("no message was ever sent to {nodes}")]
     NeverSentTo { nodes: String },
     /// `task` describes a task that each of the `nodes` has at the deadline.

@@ -7,12 +7,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use engine::sim::{AnyEngine, PropertyVerdict};
-use engine::trace::{StateDiff, Trace};
+use engine::trace::{StateDiff, StringId, Trace};
 use format::Scenario;
 use kernel::id::NodeId;
 use kernel::port_spec::RequestSpan;
 use kernel::property;
 use kernel::protocol::StateSummary;
+use kernel::summary::summary;
 use kernel::time::{Moment, SimTime};
 use registry::engine_builder::{EncodedObservation, RecordedObservation};
 
@@ -51,6 +52,8 @@ pub struct Playback {
     /// The acknowledgments, timers and other events that concern only the links, in ascending
     /// order. Empty for an excerpt.
     pub link_traffic: Vec<u64>,
+    /// The protocol's messages in the frames of the links, by the string of the frame.
+    pub frame_contents: BTreeMap<StringId, String>,
     /// A 64-bit hash of all events, for comparison with another run.
     pub fingerprint: u64,
     /// The changes of assertion statuses, in event order. Empty for long runs.
@@ -82,6 +85,17 @@ pub struct StatusChange {
     pub status: AssertionStatus,
 }
 
+impl Playback {
+    /// Returns the playback of a saved trace, for a run that cannot be repeated. `has_link_layer`
+    /// is whether its messages are frames of the built-in links.
+    #[must_use]
+    pub fn as_recorded(trace: Trace, has_link_layer: bool) -> Playback {
+        let strings = (0..).map(StringId).zip(&trace.strings).filter(|_| has_link_layer);
+        let contents = strings.filter_map(|(id, it)| Some((id, links::framed_message(it)?.into())));
+        Playback { frame_contents: contents.collect(), trace, ..Playback::default() }
+    }
+}
+
 /// Reruns a scenario once and captures its playback data. If `events`, the length of the run, is
 /// given and small enough, that includes the states and statuses. Returns `None` if the trace does
 /// not fit in memory, or if the run cannot be repeated.
@@ -94,9 +108,10 @@ pub fn playback(scenario: &Scenario, events: Option<u64>) -> Option<Playback> {
         .is_some_and(|it| it <= EVENTS_MAX && it * u64::from(scenario.nodes) <= NODE_CHECKS_MAX);
     let mut capture = Capture::new(scenario, Playback::default(), has_states);
     let mut trace = capture.run(Some(FULL_RECORDING)).filter(|it| it.unrecorded_events == 0)?;
-    let link_traffic = Steps::new(scenario, &trace).link_traffic;
+    let Steps { link_traffic, mut frame_contents, .. } = Steps::new(scenario, &trace);
+    frame_contents.values_mut().for_each(|it| *it = summary(it));
     trace.truncate_summaries();
-    Some(Playback { trace, link_traffic, ..capture.playback })
+    Some(Playback { trace, link_traffic, frame_contents, ..capture.playback })
 }
 
 /// Returns the state of `node` before and after the step that the event `input` starts, and the

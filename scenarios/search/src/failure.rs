@@ -32,7 +32,7 @@ pub enum FailureKind {
     /// A metric violated its bound. Such a bound is set by the scenario and is not a protocol
     /// guarantee.
     Metric,
-    /// The protocol panicked. Holds the source location, if it is known.
+    /// The protocol panicked. Holds its [identity](run::ProtocolPanic::identity), if it has one.
     Panic(Option<String>),
     /// Two runs with the same seed differed.
     Nondeterminism,
@@ -69,7 +69,10 @@ impl Failure {
         }
         if let Some(panicked) = run.panicked.as_ref().filter(|it| !it.is_hosting_error) {
             let name = if panicked.is_exception { "exception" } else { "panic" };
-            return vec![Failure::new(name, FailureKind::Panic(panicked.location.clone()))];
+            return vec![Failure::new(
+                name,
+                FailureKind::Panic(panicked.identity().map(str::to_owned)),
+            )];
         }
         let mut violated: Vec<_> =
             results.filter(|it| it.is_violation() && !it.expects_violation).collect();

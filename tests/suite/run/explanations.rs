@@ -464,3 +464,22 @@ fn slow_call_lists_the_attempt_that_crashed_and_folds_the_equal_ones() {
         assert!(folded.starts_with(&format!("attempts 3 to {}", ttl - 1)), "{text:#?}");
     }
 }
+
+/// The reference is the trace: only the channel from node 0 to node 2 is slow.
+#[test]
+fn the_late_message_is_the_one_that_a_fault_delayed() {
+    for delay in [20, 100, 900] {
+        let report = report(&format!(
+            r#"nodes: 4, protocol: BestEffortMulticast, faults: [Degrade(from: 0, to: 2, delay: {delay}ms)],
+            workload: [(at: 1ms, node: 0, do: Multicast("question")), (at: 10ms, node: 1, do: Multicast("answer"))],
+            expect: ["always causal_order"]"#
+        ));
+        let explanation = report.explanation.as_ref().expect("the run should fail");
+        let late = explanation.short.rows.iter().find(|it| it.event == explanation.late_event);
+        let late = late.expect("the late message should have a row");
+        assert_eq!(
+            (late.at_ns / 1_000_000, late.node.as_deref(), late.text.as_str()),
+            (delay + 2, Some("n2"), r#"gets "question" from n0"#)
+        );
+    }
+}

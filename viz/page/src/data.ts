@@ -95,10 +95,21 @@ export interface Explanation {
   short: { rows: ExplanationRow[] };
   /** The account of a violated bound, which replaces the rows. Indentation shows nesting. */
   critical_path: string[];
-  /** The lines in the logs of servers that a rerun without the causes lacks. */
-  new_log_lines?: { at_ns: number; node: string; text: string }[];
+  /** The ID of the event in which the message arrives whose delay explains the failure. */
+  late_event?: number;
+  /** The differences between the initial and the final states of the stuck nodes. */
+  stuck_state?: NodeLine[];
+  /** The lines in the logs of programs that a rerun without the causes lacks. */
+  new_log_lines?: NodeLine[];
   /** The causes, and other facts that no single step shows. */
   notes: ExplanationNote[];
+}
+
+/** A line of text about a node. */
+export interface NodeLine {
+  at_ns: number;
+  node: string;
+  text: string;
 }
 
 /** A fact about a failure, with the faults that it cites. */

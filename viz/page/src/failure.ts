@@ -1,9 +1,8 @@
 // The failure that the viewer shows: a violated assertion or a panic, with its labeled steps and its deadline.
 
 import type { AssertionResult, Explanation, Result } from "./data.ts";
-import { formatDuration, nodeName } from "./describe.ts";
+import { nodeName } from "./describe.ts";
 import { stepStart } from "./history.ts";
-import { lateReceipt } from "./late.ts";
 import { NONE, type Run } from "./run.ts";
 
 /** A step that has a role in a failure. */
@@ -56,12 +55,23 @@ export function failureOf(run: Run, index: number): Failure | null {
   const explanation = (result.explanation?.assertion ?? NONE) === index ? result.explanation : null;
   const rows = explanation?.short.rows ?? [];
   const named = namedEvents(run, assertion);
+  const late = run.indexOf(explanation?.late_event ?? 0);
   const labeled = rows.flatMap(({ event: id, at_ns, node, label }) => {
     if (label === null) return [];
     const first = id === null ? NONE : run.indexOf(id);
     // A step has several events. The label belongs to the one that the violation refers to, such as an output.
     const precise = named.findLast((it) => stepStart(run, it.event) === first);
-    return [{ event: precise?.event ?? first, at: precise?.at ?? at_ns, node, label }];
+    const step = { event: precise?.event ?? first, at: precise?.at ?? at_ns, node, label };
+    if (late === NONE || first !== late) return [step];
+    const receipt = {
+      event: late,
+      at: at_ns,
+      node,
+      label: "receives the late message",
+      brief: "late message",
+    };
+    // The violating step can also receive the late message.
+    return step.event === late ? [{ ...step, brief: receipt.brief }] : [receipt, step];
   });
   const at = assertion?.violation?.wait?.deadline_ns ?? null;
   const deadline =
@@ -69,26 +79,7 @@ export function failureOf(run: Run, index: number): Failure | null {
       ? null
       : { at, label: rows.find((row) => row.kind === "deadline")?.text ?? "deadline" };
   const steps = labeled.length > 0 ? labeled : named;
-  const violation = assertion?.kind === "always" ? assertion.violation : null;
-  const violating = violation ? run.indexOf(violation.since_event) : NONE;
-  const late = explanation ? lateReceipt(run, explanation, violating) : NONE;
-  if (late !== NONE) {
-    const before = steps.filter((it) => it.at <= run.at[late] && it.event < late);
-    steps.splice(before.length, 0, lateStep(run, late));
-  }
   return { assertion, explanation, steps, deadline, late };
-}
-
-function lateStep(run: Run, event: number): LabeledStep {
-  const latency = formatDuration(run.at[event] - run.at[run.sendOf(event)]);
-  const label = `receives the late message from ${nodeName(run.peer[event])} after ${latency}`;
-  return {
-    event,
-    at: run.at[event],
-    node: nodeName(run.node[event]),
-    label,
-    brief: "late message",
-  };
 }
 
 /** Returns the recorded events that a violation or a panic refers to, in order. They stand in for the steps of an explanation. */

@@ -212,12 +212,16 @@ function renderEvidence(
   }
   if (items.length > 0) parts.push(el("ol", { class: "steps" }, ...items));
 
-  if (explanation?.new_log_lines) {
+  for (const [title, lines] of [
+    ["Stuck state", explanation?.stuck_state],
+    ["Log lines that the run without the needed faults lacks", explanation?.new_log_lines],
+  ] as const) {
+    if (!lines) continue;
     const list = el("ol", { class: "steps" });
-    for (const { at_ns, node, text } of explanation.new_log_lines) {
+    for (const { at_ns, node, text } of lines) {
       list.append(renderTimedItem(at_ns, [el("b", {}, node), " ", el("code", {}, text)]));
     }
-    parts.push(el("h3", {}, "Log lines that the run without the needed faults lacks"), list);
+    parts.push(el("h3", {}, title), list);
   }
   return parts;
 }

@@ -125,6 +125,7 @@ mod tests {
             link_events: Vec::new(),
             choices: Default::default(),
             incomplete_writes: Vec::new(),
+            delays: Default::default(),
             events: (1..).zip(events).map(event).collect(),
             strings: vec!["<b>;".into()],
             faults: vec![engine::trace::FaultName::new("faults[0]", "partition")],

@@ -100,7 +100,9 @@ pub fn load_run(
     let mut playback = match reexecution {
         Some(playback) => playback,
         None => {
-            Playback { trace: load_trace(out, root, run)?.1, fingerprint: 0, ..Playback::default() }
+            let tests_links =
+                scenario.as_ref().is_some_and(|it| it.protocol.instrumentation.tests_links);
+            Playback::as_recorded(load_trace(out, root, run)?.1, !tests_links)
         }
     };
     playback.trace.roles = roles(scenario.as_ref());

@@ -60,6 +60,7 @@ impl LoadedRun {
             result: serde_json::to_value(&self.report)
                 .expect("a report should have only string keys"),
             link_traffic: &self.playback.link_traffic,
+            frame_contents: &self.playback.frame_contents,
             trace,
             status_changes: statuses.iter().map(status_change).collect(),
             states,

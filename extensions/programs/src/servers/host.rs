@@ -12,7 +12,7 @@ use std::rc::Rc;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use kernel::prelude::*;
-use kernel::protocol_spec::HostingError;
+use kernel::protocol_spec::{HostingError, ProgramFailure};
 use kernel::text::intern;
 use links::Retransmit;
 use serde_json::Value;
@@ -529,15 +529,12 @@ impl Host {
         let problem =
             self.describe_end(step) + &restart.unwrap_or_default() + &damage.unwrap_or_default();
         let message = self.report(problem);
-        if is_failure {
-            resume_unwind(Box::new(message));
-        }
         // The shell returns these codes if it has not found or could not execute the command.
-        let is_failure_after_fault = status.is_some_and(|it| !matches!(it.code(), Some(126 | 127)));
-        resume_unwind(Box::new(HostingError {
-            is_failure_after_fault,
-            ..HostingError::new(message)
-        }))
+        if !is_failure && status.is_none_or(|it| matches!(it.code(), Some(126 | 127))) {
+            resume_unwind(Box::new(HostingError::new(message)));
+        }
+        let reason = self.output.exit_reason();
+        resume_unwind(Box::new(ProgramFailure { message, reason, needs_fault: !is_failure }))
     }
 
     fn describe_end(&self, step: &Step) -> String {

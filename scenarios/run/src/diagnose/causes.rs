@@ -66,8 +66,8 @@ impl Target {
             let result = self.result(run).filter(|it| it.is_violation())?;
             Some(result.violation.as_ref().map(|it| (it.kind, &it.subjects)))
         };
-        let location = |run: &Run| run.panicked.as_ref().map(|it| it.location.clone());
-        kind(original) == kind(rerun) && location(original) == location(rerun)
+        let panics = [original, rerun].map(|run| run.panicked.as_ref().map(|it| it.identity()));
+        kind(original) == kind(rerun) && panics[0] == panics[1]
     }
 }
 

@@ -8,7 +8,7 @@ use std::sync::Mutex;
 use engine::sim::{AnyEngine, SimOutcome};
 use format::Scenario;
 use kernel::property::{CheckResult, Moment};
-use kernel::protocol_spec::{ForeignPanic, HostingError};
+use kernel::protocol_spec::{ForeignPanic, HostingError, ProgramFailure};
 use registry::metrics::{IGNORED_REQUESTS, STARTED_OPERATIONS};
 
 /// The location of the last panic outside a simulation. In real time, a node can have its own
@@ -49,6 +49,20 @@ pub fn is_simulating() -> bool {
     IS_SIMULATING.get()
 }
 
+/// Returns the words of a line, without its numbers, times and hexadecimal IDs. The status codes of
+/// HTTP errors count as words.
+pub(crate) fn message_template(line: &str) -> Vec<&str> {
+    // Shorter words of hexadecimal letters, such as `bad`, are English.
+    const ID_LENGTH_MIN: usize = 6;
+    let is_variable = |word: &str| {
+        let is_id = word.len() >= ID_LENGTH_MIN && word.bytes().all(|it| it.is_ascii_hexdigit());
+        is_id || word.is_empty() || word.bytes().any(|it| it.is_ascii_digit())
+    };
+    let words = line.split(|it: char| !it.is_alphanumeric()).filter(|it| !is_variable(it));
+    let is_status = |field: &&str| field.parse().is_ok_and(|it: u16| (400..=511).contains(&it));
+    words.chain(line.split([' ', '=']).filter(is_status)).collect()
+}
+
 /// A panic in protocol code, which usually means that an internal invariant was violated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProtocolPanic {
@@ -62,8 +76,10 @@ pub struct ProtocolPanic {
     pub is_hosting_error: bool,
     /// Whether the payload was a [`ForeignPanic`], such as an exception in Python.
     pub is_exception: bool,
-    /// The value of [`HostingError::is_failure_after_fault`].
+    /// The value of [`ProgramFailure::needs_fault`].
     pub(crate) is_failure_after_fault: bool,
+    /// The value of [`ProgramFailure::reason`], without its numbers and IDs.
+    reason: Option<String>,
 }
 
 impl ProtocolPanic {
@@ -77,17 +93,30 @@ impl ProtocolPanic {
             is_hosting_error: false,
             is_exception: false,
             is_failure_after_fault: false,
+            reason: None,
         }
+    }
+
+    /// Returns the text that is equal for panics with the same cause: the location, or else the
+    /// reason that a program gave.
+    #[must_use]
+    pub fn identity(&self) -> Option<&str> {
+        self.location.as_deref().or(self.reason.as_deref())
     }
 
     /// Converts a payload that `catch_unwind` caught at the moment `at`.
     #[must_use]
     pub fn from_payload(payload: &(dyn Any + Send), at: Moment) -> ProtocolPanic {
-        if let Some(HostingError { message, location, is_failure_after_fault }) =
-            payload.downcast_ref()
-        {
+        if let Some(ProgramFailure { message, reason, needs_fault }) = payload.downcast_ref() {
             return ProtocolPanic {
-                is_failure_after_fault: *is_failure_after_fault,
+                is_hosting_error: *needs_fault,
+                is_failure_after_fault: *needs_fault,
+                reason: Some(message_template(reason).join(" ")),
+                ..ProtocolPanic::new(at, message.clone())
+            };
+        }
+        if let Some(HostingError { message, location }) = payload.downcast_ref() {
+            return ProtocolPanic {
                 location: location.clone(),
                 is_hosting_error: true,
                 ..ProtocolPanic::new(at, message.clone())

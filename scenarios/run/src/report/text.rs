@@ -12,7 +12,7 @@ use textwrap::{Options, WordSplitter};
 
 use super::{AssertionReport, Latencies, Level, MessageFate, MetricsReport, PanicOrigin};
 use super::{DatagramCounts, Note, OpenTriggerReport, RunReport, UdpReport};
-use crate::explanation::{Excerpt, Explanation, ExplanationNote, LogLine, Row, RowKind, millis};
+use crate::explanation::{Excerpt, Explanation, NodeLine, Row, RowKind, millis};
 use crate::{AssertionStatus, Verdict};
 
 /// Maximum number of columns of a line, unless it is a command or the output of a program.
@@ -23,8 +23,6 @@ const ASSERTION_WIDTH: usize = 56;
 const TIME_WIDTH: usize = 8;
 /// Maximum number of notes of one kind that the text shows.
 const EQUAL_NOTES_MAX: usize = 6;
-/// The number of steps up to which the long form is the default.
-const SMALL_RUN_STEPS: usize = 30;
 
 /// The amount of evidence in a text report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -212,12 +210,7 @@ impl Text<'_> {
     }
 
     fn form(&self) -> Form {
-        let explanation = self.report.explanation.as_ref();
-        let is_small = explanation.is_some_and(|it| {
-            // The steps of a black box are its operations, few of which concern a failure.
-            !it.notes.contains(&ExplanationNote::LogsOmitted)
-                && (1..=SMALL_RUN_STEPS).contains(&it.total_steps.max(it.long.rows.len()))
-        });
+        let is_small = self.report.explanation.as_ref().is_some_and(|it| it.is_small);
         self.options.form.unwrap_or(if is_small { Form::Long } else { Form::Short })
     }
 
@@ -405,7 +398,11 @@ impl Text<'_> {
             let indent = " ".repeat(2 + line.len() - line.trim_start().len());
             evidence += &wrap(&indent, line.trim_start(), &format!("{indent}    "));
         }
-        evidence += &format_log_lines(&explanation.new_log_lines);
+        let title =
+            "stuck state: the overall change of each field, at the last step that changed it";
+        evidence += &format_node_lines(title, &explanation.stuck_state);
+        let title = "log lines that the run without the needed faults lacks";
+        evidence += &format_node_lines(title, &explanation.new_log_lines);
         let notes = explanation.notes.iter().map(|note| self.note(Level::Note, &note.to_string()));
         let mut notes = String::from_iter(notes);
         if excerpt.shown_steps < explanation.total_steps {
@@ -543,17 +540,14 @@ pub fn format_divergent_events(events: &[Option<String>; 2]) -> String {
     text
 }
 
-fn format_log_lines(lines: &[LogLine]) -> String {
+fn format_node_lines(title: &str, lines: &[NodeLine]) -> String {
     let Some(width) = lines.iter().map(|it| display_width(&it.node)).max() else {
         return String::new();
     };
-    let mut text = "\n  log lines that the run without the needed faults lacks:\n".to_owned();
-    for LogLine { at_ns, node, text: line, omitted_before } in lines {
+    let mut text = format!("\n  {title}:\n");
+    for NodeLine { at_ns, node, text: line } in lines {
         let start = format!("{:>10}  {node:width$}  ", millis(SimTime::from_nanos(*at_ns)));
         let indent = " ".repeat(display_width(&start));
-        if *omitted_before > 0 {
-            text += &format!("{indent}… {omitted_before} more\n");
-        }
         text += &wrap(&start, line, &format!("{indent}  "));
     }
     text

@@ -88,6 +88,7 @@ pub(super) fn build<'a>(scenario: &Scenario, trace: &'a Trace) -> Steps<'a> {
             messages: Vec::new(),
             has_links,
             link_traffic: Vec::new(),
+            frame_contents: BTreeMap::new(),
             owners: Vec::with_capacity(trace.events.len()),
         },
         tested_frames,
@@ -250,6 +251,7 @@ impl<'a> Builder<'a, '_> {
             segments: Vec::new(),
             is_flooded: false,
             drops: Vec::new(),
+            delayed_by: None,
             is_held: false,
             is_corrupted: false,
             arrival: None,
@@ -387,7 +389,8 @@ impl<'a> Builder<'a, '_> {
             Kind::Deliver(value) if trace.value(value) == ValueInfo::MetricSample => None,
             Kind::Deliver(_) => Some(Action::Output),
             Kind::Panic => Some(Action::Panic),
-            Kind::Log(_) if self.shows_messages => Some(Action::Log),
+            // A program may log every message, so its report has a separate section for the log.
+            Kind::Log(_) => Policy::of(self.scenario).has_state_machines.then_some(Action::Log),
             _ if !self.shows_messages => None,
             Kind::Send { msg, to, text } => {
                 let frame = handler.frames.pop_front();
@@ -463,11 +466,20 @@ impl<'a> Builder<'a, '_> {
             self.steps.messages[index].payload = payload.filter(|it| !it.messages.is_empty());
             carried.push(index);
         }
+        if self.steps.has_links && segment.is_none() && !carried.is_empty() {
+            let mut texts = Vec::from_iter(carried.iter().map(|it| self.steps.messages[*it].text));
+            texts.dedup();
+            self.steps.frame_contents.entry(text).or_insert_with(|| texts.join(", "));
+        }
+        let delays = &self.steps.trace.delays;
         let mut messages = Vec::new();
         for index in carried {
             let message = &mut self.steps.messages[index];
             let is_first = message.attempts.is_empty();
             message.is_flooded = is_flooded;
+            if message.arrival.is_none() {
+                message.delayed_by = message.delayed_by.or(delays.get(&event.id).copied());
+            }
             let attempts = match segment {
                 Some((index, count)) => {
                     message.attempts.extend(is_first.then_some(event.at));

@@ -7,10 +7,10 @@
 mod builder;
 mod repetition;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use engine::trace::{
-    DropReason, FaultNumber, Trace, TraceEvent, TraceEventKind as Kind, ValueInfo,
+    DropReason, FaultNumber, StringId, Trace, TraceEvent, TraceEventKind as Kind, ValueInfo,
 };
 use format::Scenario;
 #[cfg(doc)]
@@ -31,6 +31,8 @@ pub(crate) struct Steps<'a> {
     pub(crate) has_links: bool,
     /// The events that concern only the links, in ascending order.
     pub(crate) link_traffic: Vec<u64>,
+    /// The messages of the protocol in each frame of a link that has whole ones.
+    pub(crate) frame_contents: BTreeMap<StringId, String>,
     /// The step of each event in the trace.
     owners: Vec<Option<usize>>,
 }
@@ -111,6 +113,8 @@ pub(crate) struct Message<'a> {
     pub(crate) is_flooded: bool,
     /// The drops before its arrival.
     pub(crate) drops: Vec<DropReason>,
+    /// The fault that delayed one of its attempts.
+    pub(crate) delayed_by: Option<FaultNumber>,
     /// Whether it was held until a partition healed.
     pub(crate) is_held: bool,
     pub(crate) is_corrupted: bool,

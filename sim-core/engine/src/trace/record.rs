@@ -356,6 +356,10 @@ pub struct Trace {
     /// typed recording has them.
     #[serde(skip)]
     pub incomplete_writes: Vec<u64>,
+    /// The fault that delayed each message, by the ID of its send event. Only a typed recording has
+    /// them.
+    #[serde(skip)]
+    pub delays: BTreeMap<u64, FaultNumber>,
     /// The origin of each workload request, by event ID. Trace files do not store them.
     #[serde(skip)]
     pub requests: BTreeMap<u64, RequestOrigin>,

@@ -54,16 +54,13 @@ pub struct HostingError {
     pub message: String,
     /// The source location as `file:line`, if it is known.
     pub location: Option<String>,
-    /// Whether the error is a failure of the program if a fault has fired. A server that exits
-    /// during its startup is otherwise taken to be misconfigured.
-    pub is_failure_after_fault: bool,
 }
 
 impl HostingError {
     /// Returns an error without a location.
     #[must_use]
     pub const fn new(message: String) -> HostingError {
-        HostingError { message, location: None, is_failure_after_fault: false }
+        HostingError { message, location: None }
     }
 }
 
@@ -74,6 +71,18 @@ pub struct ForeignPanic {
     pub message: String,
     /// The source location as `file:line`, if it is known.
     pub location: Option<String>,
+}
+
+/// The payload of a panic with which a handler reports that an external program has failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ProgramFailure {
+    /// The report, with the end of the program's log.
+    pub message: String,
+    /// The part of the report that distinguishes this failure from others.
+    pub reason: String,
+    /// Whether it is a [`HostingError`] unless a fault has fired. A server that exits during its
+    /// startup is otherwise taken to be misconfigured.
+    pub needs_fault: bool,
 }
 
 /// The user's terminal, for the prints and the debugger of third-party code.

@@ -21,7 +21,9 @@ pub use super::permit::{Permit, Trust};
 pub use declarations::Declarations;
 pub use faults::{FaultAssumptions, FaultFamily, FaultModel, FaultTolerance};
 pub use final_phase::{FinalPhase, FinalStep, RecoverySchedule};
-pub use hosting::{ExternalProgram, ForeignPanic, HostContext, Hosting, HostingError, Terminal};
+pub use hosting::{
+    ExternalProgram, ForeignPanic, HostContext, Hosting, HostingError, ProgramFailure, Terminal,
+};
 pub use info::{MessageComplexity, MessageCost, ProtocolInfo, Shorthand, Template};
 pub use instrumentation::{Instrumentation, Label, LabeledGraph, LabeledValues, MetricLabels};
 pub use roles::Roles;

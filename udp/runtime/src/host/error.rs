@@ -74,6 +74,8 @@ impl HostError {
     pub(super) fn from_panic(payload: &(dyn Any + Send)) -> HostError {
         let text = payload.downcast_ref::<&str>().copied();
         let text = text.or_else(|| payload.downcast_ref::<String>().map(String::as_str));
+        let program = payload.downcast_ref::<kernel::protocol_spec::ProgramFailure>();
+        let text = text.or(program.map(|it| it.message.as_str()));
         HostError::Panicked(text.unwrap_or("no panic message").to_owned())
     }
 }

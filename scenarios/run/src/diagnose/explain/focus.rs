@@ -70,6 +70,7 @@ impl Explainer<'_> {
             is_from_start,
             nodes: violation.map_or(&[], |it| &it.nodes),
             subjects: violation.map_or(&[], |it| &it.subjects),
+            late: None,
             deadline: self.wait().and_then(|it| it.deadline).map(|it| it.at),
             active_until: self.active_until(steps.trace),
         })

@@ -1,44 +1,74 @@
 //! Selects the lines of a failing run's logs that a passing rerun lacks.
 
-use std::collections::BTreeSet;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 
 use engine::trace::{Trace, TraceEvent, TraceEventKind};
+use kernel::time::SimTime;
 
 use super::rows;
-use crate::explanation::LogLine;
+use crate::execute::message_template;
+use crate::explanation::{NodeLine, millis};
 
-/// The numbers of lines that are kept at the start and at the end of one step. A crash is announced
-/// before a stack dump, or after a traceback.
-const STEP_LINES: [usize; 2] = [3, 1];
-/// The numbers of lines that are kept at the start and at the end of the run.
-const RUN_LINES: [usize; 2] = [5, 5];
-/// Minimum length of a hexadecimal ID without digits. Shorter words, such as `bad`, are English.
-const ID_LENGTH_MIN: usize = 6;
+/// Maximum number of lines.
+const LINES_MAX: usize = 8;
+/// The parts of words with which programs report a problem, in lowercase.
+const ERROR_WORDS: [&str; 12] = [
+    "error", "fail", "fatal", "panic", "abort", "can't", "cannot", "unable", "invalid", "refus",
+    "corrupt", "warn",
+];
 
-/// Returns the first line of each kind up to `last_event`, unless `passing` has that kind too.
-pub(super) fn new_lines(failing: &Trace, last_event: u64, passing: &Trace) -> Vec<LogLine> {
-    let mut seen = BTreeSet::from_iter(logs(passing).map(|(_, text)| template(text)));
-    let earlier = logs(failing).take_while(|(event, _)| event.id <= last_event);
+/// The occurrences of one kind of line.
+struct Occurrences<'a> {
+    first: &'a TraceEvent,
+    text: &'a str,
+    last: SimTime,
+    count: usize,
+}
+
+/// Returns the first line of some kinds that occur up to `last_event`, but not in `passing`. It
+/// prefers errors, and the kinds that still occur at the end. The lines in `quoted` are omitted.
+pub(super) fn new_lines(
+    failing: &Trace,
+    last_event: u64,
+    passing: &Trace,
+    quoted: &str,
+) -> Vec<NodeLine> {
+    let known = BTreeSet::from_iter(logs(passing).map(|(_, text)| message_template(text)));
+    let mut kinds = BTreeMap::new();
     // An indented line after a new one is usually a frame of its stack trace.
     let mut follows_new_line = false;
-    let new = Vec::from_iter(earlier.filter(|(_, text)| {
-        let is_new = seen.insert(template(text));
-        if text.starts_with(char::is_whitespace) {
-            return is_new && !follows_new_line;
+    for (event, text) in logs(failing).take_while(|(event, _)| event.id <= last_event) {
+        let template = message_template(text);
+        let is_new = !known.contains(&template);
+        let is_frame = text.starts_with(char::is_whitespace) && follows_new_line;
+        follows_new_line = is_frame || is_new;
+        if is_new && !is_frame && !quoted.contains(text) {
+            let first = Occurrences { first: event, text, last: event.at, count: 0 };
+            let kind = kinds.entry(template).or_insert(first);
+            (kind.last, kind.count) = (event.at, kind.count + 1);
         }
-        follows_new_line = is_new;
-        is_new
-    }));
-    let steps = new.chunk_by(|a, b| a.0.cause == b.0.cause).flat_map(|step| {
-        let lines = step.iter().map(|(event, text)| LogLine {
-            at_ns: event.at.as_nanos(),
-            node: rows::node(event.node),
-            text: (*text).to_owned(),
-            omitted_before: 0,
-        });
-        keep_ends(lines.collect(), STEP_LINES)
+    }
+    let mut kinds = Vec::from_iter(kinds.into_values());
+    let start = kinds.iter().map(|it| it.first.at).min().unwrap_or_default();
+    let end = failing.get(last_event).or(failing.events.last()).map_or(start, |it| it.at);
+    kinds.sort_by_key(|kind| {
+        let is_recent = end.since(kind.last).saturating_mul(3) <= end.since(start);
+        let lowercase = kind.text.to_lowercase();
+        let is_error = ERROR_WORDS.iter().any(|it| lowercase.contains(it));
+        (Reverse((u8::from(is_recent) + u8::from(is_error), is_error)), kind.first.id)
     });
-    keep_ends(steps.collect(), RUN_LINES)
+    kinds.truncate(LINES_MAX);
+    kinds.sort_by_key(|it| it.first.id);
+    let line = |Occurrences { first, text, last, count }| NodeLine {
+        at_ns: first.at.as_nanos(),
+        node: rows::node(first.node),
+        text: match count {
+            1 => text.to_owned(),
+            _ => format!("{text} (×{count}, until {})", millis(last)),
+        },
+    };
+    kinds.into_iter().map(line).collect()
 }
 
 fn logs(trace: &Trace) -> impl Iterator<Item = (&TraceEvent, &str)> {
@@ -46,25 +76,4 @@ fn logs(trace: &Trace) -> impl Iterator<Item = (&TraceEvent, &str)> {
         TraceEventKind::Log(text) => Some((event, trace.string(text))),
         _ => None,
     })
-}
-
-/// Returns the words of a line, without its numbers, times and hexadecimal IDs. The status codes of
-/// HTTP errors count as words.
-fn template(line: &str) -> Vec<&str> {
-    let is_variable = |word: &str| {
-        let is_id = word.len() >= ID_LENGTH_MIN && word.bytes().all(|it| it.is_ascii_hexdigit());
-        is_id || word.is_empty() || word.bytes().any(|it| it.is_ascii_digit())
-    };
-    let words = line.split(|it: char| !it.is_alphanumeric()).filter(|it| !is_variable(it));
-    let is_status = |field: &&str| field.parse().is_ok_and(|it: u16| (400..=511).contains(&it));
-    words.chain(line.split([' ', '=']).filter(is_status)).collect()
-}
-
-fn keep_ends(mut lines: Vec<LogLine>, [first, last]: [usize; 2]) -> Vec<LogLine> {
-    if lines.len() > first + last {
-        let omitted: usize =
-            lines.drain(first..lines.len() - last).map(|it| 1 + it.omitted_before).sum();
-        lines[first].omitted_before += omitted;
-    }
-    lines
 }

@@ -6,11 +6,13 @@
 mod capacities;
 mod change;
 mod focus;
+mod late;
 mod logs;
 mod port;
 mod rows;
 mod select;
 mod state;
+mod stuck;
 mod tasks;
 
 pub use state::most_varied_field;
@@ -22,6 +24,7 @@ use engine::trace::{FaultNumber, Trace, TraceEventKind};
 use format::Scenario;
 use kernel::id::NodeId;
 use kernel::property::{Deadline, Delayer, Wait};
+use kernel::protocol_spec::FaultFamily;
 use kernel::time::SimTime;
 use registry::marks;
 
@@ -29,7 +32,7 @@ use super::causes::{self, Target};
 use super::trials::{Trials, trial};
 use crate::execute::cluster::RecordingOptions;
 use crate::execute::{Extent, FaultSelection, Probes, RECORDED_FULL_MAX, RECORDED_MAX, Variation};
-use crate::explanation::{Excerpt, Explanation, ExplanationNote, LogLine, Row, RowKind, millis};
+use crate::explanation::{Excerpt, Explanation, ExplanationNote, NodeLine, Row, RowKind, millis};
 use crate::judge::{AssertionResult, Run, RunDivergence, Verdict, process_name};
 use crate::plan::interleaving_fault_number;
 use crate::policy::Policy;
@@ -39,6 +42,8 @@ use select::{FailureKind, Focus, Rows, Selection};
 
 /// Estimated memory per recorded event in bytes: the event, its text and its part of a step.
 const BYTES_PER_EVENT: u64 = 500;
+/// The number of steps up to which a report shows the long form.
+const SMALL_RUN_STEPS: usize = 30;
 
 /// Explains the panic or the first violation of a run. If the run cannot be repeated, only its own
 /// trace is used.
@@ -126,17 +131,33 @@ impl Explainer<'_> {
             peak.map(|(since, _)| ExplanationNote::GaugePeak { since_ns: since.as_nanos() }),
         );
         if self.can_repeat {
-            notes.extend(causes.into_iter().flat_map(|it| it.notes));
+            let crash = causes.as_ref().and_then(|it| self.permanent_crash(&it.faults));
+            notes.extend(causes.into_iter().flat_map(|it| it.notes).chain(crash));
             notes.extend(self.try_doubled_capacities());
         } else if self.run.faults.iter().any(|it| it.fired > 0) {
             notes.push(ExplanationNote::NotRepeatable);
         }
-        if !Policy::of(self.scenario).shows_messages {
+        if !Policy::of(self.scenario).has_state_machines {
             let lines = recorded.and_then(|(trace, last)| self.new_log_lines(notes, trace, last));
-            notes.push(ExplanationNote::LogsOmitted);
+            let mut events = recorded.iter().flat_map(|(trace, _)| &trace.events);
+            let has_logs = events.any(|it| matches!(it.kind, TraceEventKind::Log(_)));
+            notes.extend(has_logs.then_some(ExplanationNote::LogsOmitted));
             explanation.new_log_lines = lines.unwrap_or_default();
         }
         Ok(explanation)
+    }
+
+    /// Returns a note if a missing result needs a permanent crash, and the scenario states no
+    /// limit on such crashes. A built-in protocol has its own limit.
+    fn permanent_crash(&self, needed: &BTreeSet<FaultNumber>) -> Option<ExplanationNote> {
+        let scenario = self.scenario;
+        let mut faults = needed.iter().filter_map(|it| scenario.faults.get(it.index()));
+        let needs_crash = faults.any(|it| it.kind.family(it.end) == Some(FaultFamily::Crashes));
+        let is_unlimited = !scenario.protocol.entry.is_builtin
+            && scenario.stated_fault_model.is_none_or(|it| it.max_faulty.is_none());
+        (needs_crash && is_unlimited && self.wait().is_some()).then(|| {
+            ExplanationNote::PermanentCrash { model: format!("{:?}", scenario.fault_model()) }
+        })
     }
 
     /// Compares the logs with those of a rerun without the causes in `notes`, if that rerun passes.
@@ -145,7 +166,7 @@ impl Explainer<'_> {
         notes: &[ExplanationNote],
         trace: &Trace,
         last_event: u64,
-    ) -> Option<Vec<LogLine>> {
+    ) -> Option<Vec<NodeLine>> {
         let kept = notes.iter().find_map(|note| match note {
             ExplanationNote::NecessaryFaults { faults: causes } => {
                 let others = self
@@ -165,7 +186,8 @@ impl Explainer<'_> {
         let rerun = trial(self.scenario, &variation, Probes::recording(options));
         let has_passed = rerun.panicked.is_none() && !self.target.has_failed(&rerun);
         let passing = rerun.trace.as_ref().filter(|_| has_passed)?;
-        Some(logs::new_lines(trace, last_event, passing))
+        let quoted = self.run.panicked.as_ref().map_or("", |it| &it.message);
+        Some(logs::new_lines(trace, last_event, passing, quoted))
     }
 
     fn result(&self) -> Option<&AssertionResult> {
@@ -209,7 +231,7 @@ impl Explainer<'_> {
         explanation: &mut Explanation,
     ) {
         let steps = Steps::new(self.scenario, trace);
-        let Some(focus) = self.focus(&steps) else {
+        let Some(mut focus) = self.focus(&steps) else {
             if trace.unrecorded_events > 0 {
                 let recorded = trace.events.len() as u64;
                 let events = self.extent.events;
@@ -217,20 +239,54 @@ impl Explainer<'_> {
             }
             return;
         };
+        focus.late =
+            late::late_receipt(self.scenario, &steps, &focus, needed.unwrap_or(&BTreeSet::new()));
         let selection = Selection::new(&steps, &focus);
-        let short = selection.short(needed);
-        let shows_state = self.can_repeat
-            && !self.scenario.protocol.entry.is_builtin
-            && Policy::of(self.scenario).has_state_machines;
-        let changes = if shows_state {
-            state::read_changes(self.traced, &steps, &selection, &short)
-        } else {
-            Changes::new()
-        };
-        let long = selection.long(&short, &changes);
         let describer = Describer { scenario: self.scenario, steps: &steps, focus: &focus };
-        explanation.short = self.excerpt(&describer, &selection, &short, &Changes::new());
+        let deciding = selection.deciding_steps();
+        let policy = Policy::of(self.scenario);
+        let mut changes = Changes::new();
+        let mut stuck_fields = Vec::new();
+        // The state of a built-in protocol would mean little to its user.
+        if self.can_repeat && !self.scenario.protocol.entry.is_builtin && policy.has_state_machines
+        {
+            let is_stuck = focus.kind == FailureKind::Never;
+            let stuck = if is_stuck { stuck::stuck_nodes(&steps, &focus) } else { Vec::new() };
+            let last = focus.active_until.unwrap_or(self.extent.at);
+            let end = focus.deadline.map_or(last, |it| it.min(last));
+            let steps_before_end = steps.all.partition_point(|it| it.at <= end);
+            let mut histories =
+                Vec::from_iter(deciding.iter().map(|it| (steps.all[*it].node, *it)));
+            histories.extend(stuck.iter().map(|it| (*it, steps_before_end)));
+            let required = Vec::from_iter(selection.short(needed, &[]).into_keys());
+            changes = state::read_changes(self.traced, &steps, &selection, &histories, &required);
+            if is_stuck {
+                stuck_fields = self.stuck_fields(&stuck, end);
+                let describe = |it| stuck::describe_fields(&describer, it, end, &changes);
+                explanation.stuck_state = stuck_fields.iter().flat_map(describe).collect();
+            }
+        }
+        let sources = selection.state_sources(&changes);
+        let short = selection.short(needed, &sources);
+        let long = selection.long(&short, &changes);
         explanation.long = self.excerpt(&describer, &selection, &long, &changes);
+        for (step, changed) in &mut changes {
+            let stuck = stuck_fields.iter().find(|it| it.0 == steps.all[*step].node);
+            let is_key = sources.contains(step) || deciding.contains(step);
+            changed.retain(|change| match stuck {
+                // The stuck state lacks the fields that have returned to their initial values.
+                Some((_, fields)) if !sources.contains(step) => {
+                    !fields.contains(change)
+                        && (is_key || fields.iter().all(|it| !stuck::overlaps(&it.0, &change.0)))
+                }
+                _ => is_key,
+            });
+        }
+        explanation.short = self.excerpt(&describer, &selection, &short, &changes);
+        explanation.late_event = focus.late.map(|it| steps.all[it].event);
+        // The steps of a black box are its operations, few of which concern a failure.
+        let length = selection.total.max(explanation.long.rows.len());
+        explanation.is_small = policy.shows_messages && length <= SMALL_RUN_STEPS;
         explanation.total_steps = selection.total;
         explanation.notes.extend(self.unreached_nodes(&steps, &focus));
     }

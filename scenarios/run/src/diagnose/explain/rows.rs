@@ -80,6 +80,7 @@ impl Describer<'_> {
             FailureKind::Safety(last, _) | FailureKind::Late(last, _) if last == index => {
                 Vec::new()
             }
+            FailureKind::Safety(last, _) if last < index => Vec::new(),
             _ => self.fates(index),
         };
         notes.extend(step.receipts.first().and_then(|it| self.describe_buffering(it, step.at)));
@@ -88,8 +89,7 @@ impl Describer<'_> {
             notes.extend(step.receipts.first().and_then(|it| self.describe_send_delay(it)));
         }
         if !changes.is_empty() {
-            let fields = changes.iter().map(|(field, change)| format!("{field} {change}"));
-            notes.push(format!("state: {}", first_items(fields, LISTED_MAX).join("; ")));
+            notes.push(format!("state: {}", describe_changes(changes)));
         }
         if let Some(last) = similar.last() {
             let until = millis(self.steps.all[*last].at);
@@ -105,8 +105,16 @@ impl Describer<'_> {
             text: self.describe_input(index),
             effects: self.describe_effects(&step.effects),
             notes,
-            label: self.focus.labels.get(&index).cloned(),
+            label: self.label(index),
         }
+    }
+
+    fn label(&self, index: usize) -> Option<String> {
+        let sender = self.steps.sending_step(index).filter(|_| self.focus.late == Some(index));
+        let late =
+            sender.map(|it| format!("the late message, sent at {}", millis(self.steps.all[it].at)));
+        let labels = Vec::from_iter(self.focus.labels.get(&index).cloned().into_iter().chain(late));
+        (!labels.is_empty()).then(|| labels.join("; "))
     }
 
     /// Returns the row of a step that stands for `all` of its shape. The row has no time, so it
@@ -128,7 +136,7 @@ impl Describer<'_> {
         differs.then(|| nodes(similar.iter().filter_map(sender)))
     }
 
-    fn describe_input(&self, index: usize) -> String {
+    pub(super) fn describe_input(&self, index: usize) -> String {
         let step = &self.steps.all[index];
         let Some(input) = step.input else { return "starts".to_owned() };
         let text = value(self.steps.input_text(index));
@@ -428,6 +436,12 @@ impl Describer<'_> {
         let code = clip(&scenario.fault_code(fault), LINE_CHARS_MAX);
         format!("{action}{id} {code}{}", describe_selection(scenario, number.index()))
     }
+}
+
+/// Lists the first changes of a state.
+pub(super) fn describe_changes(changes: &[Change]) -> String {
+    let fields = changes.iter().map(|(field, change)| format!("{field} {change}"));
+    first_items(fields, LISTED_MAX).join("; ")
 }
 
 /// Returns the first items, and counts the others.

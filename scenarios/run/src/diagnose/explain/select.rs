@@ -2,12 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use engine::trace::FaultNumber;
-use engine::trace::TraceEventKind as Kind;
+use engine::trace::{DropReason, FaultNumber, TraceEventKind as Kind};
 use kernel::id::NodeId;
 use kernel::time::SimTime;
 
-use super::change::Changes;
+use super::change::{Change, Changes, top_field};
 use crate::steps::{Action, Steps};
 
 /// The number of steps up to which a run is shown whole, and of rows up to which none is folded.
@@ -20,6 +19,10 @@ const LONG_ROWS: usize = 400;
 const REPEATING_MAX: usize = 6;
 /// The number of equal fault rows above which they are folded.
 const EQUAL_FAULTS_MAX: usize = 4;
+/// Maximum number of steps that the short form has because of their changes of state.
+const STATE_ROWS: usize = 5;
+/// The number of steps on the chain of causes whose states count as causes too.
+const CHAIN_STEPS: usize = 4;
 /// The number of steps with dropped messages that the short form has for each needed fault.
 const DROPS_PER_FAULT: usize = 2;
 
@@ -44,6 +47,8 @@ pub(super) struct Focus<'a> {
     /// The nodes that the violation names.
     pub(super) nodes: &'a [NodeId],
     pub(super) subjects: &'a [String],
+    /// The step that receives the message whose delay explains the failure.
+    pub(super) late: Option<usize>,
     /// The deadline that was missed, if any.
     pub(super) deadline: Option<SimTime>,
     /// The end of the trace, unless the system was idle by then.
@@ -157,15 +162,85 @@ impl<'a> Selection<'a> {
         self.candidates.retain(|it| !repeated.contains(it));
     }
 
+    /// Returns the steps that act on the state which decides the failure: the last label with its
+    /// nearest causes, the other labels, and the first step about the subject on a waiting node.
+    pub(super) fn deciding_steps(&self) -> Vec<usize> {
+        let steps = &self.steps.all;
+        let last = self.focus.labels.keys().next_back().copied();
+        let chain = std::iter::successors(last, |it| steps[*it].cause).take(CHAIN_STEPS);
+        let mut deciding = Vec::from_iter(chain.chain(self.focus.labels.keys().copied()));
+        if self.focus.kind == FailureKind::Never {
+            let is_miss = |it: &usize| {
+                Some(*it) > last && self.is_named(steps[*it].node) && self.mentions_subject(*it)
+            };
+            deciding.splice(..0, self.candidates.iter().copied().find(is_miss));
+        }
+        deciding.retain(|it| !steps[*it].is_fault());
+        deciding
+    }
+
+    /// Returns the steps that last changed the state on which the deciding steps acted: one for
+    /// each field of their nodes. The disk counts as a field if the states are known, or if the
+    /// node has restarted from it.
+    pub(super) fn state_sources(&self, changes: &Changes) -> Vec<usize> {
+        let steps = &self.steps.all;
+        let deciding = self.deciding_steps();
+        let mut sources =
+            Vec::from_iter(deciding.iter().flat_map(|it| self.changes_of_key(*it, changes)));
+        sources.dedup();
+        for &step in &deciding {
+            let mut fields = BTreeSet::new();
+            let mut has_restarted = false;
+            let mut has_write = false;
+            for earlier in (0..step).rev().filter(|it| steps[*it].node == steps[step].node) {
+                let changed =
+                    changes.get(&earlier).into_iter().flatten().filter(|_| !has_restarted);
+                let new_fields = changed.filter(|it| fields.insert(top_field(&it.0))).count();
+                let is_read = has_restarted || !changes.is_empty();
+                let is_write = !has_write && steps[earlier].has_effect(Action::Write);
+                if (new_fields > 0 || is_write && is_read) && !sources.contains(&earlier) {
+                    sources.push(earlier);
+                }
+                // A later write can store what the restart has read, so both count.
+                let is_restart =
+                    steps[earlier].input.is_some_and(|it| matches!(it.kind, Kind::Recover(_)));
+                has_write = (has_write || is_write) && (has_restarted || !is_restart);
+                has_restarted |= is_restart;
+            }
+        }
+        sources.retain(|it| !deciding.contains(it));
+        sources.truncate(STATE_ROWS);
+        sources
+    }
+
+    /// Returns the last two earlier steps of a node whose changes have a string that the step
+    /// receives, such as the ID of a request.
+    fn changes_of_key(&self, step: usize, changes: &Changes) -> Vec<usize> {
+        let steps = &self.steps.all;
+        let texts = steps[step].receipts.iter().map(|it| it.text);
+        let strings = texts.flat_map(|it| it.split('"').skip(1).step_by(2));
+        let keys = Vec::from_iter(strings.map(|it| format!("\"{it}\"")));
+        let has_key = |(field, change): &Change| {
+            keys.iter().any(|it| field.contains(it) || change.contains(it))
+        };
+        let earlier =
+            changes.range(..step).rev().filter(|it| steps[*it.0].node == steps[step].node);
+        earlier.filter(|it| it.1.iter().any(has_key)).map(|it| *it.0).take(2).collect()
+    }
+
     /// Returns the rows of the short form. `needed` has the numbers of the faults that the failure
-    /// needs, if they are known.
-    pub(super) fn short(&self, needed: Option<&BTreeSet<FaultNumber>>) -> Rows {
+    /// needs, if they are known, and `sources` are its [`Selection::state_sources`].
+    pub(super) fn short(&self, needed: Option<&BTreeSet<FaultNumber>>, sources: &[usize]) -> Rows {
         let is_whole = self.total <= SMALL && !matches!(self.focus.kind, FailureKind::Late(..));
         let is_needed = |fault| needed.is_none_or(|it| it.contains(&fault));
         let relevant = self.relevant(&is_needed);
         let drops =
             BTreeSet::from_iter(needed.into_iter().flatten().flat_map(|it| self.last_drops(*it)));
-        let is_kept = |step: usize| self.is_landmark(step) || drops.contains(&step);
+        let late_send = self.focus.late.and_then(|it| self.steps.sending_step(it));
+        let added =
+            BTreeSet::from_iter(sources.iter().copied().chain(self.focus.late).chain(late_send));
+        let is_kept =
+            |step: usize| self.is_landmark(step) || drops.contains(&step) || added.contains(&step);
         let is_shown = |step: &usize| match self.steps.all[*step].fault() {
             Some(fault) => {
                 is_needed(fault) || self.focus.labels.contains_key(step) || drops.contains(step)
@@ -173,6 +248,7 @@ impl<'a> Selection<'a> {
             None => is_whole || is_kept(*step) || relevant.contains(step),
         };
         let mut rows = self.fold_faults(self.candidates.iter().copied().filter(is_shown));
+        rows.extend(added.iter().map(|it| (*it, Vec::new())));
         if rows.len() > SMALL {
             let mut faults = 0;
             fold(&mut rows, |index| {
@@ -182,17 +258,22 @@ impl<'a> Selection<'a> {
             });
         }
         let others = Vec::from_iter(rows.keys().copied().filter(|it| !is_kept(*it)));
-        for step in &others[..others.len().saturating_sub(SHORT_ROWS)] {
+        for step in &others[..others.len().saturating_sub(SHORT_ROWS - added.len())] {
             rows.remove(step);
         }
         rows
     }
 
-    /// Returns the last steps before the failure whose messages a fault has dropped.
-    fn last_drops(&self, fault: FaultNumber) -> impl Iterator<Item = usize> {
-        let has_drop = move |step: &usize| {
-            let mut drops = self.steps.sends(*step).flat_map(|it| &it.drops);
-            drops.any(|it| it.fault() == Some(fault))
+    /// Returns the last steps before the failure in which a fault dropped a message from or to a
+    /// node of the violation. If there are none, it returns any drop, unless the fault is a crash.
+    fn last_drops(&self, fault: FaultNumber) -> Vec<usize> {
+        let has_drop = |step: usize, is_selected: &dyn Fn(NodeId, DropReason) -> bool| {
+            self.steps.sends(step).any(|message| {
+                message
+                    .drops
+                    .iter()
+                    .any(|it| it.fault() == Some(fault) && is_selected(message.to, *it))
+            })
         };
         let precedes_failure = |step: &usize| match self.focus.kind {
             FailureKind::Safety(last, _) | FailureKind::Late(last, _) => *step < last,
@@ -200,14 +281,25 @@ impl<'a> Selection<'a> {
                 self.focus.deadline.is_none_or(|it| self.steps.all[*step].at <= it)
             }
         };
-        let latest_first = self.candidates.iter().copied().rev();
-        latest_first.filter(precedes_failure).filter(has_drop).take(DROPS_PER_FAULT)
+        let latest_first = self.candidates.iter().copied().rev().filter(precedes_failure);
+        // The row of a crash already explains why other nodes cannot reach that node.
+        let is_only_effect = |_, reason| !matches!(reason, DropReason::Down(_));
+        let is_concerned = |step: &usize| {
+            let is_from_named = self.is_named(self.steps.all[*step].node);
+            has_drop(*step, &|to, it| self.is_named(to) || is_from_named && is_only_effect(to, it))
+        };
+        let drops = Vec::from_iter(latest_first.clone().filter(is_concerned).take(DROPS_PER_FAULT));
+        if !drops.is_empty() {
+            return drops;
+        }
+        latest_first.filter(|it| has_drop(*it, &is_only_effect)).take(1).collect()
     }
 
     /// Returns the rows of the long form: every step, with the routine ones folded.
     pub(super) fn long(&self, short: &Rows, changes: &Changes) -> Rows {
         let steps = self.steps;
-        let mut rows = Rows::from_iter(self.candidates.iter().map(|it| (*it, Vec::new())));
+        let all = self.candidates.iter().chain(short.keys());
+        let mut rows = Rows::from_iter(all.map(|it| (*it, Vec::new())));
         let is_routine = |index: usize| {
             let step = &steps.all[index];
             !short.contains_key(&index)

@@ -8,17 +8,18 @@ use std::iter::Peekable;
 
 use engine::sim::AnyEngine;
 use format::Scenario;
+use kernel::id::NodeId;
 use kernel::summary::summarize_into;
 use registry::engine_builder::RecordedObservation;
 
 use super::change::{Change, Changes};
-use super::select::{Rows, Selection};
+use super::select::Selection;
 use crate::execute::{Inspector, Probes, Variation, execute};
 use crate::steps::Steps;
 
 /// The size of the states after which only the required ones are formatted, in bytes.
 const STATE_BYTES_MAX: usize = 32 << 20;
-/// Maximum number of steps whose states are read, apart from the required ones.
+/// Maximum number of steps whose states are read around the failure, and for each node.
 const STEPS_MAX: usize = 2_000;
 /// The number of upcoming steps whose states the engine captures.
 const BATCH_STEPS: usize = 256;
@@ -29,21 +30,28 @@ const CONTEXT_CHARS: usize = 20;
 /// Maximum nesting of a state. Deeper parts count as one value.
 const DEPTH_MAX: usize = 64;
 
-/// Repeats a run, and reads the changes in the steps around its failure. Those of the `required`
-/// steps are read regardless of the size of the states.
+/// Repeats a run, and reads the changes in the steps around its failure, and in the steps of each
+/// node before the given one. Those of the `required` steps are read regardless of the size of the
+/// states.
 pub(super) fn read_changes(
     scenario: &Scenario,
     steps: &Steps<'_>,
     selection: &Selection<'_>,
-    required: &Rows,
+    histories: &[(NodeId, usize)],
+    required: &[usize],
 ) -> Changes {
-    let mut nearest = selection.candidates.clone();
-    nearest.sort_by_key(|it| it.abs_diff(selection.anchor()));
+    let mut wanted = selection.candidates.clone();
+    wanted.sort_by_key(|it| it.abs_diff(selection.anchor()));
+    wanted.truncate(STEPS_MAX);
+    for (node, end) in histories {
+        let own = (0..*end).rev().filter(|it| steps.all[*it].node == *node);
+        wanted.extend(own.take(STEPS_MAX));
+    }
     let mut reader = StateReader::default();
-    for &index in nearest.iter().take(STEPS_MAX).chain(required.keys()) {
-        let step = &steps.all[index];
+    for index in wanted.iter().chain(required) {
+        let step = &steps.all[*index];
         for input in step.input.map(|it| it.id).iter().chain(&step.merged_inputs) {
-            reader.inputs.insert(*input, required.contains_key(&index));
+            reader.inputs.insert(*input, required.contains(index));
         }
     }
     if let Some(last) = reader.inputs.keys().next_back() {
@@ -89,7 +97,8 @@ impl Inspector for StateReader {
     }
 }
 
-fn compare(old: &[String], new: &[String]) -> Vec<Change> {
+/// Returns the differences between two states of a node.
+pub(super) fn compare(old: &[String], new: &[String]) -> Vec<Change> {
     let mut changes = Vec::new();
     for (old, new) in old.iter().zip(new).filter(|(old, new)| old != new) {
         Value::parse(old).diff(&Value::parse(new), "", &mut changes);

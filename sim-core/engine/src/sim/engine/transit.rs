@@ -23,7 +23,7 @@ use crate::sim::net::in_flight::Envelope;
 use crate::sim::net::model::{ChannelModel, DelayedMessages, Loss, NetworkModel};
 use crate::sim::schedule::ScheduledEvent;
 use crate::sim::value::ValueRef;
-use crate::trace::{DropReason, FaultNumber, StringId, TraceEventKind};
+use crate::trace::{DropReason, EventId, FaultNumber, StringId, TraceEventKind};
 
 impl AnyEngine<'_> {
     /// Transmits each copy of a message through the full network and fault model. Returns the
@@ -134,8 +134,7 @@ impl AnyEngine<'_> {
         if let Some(DelayedMessages { number, .. }) = network.delayed_messages.as_ref()
             && copy.extra_delay > SimDuration::ZERO
         {
-            let event = self.net.send_event(copy);
-            self.record_fault_effect(*number, event);
+            let event = self.record_delayed_copy(*number, copy);
             self.suspend_deadlines(event, departure.after(delay), Some(*number));
             scripted_fault = Some(*number);
         }
@@ -184,7 +183,7 @@ impl AnyEngine<'_> {
             if active.degradation.is_temporary {
                 temporary_fault.get_or_insert(active.fault);
             }
-            self.record_fault_effect(active.fault, self.net.send_event(copy));
+            self.record_delayed_copy(active.fault, copy);
         }
         (total, temporary_fault)
     }
@@ -194,10 +193,19 @@ impl AnyEngine<'_> {
         let Some((delay, fault)) = self.processes.send_delay(copy.from) else {
             return SimDuration::ZERO;
         };
-        let event = self.net.send_event(copy);
-        self.record_fault_effect(fault, event);
+        let event = self.record_delayed_copy(fault, copy);
         self.report_byzantine(copy.from, event);
         delay
+    }
+
+    /// Records that a fault delays a copy. Returns the event that sent the copy.
+    fn record_delayed_copy(&mut self, fault: FaultNumber, copy: Transit) -> EventId {
+        let event = self.net.send_event(copy);
+        self.record_fault_effect(fault, event);
+        if let Some(recorder) = self.event_log.recorder() {
+            recorder.record_delay(event, fault);
+        }
+        event
     }
 
     /// Flips one bit in a copy. Returns the slot of the corrupted message, or `None` if the
