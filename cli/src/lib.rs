@@ -14,6 +14,7 @@ use ron::ser::PrettyConfig;
 
 pub use builtin::builtin_registry;
 pub use builtin::families::*;
+#[cfg(feature = "cli")]
 pub use commands::main;
 #[doc(inline)]
 pub use kernel;
@@ -27,19 +28,24 @@ pub use {derive_more, serde};
 pub mod prelude {
     pub use crate::payload;
     pub use kernel::beside::Beside;
-    pub use kernel::disk::{Boot, Disk};
+    pub use kernel::disk::{Boot, Disk, Persisted};
     pub use kernel::either::{Either, Never};
     pub use kernel::id::{MsgId, MsgIdGenerator, NodeId};
+    pub use kernel::interface::InterfaceOutput::{Notification, Response};
+    pub use kernel::interface::{Interface, InterfaceOutput};
     pub use kernel::interposer::Interposer;
     pub use kernel::port::{
         Arrival, AtLeast, Authenticated, FairLoss, Fifo, Group, Guarantee, Ind, Link, Logged, Net,
         Payload, Port, Reliable, Req, Silent, Stubborn, Transmit,
     };
     pub use kernel::port_spec::{MetricSpec, PortSpec, PropertySpec};
+    pub use kernel::property::Observation;
+    pub use kernel::property::Observation::{Indicated, Requested};
     pub use kernel::protocol::{Effect, Effects, Emit, Event, Node, Protocol};
     pub use kernel::protocol_spec::{
-        FaultAssumptions, FaultFamily, FaultModel, FaultTolerance, Hosting, Instrumentation,
-        Layers, MessageComplexity, MessageCost, ProtocolInfo, ProtocolSpec, Roles, Template,
+        Checks, FaultAssumptions, FaultFamily, FaultModel, FaultTolerance, Hosting,
+        Instrumentation, Layers, MessageComplexity, MessageCost, Obligations, Properties,
+        ProtocolInfo, ProtocolSpec, Roles, Template,
     };
     pub use kernel::random::Probability;
     pub use kernel::roles::EitherPort;
@@ -62,11 +68,10 @@ pub mod property {
     pub use kernel::overlay::Overlay;
     pub use kernel::port_spec::{Explainer, RequestSpan, ViolatedBound};
     pub use kernel::property::{
-        Adapted, Caveat, CheckResult, Checker, Column, Context, CrashKind, Description,
-        FailurePattern, Ignored, Ledger, Liveness, MeasuredValue, Measurement, Metric, MetricKind,
-        MetricUnit, Moment, ObligationStatus, Observation, Operations, Property, PropertyInfo,
-        PropertyKind, RunEnd, Sample, Source, Unmet, Violation, ViolationKind, Windowing, always,
-        eventually, leads_to,
+        Adapted, Caveat, CheckResult, Checker, Column, CrashKind, Description, FailurePattern,
+        Ignored, Ledger, Liveness, MeasuredValue, Measurement, Metric, MetricKind, MetricUnit,
+        Moment, ObligationStatus, Observation, Operations, Property, PropertyInfo, PropertyKind,
+        RunEnd, Sample, Source, Unmet, Violation, ViolationKind, Windowing, eventually,
     };
     pub use kernel::protocol_spec::{Label, LabeledGraph, LabeledValues, MetricLabels};
     pub use kernel::summary::{node_list, pluralize, summary};
@@ -114,6 +119,7 @@ pub mod adapter {
 /// # Ok(())
 /// # }
 /// ```
+#[cfg(feature = "udp")]
 pub mod udp {
     pub use engine::sim::InputError;
     pub use udp::encryption::EncryptionStats;
@@ -163,11 +169,11 @@ pub mod python {
 ///     .assert_passes();
 /// ```
 pub mod testing {
-    pub use commands::testing::{
-        Check, CheckError, CheckReport, Output, ScenarioSource, Simulation, simulate,
-    };
     pub use engine::sim::{Bounds, Counters, MarkCount, StopReason};
     pub use format::AssertionClass;
+    pub use frontend::testing::{
+        Check, CheckError, CheckReport, Output, ScenarioSource, Simulation, simulate,
+    };
     pub use kernel::test_harness::TestHarness;
     pub use registry::metrics::MetricValue;
     pub use run::metrics::Metrics;

@@ -8,7 +8,7 @@ use std::time::Instant;
 use engine::sim::{BootState, InstanceConfig};
 use kernel::time::SimTime;
 use run::{RunOptions, Verdict, playback, real_time_engine, run};
-use stormglass::adapter::{Context, Packet, StateMachine, host};
+use stormglass::adapter::{Context, StateMachine, host};
 use stormglass::consensus::{Consensus, Decide, Uniform};
 use stormglass::prelude::*;
 
@@ -44,7 +44,6 @@ impl<S: ProtocolSpec<Port = Consensus<Text, Uniform>>> StateMachine for Node<S> 
 impl ProtocolSpec for Plain {
     const INFO: ProtocolInfo = ProtocolInfo::new("Node", "without an interposer");
     type Port = Consensus<Text, Uniform>;
-    type Message = Packet<Node<Self>>;
     type Links = FairLoss;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
@@ -55,7 +54,6 @@ impl ProtocolSpec for Plain {
 impl ProtocolSpec for Interposed {
     const INFO: ProtocolInfo = ProtocolInfo::new("Node", "with an interposer");
     type Port = Consensus<Text, Uniform>;
-    type Message = Packet<Node<Self>>;
     type Links = FairLoss;
 
     fn hosting(&self) -> Hosting {

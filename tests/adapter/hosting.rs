@@ -6,7 +6,7 @@ use std::io::Write;
 use std::task::Poll;
 
 use run::{Run, Verdict};
-use stormglass::adapter::{Async, AsyncContext, AsyncProtocol, Elapsed, Packet, host, select};
+use stormglass::adapter::{Async, AsyncContext, AsyncProtocol, Elapsed, host, select};
 use stormglass::consensus::{Consensus, Decide, Uniform};
 use stormglass::prelude::*;
 
@@ -122,7 +122,6 @@ impl AsyncProtocol for Probe {
 impl ProtocolSpec for Probe {
     const INFO: ProtocolInfo = ProtocolInfo::new("Probe", "test cases");
     type Port = Consensus<Text, Uniform>;
-    type Message = Packet<Async<Self>>;
     type Links = FairLoss;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

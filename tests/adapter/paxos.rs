@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use stormglass::adapter::{Async, AsyncContext, AsyncProtocol, Log, Packet, host, select};
+use stormglass::adapter::{Async, AsyncContext, AsyncProtocol, Log, host, select};
 use stormglass::consensus::{Consensus, Decide, Propose, Uniform};
 use stormglass::prelude::*;
 
@@ -126,7 +126,6 @@ impl ProtocolSpec for AsyncPaxos {
         ..ProtocolInfo::new("AsyncPaxos", "Paxos as async code")
     };
     type Port = Consensus<Text, Uniform>;
-    type Message = Packet<Async<Self>>;
     type Links = FairLoss;
 
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {

@@ -217,9 +217,10 @@ fn crates_depend_only_on_lower_layers() {
     check("extensions/playground/backend", "kernel engine registry format run search sweep viz");
     check("extensions/playground/wasm", "format library builtin playground python");
     let tools = "registry format run search sweep history-checker";
+    check("cli/frontend", "kernel engine registry format run search");
     check(
         "cli/commands",
-        &format!("kernel engine stats {tools} viz playground udp cluster programs"),
+        &format!("kernel engine stats {tools} frontend viz playground udp cluster programs"),
     );
     for family in families() {
         check(&format!("protocols/{family}"), &format!("kernel {}", families().join(" ")));
@@ -227,7 +228,9 @@ fn crates_depend_only_on_lower_layers() {
     let hosts = "hosted-rust libc-interposer";
     check(
         "cli",
-        &format!("kernel engine registry format library run search udp {hosts} builtin commands"),
+        &format!(
+            "kernel engine registry format library run search udp {hosts} builtin frontend commands"
+        ),
     );
     assert!(unchecked.is_empty(), "add these crates to a layer: {unchecked:?}");
 }
@@ -348,7 +351,7 @@ fn no_crate_has_unsafe_code() {
     assert!(manifest("").contains("unsafe_code = \"forbid\""));
     let others = "sim-core/kernel sim-core/engine protocols/registry scenarios/format \
         scenarios/run scenarios/search scenarios/sweep extensions/history-checker udp/runtime udp/cluster \
-        cli/builtin cli/commands cli";
+        cli/builtin cli/frontend cli/commands cli";
     let families = families().into_iter().map(|it| format!("protocols/{it}"));
     for directory in others.split(' ').map(str::to_owned).chain(families) {
         let manifest = manifest(&directory);

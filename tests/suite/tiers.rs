@@ -55,6 +55,7 @@ fn no_doctest_is_disabled() {
     let crates = [
         "cli/builtin",
         "cli/commands/src",
+        "cli/frontend",
         "extensions",
         "protocols",
         "scenarios",

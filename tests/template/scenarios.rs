@@ -6,6 +6,9 @@
 #[path = "../../cli/commands/template/ports/consensus/lib.rs"]
 mod consensus;
 #[rustfmt::skip]
+#[path = "../../cli/commands/template/ports/custom/lib.rs"]
+mod custom;
+#[rustfmt::skip]
 #[path = "../../cli/commands/template/ports/link/lib.rs"]
 mod link;
 #[rustfmt::skip]
@@ -44,13 +47,14 @@ fn flooding_consensus_needs_its_rounds_and_an_accurate_detector() {
 fn other_ports() {
     for (port, registry) in [
         ("consensus", consensus::registry()),
+        ("custom", custom::registry()),
         ("link", link::registry()),
         ("register", register::registry()),
     ] {
         let directory = format!("../../cli/commands/template/ports/{port}");
         insta::with_settings!({snapshot_path => &directory}, {
             for run in runs(&registry, &directory) {
-                insta::assert_snapshot!(run.title(), run.snapshot());
+                insta::assert_snapshot!(run.title().replace('/', "."), run.snapshot());
             }
         });
     }

@@ -86,7 +86,6 @@ pub struct Acked {
 impl ProtocolSpec for Acked {
     const INFO: ProtocolInfo = ProtocolInfo::new("Acked", "multicast with acknowledgments");
     type Port = MulticastPort<Text, BestEffort>;
-    type Message = Message;
     type Links = FairLoss;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

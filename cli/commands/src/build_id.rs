@@ -6,9 +6,8 @@ use std::path::Path;
 use std::sync::OnceLock;
 use std::time::SystemTime;
 
+use frontend::console::Console;
 use run::storage::run_directory;
-
-use crate::output::console::Console;
 
 static BUILD_ID: OnceLock<String> = OnceLock::new();
 

@@ -33,12 +33,12 @@ use crate::commands::trace::TraceArgs;
 use crate::commands::udp::UdpCommand;
 use crate::commands::validate::ValidateArgs;
 use crate::commands::view::ViewArgs;
-use crate::error::Error;
-use crate::exit::Exit;
 use crate::output::ci::TestCase;
-use crate::output::console::{ColorChoice, Console};
 use crate::panics;
 use crate::saved::bundle::verify_bundle;
+use frontend::console::{ColorChoice, Console};
+use frontend::error::Error;
+use frontend::exit::Exit;
 use named_results::run_named_scenarios;
 
 /// Deterministic simulation testing for distributed systems.
@@ -275,7 +275,7 @@ fn exit_with_error(mut error: clap::Error, registry: &Registry) -> ! {
     if let Some((_, hint)) = COMMAND_HINTS.iter().find(|(name, _)| *name == command) {
         exit_with_message(&format!("unknown command `{command}`: {hint}"));
     }
-    if crate::files::is_scenario(registry, command) {
+    if frontend::files::is_scenario(registry, command) {
         exit_with_message(&format!(
             "unknown command `{command}`: `stormglass run {command}` runs this scenario"
         ));

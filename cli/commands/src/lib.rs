@@ -5,17 +5,12 @@ mod args;
 mod build_id;
 mod command_line;
 mod commands;
-mod error;
-mod exit;
-mod files;
-mod interrupt;
+mod errors;
 mod output;
 mod panics;
-mod plan;
 mod runner;
 mod saved;
-mod shell;
-pub mod testing;
+mod signals;
 
 use std::thread;
 

@@ -3,12 +3,11 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind, set_hook};
 
+use frontend::console::Console;
+use frontend::exit::Exit;
 use kernel::property::Moment;
 use kernel::time::SimTime;
 use run::{ProtocolPanic, record_panic_location};
-
-use crate::exit::Exit;
-use crate::output::console::Console;
 
 /// Runs `command`. If it panics, prints the panic and asks the user to report a bug.
 pub fn catch_internal_errors(out: Console, command: impl FnOnce() -> Exit) -> Exit {

@@ -62,6 +62,23 @@ fn new_protocol_generates_a_crate() {
 }
 
 #[test]
+fn only_the_binary_of_a_generated_crate_needs_the_command_line() {
+    let (_directory, crate_dir) = new_crate();
+    let dependencies = |options: &[&str]| {
+        let command = [&["tree", "--offline", "--edges", "no-dev", "--prefix", "none"], options];
+        let (succeeded, printed) = cargo(&crate_dir, &command.concat());
+        assert!(succeeded, "{printed}");
+        Vec::from_iter(printed.lines().filter_map(|it| Some(it.split_once(" v")?.0.to_owned())))
+    };
+    let with_binary = dependencies(&[]);
+    let without_binary = dependencies(&["--no-default-features"]);
+    for name in ["clap", "plotters", "oxhttp", "lsp-server", "redb", "stormglass-udp"] {
+        assert!(with_binary.iter().any(|it| it == name), "{name}");
+        assert!(!without_binary.iter().any(|it| it == name), "{name}");
+    }
+}
+
+#[test]
 fn names_that_rust_cargo_or_windows_reserve_are_rejected() {
     let directory = temp_dir();
     for name in ["match", "build", "examples", "nul", "com1"] {

@@ -26,7 +26,6 @@ struct Dispenser;
 impl ProtocolSpec for Dispenser {
     const INFO: ProtocolInfo = ProtocolInfo { name: "Dispenser", description: "", messages: MessageComplexity::Approximate(""), source: "", layers: &[], ..ProtocolInfo::DEFAULT };
     type Port = Tickets;
-    type Message = Text;
     type Links = Reliable;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

@@ -44,7 +44,6 @@ pub struct Chord {
 impl ProtocolSpec for Chord {
     const INFO: ProtocolInfo = ProtocolInfo::new("Chord", "ring maintenance");
     type Port = Slots;
-    type Message = Message;
     type Links = Reliable;
 
     fn fault_assumptions(&self, _: u32) -> FaultAssumptions {

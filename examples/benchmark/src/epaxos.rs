@@ -48,7 +48,6 @@ impl Epaxos {
 impl ProtocolSpec for Epaxos {
     const INFO: ProtocolInfo = ProtocolInfo::new("Epaxos", "Egalitarian Paxos for three replicas");
     type Port = Slots;
-    type Message = Message;
     type Links = FairLoss;
 
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {

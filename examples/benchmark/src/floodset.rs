@@ -53,7 +53,6 @@ pub struct FloodSet {
 impl ProtocolSpec for FloodSet {
     const INFO: ProtocolInfo = ProtocolInfo::new("FloodSet", "consensus in synchronous rounds");
     type Port = Consensus<Text, Uniform>;
-    type Message = Known;
     type Links = Reliable;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

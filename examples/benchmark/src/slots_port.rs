@@ -48,7 +48,8 @@ impl PortSpec for Slots {
     }
 
     fn properties() -> Vec<PropertySpec<Self>> {
-        vec![PropertySpec::safety("one_value", "A slot has one value.", |_| OneValue::default())]
+        let info = PropertyInfo::new("one_value", PropertyKind::Safety, "A slot has one value.");
+        vec![PropertySpec::new(info, |_| OneValue::default())]
     }
 
     fn observers() -> Vec<MetricSpec<Self>> {

@@ -38,7 +38,6 @@ impl Synod {
 impl ProtocolSpec for Synod {
     const INFO: ProtocolInfo = ProtocolInfo::new("Synod", "single-decree Paxos");
     type Port = Consensus<Text, Uniform>;
-    type Message = Message;
     type Links = FairLoss;
 
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {

@@ -82,7 +82,6 @@ impl ProtocolSpec for Foca {
         ..ProtocolInfo::new("Foca", "SWIM membership from foca 2.0")
     };
     type Port = Detector<EventuallyAccurate>;
-    type Message = Packet<Node>;
     type Links = FairLoss;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

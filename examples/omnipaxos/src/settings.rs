@@ -100,7 +100,6 @@ impl ProtocolSpec for OmniPaxos {
         ..ProtocolInfo::new("OmniPaxos", "Omni-Paxos from omnipaxos 0.2")
     };
     type Port = ReplicatedLog<Text>;
-    type Message = Packet<Node>;
     type Links = FairLoss;
 
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {

@@ -101,7 +101,6 @@ impl ProtocolSpec for RaftRs {
         ..ProtocolInfo::new("RaftRs", "Raft from raft-rs 0.7")
     };
     type Port = ReplicatedLog<Text>;
-    type Message = Packet<Node>;
     type Links = FairLoss;
 
     /// Adds no random requests if some nodes are not voters, because their proposals are dropped.

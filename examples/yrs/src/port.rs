@@ -51,32 +51,30 @@ impl PortSpec for Editor {
     }
 
     fn properties() -> Vec<PropertySpec<Self>> {
-        vec![
-            PropertySpec::new(
-                PropertyInfo::new(
-                    "consistent_order",
-                    PropertyKind::Safety,
-                    "All documents follow one total order of words, and none has a word twice.",
-                )
-                .cross_node(),
-                |_| consistent_order(),
-            ),
-            PropertySpec::safety(
+        Properties::collect(|properties| {
+            properties.safety(
+                "consistent_order",
+                "All documents follow one total order of words, and none has a word twice.",
+                Successors::new(),
+                consistent_order,
+            );
+            properties.safety(
                 "read_your_writes",
                 "A node's document reflects the edits that it acknowledged, even after a restart.",
-                |_| read_your_writes(),
-            ),
-            PropertySpec::liveness(
+                History::default(),
+                read_your_writes,
+            );
+            properties.add(eventually_none(
                 "convergence",
                 "After the last edit, all correct nodes eventually have the same document.",
-                |_| eventually_none(History::divergence),
-            ),
-            PropertySpec::liveness(
+                History::divergence,
+            ));
+            properties.add(eventually_none(
                 "no_lost_edit",
                 "Every edit that a correct node acknowledged eventually reaches all correct nodes.",
-                |_| eventually_none(History::lost_edits),
-            ),
-        ]
+                History::lost_edits,
+            ));
+        })
     }
 }
 
@@ -85,22 +83,19 @@ type Successors = BTreeMap<Text, BTreeSet<Text>>;
 
 /// Checks the ordering condition of the strong list specification (Attiya et al. 2016). A total
 /// order exists if and only if the successor relation is acyclic. A duplicate is also a cycle.
-fn consistent_order() -> impl Checker<Editor> {
-    always::<Editor, _>("document", Successors::new(), |next, cx, observation| {
-        let Observation::Indicated(node, Indication::Content(words)) = *observation else {
-            return Ok(());
-        };
-        cx.count();
-        for (left, right) in words.iter().zip(words.iter().skip(1)) {
-            let is_new = next.entry(left.clone()).or_default().insert(right.clone());
-            if is_new && is_reachable(next, right, left) {
-                let problem = "which is a duplicate or contradicts an earlier order";
-                let message = format!("{} has {left} before {right}, {problem}", node.named());
-                return cx.violation(&[node], message);
-            }
-        }
-        Ok(())
-    })
+fn consistent_order(next: &mut Successors, event: Observation<'_, Editor>, check: &mut Checks) {
+    let Indicated(node, Indication::Content(words)) = event else {
+        return;
+    };
+    let is_cycle = |(left, right): &(&Text, &Text)| {
+        let is_new = next.entry((*left).clone()).or_default().insert((*right).clone());
+        is_new && is_reachable(next, right, left)
+    };
+    let problem = words.iter().zip(words.iter().skip(1)).find(is_cycle).map(|(left, right)| {
+        let problem = "which is a duplicate or contradicts an earlier order";
+        format!("{} has {left} before {right}, {problem}", node.named())
+    });
+    check.assert(problem.is_none(), problem.unwrap_or_default());
 }
 
 fn is_reachable(next: &Successors, from: &Text, to: &Text) -> bool {
@@ -114,28 +109,30 @@ fn is_reachable(next: &Successors, from: &Text, to: &Text) -> bool {
     visited.contains(to)
 }
 
-fn read_your_writes() -> impl Checker<Editor> {
-    always::<Editor, _>("document", History::default(), |past, cx, observation| {
-        past.observe(observation);
-        let Observation::Indicated(node, Indication::Content(_)) = *observation else {
-            return Ok(());
-        };
-        cx.count();
-        past.missing_edit(node, |author| author == node)
-            .map_or(Ok(()), |message| cx.violation(&[node], message))
-    })
+fn read_your_writes(past: &mut History, event: Observation<'_, Editor>, check: &mut Checks) {
+    past.observe(&event);
+    if let Indicated(node, Indication::Content(_)) = event {
+        let missing = past.missing_edit(node, |author| author == node);
+        check.assert(missing.is_none(), missing.unwrap_or_default());
+    }
 }
 
 /// The nodes whose documents are not as required, each with a description of the difference.
 type Discrepancies = BTreeMap<NodeId, String>;
 
 /// Checks that `find` returns no discrepancy after the deadline.
-fn eventually_none(find: fn(&History, &FailurePattern) -> Discrepancies) -> impl Checker<Editor> {
-    eventually(Settles {
-        find: Ignored(find),
-        history: History::default(),
-        since: Ignored(Moment::START),
-        documents: Ignored(0),
+fn eventually_none(
+    name: &'static str,
+    description: &'static str,
+    find: fn(&History, &FailurePattern) -> Discrepancies,
+) -> PropertySpec<Editor> {
+    PropertySpec::new(PropertyInfo::new(name, PropertyKind::Liveness, description), move |_| {
+        eventually(Settles {
+            find: Ignored(find),
+            history: History::default(),
+            since: Ignored(Moment::START),
+            documents: Ignored(0),
+        })
     })
 }
 
@@ -164,10 +161,9 @@ impl Liveness<Editor> for Settles {
         ledger: &mut Ledger<NodeId, String>,
         observation: &Observation<'_, Editor>,
     ) -> Result<(), Violation> {
-        use Observation::{Indicated, Recovered, Requested};
         self.history.observe(observation);
         *self.documents += u64::from(matches!(observation, Indicated(_, Indication::Content(_))));
-        let is_trigger = matches!(observation, Requested(..) | Recovered(_));
+        let is_trigger = matches!(observation, Requested(..) | Observation::Recovered(_));
         if is_trigger {
             *self.since = ledger.now();
             ledger.require_stability(*self.since);

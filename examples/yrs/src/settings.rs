@@ -63,7 +63,6 @@ impl ProtocolSpec for Yrs {
         ..ProtocolInfo::new("Yrs", "a replicated text from yrs 0.28")
     };
     type Port = Editor;
-    type Message = Packet<Node>;
     type Links = FairLoss;
 
     fn hosting(&self) -> Hosting {

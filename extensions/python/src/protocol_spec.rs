@@ -6,7 +6,9 @@ use std::sync::Arc;
 use kernel::either::Either;
 use kernel::port_spec::{PortSpec, PropertySpec};
 use kernel::prelude::*;
-use kernel::protocol_spec::{Declarations, ExternalProgram, HostContext, Permit, Roles};
+use kernel::protocol_spec::{
+    Declarations, ExternalProgram, HostContext, Permit, Properties, Roles,
+};
 use kernel::settings::Settings;
 use kernel::settings::metadata::{Kind, ParameterType};
 use serde_json::Value as Json;
@@ -15,7 +17,7 @@ use crate::message::Message;
 use crate::name::Name;
 use crate::node::Process;
 use crate::open_port::{Extended, Request};
-use crate::program::{Description, PortName, Program, PropertyClass};
+use crate::program::{Description, PortName, Program};
 use crate::property::Checker;
 use crate::settings::{PythonSettings, read_parameter};
 
@@ -69,7 +71,6 @@ impl<P: PortSpec> ProtocolSpec for Python<P> {
     };
 
     type Port = Extended<P>;
-    type Message = Message;
     type Links = FairLoss;
 
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
@@ -131,14 +132,13 @@ impl<P: PortSpec> ProtocolSpec for Python<P> {
         read_request(&self.settings, operation).map(Either::Right)
     }
 
-    fn properties(&self) -> Vec<PropertySpec<Extended<P>>> {
-        let spec = |class: &'static PropertyClass| {
+    fn properties(&self, properties: &mut Properties<Extended<P>>) {
+        for class in &self.settings.program.description.properties {
             let settings = Arc::clone(&self.settings);
-            PropertySpec::new(class.info(), move |overlay| {
+            properties.add(PropertySpec::new(class.info(), move |overlay| {
                 Checker::new(settings.new_object(), class, overlay.nodes())
-            })
-        };
-        self.settings.program.description.properties.iter().map(spec).collect()
+            }));
+        }
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

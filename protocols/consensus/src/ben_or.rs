@@ -292,7 +292,6 @@ impl ProtocolSpec for BenOrSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = Consensus<Bit, Randomized>;
-    type Message = Message;
     type Links = Reliable;
 
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {

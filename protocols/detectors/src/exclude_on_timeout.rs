@@ -168,7 +168,6 @@ impl ProtocolSpec for PerfectDetectorSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = Detector<Accurate>;
-    type Message = HeartbeatMessage;
     type Links = Reliable;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

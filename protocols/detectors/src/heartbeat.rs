@@ -233,7 +233,6 @@ impl ProtocolSpec for HeartbeatDetectorSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = Detector<EventuallyAccurate>;
-    type Message = Heartbeat;
     type Links = FairLoss;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

@@ -118,7 +118,6 @@ impl ProtocolSpec for EventuallyPerfectDetectorSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = Detector<EventuallyAccurate>;
-    type Message = HeartbeatMessage;
     type Links = Reliable;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

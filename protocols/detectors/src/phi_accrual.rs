@@ -25,7 +25,7 @@ use alloc::collections::VecDeque;
 use kernel::prelude::*;
 
 use super::heartbeat::{SUSPICION_REVOKED, TimeoutPolicy};
-use super::{Detector, EventuallyAccurate, Heartbeat, HeartbeatDetector};
+use super::{Detector, EventuallyAccurate, HeartbeatDetector};
 
 /// The assumed distribution of heartbeat inter-arrival times.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
@@ -186,7 +186,6 @@ impl ProtocolSpec for PhiAccrualDetectorSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = Detector<EventuallyAccurate>;
-    type Message = Heartbeat;
     type Links = FairLoss;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

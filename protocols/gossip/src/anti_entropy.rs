@@ -271,7 +271,6 @@ impl ProtocolSpec for AntiEntropySettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, Probabilistic>;
-    type Message = AntiEntropyMessage<Text>;
     type Links = FairLoss;
 
     fn instrumentation(&self) -> Instrumentation {

@@ -133,7 +133,6 @@ impl ProtocolSpec for EagerProbabilisticSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, Probabilistic>;
-    type Message = EagerGossipMessage<Text>;
     type Links = FairLoss;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

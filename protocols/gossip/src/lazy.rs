@@ -270,7 +270,6 @@ impl ProtocolSpec for LazyProbabilisticSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, Probabilistic>;
-    type Message = LazyMessage<Text>;
     type Links = FairLoss;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

@@ -216,7 +216,6 @@ impl ProtocolSpec for LazyPushSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, Probabilistic>;
-    type Message = LazyPushMessage<Text>;
     type Links = FairLoss;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

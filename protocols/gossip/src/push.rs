@@ -111,7 +111,6 @@ impl ProtocolSpec for PushGossipSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, Probabilistic>;
-    type Message = Data<Text>;
     type Links = FairLoss;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

@@ -312,7 +312,6 @@ impl ProtocolSpec for RumorMongeringSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, Probabilistic>;
-    type Message = RumorMessage<Text>;
     type Links = FairLoss;
 
     fn instrumentation(&self) -> Instrumentation {

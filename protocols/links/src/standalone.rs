@@ -5,7 +5,6 @@
 //! use `links: Weaker(..)` to show how a weaker link violates the properties.
 
 use kernel::prelude::*;
-use kernel::text::Text;
 
 use crate::{IdentityLink, PointToPoint};
 
@@ -31,7 +30,6 @@ macro_rules! link {
                 ..ProtocolInfo::DEFAULT
             };
             type Port = PointToPoint<$guarantee>;
-            type Message = Text;
             type Links = $guarantee;
 
             fn instrumentation(&self) -> Instrumentation {

@@ -248,7 +248,7 @@ struct TopicsNode<P: Protocol> {
     acks: VecDeque<publish_subscribe::Message>,
 }
 
-impl<P: Layers<TopicsSettings>> TopicsModel<P> {
+impl<P: Layers<TopicsSettings, Message = publish_subscribe::Message>> TopicsModel<P> {
     const PUBLISHER: NodeId = NodeId(3);
 
     fn new(layers: impl Fn(NodeId) -> P) -> Self {
@@ -303,7 +303,7 @@ impl<P: Layers<TopicsSettings>> TopicsModel<P> {
     }
 }
 
-impl<P: Layers<TopicsSettings>> Model for TopicsModel<P> {
+impl<P: Layers<TopicsSettings, Message = publish_subscribe::Message>> Model for TopicsModel<P> {
     fn execute(&mut self, fields: &[&str]) -> String {
         let kind = fields[0];
         let id = match kind {

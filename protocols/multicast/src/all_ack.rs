@@ -17,9 +17,7 @@
 use alloc::collections::BTreeSet;
 use core::marker::PhantomData;
 
-use detectors::{
-    Accurate, Detector, DetectorEvent, HeartbeatMessage, PROCESS_DETECTED, PerfectDetector,
-};
+use detectors::{Accurate, Detector, DetectorEvent, PROCESS_DETECTED, PerfectDetector};
 use kernel::prelude::*;
 use kernel::text::Text;
 
@@ -133,7 +131,6 @@ impl ProtocolSpec for UniformAllAckSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, Uniform>;
-    type Message = Either<DataMessage<Text>, HeartbeatMessage>;
     type Links = Reliable;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

@@ -61,7 +61,6 @@ impl ProtocolSpec for BestEffortMulticastSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, BestEffort>;
-    type Message = Text;
     type Links = Reliable;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

@@ -160,7 +160,6 @@ impl ProtocolSpec for EagerMulticastSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, Reliable>;
-    type Message = DataMessage<Text>;
     type Links = Reliable;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

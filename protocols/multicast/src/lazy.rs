@@ -21,9 +21,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use core::marker::PhantomData;
 
 use base::seen::SeenSet;
-use detectors::{
-    Accurate, Detector, DetectorEvent, HeartbeatMessage, PROCESS_DETECTED, PerfectDetector,
-};
+use detectors::{Accurate, Detector, DetectorEvent, PROCESS_DETECTED, PerfectDetector};
 use kernel::prelude::*;
 use kernel::text::Text;
 
@@ -143,7 +141,6 @@ impl ProtocolSpec for LazyMulticastSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, Reliable>;
-    type Message = Either<DataMessage<Text>, HeartbeatMessage>;
     type Links = Reliable;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

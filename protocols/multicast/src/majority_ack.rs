@@ -94,7 +94,6 @@ impl ProtocolSpec for UniformMajorityAckSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, Uniform>;
-    type Message = DataMessage<Text>;
     type Links = Reliable;
 
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {

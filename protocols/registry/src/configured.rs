@@ -9,10 +9,10 @@ use kernel::id::NodeId;
 use kernel::id::VersionId;
 use kernel::port::Req;
 use kernel::port_spec::{Boundary, Correlation, PortSpec};
-use kernel::property::Measurement;
-use kernel::property::{Observation, RunEnd};
+use kernel::property::{Measurement, Observation, RunEnd};
 use kernel::protocol_spec::{
-    ExternalProgram, FaultAssumptions, Hosting, Instrumentation, Permit, ProtocolSpec, Roles,
+    ExternalProgram, FaultAssumptions, Hosting, Instrumentation, Permit, Properties, ProtocolSpec,
+    Roles,
 };
 use kernel::settings::metadata::{Choices, Kind, ParameterType, Value};
 use kernel::settings::{Reader, Variation};
@@ -119,7 +119,8 @@ impl ConfiguredProtocol {
         spec: R,
         reader: &dyn Reader,
     ) -> Self {
-        entry.declare(spec.declarations(), &property_infos(&spec.properties()), reader);
+        let properties = Properties::collect(|it| spec.properties(it));
+        entry.declare(spec.declarations(), &property_infos(&properties), reader);
         let hosting = spec.hosting();
         ConfiguredProtocol {
             nodes: NodeKind::of(&entry, &hosting),

@@ -7,8 +7,7 @@ use kernel::invariant::Invariant;
 use kernel::message_kinds::message_kinds;
 use kernel::port_spec::{PortSpec, PropertySpec, RequestSpan, ViolatedBound};
 use kernel::property::{Metric, PropertyInfo};
-use kernel::protocol::Protocol;
-use kernel::protocol_spec::{Declarations, ProtocolInfo};
+use kernel::protocol_spec::{Declarations, FaultModel, Layers, ProtocolInfo, ProtocolSpec};
 use kernel::settings::metadata::{Choices, Kind, ParameterType};
 use kernel::settings::{ErrorKind, MarkInfo, Reader};
 use kernel::wire;
@@ -27,6 +26,7 @@ pub type Selector = fn(&mut dyn Reader) -> Option<ConfiguredProtocol>;
 /// The family of a protocol that was not assigned to one.
 pub(super) const NO_FAMILY: &str = "Custom";
 
+type KindProbe = fn() -> Option<Vec<&'static str>>;
 type SpanDecoder = fn(&[u8]) -> Option<RequestSpan>;
 
 /// A protocol in the registry: everything that its types declare.
@@ -69,7 +69,7 @@ pub struct RegistryEntry {
     /// The value of [`PortSpec::PAYLOAD_SCOPE`].
     pub payload_scope: kernel::port_spec::PayloadScope,
     port_guarantees: fn(&str) -> bool,
-    probe_message_kinds: fn() -> Option<Vec<&'static str>>,
+    probe_message_kinds: KindProbe,
     declared_message_kinds: Option<&'static [&'static str]>,
     /// The marks that do not depend on the settings.
     type_marks: &'static [MarkInfo],
@@ -79,10 +79,12 @@ pub struct RegistryEntry {
 
 impl RegistryEntry {
     pub(super) fn new<R: RunnableSpec>() -> RegistryEntry {
-        fn inspect<R, P: Protocol>(_: fn(R, NodeId) -> P) -> (bool, bool, Vec<Invariant>) {
-            (P::IS_OPAQUE, size_of::<P::Disk>() > 0, P::invariants())
+        fn inspect<R: ProtocolSpec, P: Layers<R>>(
+            _: fn(R, NodeId) -> P,
+        ) -> (bool, bool, Vec<Invariant>, KindProbe) {
+            (P::IS_OPAQUE, size_of::<P::Disk>() > 0, P::invariants(), message_kinds::<P::Message>)
         }
-        let (is_opaque, has_disk, invariants) = inspect(R::layers);
+        let (is_opaque, has_disk, invariants, probe_message_kinds) = inspect(R::layers);
         let mut entry = RegistryEntry {
             info: &R::INFO,
             family: NO_FAMILY,
@@ -102,13 +104,15 @@ impl RegistryEntry {
             operations: const {
                 match <R::Port as PortSpec>::Operation::KIND {
                     Kind::Choice(choices) | Kind::Variants(choices, _) => choices,
-                    _ => panic!("`PortSpec::Operation` must be an enum"),
+                    _ => panic!(
+                        "the operations of a port, or the requests of an `Interface`, must be an enum"
+                    ),
                 }
             },
             displays_operations: R::Port::DISPLAYS_OPERATIONS,
             payload_scope: R::Port::PAYLOAD_SCOPE,
             port_guarantees: R::Port::guarantees,
-            probe_message_kinds: message_kinds::<R::Message>,
+            probe_message_kinds,
             declared_message_kinds: None,
             type_marks: R::MARKS,
             selector: None,
@@ -145,6 +149,11 @@ impl RegistryEntry {
             reader.error(ErrorKind::Conflict, "", title, format!("rename the {noun}"));
         };
         for property in properties {
+            if !property.name.chars().all(|it| it.is_alphanumeric() || it == '_') {
+                let title = format!("assertions cannot name the property `{}`", property.name);
+                let help = "use only letters, digits and `_` in its name".to_owned();
+                reader.error(ErrorKind::Conflict, "", title, help);
+            }
             match self.property(property.name) {
                 Some(_) => report("property", property.name),
                 None => self.properties.push(*property),
@@ -231,6 +240,17 @@ impl RegistryEntry {
         selected.entry.selector = self.selector;
         selected.entry.family = self.family;
         Some(selected)
+    }
+
+    /// Returns the fault model that the protocol claims. A Rust state machine with stable storage is
+    /// meant to restart.
+    #[must_use]
+    pub fn fault_model(&self) -> FaultModel {
+        let has_own_disk = self.has_disk && !self.is_opaque && self.selector.is_none();
+        match self.info.fault_model {
+            FaultModel::CrashStop if has_own_disk => FaultModel::CrashRecovery,
+            model => model,
+        }
     }
 
     /// Returns the names of the workload operations.

@@ -1,6 +1,7 @@
 //! The settings of all versions of a protocol.
 
 use kernel::port_spec::{PortSpec, PropertySpec};
+use kernel::protocol_spec::Properties;
 
 use crate::protocol_spec::RunnableSpec;
 
@@ -26,7 +27,7 @@ impl<R: RunnableSpec> Versions<R> {
     pub(crate) fn properties(&self) -> Vec<PropertySpec<R::Port>> {
         let mut all = Vec::new();
         for version in self.all[..self.declared].iter().rev() {
-            append_missing(&mut all, version.properties());
+            append_missing(&mut all, Properties::collect(|it| version.properties(it)));
         }
         all
     }

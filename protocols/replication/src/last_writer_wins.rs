@@ -224,7 +224,6 @@ impl ProtocolSpec for LastWriterWinsSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = Register<Text>;
-    type Message = Update<Text>;
     type Links = FairLoss;
 
     fn fault_assumptions(&self, _: u32) -> FaultAssumptions {

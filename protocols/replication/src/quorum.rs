@@ -392,7 +392,6 @@ impl ProtocolSpec for QuorumRegisterSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = Register<Text, Atomic>;
-    type Message = QuorumMessage<Text>;
     type Links = Reliable;
 
     fn sample_operations(&self, _: &[Req<Self::Port>]) -> Option<&'static [Variation]> {

@@ -4,13 +4,12 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::ops::Range;
 
-use base::linearizability::SequentialSpec;
 use kernel::prelude::*;
 use kernel::property::Metric;
 
 use super::server_state::Idempotency;
 use super::{
-    Backends, CallPolicy, Capacity, Client, ExampleServices, FanOut, Message, Rpc, Server, Storage,
+    Backends, CallPolicy, Capacity, Client, ExampleServices, FanOut, Rpc, Server, Storage,
 };
 
 /// The settings of `RetryRpc`.
@@ -83,10 +82,6 @@ impl ProtocolSpec for RetryRpcSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = Rpc<ExampleServices>;
-    type Message = Message<
-        <ExampleServices as SequentialSpec>::Request,
-        <ExampleServices as SequentialSpec>::Reply,
-    >;
     type Links = FairLoss;
 
     fn expect_duplicates(&mut self) {

@@ -10,18 +10,16 @@ use kernel::property::Metric;
 use kernel::protocol_spec::Shorthand;
 use kernel::settings::{Named, SpannedText};
 use kernel::text::Text;
-use links::tcp::{Segment, Tcp, Tls};
+use links::tcp::{Tcp, Tls};
 use rpc::RetryRpcSettings;
-use rpc::layer::MessageOf;
 
 use super::framing::Framing;
 use super::graph::{Builder, ServiceList, SharedGraph};
 use super::instance::Instance;
-use super::message::Datagram;
 use super::program::BODY_MAX;
 use super::queue::QueueLayer;
 use super::settings::ServiceSettings;
-use crate::{Invoke, Rows, ServiceGraph};
+use crate::{Invoke, ServiceGraph};
 
 /// The name of the client that a graph gets if it declares none.
 const DEFAULT_CLIENT: &str = "client";
@@ -146,7 +144,6 @@ impl ProtocolSpec for ServicesSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = ServiceGraph;
-    type Message = Either<Datagram, Segment<MessageOf<Rows>>>;
     type Links = FairLoss;
 
     fn check(&self, operation: &dyn Reader, request: &Invoke) {

@@ -1,5 +1,7 @@
 //! Stable storage: state that survives a crash.
 //!
+//! [`Persisted`] stores one value. To write only the changes of a large value, implement [`Disk`].
+//!
 //! # Examples
 //!
 //! ```
@@ -37,7 +39,7 @@ use super::port::Payload;
 ///
 /// The driver owns the value. A protocol reads it once, at [`Boot`], and updates it with
 /// [`Effect::Persist`]. Each write is a barrier: later effects become visible only after the write
-/// is durable. Use `()` for a layer without stable storage.
+/// is durable. Use `()` for a layer without stable storage, and [`Persisted`] for one value.
 ///
 /// The value is serialized for storage snapshots and for recordings, which include the state that
 /// each node booted with.
@@ -46,8 +48,8 @@ use super::port::Payload;
 #[diagnostic::on_unimplemented(
     message = "`{Self}` does not implement `Disk`",
     label = "not a stable storage type",
-    note = "use `()` if the protocol persists nothing; otherwise add `impl Disk for {Self}` to \
-        define how writes are applied"
+    note = "use `Persisted<{Self}>` to store one value, `()` to store nothing, or add \
+        `impl Disk for {Self}` to define how writes are applied"
 )]
 pub trait Disk:
     Clone + Default + Eq + Hash + Debug + Serialize + DeserializeOwned + 'static
@@ -72,6 +74,21 @@ impl Disk for () {
 
     fn apply(&mut self, write: Never) {
         match write {}
+    }
+}
+
+/// Stable storage for one value, which each write replaces.
+///
+/// With `type Disk = Persisted<u64>`, a node calls `fx.persist(7)`, and reads `boot.disk.0` after a
+/// restart. Several fields fit in a struct with `#[payload]` and `#[derive(Default)]`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Persisted<T>(pub T);
+
+impl<T: Payload + Default> Disk for Persisted<T> {
+    type Write = T;
+
+    fn apply(&mut self, write: T) {
+        self.0 = write;
     }
 }
 

@@ -13,6 +13,7 @@ pub mod either;
 pub mod env;
 pub mod histogram;
 pub mod id;
+pub mod interface;
 pub mod interposer;
 pub mod invariant;
 pub mod message_kinds;

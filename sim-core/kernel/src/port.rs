@@ -169,31 +169,38 @@ impl<M: Display> Display for Arrival<M> {
 /// §2.4).
 pub struct Link<M, Q>(PhantomData<fn() -> (M, Q)>);
 
-// These traits are implemented by hand. Derived impls would add bounds on `M` and `Q`, and compiler
-// errors about a message type would then point here.
-impl<M, Q> Clone for Link<M, Q> {
-    fn clone(&self) -> Self {
-        Link(PhantomData)
-    }
-}
+/// Implements the supertraits of [`Port`] for a marker with two type parameters. A derive would add
+/// bounds on the parameters, and the compiler would then not suggest `#[payload]` for them.
+macro_rules! impl_marker_traits {
+    ($port:ident) => {
+        impl<A, B> Clone for $port<A, B> {
+            fn clone(&self) -> Self {
+                $port(PhantomData)
+            }
+        }
 
-impl<M, Q> Debug for Link<M, Q> {
-    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
-        f.write_str("Link")
-    }
-}
+        impl<A, B> core::fmt::Debug for $port<A, B> {
+            fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+                f.write_str(stringify!($port))
+            }
+        }
 
-impl<M, Q> PartialEq for Link<M, Q> {
-    fn eq(&self, _: &Self) -> bool {
-        true
-    }
-}
+        impl<A, B> PartialEq for $port<A, B> {
+            fn eq(&self, _: &Self) -> bool {
+                true
+            }
+        }
 
-impl<M, Q> Eq for Link<M, Q> {}
+        impl<A, B> Eq for $port<A, B> {}
 
-impl<M, Q> Hash for Link<M, Q> {
-    fn hash<H: core::hash::Hasher>(&self, _: &mut H) {}
+        impl<A, B> core::hash::Hash for $port<A, B> {
+            fn hash<H: core::hash::Hasher>(&self, _: &mut H) {}
+        }
+    };
 }
+pub(crate) use impl_marker_traits;
+
+impl_marker_traits!(Link);
 
 impl<M: Payload, Q: Guarantee> Port for Link<M, Q> {
     type Request = Transmit<M>;

@@ -4,7 +4,7 @@ use super::canonical::digest;
 use super::id::NodeId;
 use super::overlay::Overlay;
 use super::port::Port;
-use super::property::{Metric, Moment, Observation, Property, PropertyInfo, PropertyKind};
+use super::property::{Metric, Moment, Observation, Property, PropertyInfo};
 use super::settings::Variation;
 use super::settings::metadata::ParameterType;
 use super::time::SimDuration;
@@ -15,8 +15,8 @@ use crate::text::Text;
 #[diagnostic::on_unimplemented(
     message = "the port `{Self}` cannot be used in scenarios",
     label = "this port does not implement `PortSpec`",
-    note = "use a port of a protocol family, such as `MulticastPort<Text, Reliable>`, or declare \
-        the operations, properties and metrics of a custom port with `impl PortSpec for {Self}`"
+    note = "use `Interface<Request, Output>` for your own requests, or a port of a protocol family \
+        such as `MulticastPort<Text, Reliable>`, or add `impl PortSpec for {Self}`"
 )]
 pub trait PortSpec: Port<Request: Send + Sync> {
     /// The workload operations: an enum with `#[derive(Settings)]`, whose docstrings are the help
@@ -232,7 +232,8 @@ pub trait Explainer<P: Port> {
 /// A function that creates a property checker for a cluster with the given overlay.
 pub type CheckerFactory<P> = dyn Fn(&Overlay) -> Box<dyn Property<P>>;
 
-/// A property of a port and its checker.
+/// A property and its checker. [`Properties`](crate::protocol_spec::Properties) creates one from a
+/// closure.
 pub struct PropertySpec<P: Port> {
     /// The property's name, kind and description.
     pub info: PropertyInfo,
@@ -241,24 +242,6 @@ pub struct PropertySpec<P: Port> {
 }
 
 impl<P: Port> PropertySpec<P> {
-    /// Declares a safety property, asserted as `always name`.
-    pub fn safety<J: Property<P> + 'static>(
-        name: &'static str,
-        description: &'static str,
-        checker: impl Fn(&Overlay) -> J + 'static,
-    ) -> PropertySpec<P> {
-        PropertySpec::new(PropertyInfo::new(name, PropertyKind::Safety, description), checker)
-    }
-
-    /// Declares a liveness property, asserted as `eventually name within 1s`.
-    pub fn liveness<J: Property<P> + 'static>(
-        name: &'static str,
-        description: &'static str,
-        checker: impl Fn(&Overlay) -> J + 'static,
-    ) -> PropertySpec<P> {
-        PropertySpec::new(PropertyInfo::new(name, PropertyKind::Liveness, description), checker)
-    }
-
     /// Declares a property from its metadata and a function that creates its checker.
     pub fn new<J: Property<P> + 'static>(
         info: PropertyInfo,

@@ -17,7 +17,8 @@ use metadata::{Parameter, Value};
 /// A group of parameters and marks. Implement this trait with `#[derive(Settings)]`.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` does not declare its parameters",
-    note = "add `#[derive(Settings)]` to the type definition"
+    note = "add `#[derive(Settings)]` to the type definition",
+    note = "in a variant, give the field a name and a docstring, as in `Put {{ key: {Self} }}`"
 )]
 pub trait Settings: Sized {
     /// The marks that the protocol can emit.

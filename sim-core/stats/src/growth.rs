@@ -141,6 +141,13 @@ impl Growth {
         let law = PowerLaw::fit(points)?;
         // A relative error needs a positive value.
         means.retain(|(x, y)| *x > 0.0 && *y > 0.0);
+        if !is_random && means.iter().all(|(_, y)| *y == means[0].1) {
+            return Some(Growth::Fit(Fit {
+                form: Form::Constant,
+                factor: means[0].1,
+                offset: 0.0,
+            }));
+        }
         let variance = relative_variances.iter().sum::<f64>() / to_f64(relative_variances.len());
         // Without noise, even a slight rise at every step is a trend.
         let rises = !is_random && means.is_sorted_by(|a, b| a.1 < b.1);
@@ -302,6 +309,11 @@ mod tests {
         assert_eq!(describe(&SIZES, |n| 10.0 / n), "fit: scales like n^-1.00");
         assert_eq!(describe(&[100.0, 101.0, 102.0, 103.0], f64::sqrt), "fit: scales like n^0.50");
         assert_eq!(describe(&SIZES[..1], f64::sqrt), "");
+    }
+
+    #[test]
+    fn equal_costs_are_constant_at_few_sizes() {
+        assert_eq!(describe(&SIZES[..3], |_| 7.0 / 3.0), "fit: constant, about 2.33");
     }
 
     /// Maekawa's algorithm needs 12, 18 and 30 messages at these sizes, but grows with √n.

@@ -45,7 +45,6 @@ impl ProtocolSpec for Relay {
         ..ProtocolInfo::new("Relay", "reliable multicast by relaying each new message")
     };
     type Port = MulticastPort<Text, Reliable>;
-    type Message = Message;
     type Links = Reliable;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

@@ -35,7 +35,6 @@ macro_rules! stubs {
             impl ProtocolSpec for $name {
                 const INFO: ProtocolInfo = ProtocolInfo::new(stringify!($name), "");
                 type Port = $port;
-                type Message = u32;
                 type Links = FairLoss;
 
                 fn layers(self, _: NodeId) -> impl Layers<Self> {

@@ -12,21 +12,6 @@ mod acked;
 mod embed;
 #[path = "../../tour/failover.rs"]
 mod failover;
-#[path = "../../tour/tickets.rs"]
-mod tickets;
-
-/// Shows how a user's crate can write a snapshot test for its own scenario.
-#[test]
-fn custom_protocol_runs_in_a_scenario() {
-    for run in runs(
-        &tickets::registry(),
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("../tour/tickets.ron"),
-    ) {
-        insta::with_settings!({ omit_expression => true }, {
-            insta::assert_snapshot!(run.title().replace('/', "."), run.snapshot());
-        });
-    }
-}
 
 /// The code in the guide matches the code tested here.
 #[test]
@@ -34,14 +19,12 @@ fn guide_matches_its_sources() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let read =
         |file: &str| fs::read_to_string(root.join(file)).expect("the file should be readable");
-    for (page, example) in [("custom-ports.md", "tickets"), ("scripted-tests.md", "failover")] {
-        for extension in ["rs", "ron"] {
-            let text = read(&format!("tour/{example}.{extension}")).replace("../tour/", "tests/");
-            assert!(
-                read(&format!("../docs/{page}")).contains(text.trim_end()),
-                "{page} does not match {example}.{extension}"
-            );
-        }
+    for extension in ["rs", "ron"] {
+        let text = read(&format!("tour/failover.{extension}")).replace("../tour/", "tests/");
+        assert!(
+            read("../docs/scripted-tests.md").contains(text.trim_end()),
+            "scripted-tests.md does not match failover.{extension}"
+        );
     }
 }
 
@@ -65,17 +48,19 @@ fn protocol_tutorial_works() {
 }
 
 #[test]
-fn layering_tutorial_quotes_its_template() {
+fn tutorials_quote_their_templates() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let read = |file: &str| {
         fs::read_to_string(root.join(file))
             .expect("the file should be readable")
             .replace("\r\n", "\n")
     };
-    let page = read("docs/tutorial-layers.md");
-    let template = read("cli/commands/template/ports/consensus/lib.rs");
-    for block in page.split("```rust\n").skip(1).filter_map(|it| it.split("```").next()) {
-        assert!(template.contains(block), "the template lacks:\n{block}");
+    for (page, port) in [("tutorial-layers", "consensus"), ("custom-ports", "custom")] {
+        let page = read(&format!("docs/{page}.md"));
+        let template = read(&format!("cli/commands/template/ports/{port}/lib.rs"));
+        for block in page.split("```rust\n").skip(1).filter_map(|it| it.split("```").next()) {
+            assert!(template.contains(block), "the template lacks:\n{block}");
+        }
     }
 }
 

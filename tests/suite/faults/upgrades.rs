@@ -50,7 +50,6 @@ impl Protocol for Announcer {
 impl ProtocolSpec for Announcer {
     const INFO: ProtocolInfo = ProtocolInfo::new("Announcer", "outputs its settings");
     type Port = MulticastPort<Text, BestEffort>;
-    type Message = Text;
     type Links = FairLoss;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

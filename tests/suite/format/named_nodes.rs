@@ -9,7 +9,8 @@ use format::{
 use kernel::port_spec::{PortSpec, PropertySpec};
 use kernel::prelude::*;
 use kernel::property::{
-    CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Violation,
+    CheckResult, Measurement, Metric, Moment, Observation, Property, PropertyInfo, PropertyKind,
+    RunEnd, Violation,
 };
 use kernel::protocol_spec::{MetricLabels, Shorthand};
 use kernel::settings::{Named, SpannedText};
@@ -62,7 +63,6 @@ impl ProtocolSpec for Services {
         ..ProtocolInfo::new("Services", "ignores requests")
     };
     type Port = Calls;
-    type Message = u32;
     type Links = FairLoss;
 
     fn roles(&self) -> Roles {
@@ -123,7 +123,9 @@ impl PortSpec for Calls {
     }
 
     fn properties() -> Vec<PropertySpec<Calls>> {
-        vec![PropertySpec::safety("no_crash", "", |_| NoCrash)]
+        vec![PropertySpec::new(PropertyInfo::new("no_crash", PropertyKind::Safety, ""), |_| {
+            NoCrash
+        })]
     }
 
     fn labeled_observer(

@@ -61,7 +61,6 @@ impl ProtocolSpec for Recorder {
         ..ProtocolInfo::new("Recorder", "records samples")
     };
     type Port = MulticastPort<Text, BestEffort>;
-    type Message = Text;
     type Links = FairLoss;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

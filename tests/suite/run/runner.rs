@@ -84,7 +84,6 @@ macro_rules! buggy {
                 ..ProtocolInfo::DEFAULT
             };
             type Port = MulticastPort<Text, BestEffort>;
-            type Message = Text;
             type Links = FairLoss;
 
             fn layers(self, _: NodeId) -> impl Layers<Self> {
@@ -125,7 +124,6 @@ fn an_invalid_default_is_a_diagnostic() {
     impl ProtocolSpec for InvalidDefault {
         const INFO: ProtocolInfo = Panics::INFO;
         type Port = MulticastPort<Text, BestEffort>;
-        type Message = Text;
         type Links = FairLoss;
 
         fn layers(self, _: NodeId) -> impl Layers<Self> {
@@ -156,7 +154,6 @@ fn chaos_injects_only_supported_faults() {
             ..Panics::INFO
         };
         type Port = MulticastPort<Text, BestEffort>;
-        type Message = Text;
         type Links = FairLoss;
 
         fn layers(self, _: NodeId) -> impl Layers<Self> {

@@ -113,7 +113,6 @@ impl Protocol for SlowRecovery {
 impl ProtocolSpec for SlowRecovery {
     const INFO: ProtocolInfo = ProtocolInfo::new("SlowRecovery", "a test protocol");
     type Port = MulticastPort<Text, BestEffort>;
-    type Message = Text;
     type Links = FairLoss;
 
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {

@@ -4,10 +4,11 @@ use std::convert::Infallible;
 
 use clap::Args;
 use format::MetricSyntax;
+use frontend::error::Error;
 use viz::results::{ChartKind, ChartSpec, PASSED, Results, charts};
 use viz::{Chart, Scale};
 
-use crate::error::Error;
+use crate::errors::results_error;
 
 /// Options for the chart of a sweep.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
@@ -91,7 +92,7 @@ impl ChartArgs {
     pub fn charts(&self, sweeps: &[Results]) -> Result<Vec<Chart>, Error> {
         let mut panels = Vec::new();
         for spec in self.specs() {
-            panels.extend(charts(sweeps, &spec)?);
+            panels.extend(charts(sweeps, &spec).map_err(results_error)?);
         }
         Ok(panels)
     }

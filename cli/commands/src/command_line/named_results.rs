@@ -3,14 +3,14 @@
 use std::path::Path;
 
 use format::Trust;
+use frontend::console::Console;
+use frontend::error::Error;
 use registry::Registry;
 
 use super::Command;
 use crate::args::chart::ChartArgs;
 use crate::commands;
 use crate::commands::sweep::{measure_for_chart, sweep_for_chart};
-use crate::error::Error;
-use crate::output::console::Console;
 use crate::saved::results::results_dir;
 
 /// Runs the scenarios that a command names in place of results, and replaces each name with the
@@ -50,7 +50,7 @@ pub(super) fn run_named_scenarios(
     let mut has_swept = false;
     for (name, dir) in &mut names {
         let file = Path::new(name.as_str());
-        let results = match (crate::files::is_scenario(registry, name), &chart) {
+        let results = match (frontend::files::is_scenario(registry, name), &chart) {
             (true, Some(chart)) if is_sweep => {
                 Some(sweep_for_chart(out, registry, received, root, file, chart)?)
             }

@@ -6,16 +6,15 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
+use frontend::console::Console;
+use frontend::error::Error;
+use frontend::exit::Exit;
+use frontend::shell::shell_quote;
 use history_checker::{
     HistoryReport, InitialValue, Isolation, IsolationVerdict, TransactionReport,
 };
 use kernel::summary::pluralize;
 use registry::Registry;
-
-use crate::error::Error;
-use crate::exit::Exit;
-use crate::output::console::Console;
-use crate::shell::shell_quote;
 
 /// Arguments of `stormglass check-history`.
 #[derive(Clone, Debug, Args)]

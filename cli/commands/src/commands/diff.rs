@@ -5,16 +5,16 @@ use std::path::PathBuf;
 use clap::Args;
 use engine::trace::{Trace, TraceEvent, first_difference};
 use format::Trust;
+use frontend::console::{Console, Style, sanitize};
+use frontend::error::Error;
+use frontend::exit::Exit;
+use frontend::shell::{program_name, shell_quote};
 use kernel::id::NodeId;
 use playground::LoadedRun;
 use registry::Registry;
 
-use crate::error::Error;
-use crate::exit::Exit;
-use crate::output::console::{Console, Style, sanitize};
 use crate::output::event::format_event;
 use crate::saved::viewer::{Part, load_run};
-use crate::shell::{program_name, shell_quote};
 
 /// Arguments of `stormglass diff`.
 #[derive(Clone, Debug, Args)]

@@ -6,21 +6,24 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use engine::sim::Bounds;
 use format::{Scenario, Sources, Trust};
+use frontend::console::Console;
+use frontend::error::Error;
+use frontend::exit::Exit;
+use frontend::exploration::explore_and_report;
+use frontend::files::{self, ScenarioFile};
+use frontend::interrupt;
+use frontend::minimize::{failures_dir, scenario_dir};
+use frontend::overrides::OverrideArgs;
+use frontend::plan::{PlannedRun, plan_runs, print_diagnostic};
 use kernel::time::SimDuration;
 use registry::Registry;
 use run::storage::{OutputPath, run_directory};
 use search::{ExploreOptions, default_bounds};
 
-use crate::args::{OverrideArgs, parse_duration, parse_size};
-use crate::error::Error;
-use crate::exit::Exit;
-use crate::files::{self, ScenarioFile};
-use crate::interrupt;
-use crate::output::console::Console;
-use crate::plan::{PlannedRun, plan_runs, print_diagnostic};
+use crate::args::{parse_duration, parse_size};
 use crate::runner::RunnerArgs;
-use crate::runner::exploration::explore_and_report;
-use crate::runner::minimize::{failures_dir, save_and_run, scenario_dir};
+use crate::runner::save_and_run;
+use crate::signals;
 
 /// Arguments of `stormglass explore`.
 #[derive(Clone, Debug, Args)]
@@ -131,7 +134,7 @@ pub fn explore(
     if planned.is_empty() {
         return Err(files::nothing_to_check(&paths));
     }
-    interrupt::install_handler();
+    signals::install_handler();
     let time_limit = args.time_limit.map(|limit| Duration::from_nanos(limit.as_nanos()));
     let deadline = time_limit.and_then(|limit| Instant::now().checked_add(limit));
     let mut exit = Exit::Success;

@@ -5,13 +5,13 @@ use std::iter::once;
 
 use clap::{Args, ValueEnum};
 use comfy_table::{ColumnConstraint, ContentArrangement, Table, Width, presets};
+use frontend::console::Console;
+use frontend::error::Error;
+use frontend::exit::Exit;
 use registry::{Registry, marks};
 
 use crate::args::export_format::ExportFormat;
-use crate::error::Error;
-use crate::exit::Exit;
 use crate::output::catalog::{PropertyListing, describe_protocol, property_listings};
-use crate::output::console::Console;
 use crate::output::reference::Reference;
 
 /// Arguments of `stormglass list`.
@@ -65,7 +65,8 @@ pub fn list(out: Console, registry: &Registry, args: &ListArgs) -> Result<Exit, 
     let verbose = args.verbose;
     let layout = TableLayout {
         // Output that is not a terminal is never truncated.
-        width: out.width().unwrap_or(if verbose { WIDTH } else { u16::MAX }),
+        width: terminal_size::terminal_size_of(std::io::stdout())
+            .map_or(if verbose { WIDTH } else { u16::MAX }, |(width, _)| width.0),
         wrap: verbose,
     };
     let text = match args.category {

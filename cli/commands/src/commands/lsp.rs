@@ -9,13 +9,12 @@ use std::ops::Range;
 
 use format::editor::LanguageService;
 use format::{Overrides, Severity, validate};
+use frontend::error::Error;
+use frontend::exit::Exit;
 use lsp_server::{ErrorCode, Message, Notification, Request, Response};
 use percent_encoding::percent_decode_str;
 use registry::Registry;
 use serde_json::{Value, json};
-
-use crate::error::Error;
-use crate::exit::Exit;
 
 /// Values of the protocol's enumerations.
 const SYNC_FULL_TEXT: u8 = 1;

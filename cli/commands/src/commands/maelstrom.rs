@@ -6,6 +6,12 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum, value_parser};
 use format::Trust;
+use frontend::console::Console;
+use frontend::error::Error;
+use frontend::exit::Exit;
+use frontend::overrides::{OverrideArgs, Seed};
+use frontend::plan::check_executable;
+use frontend::shell::{program_name, shell_quote};
 use programs::Mode;
 use programs::maelstrom::{Topology, Workload};
 use registry::Registry;
@@ -14,13 +20,8 @@ use run::storage::OutputPath;
 use super::run::{RunArgs, run};
 use super::trace::{TraceArgs, trace};
 use crate::args::event_filter::EventFilter;
-use crate::args::{OverrideArgs, Seed, one_of};
-use crate::error::Error;
-use crate::exit::Exit;
-use crate::output::console::Console;
-use crate::plan::check_executable;
+use crate::args::one_of;
 use crate::runner::RunnerArgs;
-use crate::shell::{program_name, shell_quote};
 
 /// The time that a system has to recover and to converge, in seconds.
 const RECOVERY_SECONDS: u64 = 10;
@@ -254,7 +255,7 @@ pub fn maelstrom(out: Console, registry: &Registry, args: &MaelstromArgs) -> Res
             break;
         }
     }
-    let runs_flag = crate::output::run_report::runs_flag(&args.runs_dir);
+    let runs_flag = frontend::run_report::runs_flag(&args.runs_dir);
     match exit {
         _ if args.mode.1.effective() == Mode::RealTime => (),
         Exit::Success => out.print(format_args!(

@@ -13,6 +13,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use clap::Args;
+use frontend::error::Error;
+use frontend::exit::Exit;
+use frontend::overrides::OverrideArgs;
+use frontend::testing::{RemoteScript, ScenarioSource, run_script};
 use kernel::canonical::digest;
 use kernel::id::NodeId;
 use kernel::port_spec::Correlation;
@@ -28,11 +32,7 @@ use search::script::{FaultHandle, ScriptError, Session};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::args::OverrideArgs;
-use crate::error::Error;
-use crate::exit::Exit;
 use crate::output::terminal::StandardStreams;
-use crate::testing::{ScenarioSource, run_script};
 
 /// Arguments of `stormglass script`.
 #[derive(Clone, Debug, Args)]
@@ -90,15 +90,11 @@ struct TestFailure {
 pub fn serve(registry: &Registry, args: &ScriptArgs) -> Result<Exit, Error> {
     let seeds: Vec<u64> = serde_json::from_str(&StandardStreams.read_line())
         .map_err(|it| Error::usage(format!("invalid seeds: {it}")))?;
-    let source = ScenarioSource {
-        path: args.file.clone(),
-        overrides: args.overrides.clone(),
-        runs_dir: args.runs_dir.clone(),
-        rerun: args.rerun.clone(),
-        terminal: Some(Arc::new(ClientTerminal)),
-    };
+    let source =
+        ScenarioSource::new(&args.file).overrides(args.overrides.clone()).output(&args.runs_dir);
+    let remote = RemoteScript { terminal: Arc::new(ClientTerminal), rerun: args.rerun.clone() };
     let mut script = |session: &mut Session| Server::new(&args.runs_dir).serve(session);
-    match run_script(registry, &source, &mut seeds.into_iter(), &mut script) {
+    match run_script(registry, &source, Some(&remote), &mut seeds.into_iter(), &mut script) {
         Ok(report) => {
             let mut notes = NoteCounts::default();
             for search in &report.searches {

@@ -9,15 +9,15 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum};
 use engine::trace::clocks::{LamportTimestamp, LogicalTimestamp, VectorTimestamp, timestamps};
 use engine::trace::{Trace, TraceEvent, causes};
+use frontend::console::{Console, sanitize};
+use frontend::error::Error;
+use frontend::exit::Exit;
 use registry::Registry;
 use run::storage::run_directory::{self, open_trace};
 use run::storage::trace::TraceHeader;
 
 use crate::args::event_filter::EventFilter;
 use crate::build_id::note_if_other_build;
-use crate::error::Error;
-use crate::exit::Exit;
-use crate::output::console::{Console, sanitize};
 use crate::output::event::format_event;
 use crate::saved::directory::inspect_scenario;
 use crate::saved::trace::{load_trace, missing_event, stream_trace};

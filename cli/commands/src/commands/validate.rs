@@ -7,13 +7,12 @@ use format::{
     Overrides, Severity, Trust, render_diagnostic, render_diagnostic_json, render_diagnostic_line,
     validate as check,
 };
+use frontend::console::Console;
+use frontend::error::Error;
+use frontend::exit::Exit;
+use frontend::files::{self, ScenarioFile};
+use frontend::plan::diagnostic_style;
 use registry::Registry;
-
-use crate::error::Error;
-use crate::exit::Exit;
-use crate::files::{self, ScenarioFile};
-use crate::output::console::Console;
-use crate::plan::diagnostic_style;
 
 /// Arguments of `stormglass validate`.
 #[derive(Clone, Debug, Args)]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use format::confidentiality;
+use format::{confidentiality, with_default_settings};
 use kernel::property::{PropertyInfo, PropertyKind};
 use registry::{Registry, RegistryEntry};
 use run::report::wrap;
@@ -12,6 +12,7 @@ use crate::output::reference::Reference;
 /// Describes one protocol: its main settings, operations and properties. A verbose description has
 /// all settings, and also the layers, metrics and marks.
 pub fn describe_protocol(entry: &RegistryEntry, reference: &Reference, is_verbose: bool) -> String {
+    let entry = with_default_settings(entry);
     let info = entry.info;
     let path = format!("scenario.protocol.{}", info.name);
     let mut title = format!("{}: {}", info.name, info.description);
@@ -30,7 +31,7 @@ pub fn describe_protocol(entry: &RegistryEntry, reference: &Reference, is_verbos
     let mut facts = vec![
         ("operations", Vec::from_iter(operations).join(", ")),
         ("properties", Vec::from_iter(entry.properties.iter().map(|it| it.name)).join(", ")),
-        ("faults", info.fault_model.name().to_owned()),
+        ("faults", entry.fault_model().name().to_owned()),
     ];
     if is_verbose {
         facts.push(("layers", info.layers.join(" over ")));
@@ -78,7 +79,7 @@ impl PropertyListing {
 pub fn property_listings(registry: &Registry) -> Vec<PropertyListing> {
     let mut listings: BTreeMap<(&str, &str), PropertyListing> = BTreeMap::new();
     for entry in registry.entries() {
-        let mut properties = entry.properties.clone();
+        let mut properties = with_default_settings(entry).properties;
         if properties.iter().all(|info| info.name != confidentiality::INFO.name) {
             properties.push(confidentiality::INFO);
         }

@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
+use frontend::console::Console;
+use frontend::error::Error;
 use run::storage::OutputPath;
 use viz::{Chart, Theme};
 
-use crate::error::Error;
-use crate::output::console::Console;
 use crate::output::write::write_file;
 
 /// Pixels per chart unit in a PNG, for high-density screens and print.

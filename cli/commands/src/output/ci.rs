@@ -5,18 +5,21 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use clap::Args;
-use format::{SourceSpan, Sources};
+use format::Sources;
+use frontend::console::{Console, sanitize};
+use frontend::error::Error;
+use frontend::exit::Exit;
+use frontend::files::ScenarioFile;
+use frontend::overrides::OverrideArgs;
+use frontend::plan::{InvalidFile, Location, Messages, PlannedRun, diagnostic_style, read_runs};
+use frontend::run_report::render_footer;
 use quick_xml::Writer;
 use quick_xml::events::{BytesDecl, BytesText, Event};
+use registry::Registry;
 use run::Verdict;
 use run::report::RunReport;
 use run::storage::OutputPath;
-use serde::{Deserialize, Serialize};
 
-use crate::error::Error;
-use crate::exit::Exit;
-use crate::output::console::{Console, sanitize};
-use crate::output::run_report::render_footer;
 use crate::output::write::is_safe_to_overwrite;
 
 /// Options that request reports for a CI system.
@@ -86,24 +89,27 @@ pub struct Annotation {
     pub message: String,
 }
 
-/// A line in a scenario file.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Location {
-    pub file: String,
-    /// Line number, starting at 1.
-    pub line: usize,
-}
-
-impl Location {
-    /// Returns the location of `span`, or `None` if it is in stdin or in an option such as
-    /// `--expect`.
-    pub fn of(sources: &Sources, span: SourceSpan) -> Option<Location> {
-        let file = sources.name(span.source);
-        (file != "-").then_some(Location { file: file.to_owned(), line: sources.line(span)? })
-    }
-}
-
 impl CiArgs {
+    /// Like [`plan_runs`](frontend::plan::plan_runs), but also writes the errors in the scenarios
+    /// to the reports.
+    pub fn plan_runs(
+        &self,
+        out: Console,
+        registry: &Registry,
+        files: &[ScenarioFile],
+        overrides: &OverrideArgs,
+    ) -> Result<(Sources, Vec<PlannedRun>), Error> {
+        let mut messages = Messages::default();
+        let result = read_runs(registry, files, overrides, diagnostic_style(out), &mut messages);
+        messages.print(out);
+        if !messages.invalid.is_empty() {
+            let case =
+                |(file, location, title): InvalidFile| TestCase::invalid(&file, location, title);
+            self.publish(out, &Vec::from_iter(messages.invalid.into_iter().map(case)))?;
+        }
+        result
+    }
+
     /// Writes the requested reports.
     pub fn publish(&self, out: Console, cases: &[TestCase]) -> Result<(), Error> {
         _ = self.published.set(());

@@ -1,8 +1,7 @@
 //! Trace events as lines of colored text.
 
 use engine::trace::{Trace, TraceEvent, TraceEventKind, text};
-
-use crate::output::console::{Console, Style, sanitize};
+use frontend::console::{Console, Style, sanitize};
 
 /// Formats one event in the color of its kind.
 pub fn format_event(out: Console, trace: &Trace, trace_event: &TraceEvent) -> String {

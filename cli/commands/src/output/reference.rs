@@ -1,9 +1,8 @@
 //! Reference documentation for scenario fields, as printed by `explain` and `list`.
 
 use format::{FaultEnd, FaultStart, FieldDoc, describe, fault_kinds};
+use frontend::console::wrap_words;
 use registry::Registry;
-
-use crate::output::console::wrap_words;
 
 /// Line width, in columns.
 const WIDTH: usize = 100;

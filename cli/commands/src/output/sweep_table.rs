@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 
 use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
+use frontend::console::{Console, Style};
+use frontend::exit::Exit;
 use kernel::summary::pluralize;
 use registry::metrics::{
     BACKGROUND_SENDS, LINK_OVERHEAD, MESSAGES_PER_REQUEST, MESSAGES_PER_SECOND, WORKLOAD_SENDS,
@@ -14,9 +16,6 @@ use sweep::{
     UnmetAssertion, group_by_point, group_by_series,
 };
 use viz::Unit;
-
-use crate::exit::Exit;
-use crate::output::console::{Console, Style};
 
 /// Maximum number of rows.
 const MAX_POINTS: usize = 60;

@@ -4,12 +4,11 @@ use std::fs::{self, File};
 use std::io::Read;
 use std::path::Path;
 
+use frontend::console::Console;
+use frontend::error::Error;
 use run::storage::OutputPath;
 use run::storage::bundle::MANIFEST_FILE;
 use viz::export::{csv, shiviz};
-
-use crate::error::Error;
-use crate::output::console::Console;
 
 /// Signatures of the files that Stormglass writes: a prefix, and a marker near the start.
 const SIGNATURES: [(&[u8], &[u8]); 14] = [

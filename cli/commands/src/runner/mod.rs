@@ -1,9 +1,5 @@
 //! Executes planned runs, prints their reports and saves them. Used by `run` and `check`.
 
-pub(crate) mod budget;
-pub(crate) mod exploration;
-pub(crate) mod minimize;
-pub(crate) mod observer;
 mod snapshot;
 
 use std::borrow::Cow;
@@ -15,6 +11,17 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use engine::sim::StopReason;
 use format::{Scenario, Sources, TraceLevel as Level, format_size};
+use frontend::console::Console;
+use frontend::error::Error;
+use frontend::exit::Exit;
+use frontend::interrupt;
+use frontend::minimize::{self, SavedScenario};
+use frontend::overrides::OverrideArgs;
+use frontend::plan::{self, PlannedRun};
+use frontend::progress::Progress;
+use frontend::run_report::run_without_saving;
+use frontend::run_report::{self, RunName, render_footer};
+use frontend::shell::{program_name, shell_join, shell_quote};
 use kernel::property::MetricUnit;
 use kernel::protocol_spec::Terminal;
 use run::report::{Document, Note, Parts, RunReport};
@@ -22,20 +29,13 @@ use run::storage::OutputPath;
 use run::storage::run_directory::{self, RunFiles, SavedRun, TraceFile};
 use run::storage::trace::TraceHeader;
 use run::{Run, RunOptions, Verdict};
+use search::{MinimizedScenario, ScenarioLoader};
 
-use crate::args::{OverrideArgs, parse_size};
+use crate::args::parse_size;
 use crate::build_id::build_id;
-use crate::error::Error;
-use crate::exit::Exit;
-use crate::interrupt;
 use crate::output::ci::{Annotation, CiArgs, TestCase};
-use crate::output::console::Console;
-use crate::output::progress::Progress;
-use crate::output::run_report::{self, RunName, render_footer};
 use crate::output::sweep_table::format_number;
-use crate::plan::{self, PlannedRun};
 use crate::saved::bundle::report_fingerprint_match;
-use crate::shell::{program_name, shell_join, shell_quote};
 
 /// Options that control how runs are executed, reported and saved.
 #[derive(Clone, Debug, Args)]
@@ -408,9 +408,43 @@ fn format_metric(scenario: &Scenario, run: &Run, metric: &format::MetricExpr) ->
     }
 }
 
-/// Runs a scenario without writing a run directory, and returns its report.
-pub fn run_without_saving(sources: &Sources, scenario: &Scenario) -> RunReport {
-    RunReport::new(sources, scenario, &run::run(scenario, RunOptions::default()))
+/// Saves a minimized scenario, runs it and prints its report without a verdict. The run becomes
+/// `latest`. Also returns the file's path.
+pub fn save_and_run(
+    out: Console,
+    loader: ScenarioLoader<'_>,
+    dir: &OutputPath,
+    minimized: &MinimizedScenario,
+    args: &RunnerArgs,
+) -> Result<(Exit, String), Error> {
+    let SavedScenario { path, files, text, write_result, sources, planned } =
+        minimize::save(loader, dir, minimized);
+    if !out.is_for_test() {
+        out.print(format_args!("{text}\n"));
+    }
+    let mut exit = Exit::Success;
+    match planned {
+        // The report of a saved run refers to the file, so the file must exist.
+        Some(planned) if write_result.is_err() => {
+            let report = run_without_saving(&sources, &planned.scenario);
+            out.print(run_report::render(out, &report, None, None, Parts::Evidence));
+        }
+        Some(mut planned) => {
+            planned.reproduce_command =
+                Some(format!("{} run {}", program_name(), shell_quote(&path)));
+            let args = RunnerArgs { counterexample_files: Some(files), ..args.clone() };
+            let run_exit = run_all(out, &args, &OverrideArgs::default(), &sources, &[planned]);
+            // A minimized scenario is expected to fail, so only I/O errors and nondeterminism
+            // affect the exit status.
+            if matches!(run_exit, Exit::Io | Exit::Nondeterminism) {
+                exit = run_exit;
+            }
+        }
+        None if write_result.is_ok() => out.print(render_footer(&files)),
+        None => (),
+    }
+    write_result.map_err(Error::io)?;
+    Ok((exit, path))
 }
 
 /// Runs a scenario without explanations, and streams its trace to a file. With

@@ -4,12 +4,11 @@ use std::path::Path;
 use std::{fs, io};
 
 use format::Scenario;
+use frontend::error::Error;
+use frontend::plan::PlannedRun;
 use run::report::{RunReport, SnapshotMismatch};
 use run::snapshot::{END_OF_TRACE, Snapshot, stored_line, trace_lines};
 use run::storage::OutputPath;
-
-use crate::error::Error;
-use crate::plan::PlannedRun;
 
 /// Compares a run with its stored snapshot, or stores the run if `update` is set. Returns the
 /// status of the file, unless they differ, in which case the `report` fails.

@@ -6,6 +6,11 @@ use std::time::Duration;
 
 use engine::trace::format_fingerprint;
 use format::{TraceLevel as Level, Trust};
+use frontend::console::Console;
+use frontend::error::Error;
+use frontend::plan::require_program;
+use frontend::run_report;
+use frontend::shell::{program_name, shell_quote};
 use registry::Registry;
 use run::report::RunReport;
 use run::storage::bundle::{BundleManifest, has_recordings, is_bundle, read_manifest, unpack};
@@ -15,13 +20,8 @@ use run::storage::{OutputPath, run_directory};
 use run::{RunOptions, diagnose, evaluate, evaluate_into};
 
 use crate::build_id::build_id;
-use crate::error::Error;
-use crate::output::console::Console;
-use crate::output::run_report;
-use crate::plan::require_program;
 use crate::saved::directory::load_scenario;
 use crate::saved::report::fingerprint_in;
-use crate::shell::{program_name, shell_quote};
 
 /// Re-executes the run in a bundle before a command presents its results. Does nothing if
 /// `run_name` is not a bundle.

@@ -4,12 +4,11 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use format::{Overrides, ReadResult, Scenario, Sources, Trust, read};
+use frontend::error::Error;
+use frontend::files;
+use frontend::plan::consent_required;
 use registry::Registry;
 use run::storage::run_directory::RESOLVED;
-
-use crate::error::Error;
-use crate::files;
-use crate::plan::consent_required;
 
 /// Returns the run directory that contains `file`, resolving a symlink such as `latest`.
 pub fn containing_run_dir(root: &Path, file: &Path) -> PathBuf {

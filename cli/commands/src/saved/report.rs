@@ -3,14 +3,14 @@
 use std::path::Path;
 
 use engine::trace::format_fingerprint;
+use frontend::console::Console;
+use frontend::error::Error;
+use frontend::run_report::render_footer;
 use run::report::{AssertionReport, Form, RunReport, TextOptions, wrap};
 use run::storage::run_directory::{self, REPORT, RESULT};
 use run::{AssertionResult, Run, Verdict};
 
 use crate::build_id::note_if_other_build;
-use crate::error::Error;
-use crate::output::console::Console;
-use crate::output::run_report::render_footer;
 
 /// Returns the long form of a saved run's report.
 pub fn long_report(out: Console, root: &Path, run: &str) -> Result<String, Error> {

@@ -2,12 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
+use frontend::console::Console;
+use frontend::error::Error;
 use run::storage::{OutputPath, run_directory};
-use viz::results::{Results, ResultsError};
+use viz::results::Results;
 
 use crate::build_id::build_id;
-use crate::error::Error;
-use crate::output::console::Console;
+use crate::errors::results_error;
 
 /// Returns the directory that an argument names, which can be the word `latest`.
 pub fn results_dir(root: &Path, name: &str) -> PathBuf {
@@ -36,7 +37,7 @@ pub fn read_results(out: Console, root: &Path, names: &[String]) -> Result<Vec<R
                 "{name} is a file; expected a scenario or the result directory of a sweep"
             )));
         }
-        let results = Results::read(&dir)?;
+        let results = Results::read(&dir).map_err(results_error)?;
         if results.info.builds != [build_id(out)] {
             out.note(format_args!(
                 "note: {name} has results of another build (repeat the `stormglass sweep` command \
@@ -46,13 +47,4 @@ pub fn read_results(out: Console, root: &Path, names: &[String]) -> Result<Vec<R
         Ok(results)
     };
     names.iter().map(read_sweep).collect()
-}
-
-impl From<ResultsError> for Error {
-    fn from(error: ResultsError) -> Error {
-        match error {
-            ResultsError::File { .. } => Error::io(error),
-            _ => Error::usage(error),
-        }
-    }
 }

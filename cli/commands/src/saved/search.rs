@@ -4,15 +4,16 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use frontend::console::Console;
+use frontend::exit::Exit;
+use frontend::plan::Location;
+use frontend::search_report::{CommandLine, Detail, SearchArguments};
 use run::Verdict;
 use run::storage::OutputPath;
 use search::{Failure, KnownStatus, Minimized, SearchResult};
 use serde::{Deserialize, Serialize};
 
-use crate::exit::Exit;
-use crate::output::ci::{Annotation, Location, TestCase};
-use crate::output::console::Console;
-use crate::output::search::{CommandLine, Detail, SearchArguments};
+use crate::output::ci::{Annotation, TestCase};
 
 /// The name and version of the schema.
 pub const SCHEMA: &str = "stormglass.check/1";

@@ -3,13 +3,13 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use frontend::console::Console;
+use frontend::error::Error;
+use frontend::exit::Exit;
+use frontend::files::{is_sweep_shard, sorted_entries};
 use run::storage::{OutputPath, run_directory};
-use sweep::{MergedSweep, RunRow, ShardError};
+use sweep::{MergedSweep, RunRow};
 
-use crate::error::Error;
-use crate::exit::Exit;
-use crate::files::{is_sweep_shard, sorted_entries};
-use crate::output::console::Console;
 use crate::output::sweep_table;
 
 /// Reads shard files, and the shard files below directories. Returns the name and content of each.
@@ -97,40 +97,6 @@ pub fn write_and_print_results(
         }
     }
     Ok(sweep_table::exit_for_sweep(rows, &results.assertions))
-}
-
-impl From<ShardError> for Error {
-    fn from(error: ShardError) -> Error {
-        match error {
-            ShardError::Incompatible(text) => Error::usage(text),
-            ShardError::BuildMismatch(builds) => Error::usage(mixed_builds_message(&builds)),
-            ShardError::ConflictingResults(text) => Error::new(Exit::Nondeterminism, text),
-            ShardError::Io(text) => Error::io(text),
-        }
-    }
-}
-
-/// Maximum number of shards that are listed per build.
-const MAX_LISTED: usize = 4;
-
-/// Lists the shards of each build and suggests a fix.
-fn mixed_builds_message(builds: &[(String, Vec<String>)]) -> String {
-    let mut text = "these shards were made by different builds of the program\n".to_owned();
-    for (build, shard_paths) in builds {
-        let build = if build.is_empty() { "unknown" } else { build };
-        text.push_str(&format!("  build {build}\n"));
-        for file in shard_paths.iter().take(MAX_LISTED) {
-            text.push_str(&format!("    {file}\n"));
-        }
-        if let omitted @ 1.. = shard_paths.len().saturating_sub(MAX_LISTED) {
-            text.push_str(&format!("    and {omitted} more\n"));
-        }
-    }
-    text.push_str(
-        "rerun the shards with one build, pass only the shards of one build, or use --mixed-builds \
-         to accept them",
-    );
-    text
 }
 
 #[cfg(test)]

@@ -3,13 +3,13 @@
 use std::path::{Path, PathBuf};
 
 use engine::trace::{Trace, TraceEvent};
+use frontend::console::Console;
+use frontend::error::Error;
 use run::storage::run_directory::{OpenTrace, read_trace, trace_io_error};
 use run::storage::trace::{LoadedTrace, TraceError, TraceHeader};
 
 use crate::args::event_filter::EventFilter;
 use crate::build_id::note_if_other_build;
-use crate::error::Error;
-use crate::output::console::Console;
 
 /// Reads a whole trace and returns it with its path. Warns if it is truncated.
 pub fn load_trace(

@@ -4,6 +4,10 @@ use std::path::{Path, PathBuf};
 
 use engine::trace::format_fingerprint;
 use format::{Scenario, Sources, TraceLevel as Level, Trust};
+use frontend::console::Console;
+use frontend::error::Error;
+use frontend::plan::require_program;
+use frontend::shell::{program_name, shell_quote};
 use kernel::time::{SimDuration, SimTime};
 use playground::time_series::measure_plotted;
 use playground::{LoadedRun, failure_time};
@@ -14,12 +18,8 @@ use run::storage::run_directory;
 use run::{Playback, RunOptions, playback};
 use viz::view::render_html;
 
-use crate::error::Error;
-use crate::output::console::Console;
-use crate::plan::require_program;
 use crate::saved::directory::{containing_run_dir, load_scenario, roles};
 use crate::saved::trace::load_trace;
-use crate::shell::{program_name, shell_quote};
 
 /// The viewer holds a whole run only if it has at most this many events.
 const MAX_REEXECUTED_EVENTS: u64 = 1_000_000;

@@ -4,13 +4,14 @@
 use std::fs;
 use std::path::Path;
 
+use crate::common::repository_root;
 use crate::new_crate::{assert_cargo_succeeds, cargo, new_crate};
 
 #[test]
 #[ignore = "needs a package registry"]
 fn a_new_crate_builds_runs_and_passes() {
     let (_directory, crate_dir) = new_crate();
-    assert_cargo_succeeds(&crate_dir, &["test"]);
+    assert_cargo_succeeds(&crate_dir, &["test", "--no-default-features"]);
     assert_cargo_succeeds(
         &crate_dir,
         &["run", "--", "run", "scenarios/token-ring.ron", "--all-variants"],
@@ -34,5 +35,29 @@ fn common_mistakes_produce_domain_specific_errors() {
             .expect("copying the file should succeed");
         let (succeeded, printed) = cargo(&crate_dir, &["check", "--example", name]);
         assert!(!succeeded && printed.contains(expected_error), "{name}: {printed}");
+    }
+}
+
+#[test]
+#[ignore = "needs a package registry"]
+fn the_first_error_in_a_protocol_with_its_own_requests_names_the_fix() {
+    let (_directory, crate_dir) = new_crate();
+    let template = repository_root().join("cli/commands/template/ports/custom/lib.rs");
+    let template = fs::read_to_string(template).expect("the template should be readable");
+    let template = template.replace("\r\n", "\n");
+    for (correct, wrong, fix) in [
+        ("#[derive(Settings)]\npub enum", "pub enum", "add `#[derive(Settings)]`"),
+        ("#[payload]\n#[derive(Settings)]", "#[derive(Settings)]", "add `#[payload]`"),
+        ("#[payload]\npub enum Output", "pub enum Output", "add `#[payload]`"),
+        ("Persisted<u32>", "u32", "use `Persisted<u32>`"),
+        ("    Take,\n", "    Take,\n    Put(u32),\n", "`Put { key: u32 }`"),
+        ("    Take,\n", "    Take,\n    Put { key: u32 },\n", "needs a docstring"),
+    ] {
+        assert!(template.contains(correct), "{correct}");
+        fs::write(crate_dir.join("src/lib.rs"), template.replace(correct, wrong))
+            .expect("the file should be writable");
+        let (_, printed) = cargo(&crate_dir, &["check", "--lib", "--no-default-features"]);
+        let first_error = printed.split("\nerror").nth(1).unwrap_or_default();
+        assert!(first_error.contains(fix), "{wrong}: {printed}");
     }
 }

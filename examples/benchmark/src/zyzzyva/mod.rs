@@ -63,7 +63,6 @@ impl ProtocolSpec for Zyzzyva {
         ..ProtocolInfo::new("Zyzzyva", "fast Byzantine consensus")
     };
     type Port = Consensus<Text, Uniform>;
-    type Message = Message;
     type Links = Authenticated;
 
     fn fault_assumptions(&self, _: u32) -> FaultAssumptions {

@@ -16,7 +16,7 @@ mod services;
 mod session;
 mod workload;
 
-use hosted_rust::{Context, Packet, StateMachine, host};
+use hosted_rust::{Context, StateMachine, host};
 use kernel::prelude::*;
 use kernel::protocol_spec::{FinalPhase, Permit, RecoverySchedule};
 use macros::Settings;
@@ -102,7 +102,6 @@ impl ProtocolSpec for MaelstromSettings {
         )
     };
     type Port = MaelstromPort;
-    type Message = Packet<MaelstromNode>;
     type Links = FairLoss;
 
     fn check(&self, reader: &dyn Reader, request: &Request) {

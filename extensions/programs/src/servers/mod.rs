@@ -15,10 +15,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use kernel::id::VersionId;
-use kernel::port_spec::PropertySpec;
 use kernel::prelude::*;
 use kernel::protocol_spec::{
-    Declarations, ExternalProgram, FaultModel, FinalPhase, Permit, RecoverySchedule,
+    Declarations, ExternalProgram, FaultModel, FinalPhase, Permit, Properties, RecoverySchedule,
 };
 use kernel::settings::{MarkInfo, Named, Settings as _};
 use kernel::text::intern;
@@ -222,7 +221,6 @@ impl ProtocolSpec for ServersSettings {
         )
     };
     type Port = MaelstromPort;
-    type Message = transport::Packet;
     type Links = FairLoss;
 
     fn check(&self, reader: &dyn Reader, request: &Request) {
@@ -252,12 +250,9 @@ impl ProtocolSpec for ServersSettings {
         })
     }
 
-    fn properties(&self) -> Vec<PropertySpec<MaelstromPort>> {
-        vec![assertions::property(if self.workload.is_some() {
-            0..0
-        } else {
-            self.server_count()..self.nodes
-        })]
+    fn properties(&self, properties: &mut Properties<MaelstromPort>) {
+        let clients = if self.workload.is_some() { 0..0 } else { self.server_count()..self.nodes };
+        properties.add(assertions::property(clients));
     }
 
     fn final_phase(

@@ -348,7 +348,6 @@ impl ProtocolSpec for ThreePhaseCommitSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = AtomicCommit;
-    type Message = ThreePhaseMessage;
     type Links = Reliable;
 
     fn fault_assumptions(&self, _: u32) -> FaultAssumptions {

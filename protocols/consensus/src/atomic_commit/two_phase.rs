@@ -329,7 +329,6 @@ impl ProtocolSpec for TwoPhaseCommitSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = AtomicCommit;
-    type Message = TwoPhaseMessage;
     type Links = FairLoss;
 
     fn fault_assumptions(&self, _: u32) -> FaultAssumptions {

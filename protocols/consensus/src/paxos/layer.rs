@@ -362,7 +362,6 @@ impl ProtocolSpec for PaxosSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = Consensus<Text, Uniform>;
-    type Message = Message<Text>;
     type Links = Reliable;
 
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {

@@ -4,9 +4,9 @@ use base::signature::{DEALER_SECRET, SignatureKeys, SignatureScheme};
 use kernel::prelude::*;
 use kernel::text::Text;
 
-use super::{Bug, Message, Pbft, Settings};
+use super::{Bug, Pbft, Settings};
 use crate::replicated_log::ReplicatedLog;
-use crate::request_ids::{CommandWithId, RequestIds};
+use crate::request_ids::RequestIds;
 
 /// The settings of `Pbft`.
 #[derive(Clone, Copy, Debug, macros::Settings)]
@@ -46,7 +46,6 @@ impl ProtocolSpec for PbftSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = ReplicatedLog<Text>;
-    type Message = Message<CommandWithId<Text>>;
     type Links = Authenticated;
 
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {

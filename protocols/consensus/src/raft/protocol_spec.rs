@@ -5,9 +5,9 @@ use kernel::protocol_spec::Instrumentation;
 use kernel::settings::Variation;
 use kernel::text::Text;
 
-use super::{Message, Raft, Settings};
+use super::{Raft, Settings};
 use crate::replicated_log::{LogRequest, ReplicatedLog, SAMPLE_COMMANDS};
-use crate::request_ids::{CommandWithId, RequestIds};
+use crate::request_ids::RequestIds;
 
 /// The settings of `Raft`.
 #[derive(Clone, Copy, Debug, macros::Settings)]
@@ -48,7 +48,6 @@ impl ProtocolSpec for RaftSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = ReplicatedLog<Text>;
-    type Message = Message<CommandWithId<Text>>;
     type Links = FairLoss;
 
     /// Returns the operations that `--vary-settings` may add. Membership changes forfeit liveness,

@@ -169,7 +169,6 @@ impl ProtocolSpec for CristianSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = ClockSync;
-    type Message = Message;
     type Links = FairLoss;
 
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {

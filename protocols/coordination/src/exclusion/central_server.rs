@@ -151,7 +151,6 @@ impl ProtocolSpec for CentralServerSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = Exclusion;
-    type Message = Message;
     type Links = Reliable;
 
     /// Returns `false` for the server. It sends its requests to itself, so the documented message

@@ -185,7 +185,6 @@ impl ProtocolSpec for LamportExclusionSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = Exclusion;
-    type Message = Message;
     type Links = Fifo;
 
     fn fault_assumptions(&self, _: u32) -> FaultAssumptions {

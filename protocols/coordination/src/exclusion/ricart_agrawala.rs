@@ -183,7 +183,6 @@ impl ProtocolSpec for RicartAgrawalaSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = Exclusion;
-    type Message = Message;
     type Links = Reliable;
 
     fn fault_assumptions(&self, _: u32) -> FaultAssumptions {

@@ -138,7 +138,6 @@ impl ProtocolSpec for TokenRingSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = Exclusion;
-    type Message = Token;
     type Links = Reliable;
 
     fn fault_assumptions(&self, _: u32) -> FaultAssumptions {

@@ -480,7 +480,6 @@ impl ProtocolSpec for LeaseManagerSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = Lease;
-    type Message = Message;
     type Links = Reliable;
 
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {

@@ -162,7 +162,6 @@ impl ProtocolSpec for ChandyLamportSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = Snapshot;
-    type Message = Message;
     type Links = Fifo;
 
     fn fault_assumptions(&self, _: u32) -> FaultAssumptions {

@@ -627,7 +627,6 @@ impl ProtocolSpec for SwimSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = Detector<EventuallyAccurate>;
-    type Message = Message;
     type Links = FairLoss;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

@@ -6,7 +6,7 @@ use kernel::property::Metric;
 use kernel::property::MetricUnit;
 
 use super::log_settings::LogSettings;
-use super::{Broker, LogConsumer, Message};
+use super::{Broker, LogConsumer};
 use crate::common::{BROKER, fit_consumers, roles};
 use crate::{Messaging, MessagingCluster, Producer};
 
@@ -56,7 +56,6 @@ impl ProtocolSpec for PartitionedLogSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = MessagingCluster<Messaging>;
-    type Message = Message;
     type Links = FairLoss;
 
     fn check(&self, operation: &dyn Reader, request: &Req<Self::Port>) {

@@ -1,14 +1,13 @@
 //! `QuorumLog`: a partitioned log with one Raft group per partition.
 
 use base::MAX_COUNT;
-use consensus::raft::{Message as LogMessage, Raft, Settings as RaftConfig};
+use consensus::raft::{Raft, Settings as RaftConfig};
 use kernel::prelude::*;
 use links::IdentityLink;
 
-use super::in_sync::Message;
 use super::log_settings::LogSettings;
 use super::per_partition::preferred_leaders;
-use super::{Partitioned, PartitionedLogSettings, PerPartition, QuorumBroker, QuorumCommand};
+use super::{PartitionedLogSettings, PerPartition, QuorumBroker};
 use crate::{Messaging, MessagingCluster};
 
 /// The settings of `QuorumLog`.
@@ -57,7 +56,6 @@ impl ProtocolSpec for QuorumLogSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = MessagingCluster<Messaging>;
-    type Message = Partitioned<Either<LogMessage<QuorumCommand>, Message>>;
     type Links = FairLoss;
 
     fn check(&self, operation: &dyn Reader, request: &Req<Self::Port>) {

@@ -5,8 +5,8 @@ use kernel::prelude::*;
 use kernel::property::Metric;
 
 use super::{
-    BacklogOverflow, Broker, BrokerSettings, Client, ClientSettings, Message, PubSubCluster, QoS,
-    Request, Watch,
+    BacklogOverflow, Broker, BrokerSettings, Client, ClientSettings, PubSubCluster, QoS, Request,
+    Watch,
 };
 use crate::common::BROKER;
 
@@ -72,7 +72,6 @@ impl ProtocolSpec for TopicsSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = PubSubCluster;
-    type Message = Message;
     type Links = FairLoss;
 
     /// Applies the rules for wildcards of MQTT 5.0, §4.7.
@@ -110,7 +109,8 @@ impl ProtocolSpec for TopicsSettings {
         Roles::new("client").with_node("broker", BROKER)
     }
 
-    fn layers(self, node: NodeId) -> impl Layers<Self> {
+    #[expect(refining_impl_trait, reason = "the comparison with Mosquitto routes the messages")]
+    fn layers(self, node: NodeId) -> impl Layers<Self, Message = super::Message> {
         let TopicsSettings {
             qos,
             persistent_sessions,

@@ -12,8 +12,8 @@ use kernel::settings::Variation;
 
 use super::declarations::{Declarations, Queues, check_names};
 use super::{
-    AckMode, Broker, BrokerSettings, ConfirmMode, Consumer, ConsumerSettings, Message,
-    MirrorSettings, Overflow, PollSettings, QueueLimit, QueueOrdering, StoreMode, StoreSettings,
+    AckMode, Broker, BrokerSettings, ConfirmMode, Consumer, ConsumerSettings, MirrorSettings,
+    Overflow, PollSettings, QueueLimit, QueueOrdering, StoreMode, StoreSettings,
 };
 use crate::common::{
     BROKER, NEED_IDEMPOTENCE, ProducerParameters, check_group, response_body, roles,
@@ -200,7 +200,6 @@ impl ProtocolSpec for QueueSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = MessagingCluster<Messaging>;
-    type Message = Message;
     type Links = FairLoss;
 
     fn check(&self, operation: &dyn Reader, request: &Req<Self::Port>) {

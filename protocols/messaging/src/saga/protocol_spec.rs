@@ -7,9 +7,7 @@ use base::MAX_COUNT;
 use kernel::prelude::*;
 use kernel::property::Metric;
 
-use super::{
-    Bug, Coordinator, CoordinatorSettings, Message, SagaCluster, SagaService, ServiceSettings,
-};
+use super::{Bug, Coordinator, CoordinatorSettings, SagaCluster, SagaService, ServiceSettings};
 
 /// The settings of `Saga`.
 #[derive(Clone, Debug, macros::Settings)]
@@ -52,7 +50,6 @@ impl ProtocolSpec for SagaSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = SagaCluster;
-    type Message = Message;
     type Links = FairLoss;
 
     fn fault_assumptions(&self, _: u32) -> FaultAssumptions {

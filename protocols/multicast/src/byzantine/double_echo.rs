@@ -187,7 +187,6 @@ impl ProtocolSpec for BrachaSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, ByzantineReliable>;
-    type Message = DoubleEchoMessage<Text>;
     type Links = Authenticated;
 
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {

@@ -121,7 +121,6 @@ impl ProtocolSpec for AuthenticatedEchoSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, Consistent>;
-    type Message = EchoMessage<Text>;
     type Links = Authenticated;
 
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {

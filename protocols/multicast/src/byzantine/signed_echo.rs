@@ -232,7 +232,6 @@ impl ProtocolSpec for SignedEchoSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, Consistent>;
-    type Message = SignedEchoMessage<Text>;
     type Links = Authenticated;
 
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {

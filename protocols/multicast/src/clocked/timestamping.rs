@@ -153,7 +153,6 @@ impl ProtocolSpec for ClockedMulticastSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = Clocked<Text, AnyTime, BestEffort>;
-    type Message = Either<Timed<Text, AnyTime>, Timed<Text, AnyTime>>;
     type Links = Reliable;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

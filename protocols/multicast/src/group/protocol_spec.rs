@@ -8,7 +8,7 @@ use base::seen::SeenSet;
 use kernel::prelude::*;
 use kernel::settings::Named;
 
-use super::{Algorithm, Election, Message, ProcessGroup};
+use super::{Algorithm, Election, ProcessGroup};
 use crate::group::{GroupCommunication, GroupRequest};
 
 /// The settings of `ProcessGroup`.
@@ -50,7 +50,6 @@ impl ProtocolSpec for ProcessGroupSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = GroupCommunication;
-    type Message = Message;
     type Links = Fifo;
 
     fn check(&self, operation: &dyn Reader, request: &GroupRequest) {

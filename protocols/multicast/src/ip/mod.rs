@@ -526,7 +526,6 @@ impl ProtocolSpec for IpMulticastSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, BestEffort>;
-    type Message = IpMulticastMessage<Text>;
     type Links = FairLoss;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

@@ -22,8 +22,8 @@ use macros::payload;
 use crate::any::{COSTS, MULTICAST_LAYER, WRONG_MULTICAST_PROTOCOL};
 use crate::eager::DELIVERED_VIA_RELAY;
 use crate::{
-    AnyMulticast, AnyMulticastMessage, CausalOrder, DataMessage, Deliver, Multicast, MulticastKind,
-    MulticastPort, Reliable,
+    AnyMulticast, CausalOrder, DataMessage, Deliver, Multicast, MulticastKind, MulticastPort,
+    Reliable,
 };
 
 /// The wire message of no-waiting causal multicast: a message with its causal past.
@@ -138,7 +138,6 @@ impl ProtocolSpec for CausalPastMulticastSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, CausalOrder>;
-    type Message = AnyMulticastMessage<CausalPastMessage<Text>>;
     type Links = Reliable;
 
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {

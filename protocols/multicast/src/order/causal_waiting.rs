@@ -26,8 +26,7 @@ use macros::payload;
 use crate::any::{COSTS, MULTICAST_LAYER, WRONG_MULTICAST_PROTOCOL};
 use crate::eager::DELIVERED_VIA_RELAY;
 use crate::{
-    AnyMulticast, AnyMulticastMessage, CausalOrder, Deliver, Multicast, MulticastKind,
-    MulticastPort, Reliable,
+    AnyMulticast, CausalOrder, Deliver, Multicast, MulticastKind, MulticastPort, Reliable,
 };
 
 /// The wire message of waiting causal multicast: a payload with a vector clock.
@@ -222,7 +221,6 @@ impl ProtocolSpec for CausalMulticastSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, CausalOrder>;
-    type Message = AnyMulticastMessage<VectorClockMessage<Text>>;
     type Links = Reliable;
 
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {

@@ -22,10 +22,7 @@ use macros::payload;
 
 use crate::any::{COSTS, MULTICAST_LAYER, WRONG_MULTICAST_PROTOCOL};
 use crate::eager::DELIVERED_VIA_RELAY;
-use crate::{
-    AnyMulticast, AnyMulticastMessage, Deliver, FifoOrder, Multicast, MulticastKind, MulticastPort,
-    Reliable,
-};
+use crate::{AnyMulticast, Deliver, FifoOrder, Multicast, MulticastKind, MulticastPort, Reliable};
 
 /// The wire message of FIFO multicast: a payload with a per-sender sequence number.
 #[payload]
@@ -134,7 +131,6 @@ impl ProtocolSpec for FifoMulticastSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, FifoOrder>;
-    type Message = AnyMulticastMessage<FifoMessage<Text>>;
     type Links = Reliable;
 
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {

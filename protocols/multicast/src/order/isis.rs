@@ -21,8 +21,7 @@ use macros::payload;
 use crate::any::WRONG_MULTICAST_PROTOCOL;
 use crate::eager::DELIVERED_VIA_RELAY;
 use crate::{
-    AnyMulticast, AnyMulticastMessage, BestEffort, Deliver, Multicast, MulticastKind,
-    MulticastPort, TotalOrder,
+    AnyMulticast, BestEffort, Deliver, Multicast, MulticastKind, MulticastPort, TotalOrder,
 };
 
 /// A position in the total order. Priorities are compared by number, and the proposer's ID breaks
@@ -258,7 +257,6 @@ impl ProtocolSpec for IsisMulticastSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, TotalOrder>;
-    type Message = Either<PriorityProposal, AnyMulticastMessage<IsisMessage<Text>>>;
     type Links = Reliable;
 
     fn fault_assumptions(&self, _: u32) -> FaultAssumptions {

@@ -175,7 +175,6 @@ impl ProtocolSpec for LamportMulticastSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, TotalOrder>;
-    type Message = LamportOrderMessage<Text>;
     type Links = Fifo;
 
     fn fault_assumptions(&self, _: u32) -> FaultAssumptions {

@@ -27,8 +27,7 @@ use macros::payload;
 use crate::any::WRONG_MULTICAST_PROTOCOL;
 use crate::eager::DELIVERED_VIA_RELAY;
 use crate::{
-    AnyMulticast, AnyMulticastMessage, BestEffort, Deliver, Multicast, MulticastKind,
-    MulticastPort, TotalOrder,
+    AnyMulticast, BestEffort, Deliver, Multicast, MulticastKind, MulticastPort, TotalOrder,
 };
 
 /// The variant of the fixed-sequencer algorithm (Défago, Schiper and Urbán 2004).
@@ -338,7 +337,6 @@ impl ProtocolSpec for SequencerMulticastSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, TotalOrder>;
-    type Message = Either<SequencerUnicast<Text>, AnyMulticastMessage<SequencerMessage<Text>>>;
     type Links = Reliable;
 
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {

@@ -151,7 +151,6 @@ impl ProtocolSpec for CrdtSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = Crdt;
-    type Message = Message;
     type Links = FairLoss;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

@@ -252,7 +252,6 @@ impl ProtocolSpec for IvySettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = SharedMemory;
-    type Message = Message;
     type Links = Reliable;
 
     fn fault_assumptions(&self, _: u32) -> FaultAssumptions {

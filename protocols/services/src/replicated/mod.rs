@@ -2,17 +2,12 @@
 
 mod server;
 
-use base::linearizability::SequentialSpec;
-use consensus::raft::{Message as LogMessage, Raft, ReadMode, Settings as RaftConfig};
+use consensus::raft::{Raft, ReadMode, Settings as RaftConfig};
 use kernel::prelude::*;
 use links::{IdentityLink, SharedLink};
-use rpc::{
-    CallPolicy, Client, CommitRecord, ExampleServices, Idempotency, LoadBalancing, Message, Rpc,
-};
+use rpc::{CallPolicy, Client, ExampleServices, Idempotency, LoadBalancing, Rpc};
 
 pub use server::ReplicatedServer;
-
-type Request = <ExampleServices as SequentialSpec>::Request;
 
 /// The policy of a client in a scenario that sets no parameters.
 const DEFAULT_POLICY: CallPolicy = CallPolicy {
@@ -80,10 +75,6 @@ impl ProtocolSpec for ReplicatedServiceSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = Rpc<ExampleServices>;
-    type Message = Either<
-        LogMessage<CommitRecord<Request>>,
-        Message<Request, <ExampleServices as SequentialSpec>::Reply>,
-    >;
     type Links = FairLoss;
 
     fn expect_duplicates(&mut self) {

@@ -37,6 +37,8 @@ pub struct Suggestion {
 /// The declarations of the scenario language, for the protocols of one registry.
 pub struct LanguageService<'a> {
     registry: &'a Registry,
+    /// The entries of the registry, with the properties of their default settings.
+    protocols: Vec<RegistryEntry>,
     docs: Vec<FieldDoc>,
 }
 
@@ -58,7 +60,8 @@ impl<'a> LanguageService<'a> {
     /// Collects the declarations.
     #[must_use]
     pub fn new(registry: &'a Registry) -> Self {
-        LanguageService { registry, docs: describe(registry.entries()) }
+        let protocols = registry.entries().iter().map(crate::with_default_settings).collect();
+        LanguageService { registry, protocols, docs: describe(registry.entries()) }
     }
 
     /// Returns the byte range of the word at the byte offset `cursor`, and the names that can
@@ -137,7 +140,7 @@ impl<'a> LanguageService<'a> {
     }
 
     /// Returns the protocol that the text names last before `cursor`, or else first after it.
-    fn protocol(&self, text: &str, cursor: usize) -> Option<&'a RegistryEntry> {
+    fn protocol(&self, text: &str, cursor: usize) -> Option<&RegistryEntry> {
         let tokens: Vec<Range<usize>> = Tokens::new(text).map(|(_, range)| range).collect();
         let named = tokens.windows(3).filter_map(|it| {
             let [field, colon, value] = [0, 1, 2].map(|index| &text[it[index].clone()]);
@@ -145,8 +148,7 @@ impl<'a> LanguageService<'a> {
                 (field, value) == ("protocol", entry.info.name)
                     || entry.info.shorthand.is_some_and(|it| it.field == field)
             };
-            (colon == ":")
-                .then(|| Some((it[0].start, self.registry.entries().iter().find(is_named)?)))?
+            (colon == ":").then(|| Some((it[0].start, self.protocols.iter().find(is_named)?)))?
         });
         named.min_by_key(|(at, _)| (*at > cursor, at.abs_diff(cursor))).map(|(_, entry)| entry)
     }

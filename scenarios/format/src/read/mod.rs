@@ -129,6 +129,17 @@ pub fn describe(registry: &[RegistryEntry]) -> Vec<FieldDoc> {
     cx.docs.map(std::cell::RefCell::into_inner).unwrap_or_default()
 }
 
+/// Returns a copy of `entry` that also has the properties that its default settings declare.
+#[must_use]
+pub fn with_default_settings(entry: &RegistryEntry) -> RegistryEntry {
+    let mut sources = Sources::new();
+    let source = sources.add("", "");
+    let cx = Context::new(&sources, source, true);
+    let span = sources.full_span(source);
+    let mut fields = Fields::open_top_level(&cx, Node::default(), span, entry.info.name);
+    entry.read(&mut fields).map_or_else(|| entry.clone(), |protocol| protocol.entry)
+}
+
 /// Evaluates a sweep's `where` condition at the point defined by `overrides`. Returns whether the
 /// sweep includes that point.
 ///

@@ -57,9 +57,6 @@ impl Scenario {
             {
                 FaultModel::Byzantine
             }
-            FaultModel::CrashStop if self.protocol.nodes == NodeKind::Native && entry.has_disk => {
-                FaultModel::CrashRecovery
-            }
             // Interpreted code makes no claim, and an upgrade shows that it is meant to restart.
             FaultModel::CrashStop
                 if self.protocol.nodes == NodeKind::Interpreted
@@ -70,7 +67,7 @@ impl Scenario {
             {
                 FaultModel::CrashRecovery
             }
-            model => model,
+            _ => entry.fault_model(),
         }
     }
 

@@ -33,7 +33,6 @@ struct Gossip {
 impl ProtocolSpec for Eager {
     const INFO: ProtocolInfo = ProtocolInfo::new("EagerMulticast", "");
     type Port = FakePort;
-    type Message = AnyKind;
     type Links = Reliable;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
@@ -44,7 +43,6 @@ impl ProtocolSpec for Eager {
 impl ProtocolSpec for Gossip {
     const INFO: ProtocolInfo = ProtocolInfo::new("PushGossip", "");
     type Port = FakePort;
-    type Message = AnyKind;
     type Links = FairLoss;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

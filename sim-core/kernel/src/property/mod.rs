@@ -5,11 +5,11 @@
 //! and on real sockets. Checkers keep their memory bounded: they store, for example, one bit per
 //! message and node rather than the full history.
 //!
-//! # Writing a custom checker
+//! # Writing a property
 //!
-//! Most properties fit one of two combinators: [`always`] for safety and [`leads_to`] for liveness.
-//! A larger liveness checker implements [`Liveness`], and any other checker implements
-//! [`Property`]. These helpers cover the common needs:
+//! Most properties are a closure: see [`Properties`](crate::protocol_spec::Properties). A checker
+//! that needs times or other waivers implements [`Property`] or [`Liveness`]. These helpers cover
+//! the common needs:
 //!
 //! * [`Ledger`] holds the obligations of a liveness property, and decides them.
 //! * [`FailurePattern`] tracks which nodes are correct and which are Byzantine.
@@ -18,59 +18,6 @@
 //! * [`Operations`] measures latencies and ratios.
 //! * [`Ignored`] keeps event numbers and times out of the logical state.
 //! * [`Adapted`] runs a checker on a port other than the one it was written for.
-//!
-//! The following checker verifies that every request for a number gets a response with the same
-//! number:
-//!
-//! ```
-//! use stormglass::kernel::id::NodeId;
-//! use stormglass::kernel::port::Port;
-//! use stormglass::kernel::property::{
-//!     CheckResult, Moment, Observation, Property, RunEnd, Source, Violation, leads_to,
-//! };
-//! use stormglass::kernel::time::{SimDuration, SimTime};
-//!
-//! #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-//! struct Echo;
-//!
-//! impl Port for Echo {
-//!     type Request = u64;
-//!     type Indication = u64;
-//! }
-//!
-//! let mut checker = leads_to::<Echo, (NodeId, u64), (), _>(
-//!     "request",
-//!     (),
-//!     |ledger, (), observation| match *observation {
-//!         Observation::Requested(node, n) => {
-//!             ledger.open((node, *n), node, Source::Volatile(node), ())
-//!         }
-//!         Observation::Indicated(node, n) => ledger.meet(&(node, *n)),
-//!         _ => (),
-//!     },
-//!     |unmet| {
-//!         let (node, n) = unmet.key;
-//!         let outcome = unmet.status.describe("got a response", "got no response");
-//!         format!("request {n} at node {} {outcome}", node.0).into()
-//!     },
-//! );
-//!
-//! // In a simulation, the engine sets the limit and supplies the observations.
-//! checker.set_limit(SimDuration::from_millis(100));
-//! let ms = |ms| SimTime::ZERO.after(SimDuration::from_millis(ms));
-//! for (event, n) in [(1, 7), (2, 8), (3, 9)] {
-//!     checker
-//!         .observe(Moment { at: ms(event), event }, &Observation::Requested(NodeId(0), &n))?;
-//! }
-//! checker.observe(Moment { at: ms(5), event: 4 }, &Observation::Indicated(NodeId(0), &7))?;
-//! let mut end = RunEnd { at: ms(20), complete: true, idle_since: None, inactive_since: None };
-//! let message = "request 8 at node 0 got no response before the run ended";
-//! assert_eq!(checker.finish(&end), CheckResult::Pending(message.into()));
-//! end.idle_since = Some(ms(5)); // The system is idle, so no response can arrive.
-//! let CheckResult::Violated(violation) = checker.finish(&end) else { panic!() };
-//! assert_eq!(violation.message, "request 8 at node 0 got no response (and 1 more request)");
-//! # Ok::<(), Violation>(())
-//! ```
 
 mod adapted;
 mod checker;

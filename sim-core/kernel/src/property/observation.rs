@@ -40,6 +40,33 @@ pub enum Observation<'a, P: Port> {
     WindowStart(SimTime),
 }
 
+// A derived implementation would require `P: Copy`.
+impl<P: Port> Clone for Observation<'_, P> {
+    fn clone(&self) -> Self {
+        *self
+    }
+}
+
+impl<P: Port> Copy for Observation<'_, P> {}
+
+impl<P: Port> Observation<'_, P> {
+    /// Returns the node at which the event occurred, unless it concerns the whole system.
+    #[must_use]
+    pub const fn node(self) -> Option<NodeId> {
+        match self {
+            Observation::Requested(node, _)
+            | Observation::Indicated(node, _)
+            | Observation::Absent(node)
+            | Observation::Crashed(node, _)
+            | Observation::Recovered(node)
+            | Observation::Byzantine(node)
+            | Observation::AlternativeRequest(node)
+            | Observation::Omitted(node) => Some(node),
+            Observation::Disrupted(..) | Observation::Healed | Observation::WindowStart(_) => None,
+        }
+    }
+}
+
 /// The duration of a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum CrashKind {

@@ -6,7 +6,7 @@ use super::FaultModel;
 use crate::property::Metric;
 
 /// The documentation and guarantees of a protocol. Set the fields that apply, followed by
-/// `..ProtocolInfo::DEFAULT`.
+/// `..ProtocolInfo::new(name, description)`.
 #[derive(Clone, Copy, Debug)]
 pub struct ProtocolInfo {
     /// The name used in scenarios, such as `EagerMulticast`.

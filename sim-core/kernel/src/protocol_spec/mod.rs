@@ -7,13 +7,13 @@ mod final_phase;
 mod hosting;
 mod info;
 mod instrumentation;
+mod properties;
 mod roles;
 
 use core::fmt::Debug;
 
 use super::id::NodeId;
 use super::port::{Guarantee, Link, Payload, Port, Req};
-use super::port_spec::PropertySpec;
 use super::protocol::Protocol;
 use super::settings::{Reader, Settings, Variation};
 
@@ -26,6 +26,7 @@ pub use hosting::{
 };
 pub use info::{MessageComplexity, MessageCost, ProtocolInfo, Shorthand, Template};
 pub use instrumentation::{Instrumentation, Label, LabeledGraph, LabeledValues, MetricLabels};
+pub use properties::{Checks, Obligations, Properties};
 pub use roles::Roles;
 
 /// A protocol that scenarios can use. To add one, derive [`Settings`] and implement this trait for
@@ -41,8 +42,6 @@ pub trait ProtocolSpec: Settings + Clone + Debug + Send + Sync + 'static {
     const INFO: ProtocolInfo;
     /// The top-level port. A registry accepts only ports that implement `PortSpec`.
     type Port: Port;
-    /// The message type sent over the links.
-    type Message: Payload;
     /// The minimum guarantee required of the links.
     type Links: Guarantee;
 
@@ -84,10 +83,9 @@ pub trait ProtocolSpec: Settings + Clone + Debug + Send + Sync + 'static {
         None
     }
 
-    /// Returns the properties that these settings add to those of the port.
-    fn properties(&self) -> Vec<PropertySpec<Self::Port>> {
-        Vec::new()
-    }
+    /// Adds the protocol's own properties to those of the port, with [`Properties::safety`] and
+    /// [`Properties::liveness`].
+    fn properties(&self, _properties: &mut Properties<Self::Port>) {}
 
     /// Returns the generator of the final operations, if [`ProtocolInfo::has_final_phase`] is set.
     fn final_phase(&self, _schedule: RecoverySchedule) -> Option<Box<dyn FinalPhase<Self::Port>>> {
@@ -127,11 +125,15 @@ pub trait ProtocolSpec: Settings + Clone + Debug + Send + Sync + 'static {
 /// A protocol stack that offers the port of `S` and runs on its links. Every such [`Protocol`]
 /// implements this trait.
 pub trait Layers<S: ProtocolSpec>:
-    Protocol<Offers = S::Port, Needs = Link<S::Message, S::Links>>
+    Protocol<Offers = S::Port, Needs = Link<<Self as Layers<S>>::Message, S::Links>>
 {
+    /// The type of the messages that the stack sends over the links.
+    type Message: Payload;
 }
 
-impl<S: ProtocolSpec, P> Layers<S> for P where
-    P: Protocol<Offers = S::Port, Needs = Link<S::Message, S::Links>>
+impl<S: ProtocolSpec, M: Payload, P> Layers<S> for P
+where
+    P: Protocol<Offers = S::Port, Needs = Link<M, S::Links>>,
 {
+    type Message = M;
 }

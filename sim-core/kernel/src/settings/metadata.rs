@@ -126,7 +126,8 @@ impl Value {
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be the type of a parameter",
     note = "add `#[derive(Settings)]` to the type definition, or convert the value with \
-        `#[setting(from = .., map = ..)]`"
+        `#[setting(from = .., map = ..)]`",
+    note = "for a number, use `u32`, `u64` or `i32`"
 )]
 pub trait ParameterType: Sized + 'static {
     /// The accepted values, unless an attribute restricts them.

@@ -3,10 +3,11 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use frontend::overrides::OverrideArgs;
 use kernel::time::SimDuration;
 use search::{FaultFamily, RandomFaults, SearchPlan, SearchSeeds};
 
-use crate::args::{OverrideArgs, parse_duration, parse_integer, parse_positive};
+use crate::args::{parse_duration, parse_integer, parse_positive};
 use crate::output::ci::CiArgs;
 
 /// Arguments of `stormglass check`.

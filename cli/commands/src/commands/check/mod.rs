@@ -12,6 +12,17 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use format::{Sources, Trust};
+use frontend::budget::{Budget, Deadline};
+use frontend::console::Console;
+use frontend::error::Error;
+use frontend::exit::Exit;
+use frontend::minimize::FailureDirs;
+use frontend::observer::SearchObserver;
+use frontend::overrides::OverrideArgs;
+use frontend::plan::Location;
+use frontend::plan::{PlannedRun, reproduce_arguments_for};
+use frontend::search_report::{Detail, SearchArguments, format_nondeterminism, wrap_note};
+use frontend::{files, interrupt};
 use registry::Registry;
 use run::Shard;
 use run::storage::OutputPath;
@@ -20,20 +31,12 @@ use search::{
     SearchSeeds, SearchVerdict, search,
 };
 
-use crate::args::{OverrideArgs, resolve_shard};
+use crate::args::resolve_shard;
 use crate::build_id::build_id;
-use crate::error::Error;
-use crate::exit::Exit;
-use crate::output::ci::Location;
-use crate::output::console::Console;
-use crate::output::search::{Detail, SearchArguments, format_nondeterminism, wrap_note};
-use crate::plan::{PlannedRun, plan_runs_in_ci, reproduce_arguments_for};
-use crate::runner::budget::{Budget, Deadline};
-use crate::runner::minimize::{FailureDirs, save_and_run};
-use crate::runner::observer::SearchObserver;
+use crate::runner::save_and_run;
 use crate::runner::{RunnerArgs, run_all};
 use crate::saved::search::{SCHEMA, ScenarioResult, SearchResults};
-use crate::{files, interrupt};
+use crate::signals;
 use profiler::Profiler;
 use shard::{save_shard, search_id};
 use table::format_summary_table;
@@ -51,7 +54,7 @@ pub fn check(
         return shrink::shrink(out, registry, received, run, args);
     }
     let found = files::find_scenario_files(registry, received, Some(&args.runs), &args.files)?;
-    let (sources, planned) = plan_runs_in_ci(out, registry, &found, &args.overriding, &args.ci)?;
+    let (sources, planned) = args.ci.plan_runs(out, registry, &found, &args.overriding)?;
     if planned.is_empty() {
         return Err(files::nothing_to_check(&args.files));
     }
@@ -65,7 +68,7 @@ pub fn check(
         }
         out.eprintln(format_args!("random seed: --seed {}", seed.value));
     }
-    interrupt::install_handler();
+    signals::install_handler();
     let checks = Vec::from_iter(planned.iter().enumerate().map(|(index, planned_run)| {
         let PlannedRun { file, variant, .. } = planned_run;
         let arguments = SearchArguments {

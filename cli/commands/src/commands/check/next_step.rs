@@ -1,13 +1,13 @@
 //! Suggests the most useful command after a search that found no failure.
 
 use format::{FaultFamily, RequestSchedule};
+use frontend::search_report::SearchArguments;
+use frontend::shell::{program_name, shell_join};
 use kernel::protocol_spec::FaultModel;
 use search::{SearchPlan, SearchResult};
 
 use super::ScenarioCheck;
-use crate::output::search::SearchArguments;
 use crate::saved::search::NextStep;
-use crate::shell::{program_name, shell_join};
 
 /// The largest numbers of nodes and of requests for which an exhaustive search is likely to finish.
 const EXPLORABLE: (u32, usize) = (4, 4);

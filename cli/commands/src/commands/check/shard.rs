@@ -2,12 +2,12 @@
 
 use std::path::Path;
 
+use frontend::console::Console;
+use frontend::error::Error;
+use frontend::plan::PlannedRun;
 use run::Shard;
 
 use super::args::CheckArgs;
-use crate::error::Error;
-use crate::output::console::Console;
-use crate::plan::PlannedRun;
 use crate::saved::search::SearchResults;
 
 /// Returns a checksum of everything that the shards of one search have in common.

@@ -1,6 +1,13 @@
 //! `stormglass check --shrink`: minimizes a failing run.
 
 use format::{Overrides, Trust};
+use frontend::console::Console;
+use frontend::error::Error;
+use frontend::exit::Exit;
+use frontend::interrupt;
+use frontend::minimize::{failures_dir, minimize};
+use frontend::plan::{require_program, require_reproducible};
+use frontend::shell::{program_name, shell_quote};
 use registry::Registry;
 use run::report::nondeterminism_causes;
 use run::storage::{OutputPath, run_directory};
@@ -8,15 +15,10 @@ use run::{RunOptions, Verdict, evaluate};
 use search::{Failure, ScenarioLoader};
 
 use super::CheckArgs;
-use crate::error::Error;
-use crate::exit::Exit;
-use crate::interrupt;
-use crate::output::console::Console;
-use crate::plan::{require_program, require_reproducible};
 use crate::runner::RunnerArgs;
-use crate::runner::minimize::{failures_dir, minimize, save_and_run};
+use crate::runner::save_and_run;
 use crate::saved::directory::load_with_overrides;
-use crate::shell::{program_name, shell_quote};
+use crate::signals;
 
 /// Minimizes a run that has a violation, even if the scenario expects that violation.
 pub(super) fn shrink(
@@ -34,7 +36,7 @@ pub(super) fn shrink(
              --shrink`"
         )));
     }
-    interrupt::install_handler();
+    signals::install_handler();
     let runs = args.runs.as_path();
     let (_, path) =
         run_directory::read(runs, name, run_directory::RESOLVED).map_err(Error::read)?;

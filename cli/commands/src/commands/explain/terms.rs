@@ -1,6 +1,6 @@
 //! The glossary that `explain` prints and searches.
 
-use crate::output::console::wrap_words;
+use frontend::console::wrap_words;
 
 /// Keywords of assertions and node sets, and terms that appear in reports.
 pub(super) const TERMS: [(&str, &str); 18] = [

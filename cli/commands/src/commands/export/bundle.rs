@@ -5,17 +5,17 @@ use std::path::{Display, Path};
 
 use engine::trace::MODEL_VERSION;
 use format::Trust;
+use frontend::console::Console;
+use frontend::error::Error;
+use frontend::shell::{program_name, shell_quote};
 use registry::Registry;
 use run::storage::bundle::{BundleManifest, BundledFile, pack};
 use run::storage::{OutputPath, run_directory};
 
 use super::ExportArgs;
 use crate::args::event_filter::EventFilter;
-use crate::error::Error;
-use crate::output::console::Console;
 use crate::output::write::{check_overwrite, write_file};
 use crate::saved::directory::{containing_run_dir, default_file_stem, load_scenario};
-use crate::shell::{program_name, shell_quote};
 
 /// Writes a run and its input files to a bundle.
 pub(super) fn export_bundle(

@@ -9,6 +9,10 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use engine::trace::{Trace, TraceEvent, TraceEventKind, causes};
 use format::Trust;
+use frontend::console::Console;
+use frontend::error::Error;
+use frontend::exit::Exit;
+use frontend::search_report::wrap_note;
 use kernel::canonical::StableHasher;
 use kernel::id::NodeId;
 use registry::Registry;
@@ -22,11 +26,7 @@ use viz::space_time::{self, SpaceTimeDiagram};
 use crate::args::event_filter::EventFilter;
 use crate::args::export_format::ExportFormat;
 use crate::build_id::note_if_other_build;
-use crate::error::Error;
-use crate::exit::Exit;
 use crate::output::chart::{PNG_SCALE, theme};
-use crate::output::console::Console;
-use crate::output::search::wrap_note;
 use crate::output::write::check_overwrite;
 use crate::saved::directory::{
     containing_run_dir, default_file_stem, inspect_scenario, load_scenario, roles,
@@ -98,7 +98,7 @@ fn export_history(
     let (report, path) = run_directory::read_report(&args.runs, &args.run).map_err(Error::read)?;
     let resolved = containing_run_dir(&args.runs, &path).join(run_directory::RESOLVED);
     let (_, scenario) = load_scenario(registry, received, &resolved)?;
-    crate::plan::require_program(&scenario)?;
+    frontend::plan::require_program(&scenario)?;
     let (fingerprint, lines) = run::jepsen_history(&scenario).map_err(Error::usage)?;
     if report.fingerprint != engine::trace::format_fingerprint(fingerprint) {
         return Err(Error::usage(

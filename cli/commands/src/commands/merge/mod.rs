@@ -5,15 +5,16 @@ mod search;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use frontend::console::Console;
+use frontend::error::Error;
+use frontend::exit::Exit;
+use frontend::shell::program_name;
 use run::storage::OutputPath;
 use sweep::{BuildSelection, RunRow};
 
-use crate::error::Error;
-use crate::exit::Exit;
+use crate::errors::shard_error;
 use crate::output::ci::CiArgs;
-use crate::output::console::Console;
 use crate::saved::shards::{read_shards, write_and_print_results};
-use crate::shell::program_name;
 
 /// Arguments of `stormglass merge`.
 #[derive(Clone, Debug, Args)]
@@ -59,7 +60,7 @@ pub fn merge(out: Console, args: &MergeArgs) -> Result<Exit, Error> {
         (None, _) => (),
     }
     let builds = if args.mixed_builds { BuildSelection::Mixed } else { BuildSelection::Same };
-    let Some(merged) = sweep::merge(&shards, builds)? else {
+    let Some(merged) = sweep::merge(&shards, builds).map_err(shard_error)? else {
         let message =
             "no shard files found (`sweep --shard i/n` and `check --shard i/n` write them)";
         return Err(Error::new(Exit::NothingToRun, message));

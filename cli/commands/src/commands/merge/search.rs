@@ -3,17 +3,18 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use frontend::console::Console;
+use frontend::error::Error;
+use frontend::exit::Exit;
+use frontend::minimize::{failure_path, failures_dir, write_failure};
+use frontend::search_report::{Detail, wrap_note};
 use run::storage::OutputPath;
 use search::{Gap, KnownStatus, SearchResult};
 use serde::Deserialize;
 use sweep::ShardError;
 
 use super::MergeArgs;
-use crate::error::Error;
-use crate::exit::Exit;
-use crate::output::console::Console;
-use crate::output::search::{Detail, wrap_note};
-use crate::runner::minimize::{failure_path, failures_dir, write_failure};
+use crate::errors::shard_error;
 use crate::saved::search::{SCHEMA, ScenarioResult, SearchResults};
 
 /// Maximum number of missing shards that a message lists.
@@ -118,7 +119,7 @@ fn parse(files: &[(String, Vec<u8>)], mixed_builds: bool) -> Result<Vec<SearchRe
         shards.push(shard);
     }
     if builds.len() > 1 && !mixed_builds {
-        return Err(ShardError::BuildMismatch(builds.into_iter().collect()).into());
+        return Err(shard_error(ShardError::BuildMismatch(builds.into_iter().collect())));
     }
     // A scheduler may run a shard twice. With a time limit, the results differ, so keep the one
     // with the most failures.

@@ -6,11 +6,10 @@ mod protocol;
 mod scenario;
 
 use clap::Subcommand;
+use frontend::console::Console;
+use frontend::error::Error;
+use frontend::exit::Exit;
 use registry::Registry;
-
-use crate::error::Error;
-use crate::exit::Exit;
-use crate::output::console::Console;
 
 /// Subcommands of `stormglass new`.
 #[derive(Debug, Subcommand)]

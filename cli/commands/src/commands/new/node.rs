@@ -2,14 +2,14 @@
 
 use std::io::ErrorKind;
 
+use frontend::console::Console;
+use frontend::error::Error;
+use frontend::exit::Exit;
+use frontend::shell::program_name;
 use run::storage::OutputPath;
 
 use super::scenario::{create_file, validate_name};
-use crate::error::Error;
-use crate::exit::Exit;
-use crate::output::console::Console;
 use crate::output::write::already_exists;
-use crate::shell::program_name;
 
 const NODE: &str = include_str!("../../../template/python/node.py");
 const SCENARIO: &str = include_str!("../../../template/python/scenario.ron");

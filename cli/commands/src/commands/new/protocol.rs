@@ -4,12 +4,12 @@ use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 use format::is_portable_file_name;
+use frontend::console::Console;
+use frontend::error::Error;
+use frontend::exit::Exit;
 use registry::Registry;
 use run::storage::OutputPath;
 
-use crate::error::Error;
-use crate::exit::Exit;
-use crate::output::console::Console;
 use crate::output::write::already_exists;
 
 /// A file of the crate `cli/commands/template`.
@@ -19,20 +19,21 @@ macro_rules! template {
     };
 }
 
-/// The protocol, the scenario and the snapshot in a directory of `cli/commands/template/ports`.
+/// The protocol, the scenario and the snapshots in a directory of `cli/commands/template/ports`.
 macro_rules! port_files {
-    ($port:literal) => {
+    ($port:literal $(, $snapshot:literal)*) => {
         &[
-            ("src/lib.rs", port_files!($port, "lib.rs")),
-            ("scenarios/crate0.ron", port_files!($port, "crate0.ron")),
-            (
-                "tests/snapshots/scenarios__crate0.snap",
-                port_files!($port, "scenarios__crate0.snap"),
-            ),
+            port_files!(@file $port, "src/", "lib.rs"),
+            port_files!(@file $port, "scenarios/", "crate0.ron"),
+            port_files!(@file $port, "tests/snapshots/", "scenarios__crate0.snap"),
+            $(port_files!(@file $port, "tests/snapshots/", $snapshot),)*
         ]
     };
-    ($port:literal, $file:literal) => {
-        include_str!(concat!("../../../template/ports/", $port, "/", $file))
+    (@file $port:literal, $directory:literal, $file:literal) => {
+        (
+            concat!($directory, $file),
+            include_str!(concat!("../../../template/ports/", $port, "/", $file)),
+        )
     };
 }
 
@@ -56,6 +57,8 @@ pub enum PortTemplate {
     Consensus,
     /// An atomic register
     Register,
+    /// Your own requests, outputs and properties
+    Custom,
 }
 
 impl PortTemplate {
@@ -63,7 +66,7 @@ impl PortTemplate {
     const fn features(self) -> &'static [&'static str] {
         match self {
             PortTemplate::Multicast => &["multicast"],
-            PortTemplate::Link => &[],
+            PortTemplate::Link | PortTemplate::Custom => &[],
             PortTemplate::Consensus => &["consensus", "detectors", "multicast"],
             PortTemplate::Register => &["replication"],
         }
@@ -80,6 +83,7 @@ impl PortTemplate {
             PortTemplate::Consensus => port_files!("consensus"),
             PortTemplate::Link => port_files!("link"),
             PortTemplate::Register => port_files!("register"),
+            PortTemplate::Custom => port_files!("custom", "scenarios__crate0.forgets.snap"),
         }
     }
 }
@@ -99,7 +103,7 @@ pub fn create_protocol_crate(
         );
         return Err(Error::usage(message));
     };
-    if RESERVED_NAMES.contains(&name) || !is_portable_file_name(name) {
+    if RESERVED_NAMES.split(' ').any(|it| it == name) || !is_portable_file_name(name) {
         let message =
             format!("the name `{name}` is reserved; choose another name, such as `my-{name}`");
         return Err(Error::usage(message));
@@ -186,70 +190,11 @@ fn is_checkout(dir: &Path) -> bool {
 }
 
 /// Reserved crate names: the dependencies, Rust's keywords and Cargo's build directories.
-const RESERVED_NAMES: &[&str] = &[
-    "abstract",
-    "alloc",
-    "as",
-    "async",
-    "await",
-    "become",
-    "box",
-    "break",
-    "build",
-    "const",
-    "continue",
-    "core",
-    "crate",
-    "deps",
-    "do",
-    "dyn",
-    "else",
-    "enum",
-    "examples",
-    "extern",
-    "false",
-    "final",
-    "fn",
-    "for",
-    "gen",
-    "if",
-    "impl",
-    "in",
-    "incremental",
-    "insta",
-    "let",
-    "loop",
-    "macro",
-    "match",
-    "mod",
-    "move",
-    "multicast",
-    "mut",
-    "override",
-    "priv",
-    "pub",
-    "ref",
-    "return",
-    "self",
-    "static",
-    "std",
-    "stormglass",
-    "struct",
-    "super",
-    "test",
-    "trait",
-    "true",
-    "try",
-    "type",
-    "typeof",
-    "unsafe",
-    "unsized",
-    "use",
-    "virtual",
-    "where",
-    "while",
-    "yield",
-];
+const RESERVED_NAMES: &str = "\
+    abstract alloc as async await become box break build const continue core crate deps do dyn \
+    else enum examples extern false final fn for gen if impl in incremental insta let loop \
+    macro match mod move multicast mut override priv pub ref return self static std stormglass \
+    struct super test trait true try type typeof unsafe unsized use virtual where while yield";
 
 /// The spellings of the new crate's name.
 struct CrateNames {
@@ -271,7 +216,10 @@ impl CrateNames {
         }
         let capitalize = |word: &str| word[..1].to_uppercase() + &word[1..];
         let protocol: String = name.split('-').map(capitalize).collect();
-        let suffix = format!("{port:?}");
+        let suffix = match port {
+            PortTemplate::Custom => "Protocol".to_owned(),
+            port => format!("{port:?}"),
+        };
         let stem = Some(protocol.trim_end_matches(&suffix)).filter(|it| !it.is_empty());
         Some(CrateNames {
             package: name.to_owned(),

@@ -10,18 +10,18 @@ use std::path::Path;
 
 use engine::sim::StopReason;
 use format::{FieldDoc, Overrides, Sources, TraceLevel, closest_match, read};
+use frontend::console::Console;
+use frontend::error::Error;
+use frontend::exit::Exit;
+use frontend::shell::program_name;
 use kernel::property::{PropertyKind, Quiescence};
 use kernel::protocol_spec::Template;
 use registry::{LibraryFile, LinkGuarantee, Registry, RegistryEntry};
 use run::storage::OutputPath;
 use run::{AssertionResult, AssertionStatus, Run, RunOptions, Verdict, evaluate};
 
-use crate::error::Error;
-use crate::exit::Exit;
-use crate::output::console::Console;
 use crate::output::reference::Reference;
 use crate::output::write::already_exists;
-use crate::shell::program_name;
 
 /// Writes `NAME.ron` with a scenario for `protocol`.
 pub fn create_from_template(
@@ -41,7 +41,8 @@ pub fn create_from_template(
         return Err(Error::usage(message));
     };
     let name = validate_name(name)?;
-    let text = generate_scenario(registry, &Reference::new(registry), entry, name);
+    let entry = format::with_default_settings(entry);
+    let text = generate_scenario(registry, &Reference::new(registry), &entry, name);
     create_file(&format!("{name}.ron"), &text)?;
     let program = program_name();
     out.print(format_args!(

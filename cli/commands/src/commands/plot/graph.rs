@@ -5,14 +5,14 @@
 use std::path::Path;
 
 use format::{TimeWindow, TraceLevel, Trust};
+use frontend::error::Error;
+use frontend::plan::require_program;
 use kernel::protocol_spec::LabeledGraph;
 use kernel::time::SimDuration;
 use registry::Registry;
 use run::RunOptions;
 use run::storage::run_directory;
 
-use crate::error::Error;
-use crate::plan::require_program;
 use crate::saved::directory::load_scenario;
 use crate::saved::report::check_reproduced;
 

@@ -7,6 +7,9 @@ use std::path::PathBuf;
 
 use clap::Args;
 use format::Trust;
+use frontend::console::Console;
+use frontend::error::Error;
+use frontend::exit::Exit;
 use kernel::time::SimDuration;
 use registry::Registry;
 use run::storage::OutputPath;
@@ -16,10 +19,7 @@ use viz::runs::{self, LabeledTrace};
 
 use crate::args::chart::ChartArgs;
 use crate::args::parse_image_path;
-use crate::error::Error;
-use crate::exit::Exit;
 use crate::output::chart::{PNG_SCALE, is_png, theme, write_charts};
-use crate::output::console::Console;
 use crate::output::write::write_file;
 use crate::saved::results::read_results;
 use crate::saved::trace::load_trace;

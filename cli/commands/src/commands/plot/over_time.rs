@@ -8,6 +8,8 @@ use std::path::Path;
 
 use engine::trace::{FaultNumber, TraceEvent, TraceEventKind, TraceSink};
 use format::{Scenario, TraceLevel as Level, Trust};
+use frontend::error::Error;
+use frontend::plan::require_program;
 use kernel::id::NodeId;
 use kernel::property::MetricUnit;
 use kernel::time::SimTime;
@@ -18,8 +20,6 @@ use run::storage::run_directory;
 use run::{RunOptions, fault_names};
 use viz::{Axis, Chart, Point, Series, Shade, Shape, Unit};
 
-use crate::error::Error;
-use crate::plan::require_program;
 use crate::saved::directory::load_scenario;
 use crate::saved::report::check_reproduced;
 use crate::saved::results::output_dir;

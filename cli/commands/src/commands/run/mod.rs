@@ -5,18 +5,19 @@ use std::sync::Arc;
 
 use clap::Args;
 use format::{TraceLevel, Trust};
+use frontend::console::Console;
+use frontend::error::Error;
+use frontend::exit::Exit;
+use frontend::files;
+use frontend::overrides::OverrideArgs;
+use frontend::plan::{PlannedRun, plan_runs};
+use frontend::shell::{program_name, shell_quote};
 use registry::Registry;
 
-use crate::args::OverrideArgs;
 use crate::build_id::build_id;
-use crate::error::Error;
-use crate::exit::Exit;
-use crate::output::console::Console;
 use crate::output::terminal::StandardStreams;
-use crate::plan::{PlannedRun, plan_runs, plan_runs_in_ci};
 use crate::runner::{RunnerArgs, run_all, run_and_save};
-use crate::shell::{program_name, shell_quote};
-use crate::{files, interrupt};
+use crate::signals;
 
 /// Arguments of `stormglass run`.
 #[derive(Clone, Debug, Args)]
@@ -48,7 +49,7 @@ pub fn run(
     let found =
         files::find_scenario_files(registry, received, Some(&args.runner.runs_dir), &args.files)?;
     let (sources, mut planned) =
-        plan_runs_in_ci(out, registry, &found, &args.overrides, &args.runner.ci)?;
+        args.runner.ci.plan_runs(out, registry, &found, &args.overrides)?;
     if args.overrides == OverrideArgs::default() {
         for file in &found {
             let Some(bundle) = &file.bundle else { continue };
@@ -83,7 +84,7 @@ pub fn run(
     };
     // Hash the executable now, because it may be replaced during the runs.
     build_id(out);
-    interrupt::install_handler();
+    signals::install_handler();
     Ok(run_all(out, &runner, &args.overrides, &sources, &planned))
 }
 

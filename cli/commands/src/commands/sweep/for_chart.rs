@@ -5,18 +5,18 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use format::Trust;
+use frontend::console::{ColorChoice, Console};
+use frontend::error::Error;
+use frontend::files::ScenarioFile;
+use frontend::overrides::OverrideArgs;
+use frontend::plan;
 use registry::Registry;
 use run::storage::OutputPath;
 use serde::{Deserialize, Serialize};
 use viz::results::Results;
 
 use super::{Sweep, SweepArgs, choose_seeds};
-use crate::args::OverrideArgs;
 use crate::args::chart::ChartArgs;
-use crate::error::Error;
-use crate::files::ScenarioFile;
-use crate::output::console::{ColorChoice, Console};
-use crate::plan;
 
 /// The name of the [`SweepSource`] in the directory of a sweep.
 const SOURCE_FILE: &str = "source.json";

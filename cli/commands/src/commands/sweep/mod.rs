@@ -10,6 +10,14 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use format::{Diagnostic, Overrides, Severity, Sources, Trust, read};
+use frontend::console::Console;
+use frontend::error::Error;
+use frontend::exit::Exit;
+use frontend::files::{self, ScenarioFile};
+use frontend::overrides::{OverrideArgs, Seed};
+use frontend::progress::Progress;
+use frontend::shell::{program_name, shell_join};
+use frontend::{interrupt, plan};
 use registry::Registry;
 use run::Shard;
 use run::storage::OutputPath;
@@ -17,19 +25,12 @@ use sweep::{BuildSelection, CompletedRuns, MergedSweep, Plan, RunRow, ShardFile}
 use viz::results::{PASSED, Results, comparisons};
 
 use crate::args::chart::{ChartArgs, parse_metric};
-use crate::args::{
-    OverrideArgs, Seed, parse_image_path, parse_integer, parse_positive, resolve_shard,
-};
+use crate::args::{parse_image_path, parse_integer, parse_positive, resolve_shard};
 use crate::build_id::build_id;
-use crate::error::Error;
-use crate::exit::Exit;
-use crate::files::{self, ScenarioFile};
+use crate::errors::{results_error, shard_error};
 use crate::output::chart::write_charts;
-use crate::output::console::Console;
-use crate::output::progress::Progress;
 use crate::saved::shards::{read_shard_files, shard_paths};
-use crate::shell::{program_name, shell_join};
-use crate::{interrupt, plan};
+use crate::signals;
 use for_chart::SweepSource;
 
 pub use for_chart::{measure_for_chart, sweep_for_chart};
@@ -171,12 +172,14 @@ fn results_dir(args: &SweepArgs, plan: &Plan) -> OutputPath {
 
 /// Prints the comparison of several completed sweeps, and writes the chart if there is to be one.
 fn compare_and_plot(out: Console, args: &SweepArgs, dirs: &[&Path]) -> Result<(), Error> {
-    let results: Vec<Results> =
-        dirs.iter().map(|dir| Results::read(dir)).collect::<Result<_, _>>()?;
+    let results: Vec<Results> = dirs
+        .iter()
+        .map(|dir| Results::read(dir).map_err(results_error))
+        .collect::<Result<_, _>>()?;
     let chart = ChartArgs::of_metrics(&args.y);
     if dirs.len() > 1 {
         for spec in chart.specs() {
-            for panel in comparisons(&results, &spec)? {
+            for panel in comparisons(&results, &spec).map_err(results_error)? {
                 out.print(comparison::format_comparison(&panel));
             }
         }
@@ -432,7 +435,8 @@ impl<'a> Sweep<'a> {
         selected_indices: &[usize],
     ) -> Result<(ShardFile, CompletedRuns), Error> {
         let path = self.shard_path(selected_indices);
-        let (shard_file, mut completed) = ShardFile::open(&path, &self.plan, build_id(self.out))?;
+        let (shard_file, mut completed) =
+            ShardFile::open(&path, &self.plan, build_id(self.out)).map_err(shard_error)?;
         if self.shard.count == 1 {
             let merged = self.merge_shards()?;
             completed.current_build.extend(merged.rows.iter().map(RunRow::id));
@@ -444,7 +448,8 @@ impl<'a> Sweep<'a> {
     /// Merges this build's results from all shard files in the directory.
     fn merge_shards(&self) -> Result<MergedSweep, Error> {
         let shards = read_shard_files(&self.dir)?;
-        let merged = sweep::merge(&shards, BuildSelection::Only(build_id(self.out)))?;
+        let merged =
+            sweep::merge(&shards, BuildSelection::Only(build_id(self.out))).map_err(shard_error)?;
         merged.ok_or_else(|| Error::io("the shard files of the sweep have disappeared"))
     }
 
@@ -453,7 +458,7 @@ impl<'a> Sweep<'a> {
         shard_file: &mut ShardFile,
         pending_indices: &[usize],
     ) -> Result<Vec<RunRow>, Error> {
-        interrupt::install_handler();
+        signals::install_handler();
         let jobs = self.args.jobs.unwrap_or_else(|| {
             std::thread::available_parallelism().map_or(1, std::num::NonZero::get)
         });
@@ -491,7 +496,7 @@ impl<'a> Sweep<'a> {
         let sync_result = shard_file.sync();
         result.map_err(|error| Error::unlabeled(Exit::Usage, error))?;
         if let Some(conflict) = failure.or(sync_result.err()) {
-            return Err(conflict.into());
+            return Err(shard_error(conflict));
         }
         if interrupt::is_requested() {
             let done = rows.len();

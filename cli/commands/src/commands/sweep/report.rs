@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use frontend::error::Error;
+use frontend::exit::Exit;
+use frontend::shell::program_name;
 use sweep::{MergedSweep, RunRow};
 
 use super::Sweep;
-use crate::error::Error;
-use crate::exit::Exit;
 use crate::output::sweep_table;
 use crate::saved::shards::write_and_print_results;
-use crate::shell::program_name;
 
 impl<'a> Sweep<'a> {
     /// Lists the id and parameters of each run.

@@ -6,13 +6,14 @@ use std::path::PathBuf;
 use clap::Args;
 use cluster::{ScenarioFile, run_child};
 use format::Trust;
+use frontend::console::Console;
+use frontend::error::Error;
+use frontend::exit::Exit;
+use frontend::overrides::OverrideArgs;
+use frontend::plan;
 use registry::Registry;
 
-use crate::args::OverrideArgs;
-use crate::error::Error;
-use crate::exit::Exit;
-use crate::output::console::Console;
-use crate::{interrupt, plan};
+use crate::signals;
 
 /// Arguments that select the scenario. The parent sends everything else on standard input.
 #[derive(Clone, Debug, Args)]
@@ -39,7 +40,7 @@ pub fn child(
         &planned.scenario,
         ScenarioFile { path: &planned.file, sources: &sources },
         &args.output_dir,
-        interrupt::install_shutdown_handler(),
+        signals::install_shutdown_handler(),
         BufReader::new(io::stdin()),
         io::stdout(),
     );

@@ -10,6 +10,13 @@ use cluster::{
     create_run_directory, read_recordings,
 };
 use format::{Scenario, Sources, Trust};
+use frontend::console::Console;
+use frontend::error::Error;
+use frontend::exit::Exit;
+use frontend::plan::require_program;
+use frontend::progress::Progress;
+use frontend::run_report::{self, RunName, render_footer};
+use frontend::shell::{program_name, shell_quote};
 use kernel::time::SimTime;
 use registry::Registry;
 use run::report::{Document, Parts};
@@ -17,14 +24,7 @@ use run::storage::OutputPath;
 use udp::recording::Mode;
 
 use super::report::{FinishedRun, saved_run_footer};
-use crate::error::Error;
-use crate::exit::Exit;
-use crate::output::console::Console;
-use crate::output::progress::Progress;
-use crate::output::run_report::{self, RunName, render_footer};
-use crate::plan::require_program;
 use crate::runner::report_saving;
-use crate::shell::{program_name, shell_quote};
 
 /// Arguments of `stormglass udp collect`.
 #[derive(Clone, Debug, Args)]

@@ -6,11 +6,10 @@ use std::thread;
 
 use crossbeam_channel::{Receiver, Sender, bounded};
 use format::{BYTES_MAX, Code, InvalidScenario, Scenario, Severity};
+use frontend::console::{Console, sanitize};
 use kernel::id::NodeId;
 use kernel::time::SimDuration;
 use udp::sockets::Waker;
-
-use crate::output::console::{Console, sanitize};
 
 /// The number of lines that are read ahead. The writer blocks while the node takes no requests.
 const LINES_MAX: usize = 256;

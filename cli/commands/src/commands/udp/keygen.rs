@@ -3,16 +3,16 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use frontend::console::Console;
+use frontend::error::Error;
+use frontend::exit::Exit;
+use frontend::shell::{program_name, shell_quote};
 use kernel::id::NodeId;
 use run::storage::OutputPath;
 use udp::keys::{self, KeyError};
 use udp::peers::Peers;
 
 use crate::args::parse_integer;
-use crate::error::Error;
-use crate::exit::Exit;
-use crate::output::console::Console;
-use crate::shell::{program_name, shell_quote};
 
 /// Arguments of `stormglass udp keygen`.
 #[derive(Clone, Debug, Args)]

@@ -13,11 +13,10 @@ mod run;
 
 use clap::Subcommand;
 use format::Trust;
+use frontend::console::Console;
+use frontend::error::Error;
+use frontend::exit::Exit;
 use registry::Registry;
-
-use crate::error::Error;
-use crate::exit::Exit;
-use crate::output::console::Console;
 
 /// Subcommands of `stormglass udp`.
 #[derive(Debug, Subcommand)]

@@ -13,6 +13,11 @@ use cluster::{Deployment, PreviousRun, ScenarioFile, StartConditions, StopFlag, 
 use engine::sim::{Counters, StopReason};
 use engine::trace::FaultNumber;
 use format::{Scenario, Trust};
+use frontend::console::{Console, sanitize};
+use frontend::error::Error;
+use frontend::exit::Exit;
+use frontend::overrides::OverrideArgs;
+use frontend::plan;
 use kernel::id::NodeId;
 use kernel::time::{SimDuration, SimTime};
 use registry::{LinkGuarantee, PortEvent, Registry};
@@ -30,11 +35,8 @@ use udp::store::OpenMode;
 use super::input::Input;
 use super::keys::load_keys;
 use super::output::Output;
-use crate::args::{OverrideArgs, parse_duration, parse_integer};
-use crate::error::Error;
-use crate::exit::Exit;
-use crate::output::console::{Console, sanitize};
-use crate::{interrupt, plan};
+use crate::args::{parse_duration, parse_integer};
+use crate::signals;
 
 /// Arguments of `stormglass udp node`.
 #[derive(Clone, Debug, Args)]
@@ -227,7 +229,7 @@ fn run_standalone(
     deployment: Deployment<'_>,
     args: &NodeArgs,
 ) -> Result<Exit, LoopError> {
-    let stop = interrupt::install_shutdown_handler();
+    let stop = signals::install_shutdown_handler();
     let id = deployment.first_node;
     let scenario = deployment.scenario;
     out.note(format_args!(
@@ -260,7 +262,7 @@ fn run_standalone(
         reader.spawn(sockets.waker())?;
         Ok(conditions)
     });
-    let outcome = match (result, interrupt::requested_exit()) {
+    let outcome = match (result, signals::requested_exit()) {
         (Err(LoopError::Io(error)), Some(exit)) if error.kind() == io::ErrorKind::Interrupted => {
             // The node never ran, so the same command must be able to create the database again.
             if args.fresh || args.lost {
@@ -271,7 +273,7 @@ fn run_standalone(
         (result, _) => result?,
     };
     // The recording is complete, and standard error may be blocked too.
-    if let Some(exit) = interrupt::requested_exit() {
+    if let Some(exit) = signals::requested_exit() {
         thread::spawn(move || {
             thread::park_timeout(FINAL_NOTES_TIME);
             process::exit(exit.code());
@@ -287,7 +289,7 @@ fn run_standalone(
         counts.sockets.sent,
         counts.sockets.received
     ));
-    if interrupt::requested_exit().is_none()
+    if signals::requested_exit().is_none()
         && outcome.outcome.end_time >= SimTime::ZERO.after(scenario.stop.at)
     {
         out.note(format_args!("the run ended at {} (stop.at)", scenario.stop.at));
@@ -307,10 +309,10 @@ fn run_standalone(
         out.eprintln(format_args!("error: the protocol panicked: {}", lines.join("\n  ")));
     }
     listener.supervisor.finish()?;
-    if let (Some(error), None) = (listener.output.error, interrupt::requested_exit()) {
+    if let (Some(error), None) = (listener.output.error, signals::requested_exit()) {
         return Err(io::Error::other(format!("cannot write to standard output: {error}")).into());
     }
-    Ok(match (interrupt::requested_exit(), outcome.loop_outcome.stop_reason) {
+    Ok(match (signals::requested_exit(), outcome.loop_outcome.stop_reason) {
         (Some(exit), _) => exit,
         (None, StopReason::Panicked) => Exit::Panicked,
         (None, StopReason::Violation) => Exit::Violated,

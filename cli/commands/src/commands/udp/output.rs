@@ -7,8 +7,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, Sender, bounded};
-
-use crate::output::console::escape_control_characters;
+use frontend::console::escape_control_characters;
 
 /// The time for which an attempt waits for the writer.
 const WAIT: Duration = Duration::from_millis(50);

@@ -7,6 +7,8 @@ use std::time::Duration;
 use cluster::CheckedRun;
 use engine::trace::{Trace, TraceEventKind};
 use format::{Scenario, Sources};
+use frontend::console::Console;
+use frontend::run_report::{self, RunName};
 use kernel::histogram::Histogram;
 use kernel::property::Moment;
 use run::real_time_limitations;
@@ -19,8 +21,6 @@ use serde_json::json;
 use udp::stats::LoopStats;
 
 use crate::build_id::build_id;
-use crate::output::console::Console;
-use crate::output::run_report::{self, RunName};
 
 /// A finished UDP run and the simulation of the same scenario.
 pub struct FinishedRun<'a> {

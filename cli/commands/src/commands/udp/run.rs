@@ -10,7 +10,17 @@ use cluster::{
     NODES_MAX, RealRun, ScenarioFile, StopFlag, bind_addresses, create_run_directory,
     multicast_group, simulate,
 };
+use format::Scenario;
 use format::{Sources, Trust};
+use frontend::console::Console;
+use frontend::error::Error;
+use frontend::exit::Exit;
+use frontend::files;
+use frontend::overrides::OverrideArgs;
+use frontend::plan::{self, PlannedRun};
+use frontend::progress::Progress;
+use frontend::run_report::{self, RunName, render_footer};
+use frontend::shell::{program_name, shell_join};
 use kernel::time::SimDuration;
 use registry::Registry;
 use run::report::{Document, Note, Parts, RunReport};
@@ -18,18 +28,10 @@ use run::{Run, Settlement, Verdict};
 use udp::event_loop::LoopError;
 
 use super::report::{FinishedRun, saved_run_footer};
-use crate::args::{OverrideArgs, parse_duration};
+use crate::args::parse_duration;
 use crate::build_id::build_id;
-use crate::error::Error;
-use crate::exit::Exit;
-use crate::output::console::Console;
-use crate::output::progress::Progress;
-use crate::output::run_report::{self, RunName, render_footer};
-use crate::plan::{self, PlannedRun};
 use crate::runner::report_saving;
-use crate::shell::{program_name, shell_join};
-use crate::{files, interrupt};
-use format::Scenario;
+use crate::signals;
 
 /// Arguments of `stormglass udp run`.
 #[derive(Clone, Debug, Args)]
@@ -131,7 +133,7 @@ pub fn run(
     }
     // Hash the executable now, because it may be replaced during the runs.
     build_id(out);
-    let stop = interrupt::install_shutdown_handler();
+    let stop = signals::install_shutdown_handler();
     let mut worst_exit = Exit::Success;
     let mut reports = Vec::new();
     let mut counts = run_report::VerdictCounts::default();
@@ -174,7 +176,7 @@ pub fn run(
             }
         });
         progress.increment();
-        if let Some(exit) = interrupt::requested_exit() {
+        if let Some(exit) = signals::requested_exit() {
             out.eprintln("interrupted: this run was stopped, and the rest were skipped");
             worst_exit = exit;
             break;
@@ -255,7 +257,7 @@ impl RunCommand<'_> {
             let at_ns = scenario.stop.at.as_nanos();
             checked.notes.push(Note::Settled { at_ns, stop_ns: full_time.as_nanos() });
         }
-        if interrupt::requested_exit().is_some() {
+        if signals::requested_exit().is_some() {
             checked.run.object(run::Objection::Interrupted);
         }
         let mut reproduce = format!("{} udp run {}", program_name(), shell_join(&arguments));

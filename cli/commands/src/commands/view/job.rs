@@ -9,14 +9,13 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use format::Trust;
+use frontend::console::Console;
+use frontend::error::Error;
+use frontend::exit::Exit;
+use frontend::files::{ScenarioFile, read_scenario};
+use frontend::shell::program_name;
 use playground::{Backend, Reply};
 use registry::Registry;
-
-use crate::error::Error;
-use crate::exit::Exit;
-use crate::files::{ScenarioFile, read_scenario};
-use crate::output::console::Console;
-use crate::shell::program_name;
 
 /// The start of a reply (RFC 7464), which distinguishes it from anything that a protocol prints.
 const RECORD_SEPARATOR: char = '\x1e';

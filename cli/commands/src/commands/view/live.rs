@@ -13,16 +13,16 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use format::{Overrides, ReadResult, Trust, read};
+use frontend::console::Console;
+use frontend::error::Error;
+use frontend::exit::Exit;
+use frontend::files::{ScenarioFile, read_scenario};
 use oxhttp::Server;
 use oxhttp::model::{Body, Request, Response, StatusCode};
 use registry::Registry;
 use serde_json::json;
 
 use super::job::Job;
-use crate::error::Error;
-use crate::exit::Exit;
-use crate::files::{ScenarioFile, read_scenario};
-use crate::output::console::Console;
 
 const REQUEST_BYTES_MAX: u64 = 4 << 20;
 /// A job that has not been polled for this long belongs to a closed page.

@@ -5,6 +5,9 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use format::Trust;
+use frontend::console::Console;
+use frontend::error::Error;
+use frontend::plan::require_program;
 use registry::Registry;
 use registry::metrics::LINK_OVERHEAD;
 use run::storage::OutputPath;
@@ -14,9 +17,6 @@ use viz::results::Results;
 
 use super::{ViewArgs, run_index};
 use crate::args::chart::ChartArgs;
-use crate::error::Error;
-use crate::output::console::Console;
-use crate::plan::require_program;
 use crate::saved::directory::load_scenario;
 use crate::saved::results::{read_results, results_dir};
 use crate::saved::viewer::render_scenario;

@@ -5,6 +5,8 @@ use std::fs;
 use std::path::Path;
 
 use format::Trust;
+use frontend::console::Console;
+use frontend::error::Error;
 use registry::Registry;
 use run::report::RunReport;
 use run::storage::OutputPath;
@@ -12,8 +14,6 @@ use run::storage::run_directory::INDEX;
 use serde_json::Value;
 use viz::report::{PointLinks, RunLinks};
 
-use crate::error::Error;
-use crate::output::console::Console;
 use crate::saved::report::report_in;
 use crate::saved::viewer::render_saved_run;
 

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use stormglass::consensus::{Consensus, Decide, Propose, Uniform};
-use stormglass::detectors::{Accurate, Detector, DetectorEvent, HeartbeatMessage, PerfectDetector};
+use stormglass::detectors::{Accurate, Detector, DetectorEvent, PerfectDetector};
 use stormglass::multicast::{BestEffort, BestEffortMulticast, Deliver, Multicast, MulticastPort};
 use stormglass::prelude::*;
 
@@ -114,7 +114,6 @@ impl ProtocolSpec for Protocol0 {
         ..ProtocolInfo::new("Protocol0", "Flooding uniform consensus")
     };
     type Port = Consensus<Text, Uniform>;
-    type Message = Either<Proposal, HeartbeatMessage>;
     type Links = Reliable;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

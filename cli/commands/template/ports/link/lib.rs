@@ -91,7 +91,6 @@ pub struct Protocol0 {
 impl ProtocolSpec for Protocol0 {
     const INFO: ProtocolInfo = ProtocolInfo::new("Protocol0", "Reliable link with retransmission");
     type Port = PointToPoint<Reliable>;
-    type Message = Message;
     type Links = FairLoss;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

@@ -60,7 +60,6 @@ pub struct Protocol0 {
 impl ProtocolSpec for Protocol0 {
     const INFO: ProtocolInfo = ProtocolInfo::new("Protocol0", "Atomic register on one server");
     type Port = Register<Text, Atomic>;
-    type Message = Message;
     type Links = Fifo;
 
     fn fault_assumptions(&self, _: u32) -> FaultAssumptions {

@@ -50,18 +50,20 @@ pub fn properties() -> Vec<PropertySpec<MaelstromPort>> {
     let spec = |(info, check): (PropertyInfo, Check)| {
         PropertySpec::new(info, move |_| HistoryChecker::new(check))
     };
+    let availability = PropertyInfo::new(
+        "availability",
+        PropertyKind::Liveness,
+        "After the workload and its faults, each client can write and read everything.",
+    );
+    let convergence = PropertyInfo::new(
+        "convergence",
+        PropertyKind::Liveness,
+        "Every read after the deadline reflects each acknowledged broadcast, addition or message \
+         of a log.",
+    );
     let liveness = [
-        PropertySpec::liveness(
-            "availability",
-            "After the workload and its faults, each client can write and read everything.",
-            |_| eventually(Availability::default()),
-        ),
-        PropertySpec::liveness(
-            "convergence",
-            "Every read after the deadline reflects each acknowledged broadcast, addition or \
-             message of a log.",
-            |_| eventually(Convergence::default()),
-        ),
+        PropertySpec::new(availability, |_| eventually(Availability::default())),
+        PropertySpec::new(convergence, |_| eventually(Convergence::default())),
     ];
     safety_checks().into_iter().map(spec).chain(liveness).collect()
 }

@@ -163,7 +163,6 @@ impl ProtocolSpec for MaekawaSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = Exclusion;
-    type Message = Message;
     type Links = Fifo;
 
     fn fault_assumptions(&self, _: u32) -> FaultAssumptions {

@@ -7,9 +7,9 @@ use kernel::prelude::*;
 use kernel::property::Metric;
 use links::SharedLink;
 
-use super::{Acks, IsrServer, Message, ServerSettings};
+use super::{Acks, IsrServer, ServerSettings};
 use crate::partitioned_log::log_settings::LogSettings;
-use crate::partitioned_log::{Partitioned, PartitionedLogSettings, PerPartition};
+use crate::partitioned_log::{PartitionedLogSettings, PerPartition};
 use crate::{Messaging, MessagingCluster};
 
 /// The controller node, which elects the leader of each partition.
@@ -100,7 +100,6 @@ impl ProtocolSpec for InSyncReplicasSettings {
         ..ProtocolInfo::DEFAULT
     };
     type Port = MessagingCluster<Messaging>;
-    type Message = Partitioned<Either<Never, Message>>;
     type Links = FairLoss;
 
     fn check(&self, operation: &dyn Reader, request: &Req<Self::Port>) {
@@ -138,7 +137,7 @@ impl ProtocolSpec for InSyncReplicasSettings {
     fn layers(self, node: NodeId) -> impl Layers<Self> {
         let first_consumer = NodeId(self.brokers + 1);
         let layers = if self.roles().accepts_requests(node) {
-            Either::Left(self.log.routed_producer(self.acks != Acks::None, 1))
+            Either::Left(self.log.routed_producer::<Never>(self.acks != Acks::None, 1))
         } else if node.0 <= self.brokers {
             let settings = |partition| ServerSettings {
                 controller: CONTROLLER,

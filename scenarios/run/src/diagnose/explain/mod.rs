@@ -314,7 +314,7 @@ impl Explainer<'_> {
         let mut repeating = Vec::new();
         if describer.focus.kind == FailureKind::Never {
             let text = match describer.focus.active_until {
-                None => "idle: the protocol has no timer, and no message can arrive",
+                None => "idle: the protocol has no pending timer, and no message can arrive",
                 Some(_) if describer.steps.trace.unrecorded_events > 0 => "the recording ends",
                 Some(_) => "the run stops",
             };

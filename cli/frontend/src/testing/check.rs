@@ -17,18 +17,18 @@ use search::{
 };
 
 use super::{read_scenarios, with_report};
-use crate::args::{OverrideArgs, Seed};
+use crate::budget::{Budget, Deadline};
+use crate::console::Console;
 use crate::error::Error;
 use crate::exit::Exit;
+use crate::exploration::explore_and_report;
 use crate::files::{find_scenario_files, nothing_to_check};
-use crate::output::console::Console;
-use crate::output::search::format_nondeterminism;
+use crate::minimize::{FailureDirs, describe_minimized};
+use crate::observer::SearchObserver;
+use crate::overrides::{OverrideArgs, Seed};
 use crate::plan::PlannedRun;
-use crate::runner::budget::{Budget, Deadline};
-use crate::runner::exploration::explore_and_report;
-use crate::runner::minimize::{FailureDirs, describe_minimized};
-use crate::runner::observer::SearchObserver;
-use crate::runner::run_without_saving;
+use crate::run_report::run_without_saving;
+use crate::search_report::format_nondeterminism;
 
 /// A search for failures, like `stormglass check`, that runs inside a test.
 ///

@@ -4,25 +4,28 @@ use std::path::{Path, PathBuf};
 use std::thread::available_parallelism;
 
 use format::{
-    Diagnostic, DiagnosticStyle, Overrides, ReadResult, Scenario, Severity, SourceId, Sources,
-    Trust, Variant, read, render_diagnostic,
+    Diagnostic, DiagnosticStyle, Overrides, ReadResult, Scenario, Severity, SourceId, SourceSpan,
+    Sources, Trust, Variant, read, render_diagnostic,
 };
 use registry::{Registry, RegistryEntry};
 use search::{PlanError, RandomFaults, ScenarioLoader, SearchPlan};
+use serde::{Deserialize, Serialize};
 
-use crate::args::OverrideArgs;
+use crate::console::Console;
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::files::{self, ScenarioFile};
-use crate::output::ci::{CiArgs, Location, TestCase};
-use crate::output::console::Console;
+use crate::overrides::OverrideArgs;
 use crate::shell::program_name;
 
-#[derive(Clone)]
 /// A scenario or a variant that is about to run.
+#[derive(Clone)]
 pub struct PlannedRun {
+    /// The scenario, with its overrides.
     pub scenario: Scenario,
+    /// The path of its file, as the user wrote it.
     pub file: String,
+    /// The name of the variant, or `None` for the base scenario.
     pub variant: Option<String>,
     /// The command that reproduces the run. If `None`, the command is derived from the command-line
     /// arguments.
@@ -112,24 +115,9 @@ pub fn plan_runs(
     files: &[ScenarioFile],
     override_args: &OverrideArgs,
 ) -> Result<(Sources, Vec<PlannedRun>), Error> {
-    plan_runs_in_ci(out, registry, files, override_args, &CiArgs::default())
-}
-
-/// Like [`plan_runs`], but also writes the errors in the scenarios to the CI reports.
-pub fn plan_runs_in_ci(
-    out: Console,
-    registry: &Registry,
-    files: &[ScenarioFile],
-    override_args: &OverrideArgs,
-    ci: &CiArgs,
-) -> Result<(Sources, Vec<PlannedRun>), Error> {
     let mut messages = Messages::default();
     let result = read_runs(registry, files, override_args, diagnostic_style(out), &mut messages);
-    messages.diagnostics.iter().for_each(|it| out.eprintln(it));
-    messages.notes.iter().for_each(|it| out.note(it));
-    if !messages.invalid.is_empty() {
-        ci.publish(out, &messages.invalid)?;
-    }
+    messages.print(out);
     result
 }
 
@@ -141,7 +129,36 @@ pub struct Messages {
     /// The warnings that `--quiet` hides.
     pub notes: Vec<String>,
     /// The errors for the CI reports.
-    invalid: Vec<TestCase>,
+    pub invalid: Vec<InvalidFile>,
+}
+
+impl Messages {
+    /// Prints the diagnostics and the notes to standard error.
+    pub fn print(&self, out: Console) {
+        self.diagnostics.iter().for_each(|it| out.eprintln(it));
+        self.notes.iter().for_each(|it| out.note(it));
+    }
+}
+
+/// The path of a file that has an error, the location of that error, and its title.
+pub type InvalidFile = (PathBuf, Option<Location>, String);
+
+/// A line in a scenario file.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Location {
+    /// The path of the file.
+    pub file: String,
+    /// Line number, starting at 1.
+    pub line: usize,
+}
+
+impl Location {
+    /// Returns the location of `span`, or `None` if it is in stdin or in an option such as
+    /// `--expect`.
+    pub fn of(sources: &Sources, span: SourceSpan) -> Option<Location> {
+        let file = sources.name(span.source);
+        (file != "-").then_some(Location { file: file.to_owned(), line: sources.line(span)? })
+    }
 }
 
 /// Reads all files and their variants, and prints nothing.
@@ -163,7 +180,7 @@ pub fn read_runs(
         let text = match files::read_scenario(registry, path) {
             Ok(text) => text,
             Err(error) if error.exit == Exit::Usage => {
-                errors.push(TestCase::invalid(path, None, error.message.clone()));
+                errors.push((path.clone(), None, error.message.clone()));
                 messages.diagnostics.push(error.message + "\n");
                 continue;
             }
@@ -189,7 +206,7 @@ pub fn read_runs(
                         .push(render_diagnostic(sources, &diagnostic, style) + "\n");
                     if diagnostic.severity == Severity::Error {
                         let location = Location::of(sources, diagnostic.span);
-                        errors.push(TestCase::invalid(path, location, diagnostic.title.clone()));
+                        errors.push((path.clone(), location, diagnostic.title.clone()));
                     }
                     reported.push(diagnostic);
                 }

@@ -20,25 +20,29 @@ use search::{
 };
 
 use super::{CheckReport, Simulation, read_scenarios, with_report};
-use crate::args::OverrideArgs;
 use crate::error::Error;
 use crate::files::ScenarioFile;
-use crate::output::search::format_nondeterminism;
+use crate::overrides::OverrideArgs;
 use crate::plan::PlannedRun;
-use crate::runner::run_without_saving;
+use crate::run_report::run_without_saving;
+use crate::search_report::format_nondeterminism;
 use crate::shell::{program_name, shell_quote};
 
 /// A scenario file with overrides. A path converts into one.
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct ScenarioSource {
-    pub(crate) path: PathBuf,
-    pub(crate) overrides: OverrideArgs,
-    pub(crate) runs_dir: PathBuf,
-    /// The terminal of the process that runs the script, if that is not this one.
-    pub(crate) terminal: Option<Arc<dyn Terminal>>,
+    path: PathBuf,
+    overrides: OverrideArgs,
+    runs_dir: PathBuf,
+}
+
+/// A script that runs in another process, such as a test in Python.
+pub struct RemoteScript {
+    /// The terminal of that process.
+    pub terminal: Arc<dyn Terminal>,
     /// The command that repeats the test if a seed is appended.
-    pub(crate) rerun: Option<String>,
+    pub rerun: Option<String>,
 }
 
 impl ScenarioSource {
@@ -48,8 +52,6 @@ impl ScenarioSource {
             path: path.as_ref().into(),
             overrides: OverrideArgs::default(),
             runs_dir: "runs".into(),
-            terminal: None,
-            rerun: None,
         }
     }
 
@@ -63,6 +65,12 @@ impl ScenarioSource {
     pub fn set(mut self, path: &str, value: impl fmt::Display) -> ScenarioSource {
         self.overrides.set.push(format!("{path}={value}"));
         self
+    }
+
+    /// Replaces all overrides.
+    #[doc(hidden)] // For `stormglass script`.
+    pub fn overrides(self, overrides: OverrideArgs) -> ScenarioSource {
+        ScenarioSource { overrides, ..self }
     }
 
     /// Saves the recording of a failure in this directory instead of `runs`.
@@ -98,7 +106,7 @@ pub fn simulate<P: ProtocolSpec<Port: PortSpec, Links: LinkRequirement>>(
     let registry = Registry::new().with::<P>();
     let source = scenario.into();
     let mut script = |session: &mut Session| test(&mut Simulation::new(session));
-    let report = run_script(&registry, &source, &mut seeds.into_iter(), &mut script);
+    let report = run_script(&registry, &source, None, &mut seeds.into_iter(), &mut script);
     match report {
         Ok(report) => assert!(report.verdict == Verdict::Pass, "{report}"),
         Err(error) => panic!("{}", error.message),
@@ -106,9 +114,10 @@ pub fn simulate<P: ProtocolSpec<Port: PortSpec, Links: LinkRequirement>>(
 }
 
 /// Runs a script for each seed, and saves the recording of the first failure.
-pub(crate) fn run_script(
+pub fn run_script(
     registry: &Registry,
     source: &ScenarioSource,
+    remote: Option<&RemoteScript>,
     seeds: &mut dyn Iterator<Item = u64>,
     script: &mut (dyn FnMut(&mut Session) + Send),
 ) -> Result<CheckReport, Error> {
@@ -126,11 +135,11 @@ pub(crate) fn run_script(
         let loader = base.loader(&sources, registry);
         let plan = SearchPlan::new(loader, &base.scenario);
         let ScriptResult { result, shown } =
-            script::search(&plan, &mut seeds, source.terminal.as_ref(), script)
+            script::search(&plan, &mut seeds, remote.map(|it| &it.terminal), script)
                 .map_err(Error::usage)?;
         if let Some(shown) = &shown {
             let warnings = std::mem::take(&mut report.text);
-            describe_run(&mut report.text, loader, source, &result, shown)?;
+            describe_run(&mut report.text, loader, source, remote, &result, shown)?;
             report.text += &warnings;
         }
         report.text += &result.render(&Seeds);
@@ -164,6 +173,7 @@ fn describe_run(
     text: &mut String,
     loader: ScenarioLoader<'_>,
     source: &ScenarioSource,
+    remote: Option<&RemoteScript>,
     result: &SearchResult,
     ShownRun { recording, run }: &ShownRun,
 ) -> Result<(), Error> {
@@ -238,10 +248,10 @@ fn describe_run(
     }
     *text += &format!("recording  {name}\n");
     // A Rust test's protocol is not in the `stormglass` command.
-    if source.terminal.is_some() {
+    if let Some(remote) = remote {
         let label = if shows_run { "reproduce" } else { "replay" };
         *text += &format!("{label:11}{} run {}\n", program_name(), shell_quote(&reproduced));
-        if let Some(command) = &source.rerun {
+        if let Some(command) = &remote.rerun {
             *text += &format!("rerun      {command} {seed}\n");
         }
     }

@@ -16,10 +16,10 @@ use search::{
     explore as explore_scenario,
 };
 
+use crate::console::{Console, Style};
 use crate::interrupt;
-use crate::output::console::{Console, Style};
-use crate::output::progress::Progress;
-use crate::output::run_report::format_params;
+use crate::progress::Progress;
+use crate::run_report::format_params;
 
 /// Explores a scenario, and returns the result with its report.
 pub fn explore_and_report(

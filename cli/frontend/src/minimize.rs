@@ -1,4 +1,4 @@
-//! Shrinks failures, and saves and runs the minimized scenarios.
+//! Shrinks failures, and saves the minimized scenarios.
 
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -14,17 +14,14 @@ use search::{
     ScenarioLoader, ShrinkOptions, shrink,
 };
 
-use crate::args::OverrideArgs;
+use crate::budget::shrink_deadline;
+use crate::console::Console;
 use crate::error::Error;
-use crate::exit::Exit;
 use crate::interrupt;
-use crate::output::console::Console;
-use crate::output::progress::Progress;
-use crate::output::run_report::{self, render_footer};
 use crate::plan::PlannedRun;
-use crate::runner::budget::shrink_deadline;
-use crate::runner::{RunnerArgs, run_all, run_without_saving};
-use crate::shell::{program_name, shell_quote};
+use crate::progress::Progress;
+use crate::run_report::render_footer;
+use crate::run_report::run_without_saving;
 
 /// Shrinks a scenario and shows the progress. After Ctrl-C, returns the best result so far.
 pub fn minimize(scenario: &Scenario, failure: &Failure, out: Console) -> MinimizedScenario {
@@ -160,18 +157,23 @@ impl FailureDirs {
 }
 
 /// A minimized scenario that has been written to a file, or should have been.
-struct SavedScenario {
-    path: String,
+pub struct SavedScenario {
+    /// The path of the minimized scenario.
+    pub path: String,
     /// The labels and the paths of the saved files.
-    files: Vec<(&'static str, String)>,
+    pub files: Vec<(&'static str, String)>,
     /// The text of the minimized scenario. An existing file may also have comments.
-    text: String,
-    write_result: io::Result<()>,
-    sources: Sources,
-    planned: Option<PlannedRun>,
+    pub text: String,
+    /// The outcome of writing the files.
+    pub write_result: io::Result<()>,
+    /// The sources, including the new file.
+    pub sources: Sources,
+    /// The scenario as it was read back, if it is valid.
+    pub planned: Option<PlannedRun>,
 }
 
-fn save(
+/// Saves a minimized scenario in `dir`, unless an equivalent file exists.
+pub fn save(
     loader: ScenarioLoader<'_>,
     dir: &OutputPath,
     minimized: &MinimizedScenario,
@@ -211,45 +213,6 @@ fn save(
     let mut files = vec![("minimized", path.clone())];
     files.extend(original.map(|_| ("test", original_path(&file).display().to_string())));
     SavedScenario { path, files, text, write_result, sources, planned }
-}
-
-/// Saves a minimized scenario, runs it and prints its report without a verdict. The run becomes
-/// `latest`. Also returns the file's path.
-pub fn save_and_run(
-    out: Console,
-    loader: ScenarioLoader<'_>,
-    dir: &OutputPath,
-    minimized: &MinimizedScenario,
-    args: &RunnerArgs,
-) -> Result<(Exit, String), Error> {
-    let SavedScenario { path, files, text, write_result, sources, planned } =
-        save(loader, dir, minimized);
-    if !out.is_for_test() {
-        out.print(format_args!("{text}\n"));
-    }
-    let mut exit = Exit::Success;
-    match planned {
-        // The report of a saved run refers to the file, so the file must exist.
-        Some(planned) if write_result.is_err() => {
-            let report = run_without_saving(&sources, &planned.scenario);
-            out.print(run_report::render(out, &report, None, None, Parts::Evidence));
-        }
-        Some(mut planned) => {
-            planned.reproduce_command =
-                Some(format!("{} run {}", program_name(), shell_quote(&path)));
-            let args = RunnerArgs { counterexample_files: Some(files), ..args.clone() };
-            let run_exit = run_all(out, &args, &OverrideArgs::default(), &sources, &[planned]);
-            // A minimized scenario is expected to fail, so only I/O errors and nondeterminism
-            // affect the exit status.
-            if matches!(run_exit, Exit::Io | Exit::Nondeterminism) {
-                exit = run_exit;
-            }
-        }
-        None if write_result.is_ok() => out.print(render_footer(&files)),
-        None => (),
-    }
-    write_result.map_err(Error::io)?;
-    Ok((exit, path))
 }
 
 /// Appends a minimized scenario and the report of its run to `report`, without saving the run.

@@ -10,10 +10,10 @@ use search::{Activity, FailedRun, MinimizedScenario, Observer, Progress, SearchP
 
 use super::budget::{Budget, shrink_deadline};
 use super::minimize::save_unshrunk;
+use crate::console::Console;
 use crate::interrupt;
-use crate::output::console::Console;
-use crate::output::progress::Progress as ProgressBar;
-use crate::output::search::format_failed;
+use crate::progress::Progress as ProgressBar;
+use crate::search_report::format_failed;
 
 /// A function that shows a minimized failure, and returns the file in which it saved it.
 type OnFound<'f> = dyn Fn(&MinimizedScenario) -> Option<String> + Sync + 'f;

@@ -3,11 +3,11 @@
 use std::path::Path;
 use std::time::Duration;
 
-use format::Scenario;
-use run::Verdict;
+use format::{Scenario, Sources};
 use run::report::{Parts, RunReport, TextOptions};
+use run::{RunOptions, Verdict};
 
-use crate::output::console::{Console, Style, sanitize};
+use crate::console::{Console, Style, sanitize};
 use crate::shell::{program_name, shell_quote};
 
 /// The arguments by which commands refer to a saved run.
@@ -28,6 +28,11 @@ impl RunName {
     pub fn command(&self, command: &str) -> String {
         format!("{} {command} {}", program_name(), self.0)
     }
+}
+
+/// Runs a scenario without writing a run directory, and returns its report.
+pub fn run_without_saving(sources: &Sources, scenario: &Scenario) -> RunReport {
+    RunReport::new(sources, scenario, &run::run(scenario, RunOptions::default()))
 }
 
 /// Returns the text of a report. `name` refers to the run, if it was saved.

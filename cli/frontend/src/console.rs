@@ -14,7 +14,8 @@ use crate::error::Error;
 use crate::exit::Exit;
 
 /// The color mode.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "clap", derive(clap::ValueEnum))]
 pub enum ColorChoice {
     /// On a terminal, unless `NO_COLOR` is set.
     #[default]
@@ -113,11 +114,6 @@ impl Console {
     /// terminal.
     pub fn is_terminal(self) -> bool {
         io::stdout().is_terminal()
-    }
-
-    /// Returns the terminal width in columns, if standard output is a terminal.
-    pub fn width(self) -> Option<u16> {
-        terminal_size::terminal_size_of(io::stdout()).map(|(width, _)| width.0)
     }
 
     /// Applies a style to `text` if colors are enabled.

@@ -46,9 +46,13 @@ impl SearchArguments {
 
 /// The front end of `check` and `merge`.
 pub struct CommandLine<'c> {
+    /// The console whose colors the report uses.
     pub out: Console,
+    /// The search to report.
     pub result: &'c SearchResult,
+    /// The arguments that repeat the search.
     pub arguments: &'c SearchArguments,
+    /// The optional parts of the report.
     pub detail: Detail,
 }
 

@@ -59,7 +59,9 @@ impl<'r> Input<'r> {
 /// A scenario that a command is about to read.
 #[derive(Clone, Debug)]
 pub struct ScenarioFile {
+    /// The file, the name of a built-in scenario, or `-` for standard input.
     pub path: PathBuf,
+    /// Whether the scenario may start programs.
     pub trust: Trust,
     /// The bundle from which the file was unpacked.
     pub bundle: Option<PathBuf>,

@@ -11,15 +11,14 @@ use format::{DiagnosticStyle, Sources};
 use registry::Registry;
 use run::{is_simulating, record_panic_location};
 
-use crate::args::OverrideArgs;
+use crate::console::escape_control_characters;
 use crate::error::Error;
 use crate::files::ScenarioFile;
-use crate::output::console::escape_control_characters;
+use crate::overrides::OverrideArgs;
 use crate::plan::{Messages, PlannedRun, read_runs};
 
 pub use check::{Check, CheckError, CheckReport};
-pub(crate) use simulate::run_script;
-pub use simulate::{ScenarioSource, simulate};
+pub use simulate::{RemoteScript, ScenarioSource, run_script, simulate};
 pub use simulation::{Output, Simulation};
 
 /// Reads the scenarios of a test, and appends their diagnostics to `report`.

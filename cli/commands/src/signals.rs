@@ -2,18 +2,17 @@
 
 use std::ffi::c_int;
 use std::io;
-use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock, Once};
 use std::thread;
 use std::time::Duration;
 
 use cluster::StopFlag;
+use frontend::console::{ColorChoice, Console};
+use frontend::exit::Exit;
+use frontend::interrupt;
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::flag;
-
-use crate::exit::Exit;
-use crate::output::console::{ColorChoice, Console};
 
 /// Interval at which the signal flag is polled. Windows has no way to block until `signal-hook`
 /// receives a signal.
@@ -22,7 +21,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 static INSTALL_ONCE: Once = Once::new();
 static SIGNAL_RECEIVED: LazyLock<StopFlag> = LazyLock::new(Arc::default);
 static SIGTERM_RECEIVED: LazyLock<Arc<AtomicBool>> = LazyLock::new(Arc::default);
-static STOP_REQUESTED: AtomicBool = AtomicBool::new(false);
 
 /// Installs the Ctrl-C handler for simulations, which lets a command report its results so far.
 pub fn install_handler() {
@@ -75,15 +73,5 @@ fn wait_for_signal() {
     }
     let out = Console::new(ColorChoice::Never, false);
     out.eprintln("interrupted: finishing the current work; press Ctrl-C again to abort");
-    STOP_REQUESTED.store(true, Ordering::Relaxed);
-}
-
-/// Returns true once Ctrl-C has been pressed during a simulation.
-pub fn is_requested() -> bool {
-    STOP_REQUESTED.load(Ordering::Relaxed)
-}
-
-/// Returns `Break` after Ctrl-C. Used as a progress callback.
-pub fn poll() -> ControlFlow<()> {
-    if is_requested() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    interrupt::request();
 }
