@@ -1,7 +1,7 @@
 """The mdBook preprocessor that makes the guide self-contained.
 
 It follows the links from the guide to the rest of the repository, and adds a page under `repository/` for each file and
-directory that it reaches. It also removes trycmd's syntax from console blocks. `.ci/guide` copies the pictures.
+directory that it reaches. `.ci/guide` copies the pictures.
 
 Protocol: https://rust-lang.github.io/mdBook/for_developers/preprocessors.html
 """
@@ -21,7 +21,7 @@ LANGUAGES = {f".{name}": name for name in ["go", "js", "json", "py", "ron", "rs"
 # Code is matched too, so that text in it is never taken for a link.
 MARKDOWN = re.compile(
     r"^(?P<fence>`{3,})(?P<info>[^`\n]*)\n(?P<code>.*?)^(?P=fence)$"
-    r"|(?P<ticks>`+)(?P<span>.+?)(?P=ticks)"
+    r"|(?P<ticks>`+).+?(?P=ticks)"
     r"|\]\((?P<path>[^\s():#]+)(?P<fragment>#[^\s()]*)?\)",
     re.MULTILINE | re.DOTALL,
 )
@@ -44,11 +44,6 @@ def list_directories():
         for entry in [path, *path.parents[:-1]]:
             directories[entry.parent].add(entry)
     return dict(directories)
-
-
-def replace_exit_code(text):
-    """Replaces trycmd's `? 1`. The marker of an inconclusive assertion is also `?`, but words follow it."""
-    return re.sub(r"^\? (\d+)$", r"(exit code \1)", text, flags=re.MULTILINE)
 
 
 class Site:
@@ -78,7 +73,7 @@ class Site:
         return posixpath.relpath(self.location(target), posixpath.dirname(self.location(source)) or ".")
 
     def convert(self, source, text):
-        """Returns the Markdown of a source with the site's links, and without test syntax."""
+        """Returns the Markdown of a source with the site's links."""
         directory = source if source in self.directories else source.parent
 
         def replace(match):
@@ -87,12 +82,8 @@ class Site:
                 if target not in self.files and target not in self.directories:
                     sys.exit(f"error: {source} links to {match['path']}, which Git does not track")
                 return f"]({self.link(source, target)}{match['fragment'] or ''})"
-            if match["span"]:
-                # Prose that explains the exit codes must show the same notation as the blocks.
-                return f"{match['ticks']}{replace_exit_code(match['span'])}{match['ticks']}"
-            if match["info"].split(",")[0] == "console":
-                code = replace_exit_code(match["code"]).replace("[..]", "…").rstrip()
-                return f"{match['fence']}console\n{code}\n{match['fence']}"
+            if match["info"] == "console,ignore":
+                return f"{match['fence']}console\n{match['code']}{match['fence']}"
             return match[0]
 
         return MARKDOWN.sub(replace, text)

@@ -121,7 +121,8 @@ pub fn all_files() -> Vec<PathBuf> {
             .collect();
         paths.sort();
         for path in paths {
-            if path.is_dir() {
+            // A search in this checkout saves its failures next to their scenario.
+            if path.is_dir() && path.extension().is_none_or(|it| it != "failures") {
                 walk(&path, paths_found)
             } else if path.extension().is_some_and(|extension| extension == "ron") {
                 paths_found.push(path)

@@ -2,6 +2,7 @@
 //! documents.
 
 use std::fs;
+use std::iter::from_fn;
 use std::path::{Path, PathBuf};
 
 use trycmd::TestCases;
@@ -65,6 +66,54 @@ fn run_cases(pages: &[PathBuf], extra_cases: &[&str]) {
     cases.run();
 }
 
+/// Converts the output of each command in the `console` blocks of a page. `convert` also receives
+/// whether the command is the last of its block.
+fn map_commands(page: &str, convert: fn(&str, bool) -> String) -> String {
+    let mut blocks = page.split("```console\n");
+    let mut result = blocks.next().unwrap_or_default().to_owned();
+    for block in blocks {
+        let (code, rest) = block.split_once("```").expect("the block should end");
+        result += "```console\n";
+        let mut lines = code.split_inclusive('\n').peekable();
+        while let Some(command) = lines.next() {
+            let output = String::from_iter(from_fn(|| lines.next_if(|it| !it.starts_with("$ "))));
+            result += command;
+            result += &convert(&output, lines.peek().is_none());
+        }
+        result += "```";
+        result += rest;
+    }
+    result
+}
+
+/// Returns the exit code of a command whose documented output does not state one.
+fn implied_exit_code(output: &str) -> &'static str {
+    if output.lines().any(|line| line.starts_with("FAIL ")) { "1" } else { "0" }
+}
+
+/// Converts an output from the notation of the guide to that of trycmd.
+fn to_trycmd(output: &str, is_last: bool) -> String {
+    let stated = output.strip_prefix("(exit code ").and_then(|it| it.split_once(")\n"));
+    let (code, output) = stated.unwrap_or((implied_exit_code(output), output));
+    // trycmd takes the last line break of a block for a part of the fence.
+    let end = if is_last && !output.is_empty() && !output.ends_with("...\n") { "\n" } else { "" };
+    format!("? {code}\n{}{end}", output.replace('…', "[..]"))
+}
+
+/// Reverses [`to_trycmd`].
+fn from_trycmd(output: &str, is_last: bool) -> String {
+    let stated = output.strip_prefix("? ").and_then(|it| it.split_once('\n'));
+    let (code, output) = stated.filter(|it| it.0.parse::<u8>().is_ok()).unwrap_or(("0", output));
+    let output =
+        if is_last && output.ends_with("\n\n") { &output[..output.len() - 1] } else { output };
+    let output = output.replace("[..]", "…");
+    if code == implied_exit_code(&output) {
+        output
+    } else {
+        format!("(exit code {code})\n{output}")
+    }
+}
+
 /// Runs the blocks of the README and the guide that are fenced as `fence`. With `TRYCMD=overwrite`,
 /// updates their output.
 fn run_guide(fence: &str, extra_cases: &[&str]) {
@@ -79,7 +128,8 @@ fn run_guide(fence: &str, extra_cases: &[&str]) {
         parts.collect::<Vec<_>>().join(regular)
     };
     for page in &guide {
-        fs::write(page, swap_fences(page)).expect("writing the file should succeed");
+        fs::write(page, map_commands(&swap_fences(page), to_trycmd))
+            .expect("writing the file should succeed");
     }
     run_cases(&guide, extra_cases);
     if std::env::var_os("TRYCMD").is_some_and(|mode| mode == "overwrite") {
@@ -87,6 +137,8 @@ fn run_guide(fence: &str, extra_cases: &[&str]) {
             let page = copy
                 .strip_prefix(directory.path())
                 .expect("the copy should be in the temporary directory");
+            let text = map_commands(&read_page(copy), from_trycmd);
+            fs::write(copy, text).expect("writing the file should succeed");
             fs::write(repository_root().join(page), swap_fences(copy))
                 .expect("the page should be writable");
         }
@@ -113,6 +165,17 @@ fn the_fix_in_the_readme_makes_its_example_pass() {
     fs::write(directory.path().join("hello.ron"), fixed).unwrap();
     let (output, code) = run_combined(directory.path(), &["run", "hello.ron", "--strict"]);
     assert_eq!(code, Some(0), "{output}");
+}
+
+/// `tests/api` compiles and tests the code of the front page.
+#[test]
+fn the_protocol_in_the_readme_is_that_of_the_api_documentation() {
+    let protocol = |page: &str| {
+        let text = read_page(&repository_root().join(page));
+        Some(text.split_once("```rust\n")?.1.split_once("```")?.0.to_owned())
+    };
+    assert!(protocol("README.md").is_some());
+    assert_eq!(protocol("README.md"), protocol("cli/src/front_page.md"));
 }
 
 /// Returns a page's text without its code.

@@ -1,7 +1,7 @@
 //! The options that scenarios can set, and their translation into foca's configuration.
 
 use foca::Config;
-use stormglass::adapter::{Packet, host};
+use stormglass::adapter::host;
 use stormglass::detectors::{Detector, EventuallyAccurate};
 use stormglass::prelude::*;
 

@@ -2,7 +2,7 @@
 
 use omnipaxos::util::FlexibleQuorum;
 use omnipaxos::{ClusterConfig, ServerConfig};
-use stormglass::adapter::{Packet, host};
+use stormglass::adapter::host;
 use stormglass::consensus::replicated_log::ReplicatedLog;
 use stormglass::prelude::*;
 

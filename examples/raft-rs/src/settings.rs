@@ -1,7 +1,7 @@
 //! The options that scenarios can set, and their translation into the configuration of raft-rs.
 
 use raft::prelude::*;
-use stormglass::adapter::{Packet, host};
+use stormglass::adapter::host;
 use stormglass::consensus::replicated_log::{LogRequest, ReplicatedLog};
 use stormglass::determinism::LibcInterposer;
 use stormglass::prelude::*;

@@ -1,6 +1,6 @@
 //! The options that scenarios can set, and their translation into the options of yrs.
 
-use stormglass::adapter::{Context, Packet, host};
+use stormglass::adapter::{Context, host};
 use stormglass::determinism::LibcInterposer;
 use stormglass::prelude::*;
 use yrs::{ClientID, Options};

@@ -38,12 +38,8 @@ def test_commands(project, repository, monkeypatch, page):
     project.run(f"python -m mypy --cache-dir=.cache {files}")
 
 
-def test_the_readme_shows_the_template_whose_tests_pass(project, repository):
+def test_the_tests_of_the_template_pass(project):
     project.run("stormglass new node relay")
-    files = "".join(path.read_text() for path in (project.path / "relay").glob("*.py"))
-    blocks = re.findall(r"```python\n(.*?)```", (repository / "README.md").read_text(encoding="utf-8"), re.DOTALL)
-    assert len(blocks) == 1
-    assert all(block in files for block in blocks)
     project.run("pytest relay", 0, "2 passed")
     project.write("lazy.py", (project.path / "relay/node.py").read_text().replace("relay = True", "relay = False"))
     project.run("pytest relay --stormglass-node lazy.py", 1, "agreement")

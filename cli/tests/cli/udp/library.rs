@@ -233,7 +233,7 @@ fn files() -> Vec<PathBuf> {
     while let Some(directory) = directories.pop() {
         for entry in fs::read_dir(directory).expect("the directory should be readable") {
             let path = entry.expect("the entry should be readable").path();
-            if path.is_dir() {
+            if path.is_dir() && path.extension().is_none_or(|it| it != "failures") {
                 directories.push(path);
             } else if path.extension().is_some_and(|extension| extension == "ron") {
                 files.push(path);

@@ -217,7 +217,7 @@ impl ProtocolSpec for ServersSettings {
         },
         ..ProtocolInfo::new(
             "Servers",
-            "experimental: unmodified network servers, with a client program",
+            "unmodified network servers on x86-64 Linux, with a client program",
         )
     };
     type Port = MaelstromPort;
