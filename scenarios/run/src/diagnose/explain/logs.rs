@@ -13,9 +13,9 @@ use crate::explanation::{NodeLine, millis};
 /// Maximum number of lines.
 const LINES_MAX: usize = 8;
 /// The parts of words with which programs report a problem, in lowercase.
-const ERROR_WORDS: [&str; 12] = [
+const ERROR_WORDS: [&str; 13] = [
     "error", "fail", "fatal", "panic", "abort", "can't", "cannot", "unable", "invalid", "refus",
-    "corrupt", "warn",
+    "corrupt", "damaged", "warn",
 ];
 
 /// The occurrences of one kind of line.
