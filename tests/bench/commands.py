@@ -28,7 +28,8 @@ COMMANDS = {
     "checkout, per message": (["run", "checkout", "--trace", "off"], 35_682),
     "default links, per message": (["run", "eager", "-p", "n=200", "--set", "links=Reliable", "--set", "expect=[]", "--trace", "off"], 79_600),
     "view, per event": (["view", "raft"], 3_249),
-    "shrinking, per failure": (["check", "crash-the-sender", "-j", "1"], 1),
+    # Run 26 fails. Without a limit, the number of later runs would depend on Valgrind's scheduler.
+    "shrinking, per failure": (["check", "crash-the-sender", "--seeds", "26", "-j", "1"], 1),
     "Python search, per run": (["check", HERE / "python/eager.ron", "--chaos", "none", "--seeds", "500", "-j", "1"], 500),
 }
 
