@@ -25,8 +25,7 @@ const POLLS_MAX: u32 = 1_000_000;
 /// Runtime-independent futures work too, such as the channels of `futures` and `tokio::sync`. The
 /// timers, sockets and `spawn` of tokio do not.
 pub trait AsyncProtocol: ProtocolSpec<Port: Port<Request: Send, Indication: Send>> {
-    /// The type of the messages before encoding. ([`ProtocolSpec::Message`] is the encoded type.)
-    /// See [`StateMachine::Message`].
+    /// The type of the messages before encoding. See [`StateMachine::Message`].
     type Msg: Serialize + DeserializeOwned + Debug + 'static;
 
     /// Runs one incarnation of a node. Spawned tasks continue after this function returns, and a

@@ -12,8 +12,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use crate::StateMachine;
 use crate::kind::Kind;
 
-/// An encoded message of the state machine `M`. Use it as
-/// [`ProtocolSpec::Message`](crate::ProtocolSpec::Message).
+/// An encoded message of the state machine `M`.
 #[derive(derive_more::Display)]
 #[display("{}", contents.description)]
 pub struct Packet<M> {
