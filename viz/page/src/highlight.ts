@@ -30,14 +30,14 @@ export function highlightFailure(
   }
   for (const event of keyEvents) highlights[event] = 2;
   if (late !== NONE) highlights[run.sendOf(late)] = highlights[late] = 2;
-  // A message that a key step sent to an affected node and that was lost is part of the explanation.
+  // A lost message of a key step is part of the explanation if a fault dropped it, or an affected node missed it.
   const [steps, drop] = [new Set(keyEvents), run.metadata.kinds.indexOf("drop")];
   for (let event = 0; event < run.count; event++) {
     const send = run.kind[event] === drop ? run.sendOf(event) : NONE;
     if (
       send !== NONE &&
       steps.has(run.cause[send]) &&
-      assertion?.violation?.nodes.includes(run.peer[send])
+      (run.fault[event] !== NONE || assertion?.violation?.nodes.includes(run.peer[send]))
     )
       [highlights[send], highlights[event]] = [highlights[send] || 1, 1];
   }
