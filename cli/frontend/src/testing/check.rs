@@ -187,7 +187,7 @@ impl Check {
     }
 
     /// Explores every execution within `bounds`, like `stormglass explore`, instead of sampling
-    /// runs. A search that exceeds its budget does not pass.
+    /// runs. A search that exceeds its [time budget](Check::budget) does not pass.
     pub fn exhaustive(mut self, bounds: Bounds) -> Check {
         self.bounds = Some(bounds);
         self

@@ -378,7 +378,7 @@ pub struct MetricsSnapshot {
 /// the engine instead.
 #[derive(Clone, Debug, Default)]
 pub struct RealTimeMetrics {
-    /// The [scheduled](super::AnyEngine::schedule_snapshots) snapshots before the end of the run.
+    /// The scheduled snapshots before the end of the run.
     pub snapshots: Vec<MetricsSnapshot>,
     /// The snapshots at the scheduled times after the end of a run that went idle.
     pub idle_snapshots: Vec<MetricsSnapshot>,

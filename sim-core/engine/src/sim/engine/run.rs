@@ -77,7 +77,7 @@ impl AnyEngine<'_> {
     }
 
     /// Like [`AnyEngine::run`], for a run that may [continue](AnyEngine::continue_after_stop). The
-    /// verdicts on safety are pending until [`AnyEngine::conclude_safety`].
+    /// verdicts on safety are still pending.
     ///
     /// # Panics
     /// Panics in the same cases as [`AnyEngine::run`].
