@@ -227,7 +227,7 @@ testBoth(
   "a search opens its minimized failure, shows progress and can be canceled",
   async (tab) => {
     await click(tab, "#search");
-    await sees(tab, "#search-result", /found a failure: 1 of \d+ runs? failed[^]*agreement/);
+    await sees(tab, "#search-result", /found a failure: run \d+ violates agreement/);
     assert.match(await tab.innerText(".violation"), /agreement/);
     assert.equal((await textOf(tab)).match(/Crash\(/g)?.length, 1);
     await assertReproduces(tab);
