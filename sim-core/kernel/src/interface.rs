@@ -23,7 +23,8 @@ use InterfaceOutput::{Notification, Response};
 /// The port of a protocol with the requests `R` and the outputs `O`.
 ///
 /// `R` is an enum with `#[payload]` and `#[derive(Settings)]`, whose variants are the operations of
-/// a workload. Their arguments are named fields with docstrings. `O` is any payload. A node emits it with [`respond`] or [`notify`].
+/// a workload. Their arguments are named fields with docstrings. `O` is any payload. A node emits
+/// it with [`respond`] or [`notify`].
 ///
 /// The port has the property `termination`, which requires a response to every request, and the
 /// metric `latency`. These and closed-loop clients ignore notifications. If some request has no

@@ -30,7 +30,8 @@ export function highlightFailure(
   }
   for (const event of keyEvents) highlights[event] = 2;
   if (late !== NONE) highlights[run.sendOf(late)] = highlights[late] = 2;
-  // A lost message of a key step is part of the explanation if a fault dropped it, or an affected node missed it.
+  // A lost message of a key step is part of the explanation if a fault dropped it, or an
+  // affected node missed it.
   const [steps, drop] = [new Set(keyEvents), run.metadata.kinds.indexOf("drop")];
   for (let event = 0; event < run.count; event++) {
     const send = run.kind[event] === drop ? run.sendOf(event) : NONE;
