@@ -32,7 +32,10 @@ def attempt(transaction):
     global connection
     try:
         if connection is None or connection.closed:
-            connection = psycopg2.connect(host="pg-0", dbname="postgres", connect_timeout=2, tcp_user_timeout=1000)
+            # Without keepalives, a client waits forever for a response from a server that has lost power.
+            connection = psycopg2.connect(
+                host="pg-0", dbname="postgres", connect_timeout=2, tcp_user_timeout=1000, keepalives_idle=1
+            )
             connection.set_session(isolation_level=os.environ["ISOLATION"])
         with connection, connection.cursor() as cursor:
             transaction(cursor)
