@@ -395,6 +395,27 @@ fn a_search_aims_at_syncs_and_at_marks() {
     }
 }
 
+/// A client that sets its deadline when it starts meets it under all random pauses.
+fn a_search_pauses_a_client_only_after_its_startup(seeds: u64) {
+    if !has_namespaces() {
+        return;
+    }
+    let search = format!("check s.ron --chaos pauses --seeds {seeds}");
+    for startup in ["true", "sleep 0.1"] {
+        let client = format!(
+            "{startup}; end=$(($(date +%s%3N) + 2600))
+            while test $(date +%s%3N) -lt $end; do sleep 0.1; done"
+        );
+        self_driven("race.py", IDLE, &client, "", "").expect(&search, 0, &[]);
+    }
+    // Later pauses remain.
+    let client = "a=$(date +%s%3N); for i in $(seq 16); do sleep 0.1; done
+        test $(($(date +%s%3N) - a)) -lt 1700";
+    self_driven("race.py", IDLE, client, "", "").expect(&search, 1, &[r#"Pause(node: "client""#]);
+}
+
+in_both_tiers!(a_search_pauses_a_client_only_after_its_startup, 12, 200);
+
 #[test]
 fn a_server_that_does_not_recover_violates_liveness() {
     if !has_namespaces() {
