@@ -201,8 +201,6 @@ fn invalid_names_get_suggestions() {
 fn invalid_results_directory_is_rejected() {
     let empty = tempfile::tempdir().expect("a temporary directory can be created");
     assert!(matches!(Results::read(empty.path()), Err(ResultsError::NoSweep(_))));
-    let older = SWEEP.replace("\"format\": 2", "\"format\": 1");
-    assert_eq!(Results::parse(&older, ""), Err(ResultsError::UnsupportedFormat(1)));
     assert!(matches!(Results::parse("{", ""), Err(ResultsError::InvalidSweepJson(_))));
     assert!(matches!(Results::parse(SWEEP, "a,b\n1\n"), Err(ResultsError::InvalidCsv(_))));
     let words = Results::parse(SWEEP, "point,n,verdict,messages\n0,few,pass,1\n")

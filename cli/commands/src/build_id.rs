@@ -34,6 +34,11 @@ pub fn build_id(out: Console) -> &'static str {
     })
 }
 
+/// Returns whether this build produced results whose stored version is `version`.
+pub fn is_this_build(out: Console, version: &str) -> bool {
+    version.starts_with(build_id(out))
+}
+
 /// Prints a note if `file` belongs to a run that a different build produced.
 pub fn note_if_other_build(out: Console, file: &Path) {
     if run_directory::read_build_id(file).is_some_and(|producer| producer != build_id(out)) {
@@ -49,7 +54,7 @@ fn hash_executable() -> io::Result<String> {
 }
 
 /// Returns the checksum and length of a file, in hexadecimal.
-fn checksum_and_length(mut file: impl Read) -> io::Result<String> {
+pub fn checksum_and_length(mut file: impl Read) -> io::Result<String> {
     let mut hasher = crc32fast::Hasher::new();
     let mut buffer = vec![0; BUFFER_SIZE];
     let mut length = 0;

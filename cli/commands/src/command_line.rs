@@ -21,6 +21,7 @@ use crate::commands::export::ExportArgs;
 use crate::commands::list::ListArgs;
 #[cfg(feature = "programs")]
 use crate::commands::maelstrom::MaelstromArgs;
+use crate::signals;
 use format::Trust;
 
 use crate::commands::merge::MergeArgs;
@@ -39,6 +40,7 @@ use crate::saved::bundle::verify_bundle;
 use frontend::console::{ColorChoice, Console};
 use frontend::error::Error;
 use frontend::exit::Exit;
+use frontend::interrupt;
 use named_results::run_named_scenarios;
 
 /// Deterministic simulation testing for distributed systems.
@@ -443,6 +445,7 @@ See also:
 pub fn parse_and_run(registry: &Registry) -> ! {
     let cli = command().try_get_matches().and_then(|it| Cli::from_arg_matches(&it));
     let mut cli = cli.unwrap_or_else(|error| exit_with_error(error, registry));
+    signals::install_handlers();
     let out = Console::new(cli.color, cli.quiet).for_test(cli.for_test);
     let received = if cli.allow_programs { Trust::NamedByUser } else { Trust::Received };
     let code = panics::catch_internal_errors(out, || {
@@ -452,7 +455,7 @@ pub fn parse_and_run(registry: &Registry) -> ! {
         result.and_then(|exit| written.map(|()| exit)).unwrap_or_else(|error| out.report(error))
     });
     registry.clean_up();
-    exit(code.code())
+    exit(interrupt::exit().unwrap_or(code).code())
 }
 
 /// Writes the documents of `--json` and `--junit` if the command ended without them, for example

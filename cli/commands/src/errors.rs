@@ -5,6 +5,8 @@ use frontend::exit::Exit;
 use sweep::ShardError;
 use viz::results::ResultsError;
 
+use crate::program_version::have_same_named_files;
+
 /// Converts an error from reading the results of a sweep.
 pub fn results_error(error: ResultsError) -> Error {
     match error {
@@ -30,7 +32,6 @@ const MAX_LISTED: usize = 4;
 fn mixed_builds_message(builds: &[(String, Vec<String>)]) -> String {
     let mut text = "these shards were made by different builds of the program\n".to_owned();
     for (build, shard_paths) in builds {
-        let build = if build.is_empty() { "unknown" } else { build };
         text.push_str(&format!("  build {build}\n"));
         for file in shard_paths.iter().take(MAX_LISTED) {
             text.push_str(&format!("    {file}\n"));
@@ -39,9 +40,15 @@ fn mixed_builds_message(builds: &[(String, Vec<String>)]) -> String {
             text.push_str(&format!("    and {omitted} more\n"));
         }
     }
-    text.push_str(
-        "rerun the shards with one build, pass only the shards of one build, or use --mixed-builds \
-         to accept them",
-    );
-    text
+    if have_same_programs(builds) {
+        text + "rerun the shards with one build, pass only the shards of one build, or use \
+            --mixed-builds to accept them"
+    } else {
+        text + "the nodes' program has changed between them; rerun the shards with one version"
+    }
+}
+
+/// Returns whether `--mixed-builds` can accept the shards of these builds.
+pub fn have_same_programs(builds: &[(String, Vec<String>)]) -> bool {
+    builds.iter().all(|(build, _)| have_same_named_files(build, &builds[0].0))
 }

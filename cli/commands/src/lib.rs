@@ -8,6 +8,7 @@ mod commands;
 mod errors;
 mod output;
 mod panics;
+mod program_version;
 mod runner;
 mod saved;
 mod signals;

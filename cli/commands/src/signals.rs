@@ -1,77 +1,118 @@
-//! Signal handling. The first signal asks the command to stop, and the second exits immediately.
+//! Signal handling. Ctrl-C, SIGTERM and SIGHUP all request a stop.
+//!
+//! Work that can report its results so far holds an [`OrderlyStop`], and only another Ctrl-C aborts
+//! it. At any other time, the process removes its unfinished files and exits. Every command installs
+//! the handlers, because process 1 of a container ignores a signal that has none.
 
-use std::ffi::c_int;
-use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, LazyLock, Once};
-use std::thread;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use std::{process, thread};
 
-use cluster::StopFlag;
 use frontend::console::{ColorChoice, Console};
 use frontend::exit::Exit;
-use frontend::interrupt;
+use frontend::interrupt::{self, REQUESTED, TERMINATED};
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::flag;
 
-/// Interval at which the signal flag is polled. Windows has no way to block until `signal-hook`
+/// Interval at which the signal flags are polled. Windows has no way to block until `signal-hook`
 /// receives a signal.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// The time within which signals count as one. GNU `timeout` sends each signal twice.
+const REPETITION_TIME: Duration = Duration::from_millis(50);
 
-static INSTALL_ONCE: Once = Once::new();
-static SIGNAL_RECEIVED: LazyLock<StopFlag> = LazyLock::new(Arc::default);
-static SIGTERM_RECEIVED: LazyLock<Arc<AtomicBool>> = LazyLock::new(Arc::default);
-
-/// Installs the Ctrl-C handler for simulations, which lets a command report its results so far.
-pub fn install_handler() {
-    INSTALL_ONCE.call_once(|| {
-        // Without a handler, Ctrl-C keeps its default behavior.
-        if register(SIGINT).is_ok() {
-            thread::spawn(wait_for_signal);
-        }
-    });
+/// The reaction to a request to stop.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Reaction {
+    Exit,
+    /// The command finishes its current work, which can take a while.
+    Finish,
+    /// The nodes drain. Nothing is printed, because standard error may be blocked.
+    Drain,
 }
 
-/// Installs the handlers of Ctrl-C, SIGTERM and SIGHUP for UDP runs. Returns the flag that starts a
-/// graceful shutdown.
-pub fn install_shutdown_handler() -> &'static StopFlag {
-    // If registration fails, the signal keeps its default behavior.
-    let _ = flag::register(SIGTERM, SIGTERM_RECEIVED.clone());
-    let _ = register(SIGTERM);
-    let _ = register(SIGINT);
-    // A terminal that closes can send SIGHUP twice, so a second one does not abort the shutdown.
+static REACTION: Mutex<Reaction> = Mutex::new(Reaction::Exit);
+
+fn reaction() -> MutexGuard<'static, Reaction> {
+    REACTION.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// A period in which the command polls [`interrupt`], and stops by itself.
+#[must_use = "the period ends when this value is dropped"]
+pub struct OrderlyStop {
+    previous: Reaction,
+}
+
+impl OrderlyStop {
+    fn begin(new: Reaction) -> OrderlyStop {
+        OrderlyStop { previous: std::mem::replace(&mut *reaction(), new) }
+    }
+}
+
+impl Drop for OrderlyStop {
+    fn drop(&mut self) {
+        // A command that is stopping still has to write its reports.
+        if !interrupt::is_requested() {
+            *reaction() = self.previous;
+        }
+    }
+}
+
+/// Lets the command finish its current work, and report its results so far.
+pub fn finish_work() -> OrderlyStop {
+    OrderlyStop::begin(Reaction::Finish)
+}
+
+/// Lets the nodes of a UDP run shut down.
+pub fn drain_nodes() -> OrderlyStop {
+    OrderlyStop::begin(Reaction::Drain)
+}
+
+/// Installs the handlers.
+pub fn install_handlers() {
+    let ctrl_c = Arc::new(AtomicBool::new(false));
+    let watched = Arc::clone(&ctrl_c);
+    if thread::Builder::new().spawn(move || watch(&watched)).is_err() {
+        return;
+    }
+    let mut handlers = vec![(SIGINT, &ctrl_c), (SIGTERM, &*TERMINATED)];
     #[cfg(unix)]
     if !udp::platform::ignores_hangup() {
-        for received in [&SIGTERM_RECEIVED, &SIGNAL_RECEIVED] {
-            let _ = flag::register(signal_hook::consts::SIGHUP, Arc::clone(received));
-        }
+        handlers.push((signal_hook::consts::SIGHUP, &*TERMINATED));
     }
-    &SIGNAL_RECEIVED
-}
-
-fn register(signal: c_int) -> io::Result<()> {
-    // Handlers run in order of registration. The shutdown handler runs before the one that sets the
-    // flag, so it exits only on the second signal.
-    flag::register_conditional_shutdown(signal, 128 + signal, SIGNAL_RECEIVED.clone())?;
-    flag::register(signal, SIGNAL_RECEIVED.clone()).map(drop)
-}
-
-/// Returns the exit status if a signal has arrived.
-pub fn requested_exit() -> Option<Exit> {
-    if !SIGNAL_RECEIVED.load(Ordering::SeqCst) {
-        None
-    } else if SIGTERM_RECEIVED.load(Ordering::SeqCst) {
-        Some(Exit::Terminated)
-    } else {
-        Some(Exit::Interrupted)
+    for (signal, kind) in handlers {
+        // If registration fails, the signal keeps its default behavior.
+        let _ = flag::register(signal, Arc::clone(kind))
+            .and_then(|_| flag::register(signal, Arc::clone(&REQUESTED)));
     }
 }
 
-fn wait_for_signal() {
-    while !SIGNAL_RECEIVED.load(Ordering::Relaxed) {
+fn watch(ctrl_c: &AtomicBool) {
+    wait_for(&REQUESTED);
+    // The lock keeps the command from starting an orderly stop while the process exits.
+    let current = reaction();
+    if *current == Reaction::Exit {
+        abort();
+    }
+    let is_announced = *current == Reaction::Finish && !TERMINATED.load(Ordering::SeqCst);
+    drop(current);
+    thread::park_timeout(REPETITION_TIME);
+    ctrl_c.store(false, Ordering::SeqCst);
+    if is_announced {
+        let out = Console::new(ColorChoice::Never, false);
+        out.eprintln("interrupted: finishing the current work; press Ctrl-C again to abort");
+    }
+    wait_for(ctrl_c);
+    abort()
+}
+
+fn wait_for(flag: &AtomicBool) {
+    while !flag.load(Ordering::SeqCst) {
         thread::park_timeout(POLL_INTERVAL);
     }
-    let out = Console::new(ColorChoice::Never, false);
-    out.eprintln("interrupted: finishing the current work; press Ctrl-C again to abort");
-    interrupt::request();
+}
+
+fn abort() -> ! {
+    run::storage::remove_unfinished();
+    process::exit(interrupt::exit().unwrap_or(Exit::Interrupted).code())
 }

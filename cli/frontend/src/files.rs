@@ -5,6 +5,7 @@ use std::fs;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
+use format::stored::migrate_file;
 use format::{FAILURES_EXTENSION, Trust, closest_match};
 use registry::{LibraryFile, Registry};
 use run::storage::bundle::{MANIFEST_FILE, is_bundle, unpack};
@@ -256,7 +257,7 @@ pub fn read_scenario(registry: &Registry, path: &Path) -> Result<String, Error> 
     if bytes.len() as u64 > MAX_FILE_SIZE {
         return Err(Error::usage(format!("{name}: larger than {} MiB", MAX_FILE_SIZE >> 20)));
     }
-    String::from_utf8(bytes).map_err(|error| {
+    let text = String::from_utf8(bytes).map_err(|error| {
         let valid_len = error.utf8_error().valid_up_to();
         let bytes = error.as_bytes();
         let line = bytes[..valid_len].iter().filter(|byte| **byte == b'\n').count() + 1;
@@ -264,7 +265,8 @@ pub fn read_scenario(registry: &Registry, path: &Path) -> Result<String, Error> 
             bytes[..valid_len].iter().rposition(|byte| *byte == b'\n').map_or(0, |index| index + 1);
         let column = String::from_utf8_lossy(&bytes[start..valid_len]).chars().count() + 1;
         Error::usage(format!("{name}:{line}:{column}: invalid UTF-8 (save the file as UTF-8)"))
-    })
+    })?;
+    Ok(migrate_file(path, text))
 }
 
 /// Returns the message for a name that is neither a file nor a built-in scenario.

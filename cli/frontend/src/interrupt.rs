@@ -1,21 +1,29 @@
-//! The request to stop a long simulation, which the command's Ctrl-C handler makes.
+//! The request to stop a long command, which its signal handlers make.
 
 use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, LazyLock};
 
-static STOP_REQUESTED: AtomicBool = AtomicBool::new(false);
+use crate::exit::Exit;
 
-/// Asks all simulations to stop and report their results so far.
-pub fn request() {
-    STOP_REQUESTED.store(true, Ordering::Relaxed);
-}
+/// Whether a signal has asked the command to stop and report its results so far.
+pub static REQUESTED: LazyLock<Arc<AtomicBool>> = LazyLock::new(Arc::default);
+/// Whether one of those signals was not Ctrl-C.
+pub static TERMINATED: LazyLock<Arc<AtomicBool>> = LazyLock::new(Arc::default);
 
-/// Returns true once Ctrl-C has been pressed during a simulation.
+/// Returns true once a stop has been requested.
 pub fn is_requested() -> bool {
-    STOP_REQUESTED.load(Ordering::Relaxed)
+    REQUESTED.load(Ordering::SeqCst)
 }
 
-/// Returns `Break` after Ctrl-C. Used as a progress callback.
+/// Returns the exit status if a stop has been requested.
+pub fn exit() -> Option<Exit> {
+    is_requested().then(|| {
+        if TERMINATED.load(Ordering::SeqCst) { Exit::Terminated } else { Exit::Interrupted }
+    })
+}
+
+/// Returns `Break` once a stop has been requested. Used as a progress callback.
 pub fn poll() -> ControlFlow<()> {
     if is_requested() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
 }

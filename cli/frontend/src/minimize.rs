@@ -6,6 +6,8 @@ use std::sync::Mutex;
 use std::time::Instant;
 use std::{fs, io};
 
+use engine::trace::MODEL_VERSION;
+use format::stored;
 use format::{FAILURES_EXTENSION, Scenario, Sources, Trust};
 use run::report::{Parts, TextOptions};
 use run::storage::OutputPath;
@@ -72,12 +74,18 @@ pub fn failure_path(
     });
     let is_free = |path: &OutputPath| {
         if path.exists() {
-            fs::read_to_string(path).is_ok_and(|text| is_same(path, text))
+            read_failure(path).is_ok_and(|text| is_same(path, text))
         } else {
             !original_path(path).exists()
         }
     };
     names.map(|name| dir.join(name)).find(is_free).unwrap_or_else(|| dir.clone())
+}
+
+/// Reads a saved failure in today's syntax, without its model version.
+fn read_failure(path: &Path) -> io::Result<String> {
+    let text = stored::migrate(fs::read_to_string(path)?);
+    Ok(stored::split_model_version(&text).0.to_owned())
 }
 
 fn original_path(minimized: &OutputPath) -> OutputPath {
@@ -86,23 +94,29 @@ fn original_path(minimized: &OutputPath) -> OutputPath {
     )
 }
 
-/// Writes a minimized scenario and its `original` run. An existing file is never rewritten, because
-/// the user may have added comments.
-pub fn write_failure(path: &OutputPath, minimized: &str, original: Option<&str>) -> io::Result<()> {
+/// Writes a minimized scenario and its `original` run, with the version of the model under which
+/// they fail. An existing file is never rewritten, because the user may have added comments.
+pub fn write_failure(
+    path: &OutputPath,
+    minimized: &str,
+    original: Option<&str>,
+    model_version: u32,
+) -> io::Result<()> {
+    let noted = |text| stored::with_model_version(text, model_version);
     // The minimized scenario would count as a test if it were alone.
     if let Some(original) = original
         && !original_path(path).exists()
     {
-        original_path(path).write(original)?;
+        original_path(path).write(noted(original))?;
     }
-    if path.exists() { Ok(()) } else { path.write(minimized) }
+    if path.exists() { Ok(()) } else { path.write(noted(minimized)) }
 }
 
 /// Saves a run of a search in a new file, and returns its path.
 pub fn save_unshrunk(dir: &OutputPath, run: u64, failed: &FailedRun) -> io::Result<OutputPath> {
     dir.create_dir()?;
     let path = failure_path(dir, &format!("run {run}"), |_, _| false);
-    path.write(failed.text_in(dir))?;
+    write_failure(&path, &failed.text_in(dir), None, MODEL_VERSION)?;
     Ok(path)
 }
 
@@ -191,7 +205,7 @@ pub fn save(
     let original = original.as_deref();
     // An incomplete fix can make an earlier original pass, so that the new one is needed.
     let has_failing_test = |path: &OutputPath| {
-        let Ok(existing) = fs::read_to_string(original_path(path)) else { return true };
+        let Ok(existing) = read_failure(&original_path(path)) else { return true };
         let saved = SavedFailure { file: location.clone(), text: Some(existing) };
         let current = || loader.parse(&location, original.unwrap_or(&text).to_owned());
         saved.text.as_deref() == original
@@ -201,8 +215,9 @@ pub fn save(
     let file = failure_path(dir, &minimized.failure.property, |path, it| {
         (it == text || resolved.is_some() && resolve(it) == resolved) && has_failing_test(path)
     });
-    let write_result = create_result.and_then(|()| write_failure(&file, &text, original));
-    let content = fs::read_to_string(&file).unwrap_or_else(|_| text.clone());
+    let write_result =
+        create_result.and_then(|()| write_failure(&file, &text, original, MODEL_VERSION));
+    let content = read_failure(&file).unwrap_or_else(|_| text.clone());
     let trust = if content == text { loader.trust } else { Trust::Received };
     let path = file.display().to_string();
     let mut sources = loader.sources.clone();

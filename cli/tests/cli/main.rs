@@ -26,6 +26,7 @@ mod prerequisites;
 mod received;
 mod searches;
 mod servers;
+mod stored;
 mod sweep;
 mod sweep_charts;
 mod tools;

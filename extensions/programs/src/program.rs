@@ -58,6 +58,7 @@ impl ProgramSettings {
     pub fn describe(&self) -> ExternalProgram {
         ExternalProgram {
             path: self.program.clone(),
+            arguments: self.args.clone(),
             directory: self.directory.clone(),
             is_reproducible: self.mode.effective() != Mode::RealTime,
             code_hash: None,

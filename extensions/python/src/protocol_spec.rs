@@ -104,6 +104,7 @@ impl<P: PortSpec> ProtocolSpec for Python<P> {
         let Program { interpreter, source, description, .. } = self.settings.program;
         let hosting = Hosting::external(ExternalProgram {
             path: interpreter.path(),
+            arguments: Vec::new(),
             directory: source.directory.clone(),
             is_reproducible: true,
             code_hash: Some(description.code_hash),

@@ -62,8 +62,9 @@ def serve(requests: IO[bytes]) -> None:
 
     sys.meta_path.insert(0, Importer(marshal.loads(receive())))
     module = importlib.import_module("stormglass._host")
-    # The simulator handles Ctrl-C and a closed terminal, and sends SIGUSR1 when a request exceeds a limit.
+    # The simulator handles requests to stop, and sends SIGUSR1 when a request exceeds a limit.
     signal.signal(signal.SIGINT, signal.SIG_IGN)
+    signal.signal(signal.SIGTERM, signal.SIG_IGN)
     if hasattr(signal, "SIGUSR1"):
         signal.signal(signal.SIGHUP, signal.SIG_IGN)
         signal.signal(signal.SIGUSR1, report_stack)

@@ -24,6 +24,7 @@ pub mod overlay;
 mod protocol;
 mod read;
 mod scenario;
+pub mod stored;
 mod sweep;
 mod syntax;
 mod values;

@@ -142,7 +142,7 @@ impl Shard {
 
     /// Detects the shard from `STORMGLASS_SHARD`. If that variable is not set, uses the first
     /// supported scheduler whose variables are set. `shards` supplies the shard count if the
-    /// scheduler does not.
+    /// scheduler does not, or if only some tasks of an array were submitted.
     ///
     /// # Errors
     /// Fails if no variable identifies the shard, or if two sources conflict.
@@ -217,15 +217,23 @@ impl BatchScheduler {
                 .transpose()
         };
         let task = number(self.index_variable, &text)?;
-        let first = variable(self.first_task_variable)?.unwrap_or(self.default_first_task);
-        let step = variable(self.step_variable)?.unwrap_or(1).max(1);
-        let reported_count = match self.task_count {
+        let mut first = variable(self.first_task_variable)?.unwrap_or(self.default_first_task);
+        let mut step = variable(self.step_variable)?.unwrap_or(1).max(1);
+        let mut reported_count = match self.task_count {
             TaskCount::Count(name) => variable(Some(name))?,
             TaskCount::Last(name) => {
                 variable(Some(name))?.map(|last| last.saturating_sub(first) / step + 1)
             }
             TaskCount::Unknown => None,
         };
+        // An array with fewer tasks than shards repeats some tasks of an earlier one. Its variables
+        // describe only those, so the task's number is that of its shard.
+        let is_partial = reported_count.zip(shards).is_some_and(|(tasks, shards)| tasks < shards);
+        if self.first_task_variable.is_some() && is_partial {
+            first = first.min(self.default_first_task);
+            step = 1;
+            reported_count = None;
+        }
         let Some(count) = reported_count.or(shards) else {
             return Err(format!(
                 "{} provides the task index ({task}) but not the task count: add `--shards n`",
@@ -306,6 +314,31 @@ mod tests {
     }
 
     #[test]
+    fn resubmitted_tasks_run_their_own_shards() {
+        const SHARDS: u32 = 8;
+        for subset in 1_u32..1 << SHARDS {
+            let tasks = Vec::from_iter((1..=SHARDS).filter(|task| subset >> (task - 1) & 1 == 1));
+            // Slurm reports the distance of the first two tasks as the step.
+            let step = tasks.get(1).map_or(1, |second| second - tasks[0]).to_string();
+            let first = tasks[0].to_string();
+            let count = tasks.len().to_string();
+            for task in tasks.iter().map(u32::to_string) {
+                let slurm = [
+                    ("SLURM_ARRAY_TASK_ID", task.as_str()),
+                    ("SLURM_ARRAY_TASK_MIN", &first),
+                    ("SLURM_ARRAY_TASK_STEP", &step),
+                    ("SLURM_ARRAY_TASK_COUNT", &count),
+                ];
+                assert_eq!(
+                    detect_shard(&slurm, Some(SHARDS)),
+                    Ok(format!("{task}/8")),
+                    "{slurm:?}"
+                );
+            }
+        }
+    }
+
+    #[test]
     fn single_mpi_rank_in_array_task_is_not_a_conflict() {
         let both = [
             ("SLURM_ARRAY_TASK_ID", "2"),
@@ -339,7 +372,7 @@ mod tests {
             (&[("HQ_TASK_ID", "x")], Some(8), "not a task index"),
             (&[("STORMGLASS_SHARD", "9/8")], None, "no shard 9 of 8"),
             (&[("STORMGLASS_SHARD", "3/8")], Some(4), "--shards specifies 4"),
-            (&two, Some(8), "specifies 4 shards, but --shards specifies 8"),
+            (&two, Some(3), "specifies 4 shards, but --shards specifies 3"),
             (&seven, None, "not one of 4 tasks"),
             (&mixed, None, "set STORMGLASS_SHARD=i/n to override"),
         ];

@@ -63,6 +63,7 @@ pub fn runs(registry: &Registry, path: impl AsRef<Path>) -> Vec<TestRun> {
 fn run_file(registry: &Registry, path: &Path) -> Vec<TestRun> {
     let text =
         fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
+    let text = format::stored::migrate_file(path, text);
     let mut sources = Sources::new();
     let file = sources.add_with_trust(path.display().to_string(), text, Trust::NamedByUser);
     let base = read(&sources, file, &Overrides::default(), registry.entries());
@@ -110,6 +111,13 @@ impl TestRun {
     #[must_use]
     pub fn snapshot(&self) -> String {
         Snapshot::of(&self.scenario).to_string()
+    }
+
+    /// Returns a description for the snapshot, which names the version of the simulation model.
+    /// insta stores it without comparing it.
+    #[must_use]
+    pub fn model(&self) -> String {
+        format!("model version {}", engine::trace::MODEL_VERSION)
     }
 }
 

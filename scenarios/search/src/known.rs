@@ -3,6 +3,8 @@
 use std::path::Path;
 
 use derive_more::Display;
+use engine::trace::ModelChange;
+use format::stored;
 use format::{Assertion, AssertionClass, RequestSchedule, Scenario, Trust};
 use run::report::Note;
 use run::{AssertionResult, AssertionStatus, FaultReport, Run, Verdict};
@@ -29,6 +31,9 @@ pub struct KnownFailure {
     /// The reason why the result may not show whether the bug is fixed, if there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deviation: Option<Deviation>,
+    /// The change of the model since the failure was saved, unless the failure remains.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub model_change: Option<ModelChange>,
 }
 
 /// The status of a [`KnownFailure`].
@@ -111,9 +116,12 @@ impl KnownFailure {
         saved: &SavedFailure,
     ) -> KnownFailure {
         let file = saved.file.clone();
+        let model_change = saved.text.as_deref().and_then(model_change);
         let (mut scenario, replacement) = match load(loader, current, saved) {
             Ok(loaded) => loaded,
-            Err(status) => return KnownFailure { file, status, message: None, deviation: None },
+            Err(status) => {
+                return KnownFailure { file, status, message: None, deviation: None, model_change };
+            }
         };
         let mut run = run_without_explanations(&scenario, false);
         // An edit can move the violation past the end of the saved run.
@@ -136,13 +144,22 @@ impl KnownFailure {
         };
         let message =
             if status.is_failure() { failure_message(&run, |it| !is_goal(it)) } else { None };
-        KnownFailure { file, status, message: message.map(str::to_owned), deviation }
+        let model_change = if status.is_failure() { None } else { model_change };
+        KnownFailure { file, status, message: message.map(str::to_owned), deviation, model_change }
     }
 
     /// Returns the warning about a result that may not show whether the bug is fixed.
     #[must_use]
     pub fn warning(&self) -> Option<String> {
         self.deviation.map(|it| format!("{it}, so it may no longer test the bug"))
+    }
+}
+
+/// Returns the change of the model since a search saved `text`. A user may have written it instead.
+fn model_change(text: &str) -> Option<ModelChange> {
+    match stored::split_model_version(text) {
+        (_, None) if !stored::is_saved_failure(text) => None,
+        (_, version) => ModelChange::since(version),
     }
 }
 
@@ -154,7 +171,7 @@ fn load(
     saved: &SavedFailure,
 ) -> Result<(Scenario, Option<Deviation>), KnownStatus> {
     let path = &saved.file;
-    let text = saved.text.as_ref().ok_or(KnownStatus::Unreadable)?;
+    let text = &stored::migrate(saved.text.clone().ok_or(KnownStatus::Unreadable)?);
     let directory = Path::new(path).parent().ok_or(KnownStatus::Unreadable)?;
     let combined = |text: Option<String>| {
         combine(loader, current, (path, directory), &text.ok_or(KnownStatus::Invalid)?)

@@ -8,6 +8,7 @@ use serde_json::{Map, Value, json};
 use stats::{Mean, percentile};
 
 use super::assertions::{SweepAssertionResult, evaluate_assertions};
+use super::migrate::read_old_results;
 use super::plan::SweepDescription;
 use super::points::{SweepPoint, group_by_point};
 use super::row::{LEADING_COLUMNS, RunRow, TEXT_COLUMNS, THEORY_PREFIX, VERDICT, format_number};
@@ -77,6 +78,17 @@ pub fn format_results(description: &SweepDescription, rows: &[RunRow]) -> io::Re
     write_runs_csv(&mut runs, &columns, rows.iter().map(|it| Cow::Owned(it.project(&columns))))?;
     let runs = String::from_utf8(runs).map_err(io::Error::other)?;
     Ok([document(description, rows)?.to_string(), runs])
+}
+
+/// Returns the stored contents of `sweep.json` and `runs.csv` in today's layout.
+///
+/// # Errors
+/// Fails if a file is malformed, or has a format that this build cannot read.
+pub fn migrate_results([sweep, runs]: [String; 2]) -> io::Result<[String; 2]> {
+    match read_old_results(&sweep, &runs)? {
+        Some((description, rows)) => format_results(&description, &rows),
+        None => Ok([sweep, runs]),
+    }
 }
 
 /// Returns the description, with the costs of each series and their growth.

@@ -12,6 +12,7 @@ use format::{
     Sources, Sweep, SweepSeeds, TraceLevel, Value, includes_point, read,
 };
 use kernel::canonical::StableHasher;
+use kernel::protocol_spec::ExternalProgram;
 use registry::RegistryEntry;
 use registry::metrics::MESSAGES_PER_REQUEST;
 
@@ -19,6 +20,7 @@ use super::columns::metric_columns;
 use super::theory;
 use description::describe;
 
+pub(crate) use description::FORMAT;
 pub use description::{Axis, SweepDescription};
 
 /// The number of runs per point if a plotted value depends on the seed.
@@ -59,6 +61,8 @@ pub struct Plan {
     pub points: Vec<Vec<(String, String)>>,
     /// Warnings about the file.
     pub warnings: Vec<Diagnostic>,
+    /// The external programs of all points and variants.
+    pub programs: Vec<ExternalProgram>,
     /// Whether something varies, and neither the file nor an override states the seeds.
     pub(super) has_automatic_seeds: bool,
     /// The largest number of nodes of each point.
@@ -131,6 +135,7 @@ pub fn plan(
         sizes: vec![0; points.len()],
         points,
         warnings: diagnostics,
+        programs: Vec::new(),
         has_automatic_seeds: scenario.sweep.seeds == SweepSeeds::Automatic
             && !scenario.sweep.axes.is_empty(),
         file,
@@ -331,6 +336,7 @@ impl Plan {
                 }
                 self.add_metrics(&mut scenario);
                 self.description.add_scenario(variant, &scenario, metric_columns(&scenario));
+                self.programs.extend(scenario.protocol.programs().cloned());
                 let cost =
                     theory::documented_cost(sources, self.file, &overrides, &scenario, registry);
                 let mut columns = Vec::new();
@@ -427,7 +433,6 @@ impl Plan {
     fn size_axis(&self) -> Option<String> {
         let sizes = &self.sizes;
         sizes.iter().find(|it| **it != sizes[0])?;
-        let is_named = |axis: &Axis| matches!(axis.name.as_str(), "n" | "nodes");
         let determines_size = |axis: &Axis| {
             let mut by_value = BTreeMap::new();
             self.points.iter().zip(sizes).all(|(point, size)| {
@@ -436,7 +441,7 @@ impl Plan {
             })
         };
         let numeric = || self.description.axes.iter().filter(|it| it.is_numeric());
-        let axis = numeric().find(|it| is_named(it));
+        let axis = numeric().find(|it| it.is_named_like_size());
         Some(axis.or_else(|| numeric().find(|it| determines_size(it)))?.name.clone())
     }
 

@@ -238,10 +238,41 @@ impl RunRow {
         let mut json = serde_json::Deserializer::from_str(line);
         let row = json.deserialize_map(RowVisitor).ok()?;
         json.end().ok()?;
-        let is_row = row.values.iter().all(|value| !value.starts_with(['{', '[']))
-            && row.names().zip(LEADING_COLUMNS).all(|(name, first)| name == first)
-            && row.column_index(VERDICT).is_some_and(|index| index >= LEADING_COLUMNS.len());
-        is_row.then_some(row)
+        row.is_valid().then_some(row)
+    }
+
+    /// Builds a row from the names and cells of a line of `runs.csv`. Returns `None` unless it has
+    /// all required columns.
+    pub(super) fn from_cells<'c>(
+        cells: impl Iterator<Item = (&'c str, &'c str)>,
+    ) -> Option<RunRow> {
+        let mut row = RowBuilder::new();
+        for (name, cell) in cells {
+            if cell.parse::<serde_json::Number>().is_ok() {
+                row.push_json(name, cell);
+            } else if cell.is_empty() {
+                row.push_json(name, "null");
+            } else {
+                row.push_string(name, cell);
+            }
+        }
+        Some(row.build()).filter(RunRow::is_valid)
+    }
+
+    fn is_valid(&self) -> bool {
+        self.values.iter().all(|value| !value.starts_with(['{', '[']))
+            && self.names().zip(LEADING_COLUMNS).all(|(name, first)| name == first)
+            && self.column_index(VERDICT).is_some_and(|index| index >= LEADING_COLUMNS.len())
+    }
+
+    /// Returns a copy with further metrics.
+    pub(super) fn with_metrics(&self, metrics: &[(&str, Option<f64>)]) -> RunRow {
+        let names = PackedStrings::clone(&self.names);
+        let mut row = RowBuilder { names, values: self.values.clone() };
+        for (name, value) in metrics {
+            row.push_json(name, value.map_or("null".to_owned(), format_number));
+        }
+        row.build()
     }
 
     /// Serializes the row as a JSON line without a trailing newline.
@@ -273,17 +304,13 @@ impl RunRow {
         json
     }
 
-    /// Parses a shard file line into the row and its build. The build is empty if the line has
-    /// none.
+    /// Parses a shard file line into the row and its build.
     pub(super) fn parse_with_build(line: &str) -> Option<(RunRow, String)> {
-        let mut row = RunRow::parse(line)?;
-        let has_build = row.names().next_back() == Some(BUILD);
-        let build = has_build.then(|| row.get(BUILD)).flatten();
-        if has_build {
-            Arc::make_mut(&mut row.names).pop();
-            row.values.pop();
-        }
-        Some((row, build.unwrap_or_default()))
+        let mut row = RunRow::parse(line).filter(|row| row.names().next_back() == Some(BUILD))?;
+        let build = row.get(BUILD)?;
+        Arc::make_mut(&mut row.names).pop();
+        row.values.pop();
+        Some((row, build))
     }
 
     fn column_index(&self, name: &str) -> Option<usize> {

@@ -17,7 +17,9 @@ use std::sync::Arc;
 
 use run::storage::OutputPath;
 use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
 
+use super::migrate::{Layout, read_description};
 use super::plan::{Plan, SweepDescription};
 use super::row::RunRow;
 
@@ -27,9 +29,8 @@ use super::row::RunRow;
 const SYNC_BATCH: u32 = 32;
 
 /// The first line of the file.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 struct ShardHeader {
-    #[serde(default)]
     build: String,
     sweep: SweepDescription,
     ids: Vec<String>,
@@ -49,7 +50,7 @@ pub struct ShardContents {
     pub description: SweepDescription,
     /// IDs of all runs of the sweep, in plan order.
     pub ids: Vec<String>,
-    /// The last build that resumed the file. Empty if none is recorded.
+    /// The last build that resumed the file.
     pub build: String,
     /// Completed rows, each with the build that produced it.
     pub rows: Vec<(RunRow, String)>,
@@ -83,9 +84,10 @@ pub fn read(name: &str, bytes: &[u8]) -> Result<Option<ShardContents>, ShardErro
     let text = std::str::from_utf8(&bytes[..complete_len])
         .map_err(|_| incompatible("not a shard file"))?;
     let mut lines = text.lines();
-    let header = lines.next().unwrap_or_default();
-    let header: ShardHeader = serde_json::from_str(header).map_err(|_| {
-        incompatible("not a shard file, or written by another version of Stormglass")
+    let header = read_header(lines.next().unwrap_or_default());
+    let (header, layout) = header.map_err(|error| match error.kind() {
+        io::ErrorKind::Other => incompatible(&error.to_string()),
+        _ => incompatible("not a shard file"),
     })?;
     let ShardHeader { mut build, sweep, ids } = header;
     let known: BTreeSet<&str> = ids.iter().map(String::as_str).collect();
@@ -95,7 +97,7 @@ pub fn read(name: &str, bytes: &[u8]) -> Result<Option<ShardContents>, ShardErro
         let row =
             RunRow::parse_with_build(line).filter(|(row, _)| known.contains(row.id().as_str()));
         if let Some((row, row_build)) = row {
-            rows.push((row.share_names(&mut names), row_build));
+            rows.push((layout.migrate_row(row).share_names(&mut names), row_build));
         } else if let Ok(marker) = serde_json::from_str::<BuildMarker>(line) {
             build = marker.build;
         } else {
@@ -103,6 +105,16 @@ pub fn read(name: &str, bytes: &[u8]) -> Result<Option<ShardContents>, ShardErro
         }
     }
     Ok(Some(ShardContents { description: sweep, ids, build, rows, valid_len: complete_len as u64 }))
+}
+
+/// Parses the first line. Its format comes first, because another one can have other fields.
+fn read_header(line: &str) -> io::Result<(ShardHeader, Layout)> {
+    let fields: BTreeMap<&str, &RawValue> = serde_json::from_str(line)?;
+    let field = |name: &str| fields.get(name).map_or("null", |value| value.get());
+    let (sweep, layout) = read_description(field("sweep"))?;
+    let build = serde_json::from_str(field("build"))?;
+    let ids = serde_json::from_str(field("ids"))?;
+    Ok((ShardHeader { build, sweep, ids }, layout))
 }
 
 /// IDs of the runs that are already complete.
@@ -368,7 +380,7 @@ mod tests {
 
     /// Returns the header line for a sweep with runs a, b and c.
     fn header_line(build: &str) -> String {
-        let sweep = r#"{"stormglass":"0.1.0","format":1,"model_version":2,"scenario":"s","scenario_hash":"0","protocol":"P","description":"","axes":[],"seeds":3,"variants":[""],"points":1,"runs":3,"expect":[]}"#;
+        let sweep = r#"{"stormglass":"0.1.0","format":2,"model_version":2,"scenario":"s","scenario_hash":"0","protocol":"P","description":"","axes":[],"seeds":3,"variants":[""],"points":1,"runs":3,"expect":[]}"#;
         format!("{{\"build\":\"{build}\",\"sweep\":{sweep},\"ids\":[\"a\",\"b\",\"c\"]}}\n")
     }
 
@@ -408,9 +420,6 @@ mod tests {
         assert!(line.ends_with(r#""messages":2,"build":"old"}"#), "{line}");
         let read = RunRow::parse_with_build(&line);
         assert_eq!(read, Some((row("a", 2), "old".to_owned())));
-        // Older shard files without a build column are still readable.
-        let read = RunRow::parse_with_build(&row("a", 2).to_json_line());
-        assert_eq!(read, Some((row("a", 2), String::new())));
     }
 
     /// Rows from an earlier build are not reused, because they would hide the effect of a change to

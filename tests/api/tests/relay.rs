@@ -11,7 +11,9 @@ fn survives_random_faults() {
 fn keeps_its_traces() {
     let registry = stormglass::Registry::new().with::<relay::Relay>();
     for run in stormglass::testing::runs(&registry, "scenarios") {
-        insta::assert_snapshot!(run.title().replace('/', "."), run.snapshot());
+        insta::with_settings!({description => run.model()}, {
+            insta::assert_snapshot!(run.title().replace('/', "."), run.snapshot());
+        });
     }
 }
 

@@ -27,14 +27,15 @@ fn explained(text: &str, scenario: &Scenario, run: &Run) -> RunReport {
 
 /// Checks that both forms survive JSON and fit into the width.
 fn check_text(report: &RunReport) {
-    let saved: RunReport = serde_json::from_str(&report.to_json()).unwrap();
+    let json = serde_json::to_string(report).unwrap();
+    let saved: RunReport = serde_json::from_str(&json).unwrap();
     for form in [Form::Short, Form::Long] {
         let options = TextOptions { form: Some(form), ..TextOptions::default() };
         let text = report.render(options);
         assert_eq!(saved.render(options), text);
         assert!(text.lines().all(|line| line.chars().count() <= WIDTH), "{text}");
     }
-    assert_eq!(saved.to_json(), report.to_json());
+    assert_eq!(serde_json::to_string(&saved).unwrap(), json);
 }
 
 in_both_tiers!(library_reports_survive_json_and_fit_the_width, 150, u64::MAX);

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use engine::sim::{InstanceConfig, SimOutcome};
+use engine::sim::{BootState, InstanceConfig, SimOutcome};
 use engine::trace::{FaultNumber, MODEL_VERSION};
 use format::{FaultKind, Scenario, Sources, TriggerSpec};
 use kernel::id::NodeId;
@@ -140,6 +140,25 @@ pub struct DeploymentOutcome {
 }
 
 impl Deployment<'_> {
+    /// Returns the owner of the database. It has no settings, so that a node keeps its disk when
+    /// they change, as in an upgrade.
+    fn identity(&self) -> Identity {
+        let Scenario { protocol, protocol_name, .. } = self.scenario;
+        let mut name = (*protocol_name).to_owned();
+        // Such a protocol has the name of its first class. Each further class is a group.
+        if let Some(first_class) = &protocol.instrumentation.display_name {
+            let mut groups = protocol.roles.groups.iter().skip(1);
+            let group = groups.find(|(_, nodes)| nodes.contains(&self.first_node.0));
+            name += &format!("({})", group.map_or(first_class, |(class, _)| class));
+        }
+        Identity {
+            cluster: self.cluster.clone(),
+            protocol: name,
+            links: self.scenario.links.name(),
+            settings: self.scenario.protocol_text.clone(),
+        }
+    }
+
     /// Binds the sockets, opens the database, calls `begin` to get the start conditions, and runs
     /// to completion.
     ///
@@ -151,10 +170,7 @@ impl Deployment<'_> {
         begin: impl FnOnce(&mut BoundSockets, Option<PreviousRun>) -> Result<StartConditions, LoopError>,
     ) -> Result<DeploymentOutcome, LoopError> {
         let nodes: Vec<NodeId> = self.local_nodes.iter().copied().collect();
-        let identity = Identity {
-            cluster: self.cluster.clone(),
-            program: self.scenario.protocol_text.clone(),
-        };
+        let identity = self.identity();
         if self.scenario.links.is_encrypted() && self.keys.is_none() {
             return Err(std::io::Error::other("encrypted links require keys").into());
         }
@@ -166,7 +182,12 @@ impl Deployment<'_> {
             local_nodes: self.local_nodes.clone(),
             limits: WireLimits::DEFAULT,
         })?;
-        let mut store = Store::open(&self.state_path, &identity, &nodes, self.open_mode)?;
+        let mut decodes = |state: &BootState| {
+            let instance = InstanceConfig::all_nodes(self.scenario.nodes, 0);
+            run::unchecked_engine(self.scenario, instance).load_disk(state)
+        };
+        let mut store =
+            Store::open(&self.state_path, &identity, &nodes, self.open_mode, &mut decodes)?;
         let path = |number: u32| self.directory.join(format!("{}-{number}.recording", self.name));
         // Use the first unused number, so that the recordings of earlier incarnations are kept.
         let number = match self.open_mode {

@@ -30,5 +30,5 @@ pub use deployment::{Deployment, DeploymentOutcome, PreviousRun, ScenarioFile, S
 pub use merge::ReplayError;
 pub use processes::NODES_MAX;
 pub use recordings::{RecordingFile, consistency_error, read_recordings};
-pub use run::{RealRun, bind_addresses, create_run_directory, multicast_group};
+pub use run::{RealRun, bind_addresses, multicast_group};
 pub use supervisor::{StopFlag, Supervisor};

@@ -209,12 +209,13 @@ impl Merge<'_> {
             }
             None => summary.end.is_none().then(|| summary.exited_at()),
         };
+        let entries = recording.entries()?;
         let mut cursor = Cursor {
             index,
             crashed_at,
             part: self.merger.add_part(recording.header.instance.clone(), self.shift(index)),
-            entries: recording.entries()?,
-            replay: Replay::default(),
+            replay: Replay::of(&entries),
+            entries,
             next: None,
             at: recording.header.instance.start_time,
             successors: processes,

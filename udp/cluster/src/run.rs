@@ -2,14 +2,13 @@
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use format::Scenario;
 use format::overlay::TopologySpec;
 use kernel::id::NodeId;
 use kernel::time::SimDuration;
 use run::Run;
-use run::storage::OutputPath;
 use udp::event_loop::LoopError;
 use udp::keys::StaticKeys;
 use udp::recording::Mode;
@@ -77,24 +76,6 @@ impl RealRun<'_> {
         supervisor.finish()?;
         let recording = RecordingFile::read(recording)?;
         Ok(check_whole_cluster(self.scenario, &recording, outcome, panicked, simulated))
-    }
-}
-
-/// Creates the run directory for a real run of the scenario `name`, using the first free name of
-/// `udp-1`, `udp-2`, and so on. Returns its path relative to `root` and its full path.
-///
-/// # Errors
-/// Fails if the directory cannot be created.
-pub fn create_run_directory(root: &Path, name: &str) -> io::Result<(PathBuf, PathBuf)> {
-    let mut number = 1_u64;
-    loop {
-        let id = PathBuf::from(format!("{name}/udp-{number}"));
-        let directory = OutputPath::named(root).join(&id);
-        match directory.create_new_dir() {
-            Ok(()) => return Ok((id, directory.to_path_buf())),
-            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => number += 1,
-            Err(error) => return Err(error),
-        }
     }
 }
 

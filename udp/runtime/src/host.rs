@@ -198,7 +198,7 @@ impl<'a> Host<'a> {
     ) -> Result<NodeHandle<P::Offers>, HostError> {
         let context = self.node_context()?;
         let sockets = BoundSockets::new(self.transport_config())?;
-        let (store, boot_state) = self.next_incarnation(std::any::type_name::<P>())?;
+        let (store, boot_state) = self.next_incarnation::<P>()?;
         let instance = InstanceConfig {
             disable_network_model: true,
             local_nodes: BTreeSet::from([self.me]),
@@ -237,7 +237,8 @@ impl<'a> Host<'a> {
         let (header, entries) = RecordingReader::open(path)?;
         let instance = header.instance.clone();
         let expected = self.header(context.nodes, instance.clone());
-        if header != expected || instance.local_nodes != BTreeSet::from([self.me]) {
+        let is_same_host = (&header.scenario, &header.keys) == (&expected.scenario, &expected.keys);
+        if !is_same_host || instance.local_nodes != BTreeSet::from([self.me]) {
             return Err(HostError::RecordingMismatch(path.to_owned()));
         }
         let mut engine = Sim::real_time(setup(context.nodes), instance, move |_| program(&context));
@@ -277,16 +278,15 @@ impl<'a> Host<'a> {
 
     /// Opens the node's stable storage, if it has any, and persists its next incarnation number.
     /// Returns the store and the boot state.
-    fn next_incarnation(&self, program: &str) -> Result<(Option<Store>, BootState), HostError> {
+    fn next_incarnation<P: Node>(&self) -> Result<(Option<Store>, BootState), HostError> {
         let Some((path, mode)) = &self.state else {
             let incarnation = volatile_incarnation()?;
             return Ok((None, BootState { incarnation, ..BootState::initial(self.me) }));
         };
-        let identity = Identity {
-            cluster: self.peers.cluster().to_owned(),
-            program: self.name.as_deref().unwrap_or(program).to_owned(),
-        };
-        let mut store = Store::open(path, &identity, &[self.me], *mode)?;
+        let name = self.name.as_deref().unwrap_or(std::any::type_name::<P>());
+        let identity = Identity::hosted(self.peers.cluster(), name);
+        let mut decodes = |state: &BootState| state.disk::<P::Disk>().is_some();
+        let mut store = Store::open(path, &identity, &[self.me], *mode, &mut decodes)?;
         let boot_state = store.begin_incarnation(self.me)?;
         Ok((Some(store), boot_state))
     }

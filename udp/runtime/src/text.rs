@@ -14,6 +14,17 @@ pub(crate) fn sanitize(text: &str) -> String {
     truncate_and_escape(text, MAX_QUOTED_CHARS)
 }
 
+/// Like [`sanitize`] for two different texts. Omits a long common start, so that the difference
+/// remains visible.
+pub(crate) fn sanitize_difference(texts: [&str; 2]) -> [String; 2] {
+    let pairs = texts[0].chars().zip(texts[1].chars());
+    let common = pairs.take_while(|(first, second)| first == second).count();
+    texts.map(|text| match common.saturating_sub(MAX_QUOTED_CHARS / 2) {
+        0 => sanitize(text),
+        omitted => format!("…{}", sanitize(&String::from_iter(text.chars().skip(omitted)))),
+    })
+}
+
 /// Truncates and escapes a path for an error message.
 pub(crate) fn path(path: &Path) -> String {
     truncate_and_escape(&path.to_string_lossy(), PATH_MAX)

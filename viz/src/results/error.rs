@@ -16,9 +16,6 @@ pub enum ResultsError {
     /// `sweep.json` is malformed.
     #[error("sweep.json: {0}")]
     InvalidSweepJson(String),
-    /// The directory has an unsupported format version.
-    #[error("unsupported results format {0}; repeat the `stormglass sweep` command")]
-    UnsupportedFormat(u64),
     /// `runs.csv` is malformed.
     #[error("runs.csv: {0}")]
     InvalidCsv(String),

@@ -48,6 +48,15 @@ impl Results {
     /// # Errors
     /// Fails if a file is missing or malformed.
     pub fn read(dir: &Path) -> Result<Results, ResultsError> {
+        let [sweep, runs] = Results::read_files(dir)?;
+        Results::parse(&sweep, &runs)
+    }
+
+    /// Returns the contents of `sweep.json` and `runs.csv`.
+    ///
+    /// # Errors
+    /// Fails if a file is missing or unreadable.
+    pub fn read_files(dir: &Path) -> Result<[String; 2], ResultsError> {
         let text = |name: &str| {
             let path = dir.join(name);
             fs::read_to_string(&path).map_err(|error| match error.kind() {
@@ -55,7 +64,7 @@ impl Results {
                 _ => ResultsError::File { path, reason: error.to_string() },
             })
         };
-        Results::parse(&text("sweep.json")?, &text("runs.csv")?)
+        Ok([text("sweep.json")?, text("runs.csv")?])
     }
 
     /// Parses the contents of `sweep.json` and `runs.csv`.

@@ -7,9 +7,6 @@ use serde::Deserialize;
 
 use super::ResultsError;
 
-/// The supported format version of results directories.
-const FORMAT: u64 = 2;
-
 /// The configuration of a sweep.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 pub struct SweepInfo {
@@ -27,7 +24,10 @@ pub struct SweepInfo {
     /// The parameters that were varied.
     #[serde(default)]
     pub axes: Vec<Parameter>,
-    /// The builds that produced the rows. Empty if not recorded.
+    /// The version of the model that produced the rows.
+    #[serde(default)]
+    pub model_version: u32,
+    /// The builds that produced the rows. Empty unless the results are read as they were saved.
     #[serde(default)]
     pub builds: Vec<String>,
     /// The number of runs per point.
@@ -131,15 +131,8 @@ impl SweepInfo {
     }
 
     pub(super) fn parse(text: &str) -> Result<SweepInfo, ResultsError> {
-        #[derive(Deserialize)]
-        struct Version {
-            format: u64,
-        }
-        let invalid = |error: serde_json::Error| ResultsError::InvalidSweepJson(error.to_string());
-        match serde_json::from_str(text).map_err(invalid)? {
-            Version { format: FORMAT } => serde_json::from_str(text).map_err(invalid),
-            Version { format } => Err(ResultsError::UnsupportedFormat(format)),
-        }
+        serde_json::from_str(text)
+            .map_err(|error| ResultsError::InvalidSweepJson(error.to_string()))
     }
 
     /// Returns the protocol name of a variant, or an empty string if it has several.

@@ -23,6 +23,7 @@ use search::{ExploreOptions, default_bounds};
 use crate::args::{parse_duration, parse_size};
 use crate::runner::RunnerArgs;
 use crate::runner::save_and_run;
+use crate::saved::report::model_change;
 use crate::signals;
 
 /// Arguments of `stormglass explore`.
@@ -125,6 +126,9 @@ pub fn explore(
         Some((run, _)) => {
             let (_, path) = run_directory::read(&args.runs_dir, run, run_directory::RESOLVED)
                 .map_err(Error::read)?;
+            if let Some(change) = model_change(&args.runs_dir, run) {
+                out.eprintln(format_args!("warning: {change}, so the run's events may differ"));
+            }
             vec![ScenarioFile { path, trust: received, bundle: None }]
         }
         None => files::find_scenario_files(registry, received, Some(&args.runs_dir), &paths)?,
@@ -134,7 +138,7 @@ pub fn explore(
     if planned.is_empty() {
         return Err(files::nothing_to_check(&paths));
     }
-    signals::install_handler();
+    let _orderly = signals::finish_work();
     let time_limit = args.time_limit.map(|limit| Duration::from_nanos(limit.as_nanos()));
     let deadline = time_limit.and_then(|limit| Instant::now().checked_add(limit));
     let mut exit = Exit::Success;

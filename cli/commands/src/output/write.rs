@@ -1,13 +1,13 @@
 //! Writes output files without overwriting files that Stormglass did not create.
 
 use std::fs::{self, File};
-use std::io::Read;
+use std::io::{self, Read};
 use std::path::Path;
 
 use frontend::console::Console;
 use frontend::error::Error;
-use run::storage::OutputPath;
 use run::storage::bundle::MANIFEST_FILE;
+use run::storage::{OutputPath, Unfinished};
 use viz::export::{csv, shiviz};
 
 /// Signatures of the files that Stormglass writes: a prefix, and a marker near the start.
@@ -67,4 +67,25 @@ pub fn write_file(out: Console, path: &OutputPath, bytes: &[u8], force: bool) ->
 /// Returns the error for a path that `stormglass new` refuses to overwrite.
 pub fn already_exists(path: &str) -> Error {
     Error::usage(format!("{path} already exists; nothing was changed"))
+}
+
+/// Converts an error from creating `path`, which must be new.
+pub fn creation_error(path: &str, error: io::Error) -> Error {
+    match error.kind() {
+        io::ErrorKind::AlreadyExists => already_exists(path),
+        _ => Error::io(error),
+    }
+}
+
+/// Creates the new directory `name` with files, each given as a relative path and a text. A failure
+/// leaves nothing.
+pub fn create_project(name: &str, files: &[(String, String)]) -> Result<(), Error> {
+    let directory = OutputPath::named(name);
+    directory.create_new_dir().map_err(|error| creation_error(name, error))?;
+    let unfinished = Unfinished::adopt(&directory);
+    for (path, text) in files {
+        directory.join(path).write(text).map_err(Error::io)?;
+    }
+    unfinished.keep();
+    Ok(())
 }

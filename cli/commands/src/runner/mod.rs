@@ -26,7 +26,7 @@ use kernel::property::MetricUnit;
 use kernel::protocol_spec::Terminal;
 use run::report::{Document, Note, Parts, RunReport};
 use run::storage::OutputPath;
-use run::storage::run_directory::{self, RunFiles, SavedRun, TraceFile};
+use run::storage::run_directory::{self, RunDirectory, RunFiles, SavedRun, TraceFile};
 use run::storage::trace::TraceHeader;
 use run::{Run, RunOptions, Verdict};
 use search::{MinimizedScenario, ScenarioLoader};
@@ -190,7 +190,6 @@ pub fn run_all(
                     planned.len()
                 ));
             }
-            exit = Exit::Interrupted;
             break;
         }
     }
@@ -231,17 +230,22 @@ fn run_one(
     let scenario = &planned.scenario;
     let start_time = Instant::now();
     let options = RunOptions { terminal: args.terminal.clone(), ..run_options(args) };
-    let (mut run, trace) = run_with_trace(scenario, options, args);
+    let mut directory = RunDirectory::for_simulation(&args.runs_dir, scenario);
+    let (mut run, trace) = run_with_trace(scenario, options, args, directory.as_ref().ok());
     let wall_time = start_time.elapsed();
     let mut scenario = Cow::Borrowed(scenario);
     if run.stop_reason == StopReason::Interrupted {
         // The saved scenario must repeat the saved run.
         scenario.to_mut().environment.stop.events = run.metrics.events;
+        if scenario.protocol.nodes.is_reproducible() {
+            directory = RunDirectory::for_simulation(&args.runs_dir, &scenario);
+        }
     }
     let scenario = &*scenario;
+    let command = reproduce_command(planned, overrides, directory.as_ref().ok());
     let describe = |run: &Run| {
         let mut report = RunReport::new(sources, scenario, run);
-        report.reproduce = reproduce_command(planned, overrides, &args.runs_dir);
+        report.reproduce.clone_from(&command);
         report.reproduce.extend(args.strict.then_some(" --strict"));
         if args.twice && run.verdict == Verdict::Pass && scenario.protocol.nodes.is_reproducible() {
             report.summary += ", identical in both runs";
@@ -249,22 +253,19 @@ fn run_one(
         report
     };
     let mut report = describe(&run);
-    let id = run_directory::id(scenario);
-    let directory = OutputPath::named(&args.runs_dir).join(&id);
-    let files =
-        RunFiles { scenario, id, report: &report, run: &run, wall_time, build: build_id(out) };
-    let mut saved = run_directory::write(&args.runs_dir, &files, trace);
+    let files = RunFiles { scenario, report: &report, run: &run, wall_time, build: build_id(out) };
+    let mut saved = directory.and_then(|directory| run_directory::write(&directory, &files, trace));
     let has_failed = matches!(run.verdict, Verdict::Fail | Verdict::Panicked);
     if has_failed && run::is_slow_to_diagnose(scenario, &run) {
         on_verdict(&report);
-        if saved.is_ok() {
-            out.note(format_args!("saved the run in {}; finding the cause", directory.display()));
+        if let Ok(saved) = &saved {
+            out.note(format_args!("saved the run in {}; finding the cause", saved.path.display()));
         }
     }
     run::diagnose(scenario, &mut run);
     if run.explanation.is_some() || run.divergence.is_some() {
         report = describe(&run);
-        saved = saved.and_then(|it| run_directory::write_report(&directory, &report).map(|()| it));
+        saved = saved.and_then(|it| run_directory::write_report(&it.path, &report).map(|()| it));
     }
     // The saved trace must have the failure, which the trace up to `stop.at` lacks.
     if let Some(extended) = run.extend_to_failure(scenario)
@@ -275,7 +276,6 @@ fn run_one(
         let stop = extended.stop.at;
         out.note(format_args!("note: the saved run stops at {stop}, to include its failure"));
         let mut planned = planned.clone();
-        let command = reproduce_command(&planned, overrides, &args.runs_dir);
         planned.reproduce_command = Some(format!("{command} --set stop.at={stop}"));
         planned.scenario = extended;
         let args = RunnerArgs { terminal: None, ..args.clone() };
@@ -310,10 +310,8 @@ impl FinishedRun {
         args: &RunnerArgs,
     ) -> Result<Option<String>, Error> {
         let status = snapshot::compare(planned, args.update_snapshots, &mut self.report)?;
-        if status.is_none() && self.saved.is_ok() {
-            let directory =
-                OutputPath::named(&args.runs_dir).join(run_directory::id(&planned.scenario));
-            run_directory::write_report(&directory, &self.report).map_err(Error::io)?;
+        if let (None, Ok(saved)) = (&status, &self.saved) {
+            run_directory::write_report(&saved.path, &self.report).map_err(Error::io)?;
         }
         Ok(status)
     }
@@ -454,12 +452,14 @@ fn run_with_trace(
     scenario: &Scenario,
     options: RunOptions,
     args: &RunnerArgs,
+    directory: Option<&RunDirectory>,
 ) -> (Run, io::Result<Option<TraceFile>>) {
-    if matches!(scenario.trace, Level::Off | Level::Summary) {
+    let has_trace = !matches!(scenario.trace, Level::Off | Level::Summary);
+    let (Some(directory), true) = (directory, has_trace) else {
         return (run::evaluate(scenario, options), Ok(None));
-    }
+    };
     let header = TraceHeader::new(scenario, run_report::format_params(scenario));
-    match TraceFile::create(&args.runs_dir, &run_directory::id(scenario), &header) {
+    match TraceFile::create(directory, &header) {
         Ok(mut file) => {
             file.set_size_limit(args.trace_limit);
             let run = if options.check_determinism {
@@ -476,15 +476,18 @@ fn run_with_trace(
 }
 
 /// Returns the command that reproduces this run.
-fn reproduce_command(planned: &PlannedRun, overrides: &OverrideArgs, runs_dir: &Path) -> String {
+fn reproduce_command(
+    planned: &PlannedRun,
+    overrides: &OverrideArgs,
+    directory: Option<&RunDirectory>,
+) -> String {
     if let Some(command_line) = &planned.reproduce_command {
         return command_line.clone();
     }
-    if planned.file == "-" {
+    if let ("-", Some(directory)) = (planned.file.as_str(), directory) {
         // Standard input cannot be read again, so use the copy of the scenario in the run
         // directory.
-        let resolved =
-            runs_dir.join(run_directory::id(&planned.scenario)).join("scenario.resolved.ron");
+        let resolved = directory.join(run_directory::RESOLVED);
         return format!("{} run {}", program_name(), shell_quote(&resolved.to_string_lossy()));
     }
     let arguments = plan::reproduce_arguments(planned, overrides);

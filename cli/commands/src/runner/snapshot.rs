@@ -3,12 +3,16 @@
 use std::path::Path;
 use std::{fs, io};
 
+use engine::trace::{MODEL_VERSION, ModelChange};
 use format::Scenario;
 use frontend::error::Error;
 use frontend::plan::PlannedRun;
 use run::report::{RunReport, SnapshotMismatch};
 use run::snapshot::{END_OF_TRACE, Snapshot, stored_line, trace_lines};
 use run::storage::OutputPath;
+
+/// The start of the line of the header that notes the model version. insta keeps this field.
+const MODEL_NOTE: &str = "description: model version ";
 
 /// Compares a run with its stored snapshot, or stores the run if `update` is set. Returns the
 /// status of the file, unless they differ, in which case the `report` fails.
@@ -26,7 +30,7 @@ pub(super) fn compare(
     let snapshot = Snapshot::of(&planned.scenario);
     let actual = normalize(&snapshot.to_string());
     let stored = match fs::read_to_string(&path) {
-        Ok(text) => Some(parse(&text).ok_or_else(|| {
+        Ok(text) => Some(StoredSnapshot::parse(&text).ok_or_else(|| {
             Error::usage(format!("{name}: not a snapshot file; move or delete it"))
         })?),
         Err(error) if error.kind() == io::ErrorKind::NotFound => None,
@@ -35,10 +39,10 @@ pub(super) fn compare(
     let write = |path: &OutputPath| {
         // A JSON string is also a YAML string.
         let source = serde_json::Value::from(planned.file.replace('\\', "/"));
-        let text = format!("---\nsource: {source}\n---\n{actual}");
+        let text = format!("---\nsource: {source}\n{MODEL_NOTE}{MODEL_VERSION}\n---\n{actual}");
         path.write(text).map_err(Error::io)
     };
-    let is_same = stored.as_ref() == Some(&actual);
+    let is_same = stored.as_ref().is_some_and(|stored| stored.contents == actual);
     if is_same || update {
         if !is_same {
             write(&path)?;
@@ -52,8 +56,13 @@ pub(super) fn compare(
         Some(_) => format!("the trace differs from {name}"),
         None => format!("there is no snapshot {name}"),
     };
-    let excerpt = stored.map(|it| first_difference(&planned.scenario, &snapshot, &it));
-    report.reject(SnapshotMismatch { reason, excerpt: excerpt.unwrap_or_default() });
+    let mut excerpt = Vec::new();
+    if let Some(stored) = stored {
+        let change = ModelChange::since(stored.model_version);
+        excerpt.extend(change.map(|change| format!("{change}, which may be the cause")));
+        excerpt.extend(first_difference(&planned.scenario, &snapshot, &stored.contents));
+    }
+    report.reject(SnapshotMismatch { reason, excerpt });
     report.reproduce += " --snapshot";
     Ok(None)
 }
@@ -71,10 +80,22 @@ fn snapshot_location(planned: &PlannedRun) -> (OutputPath, String) {
     (OutputPath::named(dir).join("snapshots"), name.replace(['/', '\\', ':'], "-"))
 }
 
-/// Returns the contents of a snapshot file without its header, or `None` if it has no header.
-fn parse(text: &str) -> Option<String> {
-    let text = normalize(text);
-    Some(text.strip_prefix("---")?.split_once("\n---\n")?.1.to_owned())
+/// A snapshot file.
+struct StoredSnapshot {
+    /// The version that the header notes.
+    model_version: Option<u32>,
+    /// The text after the header, which alone is compared.
+    contents: String,
+}
+
+impl StoredSnapshot {
+    /// Returns `None` if the text has no header.
+    fn parse(text: &str) -> Option<StoredSnapshot> {
+        let text = normalize(text);
+        let (header, contents) = text.strip_prefix("---")?.split_once("\n---\n")?;
+        let model_version = header.lines().find_map(|it| it.strip_prefix(MODEL_NOTE)?.parse().ok());
+        Some(StoredSnapshot { model_version, contents: contents.to_owned() })
+    }
 }
 
 /// Removes the differences that Git and editors introduce: line endings and trailing whitespace.

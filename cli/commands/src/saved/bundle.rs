@@ -1,7 +1,7 @@
 //! Unpacks bundles, and verifies their results by re-executing them.
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use engine::trace::format_fingerprint;
@@ -13,15 +13,14 @@ use frontend::run_report;
 use frontend::shell::{program_name, shell_quote};
 use registry::Registry;
 use run::report::RunReport;
-use run::storage::bundle::{BundleManifest, has_recordings, is_bundle, read_manifest, unpack};
+use run::storage::bundle::{has_recordings, is_bundle, unpack};
 use run::storage::run_directory::{RunFiles, TraceFile};
 use run::storage::trace::TraceHeader;
-use run::storage::{OutputPath, run_directory};
+use run::storage::{OutputPath, StoredReport, run_directory};
 use run::{RunOptions, diagnose, evaluate, evaluate_into};
 
 use crate::build_id::build_id;
 use crate::saved::directory::load_scenario;
-use crate::saved::report::fingerprint_in;
 
 /// Re-executes the run in a bundle before a command presents its results. Does nothing if
 /// `run_name` is not a bundle.
@@ -78,7 +77,7 @@ fn regenerate(
         .map_err(|error| io::Error::other(error.reason()))?;
     let has_trace = !matches!(scenario.trace, Level::Off | Level::Summary);
     let header = TraceHeader::new(&scenario, run_report::format_params(&scenario));
-    let create = || TraceFile::create(dir, Path::new(""), &header);
+    let create = || TraceFile::create(dir, &header);
     let mut trace = has_trace.then(create).transpose()?;
     let mut run = match &mut trace {
         Some(trace) => evaluate_into(&scenario, RunOptions::default(), trace.sink()),
@@ -93,7 +92,6 @@ fn regenerate(
     };
     let files = RunFiles {
         scenario: &scenario,
-        id: PathBuf::new(),
         report: &report,
         run: &run,
         wall_time: Duration::ZERO,
@@ -108,19 +106,20 @@ pub fn report_fingerprint_match(out: Console, dir: &Path, actual: &str) -> bool 
     if has_recordings(dir) {
         return false;
     }
-    let stored_fingerprint = fingerprint_in(dir).unwrap_or_default();
+    let (stored_fingerprint, change) = match StoredReport::read_fingerprint(dir) {
+        Ok(stored) => stored,
+        Err(error) => {
+            out.eprintln(format_args!("warning: {error}"));
+            return false;
+        }
+    };
     if actual == stored_fingerprint {
         out.note(format_args!(
             "note: this build reproduces the bundled run (fingerprint {actual})"
         ));
         return true;
     }
-    let origin = match read_manifest(dir) {
-        Some(BundleManifest { program, model }) => {
-            format!(" (it was made by version {program}, model version {model})")
-        }
-        None => String::new(),
-    };
+    let origin = change.map(|change| format!(" ({change})")).unwrap_or_default();
     out.eprintln(format_args!(
         "warning: re-execution has the fingerprint {actual} instead of \
          {stored_fingerprint}{origin}; the stored report and trace are unverified"

@@ -5,6 +5,7 @@ pub(crate) mod directory;
 pub(crate) mod report;
 pub(crate) mod results;
 pub(crate) mod search;
+mod search_migration;
 pub(crate) mod shards;
 pub(crate) mod trace;
 pub(crate) mod viewer;

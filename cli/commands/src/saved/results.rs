@@ -7,7 +7,7 @@ use frontend::error::Error;
 use run::storage::{OutputPath, run_directory};
 use viz::results::Results;
 
-use crate::build_id::build_id;
+use crate::build_id::is_this_build;
 use crate::errors::results_error;
 
 /// Returns the directory that an argument names, which can be the word `latest`.
@@ -27,6 +27,14 @@ pub fn output_dir(root: &Path, name: &str, dir: &Path) -> OutputPath {
     }
 }
 
+/// Reads the results in the directory of a sweep, which any release may have written.
+pub fn read_sweep_results(dir: &Path) -> Result<Results, Error> {
+    let files = Results::read_files(dir).map_err(results_error)?;
+    let [sweep, runs] = sweep::migrate_results(files)
+        .map_err(|error| Error::usage(format!("{}: {error}", dir.join("sweep.json").display())))?;
+    Results::parse(&sweep, &runs).map_err(results_error)
+}
+
 /// Reads sweep results. Results from another build are accepted with a note, so that users can
 /// compare the results from before and after a code change.
 pub fn read_results(out: Console, root: &Path, names: &[String]) -> Result<Vec<Results>, Error> {
@@ -37,8 +45,8 @@ pub fn read_results(out: Console, root: &Path, names: &[String]) -> Result<Vec<R
                 "{name} is a file; expected a scenario or the result directory of a sweep"
             )));
         }
-        let results = Results::read(&dir).map_err(results_error)?;
-        if results.info.builds != [build_id(out)] {
+        let results = read_sweep_results(&dir)?;
+        if !matches!(&results.info.builds[..], [build] if is_this_build(out, build)) {
             out.note(format_args!(
                 "note: {name} has results of another build (repeat the `stormglass sweep` command \
                  to update them)"

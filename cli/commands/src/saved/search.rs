@@ -25,7 +25,9 @@ pub struct SearchResults {
     /// Checksum of the scenarios and of the options that select the runs. All shards of a search
     /// share it.
     pub id: String,
-    /// Checksum of the executable.
+    /// The version of the simulation model.
+    pub model_version: u32,
+    /// Checksums of the executable and of the nodes' programs.
     pub build: String,
     /// The value of `--seed`.
     pub seed: Option<u64>,

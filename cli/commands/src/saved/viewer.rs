@@ -54,7 +54,9 @@ pub fn load_run(
     part: Part,
     plotted: &[String],
 ) -> Result<(LoadedRun, PathBuf), Error> {
-    let (report, path) = run_directory::read_report(root, run).map_err(Error::read)?;
+    let (stored, path) = run_directory::read_report(root, run).map_err(Error::read)?;
+    let model_change = stored.model_change();
+    let report = stored.report;
     let dir = containing_run_dir(root, &path);
     let scenario = load_scenario(registry, received, &dir.join(run_directory::RESOLVED));
     let (mut scenario, unreadable) =
@@ -91,6 +93,13 @@ pub fn load_run(
         _ => None,
     };
     let is_reproduced = reexecution.is_some();
+    if let Some(change) = model_change
+        && !is_reproduced
+        && refusal.is_none()
+        && report.udp.is_none()
+    {
+        out.note(format_args!("note: showing the run as recorded, because {change}"));
+    }
     if let Some(divergence) = &report.divergence {
         out.eprintln(format_args!(
             "warning: this run is nondeterministic, and is shown as recorded\n{}",

@@ -6,6 +6,8 @@ use stormglass::testing::runs;
 #[test]
 fn scenarios() {
     for run in runs(&crate0::registry(), "scenarios") {
-        insta::assert_snapshot!(run.title().replace('/', "."), run.snapshot());
+        insta::with_settings!({description => run.model()}, {
+            insta::assert_snapshot!(run.title().replace('/', "."), run.snapshot());
+        });
     }
 }

@@ -11,7 +11,7 @@ mod real_time;
 mod replay;
 mod restart;
 mod state;
-mod workspace;
+pub mod workspace;
 
 // These tests stop nodes with signals.
 #[cfg(unix)]

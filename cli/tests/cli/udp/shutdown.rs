@@ -1,5 +1,5 @@
-//! SIGTERM and Ctrl-C: the first signal shuts a run down gracefully, and the second one stops it
-//! immediately.
+//! SIGTERM and Ctrl-C: the first signal shuts a run down gracefully, and only another Ctrl-C stops
+//! it immediately.
 
 use std::fs;
 use std::process::Command;
@@ -111,7 +111,7 @@ fn drain_times_out_without_quiescence() {
 
 /// A second signal stops the run immediately and leaves no child processes behind.
 #[test]
-fn second_signal_stops_run_immediately() {
+fn only_ctrl_c_aborts_a_shutdown() {
     parallel_map(&SIGNALS_AND_MODES, |&(signal, code, mode)| {
         let workspace = TestWorkspace::new();
         let arguments = [&["--drain", "1h"], mode].concat();
@@ -120,12 +120,16 @@ fn second_signal_stops_run_immediately() {
         let expected = if mode.is_empty() { 1 } else { 4 };
         assert_eq!(count_processes(&runs), expected, "{mode:?}");
         process.signal(signal);
+        if signal == Signal::TERM {
+            pause(Duration::from_millis(300));
+            process.signal(signal);
+        }
         pause(Duration::from_millis(300));
         assert!(!process.has_exited(), "{mode:?}: the run should be draining");
         // Repeat the signal, because signals that arrive before the process is scheduled are
         // coalesced.
         wait_until(COMMAND_TIMEOUT, || {
-            process.signal(signal);
+            process.signal(Signal::INT);
             pause(Duration::from_millis(100));
             process.has_exited()
         });

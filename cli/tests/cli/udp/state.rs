@@ -122,7 +122,7 @@ fn foreign_state_is_rejected() {
     );
     let other = SHORT_SCENARIO.replace("LoggedLink", "ReliableLink");
     node.workspace.write("other-brief.ron", &other);
-    node.assert_fails(&["other-brief.ron"], 74, &["different program", "ReliableLink"]);
+    node.assert_fails(&["other-brief.ron"], 74, &["different protocol", "ReliableLink"]);
 }
 
 /// Two processes must not run as the same node.

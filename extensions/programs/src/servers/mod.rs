@@ -276,8 +276,12 @@ impl ProtocolSpec for ServersSettings {
     }
 
     fn hosting(&self) -> Hosting {
+        let groups = self.servers.0.iter().map(|(_, group)| group);
+        let commands = groups.flat_map(|group| group.setup.iter().chain([&group.command]));
+        let words = commands.chain([&self.client]).flat_map(|command| command.split_whitespace());
         Hosting::external(ExternalProgram {
             path: SHELL.to_owned(),
+            arguments: words.map(|word| word.replace("/scenario/", "./")).collect(),
             directory: self.directory.clone(),
             is_reproducible: true,
             code_hash: None,

@@ -65,6 +65,24 @@ impl LinkSpec {
         }
     }
 
+    /// Returns the name of the links without their settings, such as `Encrypted(Logged)`. Node
+    /// databases store it.
+    #[must_use]
+    pub fn name(&self) -> String {
+        let name = match self.layer() {
+            None => "Assumed",
+            Some(LinkConfig::PassThrough) => "FairLoss",
+            Some(LinkConfig::Batching(_)) => "Batching",
+            Some(LinkConfig::Stubborn(_)) => "Stubborn",
+            Some(LinkConfig::Reliable(_)) => "Reliable",
+            Some(LinkConfig::Logged(_)) => "Logged",
+            Some(LinkConfig::Fifo(_)) => "Fifo",
+            Some(LinkConfig::Authenticated(_)) => "Authenticated",
+            Some(LinkConfig::Tcp(_)) => "Tcp",
+        };
+        if self.is_encrypted() { format!("Encrypted({name})") } else { name.to_owned() }
+    }
+
     /// Returns whether the links are TCP connections.
     #[must_use]
     pub const fn is_tcp(&self) -> bool {

@@ -216,12 +216,8 @@ impl<'a> Document<'a> {
     /// Returns the indented JSON text, which ends with a newline.
     #[must_use]
     pub fn to_json(&self) -> String {
-        to_json(self)
+        serde_json::to_string_pretty(self).expect("a report should have only string keys") + "\n"
     }
-}
-
-fn to_json(value: &impl Serialize) -> String {
-    serde_json::to_string_pretty(value).expect("a report should have only string keys") + "\n"
 }
 
 impl RunReport {
@@ -308,12 +304,6 @@ impl RunReport {
             self.summary = "snapshot mismatch".to_owned();
         }
         self.snapshot_mismatch = Some(mismatch);
-    }
-
-    /// Returns the content of `result.json`.
-    #[must_use]
-    pub fn to_json(&self) -> String {
-        to_json(self)
     }
 
     /// Returns the reasons why the run did not pass, each with the line that it is about.

@@ -3,7 +3,12 @@
 pub mod bundle;
 mod files;
 mod output;
+mod result_file;
 pub mod run_directory;
 pub mod trace;
+mod unfinished;
 
+pub use files::relocate;
 pub use output::{OutputFile, OutputPath};
+pub use result_file::{StoredReport, check_schema};
+pub use unfinished::{Unfinished, remove_unfinished};

@@ -7,12 +7,13 @@
 
 #![expect(clippy::disallowed_methods, reason = "this module wraps them")]
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, BufWriter, ErrorKind, Write};
 use std::path::{Component, Path, PathBuf};
 use std::process;
 
 use super::files::error_with_path;
+use super::unfinished::Unfinished;
 
 /// The path of a file or a directory that Stormglass writes.
 ///
@@ -26,6 +27,8 @@ pub struct OutputPath {
     derived: PathBuf,
     #[deref(forward)]
     whole: PathBuf,
+    /// Whether only the owner may access the files and directories that are created.
+    is_private: bool,
 }
 
 impl OutputPath {
@@ -33,7 +36,7 @@ impl OutputPath {
     /// `/dev/stdout`.
     pub fn named(path: impl Into<PathBuf>) -> OutputPath {
         let named = path.into();
-        OutputPath { whole: named.clone(), named, derived: PathBuf::new() }
+        OutputPath { whole: named.clone(), named, derived: PathBuf::new(), is_private: false }
     }
 
     /// Returns the path that the user named, or else `default` in the current directory.
@@ -45,13 +48,21 @@ impl OutputPath {
     #[must_use]
     pub fn join(&self, path: impl AsRef<Path>) -> OutputPath {
         let derived = self.derived.join(path);
-        OutputPath { named: self.named.clone(), whole: self.named.join(&derived), derived }
+        let whole = self.named.join(&derived);
+        OutputPath { named: self.named.clone(), whole, derived, is_private: self.is_private }
+    }
+
+    /// Returns this path for data that other users must not read. On Unix, only the owner can access
+    /// the file or directory, and the files created through [`OutputPath::join`].
+    #[must_use]
+    pub fn private(self) -> OutputPath {
+        OutputPath { is_private: true, ..self }
     }
 
     /// Returns the path of another entry in the same directory.
     #[must_use]
     pub fn with_file_name(&self, name: impl AsRef<Path>) -> OutputPath {
-        self.directory().join(name)
+        OutputPath { is_private: self.is_private, ..self.directory().join(name) }
     }
 
     /// Replaces the file with `bytes`, like [`OutputPath::create`].
@@ -72,12 +83,12 @@ impl OutputPath {
             if self.is_named() && existing.as_ref().is_some_and(|it| !it.is_file()) {
                 (self.locate(File::create(self))?, None)
             } else {
-                let (file, path) = self.create_temporary(|path| File::create_new(path))?;
-                if let Some(existing) = existing.filter(fs::Metadata::is_file) {
+                let (file, temporary) = self.create_temporary(|path| self.create_file(path))?;
+                if let Some(existing) = existing.filter(|it| it.is_file() && !self.is_private) {
                     // Some file systems have no permissions.
                     let _ = file.set_permissions(existing.permissions());
                 }
-                (file, Some(Temporary(path)))
+                (file, Some(temporary))
             };
         Ok(OutputFile {
             writer: BufWriter::with_capacity(1 << 16, file),
@@ -86,40 +97,36 @@ impl OutputPath {
         })
     }
 
-    /// Writes a new file. Fails with [`ErrorKind::AlreadyExists`] if the path exists.
-    pub fn write_new(&self, bytes: impl AsRef<[u8]>) -> io::Result<()> {
+    /// Writes a new file, which the caller must keep. Fails with [`ErrorKind::AlreadyExists`] if
+    /// the path exists.
+    pub fn write_new(&self, mut contents: impl io::Read) -> io::Result<Unfinished> {
         self.prepare()?;
-        self.locate(File::create_new(self).and_then(|mut file| file.write_all(bytes.as_ref())))
-    }
-
-    /// Like [`OutputPath::write_new`], for a file that only its owner may read on Unix.
-    pub fn write_private(&self, mut contents: impl io::Read) -> io::Result<()> {
-        self.prepare()?;
-        let mut options = File::options();
-        #[cfg(unix)]
-        std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-        self.locate(
-            options
-                .write(true)
-                .create_new(true)
-                .open(self)
-                .and_then(|mut file| io::copy(&mut contents, &mut file).map(drop)),
-        )
+        let (mut file, unfinished) =
+            self.locate(Unfinished::create(self, |path| self.create_file(path)))?;
+        let result = io::copy(&mut contents, &mut file);
+        // Windows cannot remove an open file.
+        drop(file);
+        self.locate(result.map(|_| unfinished))
     }
 
     /// Opens or creates a log, whose contents must be readable while it grows.
     pub fn append(&self) -> io::Result<File> {
-        self.open(File::options().append(true))
+        self.open(self.file_options().append(true))
     }
 
     /// Like [`OutputPath::append`], for a handle that can also truncate the file on Windows.
     pub fn open_in_place(&self) -> io::Result<File> {
-        self.open(File::options().write(true))
+        self.open(self.file_options().write(true))
     }
 
     /// Creates this directory and its parents, unless they exist.
     pub fn create_dir(&self) -> io::Result<()> {
         self.check_components()?;
+        if self.is_private && !self.is_dir() {
+            self.directory().create_dir()?;
+            // The steps below report a failure, unless another process was first.
+            let _ = self.dir_builder().create(self);
+        }
         let mut directory = self.named.clone();
         fs::create_dir_all(&directory).map_err(|error| directory_error(&directory, error))?;
         for name in &self.derived {
@@ -139,7 +146,7 @@ impl OutputPath {
     /// Creates this directory. Fails with [`ErrorKind::AlreadyExists`] if the path exists.
     pub fn create_new_dir(&self) -> io::Result<()> {
         self.prepare()?;
-        self.locate(fs::create_dir(self))
+        self.locate(self.dir_builder().create(self))
     }
 
     /// Removes the file or link, if it exists.
@@ -152,11 +159,15 @@ impl OutputPath {
         self.remove(|path| fs::remove_dir_all(path))
     }
 
-    /// Renames the file within its directory.
-    pub(crate) fn rename(&self, name: &str) -> io::Result<()> {
-        let target = self.with_file_name(name);
-        target.prepare()?;
-        target.locate(fs::rename(self, &target))
+    /// Replaces this file with an unfinished one.
+    pub(super) fn replace_with(&self, file: Unfinished) -> io::Result<()> {
+        self.prepare()?;
+        self.locate(file.rename(self))
+    }
+
+    /// Removes the directory if it is empty.
+    pub(super) fn remove_empty_dir(&self) {
+        let _ = self.remove(|path| fs::remove_dir(path));
     }
 
     /// Atomically replaces the file with a symbolic link to `target`.
@@ -164,7 +175,31 @@ impl OutputPath {
     pub(crate) fn link_to(&self, target: &Path) -> io::Result<()> {
         self.prepare()?;
         let ((), link) = self.create_temporary(|path| std::os::unix::fs::symlink(target, path))?;
-        Temporary(link).rename(self)
+        self.replace_with(link)
+    }
+
+    fn create_file(&self, path: &Path) -> io::Result<File> {
+        self.file_options().write(true).create_new(true).open(path)
+    }
+
+    fn file_options(&self) -> OpenOptions {
+        #[cfg_attr(not(unix), expect(unused_mut, reason = "only Unix has modes"))]
+        let mut options = File::options();
+        #[cfg(unix)]
+        if self.is_private {
+            std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+        }
+        options
+    }
+
+    fn dir_builder(&self) -> DirBuilder {
+        #[cfg_attr(not(unix), expect(unused_mut, reason = "only Unix has modes"))]
+        let mut builder = DirBuilder::new();
+        #[cfg(unix)]
+        if self.is_private {
+            std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
+        }
+        builder
     }
 
     fn is_named(&self) -> bool {
@@ -219,14 +254,14 @@ impl OutputPath {
     fn create_temporary<T>(
         &self,
         create: impl Fn(&Path) -> io::Result<T>,
-    ) -> io::Result<(T, PathBuf)> {
+    ) -> io::Result<(T, Unfinished)> {
         let mut attempt = 0_u64;
         loop {
             let path =
                 self.whole.with_file_name(format!(".stormglass-{}-{attempt}.new", process::id()));
-            match create(&path) {
+            match Unfinished::create(&path, &create) {
                 Err(error) if error.kind() == ErrorKind::AlreadyExists => attempt += 1,
-                result => return Ok((self.locate(result)?, path)),
+                result => return self.locate(result),
             }
         }
     }
@@ -255,7 +290,7 @@ pub struct OutputFile {
     // Windows cannot remove an open file, so this field is dropped first.
     writer: BufWriter<File>,
     /// `None` if the target is written in place.
-    temporary: Option<Temporary>,
+    temporary: Option<Unfinished>,
     target: OutputPath,
 }
 
@@ -264,7 +299,7 @@ impl OutputFile {
     pub fn commit(mut self) -> io::Result<()> {
         self.flush()?;
         drop(self.writer);
-        self.temporary.map_or(Ok(()), |it| it.rename(&self.target))
+        self.temporary.map_or(Ok(()), |file| self.target.locate(file.rename(&self.target)))
     }
 }
 
@@ -275,24 +310,6 @@ impl Write for OutputFile {
 
     fn flush(&mut self) -> io::Result<()> {
         self.target.locate(self.writer.flush())
-    }
-}
-
-/// A file that is removed unless it is renamed.
-struct Temporary(PathBuf);
-
-impl Temporary {
-    fn rename(mut self, target: &OutputPath) -> io::Result<()> {
-        target.locate(fs::rename(&self.0, target))?;
-        // Another writer can now use the name.
-        self.0.clear();
-        Ok(())
-    }
-}
-
-impl Drop for Temporary {
-    fn drop(&mut self) {
-        let _ = fs::remove_file(&self.0);
     }
 }
 

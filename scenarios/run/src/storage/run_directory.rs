@@ -10,6 +10,8 @@
 //!   metrics.csv             one row per metric
 //!   inputs.json             hashes of the data files in the scenario's directory, if any; a bundle includes these
 //!   host.json               wall-clock time and build identifier; the only nondeterministic file
+//! runs/eager-sender-crash/udp-1/        a run over UDP
+//! runs/eager-sender-crash/real-time-1/  a run of programs in real time
 //! runs/latest -> …          runs/index.jsonl   one line per run
 //! ```
 //!
@@ -29,16 +31,15 @@ use same_file::Handle;
 
 use crate::Run;
 use crate::report::RunReport;
-use crate::storage::files::INPUTS;
+use crate::storage::files::{INPUTS, TRACE};
 use crate::storage::trace::{LoadedTrace, TraceError, TraceHeader, TraceReader, TraceWriter};
-use crate::storage::{OutputPath, bundle};
+use crate::storage::{OutputPath, StoredReport, Unfinished, bundle};
 
 pub use crate::storage::files::{REPORT, RESOLVED, RESULT, error_with_path};
 
 /// File name of the index in the root directory, which has one line per run.
 pub const INDEX: &str = "index.jsonl";
-/// File names of the finished trace and of the trace in progress.
-const TRACE: &str = "trace.bin";
+/// File name of the trace in progress.
 const TRACE_PART: &str = "trace.part";
 /// File name for data that depends on the host and the build rather than on the scenario.
 const HOST: &str = "host.json";
@@ -48,16 +49,64 @@ const LATEST: &str = "latest";
 /// Prefix of the pointer file that is used for `latest` where symbolic links are unavailable.
 const POINTER_PREFIX: &str = "stormglass run: ";
 
-/// Returns the path of a run relative to the root directory:
-/// `eager-sender-crash/no-relay/s42-5d1e0c`.
-#[must_use]
-pub fn id(scenario: &Scenario) -> PathBuf {
-    let mut hasher = StableHasher::default();
-    hasher.write_bytes(scenario.identity().as_bytes());
-    hasher.write_word(u64::from(MODEL_VERSION));
-    let hash = format!("{:016x}", hasher.finish());
-    // Forward slashes on every platform, because the id appears in result files.
-    format!("{}/s{}-{}", scenario.name, scenario.seed, &hash[..6]).into()
+/// The directory of a run.
+#[derive(Clone, Debug, derive_more::Deref)]
+pub struct RunDirectory {
+    root: PathBuf,
+    /// The path relative to the root. It has forward slashes on every platform, because it appears
+    /// in the index.
+    id: String,
+    #[deref]
+    path: OutputPath,
+}
+
+impl RunDirectory {
+    /// Returns the directory for a simulation, such as `eager-sender-crash/no-relay/s42-5d1e0c`.
+    ///
+    /// A run in real time cannot be repeated, so its files are the only record. It gets a new
+    /// directory, which is created.
+    ///
+    /// # Errors
+    /// Fails if that directory cannot be created.
+    pub fn for_simulation(root: &Path, scenario: &Scenario) -> io::Result<RunDirectory> {
+        if !scenario.protocol.nodes.is_reproducible() {
+            return RunDirectory::create_numbered(root, scenario, "real-time", |path| path);
+        }
+        let mut hasher = StableHasher::default();
+        hasher.write_bytes(scenario.identity().as_bytes());
+        hasher.write_word(u64::from(MODEL_VERSION));
+        let hash = format!("{:016x}", hasher.finish());
+        let id = format!("{}/s{}-{}", scenario.name, scenario.seed, &hash[..6]);
+        Ok(RunDirectory { root: root.to_owned(), path: OutputPath::named(root).join(&id), id })
+    }
+
+    /// Creates the directory for a run over UDP. It is private, because it holds decrypted
+    /// payloads.
+    ///
+    /// # Errors
+    /// Fails if the directory cannot be created.
+    pub fn for_udp(root: &Path, scenario: &Scenario) -> io::Result<RunDirectory> {
+        RunDirectory::create_numbered(root, scenario, "udp", OutputPath::private)
+    }
+
+    /// Creates the first of `KIND-1`, `KIND-2` and so on that does not exist.
+    fn create_numbered(
+        root: &Path,
+        scenario: &Scenario,
+        kind: &str,
+        restrict: fn(OutputPath) -> OutputPath,
+    ) -> io::Result<RunDirectory> {
+        let mut number = 1_u64;
+        loop {
+            let id = format!("{}/{kind}-{number}", scenario.name);
+            let path = restrict(OutputPath::named(root).join(&id));
+            match path.create_new_dir() {
+                Ok(()) => return Ok(RunDirectory { root: root.to_owned(), id, path }),
+                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => number += 1,
+                Err(error) => return Err(error),
+            }
+        }
+    }
 }
 
 /// The files of a run, ready to be written.
@@ -65,8 +114,6 @@ pub fn id(scenario: &Scenario) -> PathBuf {
 pub struct RunFiles<'a> {
     /// The scenario that was run.
     pub scenario: &'a Scenario,
-    /// The path of the run relative to the root directory; see [`id`].
-    pub id: PathBuf,
     /// The report.
     pub report: &'a RunReport,
     /// The run, for its metrics.
@@ -81,7 +128,7 @@ pub struct RunFiles<'a> {
 #[derive(Debug)]
 pub struct SavedRun {
     /// The run directory.
-    pub path: PathBuf,
+    pub path: OutputPath,
     /// Whether the directory has a trace.
     pub has_trace: bool,
     /// The error that prevented a recorded trace from being written completely.
@@ -92,31 +139,30 @@ pub struct SavedRun {
     pub trace_ends_at: Option<u64>,
 }
 
-/// Writes a run directory under `root`, including the trace if one was recorded. The other files
+/// Writes a run directory, including the trace if one was recorded. The other files
 /// are written even if writing the trace fails.
 ///
 /// # Errors
 /// Fails on an I/O error. The message includes the path.
 pub fn write(
-    root: &Path,
+    directory: &RunDirectory,
     files: &RunFiles<'_>,
     trace: io::Result<Option<TraceFile>>,
 ) -> io::Result<SavedRun> {
-    let directory = OutputPath::named(root).join(&files.id);
     directory.create_dir()?;
-    let resolved = files.scenario.resolved_text_in(&directory);
+    let resolved = files.scenario.resolved_text_in(directory);
     directory.join(RESOLVED).write(resolved)?;
     let data_files = files.scenario.data_files().into_iter().filter(|it| it.is_own);
     let inputs: BTreeMap<_, _> =
-        data_files.map(|it| (it.path_from(&directory), it.content_hash())).collect();
+        data_files.map(|it| (it.path_from(directory), it.content_hash())).collect();
     if inputs.is_empty() {
         directory.join(INPUTS).remove_file()?;
     } else {
         directory.join(INPUTS).write(serde_json::to_vec(&inputs)?)?;
     }
-    let saved = write_results(&directory, files, trace)?;
-    append_to_index(root, files)?;
-    update_latest(root, &directory)?;
+    let saved = write_results(directory, files, trace)?;
+    append_to_index(directory, files.report)?;
+    update_latest(&directory.root, directory)?;
     Ok(saved)
 }
 
@@ -142,7 +188,7 @@ pub fn write_results(
     let trace_ends_at = trace.as_ref().ok().and_then(end);
     let was_recorded = matches!(trace, Ok(Some(_)));
     let trace_error = match trace {
-        Ok(Some(trace)) => trace.finish(files.run.fingerprint).err(),
+        Ok(Some(trace)) => trace.finish(directory, files.run.fingerprint).err(),
         // An earlier run may have left a trace.
         Ok(None) => {
             [TRACE, TRACE_PART].iter().find_map(|name| directory.join(name).remove_file().err())
@@ -152,7 +198,7 @@ pub fn write_results(
     let host = serde_json::json!({ "build": files.build, "wall_ms": files.wall_time.as_millis() });
     directory.join(HOST).write(format!("{host}\n"))?;
     Ok(SavedRun {
-        path: directory.to_path_buf(),
+        path: directory.clone(),
         has_trace: was_recorded && trace_error.is_none(),
         trace_error,
         trace_full_at,
@@ -165,21 +211,17 @@ pub fn write_results(
 /// # Errors
 /// Fails on an I/O error. The message includes the path.
 pub fn write_report(directory: &OutputPath, report: &RunReport) -> io::Result<()> {
-    directory.join(RESULT).write(report.to_json())?;
+    directory.join(RESULT).write(StoredReport::new(report.clone()).to_json())?;
     directory.join(REPORT).write(report.to_string())
 }
 
 /// Reads the report of the run `name`, and also returns the path of its file.
 ///
 /// # Errors
-/// Fails if there is no such run, or if its result does not have this build's schema.
-pub fn read_report(root: &Path, name: &str) -> io::Result<(RunReport, PathBuf)> {
-    let (text, path) = read(root, name, RESULT)?;
-    let report = serde_json::from_str(&text).map_err(|error| {
-        let reason = format!("not the result of a run of this version ({error})");
-        error_with_path(&path, &io::Error::new(io::ErrorKind::InvalidData, reason))
-    })?;
-    Ok((report, path))
+/// Fails if there is no such run, or if its result is unreadable.
+pub fn read_report(root: &Path, name: &str) -> io::Result<(StoredReport, PathBuf)> {
+    let (_, path) = read(root, name, RESULT)?;
+    Ok((StoredReport::read(path.parent().unwrap_or(root))?, path))
 }
 
 /// Returns the build that wrote `file`, if its run directory records it.
@@ -196,11 +238,10 @@ pub fn read_build_id(file: &Path) -> Option<String> {
 }
 
 /// Appends the run to the index.
-fn append_to_index(root: &Path, files: &RunFiles<'_>) -> io::Result<()> {
-    let path = OutputPath::named(root).join(INDEX);
-    let report = files.report;
+fn append_to_index(directory: &RunDirectory, report: &RunReport) -> io::Result<()> {
+    let path = OutputPath::named(&directory.root).join(INDEX);
     let line = serde_json::json!({
-        "run": files.id.to_string_lossy(),
+        "run": directory.id,
         "scenario": report.scenario,
         "variant": report.variant,
         "seed": report.seed,
@@ -267,15 +308,17 @@ pub struct TraceFile {
     partial_path: OutputPath,
     /// A second handle that keeps the file locked until it is renamed.
     lock: File,
+    /// Only a process that is killed leaves the partial file.
+    unfinished: Unfinished,
 }
 
 impl TraceFile {
-    /// Creates the trace file for the run `id` under `root`; see [`id`].
+    /// Creates the trace file in the directory of a run.
     ///
     /// # Errors
     /// Fails on an I/O error. The message includes the path.
-    pub fn create(root: &Path, id: &Path, header: &TraceHeader) -> io::Result<TraceFile> {
-        let mut partial_path = OutputPath::named(root).join(id).join(TRACE_PART);
+    pub fn create(directory: &OutputPath, header: &TraceHeader) -> io::Result<TraceFile> {
+        let mut partial_path = directory.join(TRACE_PART);
         let mut file = partial_path.open_in_place()?;
         if !(file.try_lock().is_ok() && is_same_file(&file, &partial_path)) {
             // Another process is executing the same run. Use a separate file so that the writes do
@@ -283,11 +326,12 @@ impl TraceFile {
             partial_path = partial_path.with_file_name(format!("trace.{}.part", process::id()));
             file = partial_path.open_in_place()?;
         }
+        let unfinished = Unfinished::adopt(&partial_path);
         file.set_len(0).map_err(|error| error_with_path(&partial_path, &error))?;
         let lock = file.try_clone().map_err(|error| error_with_path(&partial_path, &error))?;
         let writer = TraceWriter::new(file, header)
             .map_err(|error| error_with_path(&partial_path, &error))?;
-        Ok(TraceFile { writer, partial_path, lock })
+        Ok(TraceFile { writer, partial_path, lock, unfinished })
     }
 
     /// Sets the size in bytes at which recording stops.
@@ -305,12 +349,18 @@ impl TraceFile {
         self.writer.write_trace(trace);
     }
 
-    /// Finishes and renames the file. An incomplete trace keeps its temporary name.
-    fn finish(self, fingerprint: u64) -> io::Result<()> {
-        let TraceFile { writer, partial_path, lock } = self;
-        writer.finish(fingerprint).map_err(|error| error_with_path(&partial_path, &error))?;
-        let renamed = partial_path.rename(TRACE);
+    /// Finishes the file, and moves it to `directory`. An interrupted run is saved in another
+    /// directory than the one in which it started.
+    fn finish(self, directory: &OutputPath, fingerprint: u64) -> io::Result<()> {
+        let TraceFile { writer, partial_path, lock, unfinished } = self;
+        if let Err(error) = writer.finish(fingerprint) {
+            // The complete chunks remain readable.
+            unfinished.keep();
+            return Err(error_with_path(&partial_path, &error));
+        }
+        let renamed = directory.join(TRACE).replace_with(unfinished);
         drop(lock);
+        partial_path.with_file_name("").remove_empty_dir();
         renamed
     }
 }

@@ -8,6 +8,9 @@ use serde_json::value::RawValue;
 use crate::columns::Column;
 use crate::theory::Theory;
 
+/// The version of the format of shard files and results.
+pub(crate) const FORMAT: u32 = 2;
+
 /// Sweep metadata, stored at the start of `sweep.json` and of each shard file. It depends only on
 /// the scenario file and the overrides.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -119,8 +122,10 @@ impl SweepDescription {
 
 impl PartialEq for SweepDescription {
     fn eq(&self, other: &SweepDescription) -> bool {
-        // Serialization is canonical, so equal values produce equal JSON.
-        serde_json::to_string(self).ok() == serde_json::to_string(other).ok()
+        // Serialization is canonical, so equal values produce equal JSON. Another release with the
+        // same model plans the same sweep.
+        let other = SweepDescription { stormglass: self.stormglass.clone(), ..other.clone() };
+        serde_json::to_string(self).ok() == serde_json::to_string(&other).ok()
     }
 }
 
@@ -137,6 +142,11 @@ pub struct Axis {
 }
 
 impl Axis {
+    /// Returns whether the name is a usual one for the number of nodes.
+    pub(crate) fn is_named_like_size(&self) -> bool {
+        matches!(self.name.as_str(), "n" | "nodes")
+    }
+
     /// Returns whether all values are numbers, with or without a unit.
     pub(crate) fn is_numeric(&self) -> bool {
         let is_number = |value: &RawValue| value.get().parse::<f64>().is_ok();
@@ -166,7 +176,7 @@ pub(super) fn describe(
     let seeds = sweep.seeds.count();
     SweepDescription {
         stormglass: env!("CARGO_PKG_VERSION").to_owned(),
-        format: 2,
+        format: FORMAT,
         model_version: MODEL_VERSION,
         scenario: scenario.name.clone(),
         scenario_hash: String::new(),

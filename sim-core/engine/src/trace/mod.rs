@@ -23,6 +23,7 @@ mod record;
 mod recorder;
 mod state_diff;
 pub mod text;
+mod version;
 
 pub use fields::EventFields;
 pub use first_difference::first_difference;
@@ -33,10 +34,7 @@ pub use record::{
 };
 pub use recorder::{CountedSend, EVENTS_PER_CHUNK, Recorder, TraceSink};
 pub use state_diff::StateDiff;
-
-/// The version of the simulation model. Within one version, a scenario and a seed produce the same
-/// trace on every platform.
-pub const MODEL_VERSION: u32 = 14;
+pub use version::{MODEL_VERSION, ModelChange, UnreadableFormat};
 
 /// Formats a fingerprint as four groups of four hexadecimal digits.
 #[must_use]

@@ -34,6 +34,8 @@ impl Hosting {
 pub struct ExternalProgram {
     /// The path or name of the executable.
     pub path: String,
+    /// The words of its command lines, which can name scripts and further executables.
+    pub arguments: Vec<String>,
     /// The working directory, at which a relative `path` starts.
     pub directory: std::path::PathBuf,
     /// Whether the program runs in virtual time. A run in real time cannot be repeated.

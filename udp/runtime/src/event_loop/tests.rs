@@ -264,7 +264,7 @@ fn compaction_does_not_duplicate_writes() {
 
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("state.redb");
-    let identity = Identity { cluster: "counter".to_owned(), program: "counter".to_owned() };
+    let identity = Identity::hosted("counter", "counter");
     let node = NodeId(0);
     let engine = || Sim::real_time(Setup::new(1, 1), InstanceConfig::all_nodes(1, 1), |_| Counter);
     let config = TransportConfig {
@@ -275,14 +275,15 @@ fn compaction_does_not_duplicate_writes() {
         local_nodes: BTreeSet::from([node]),
         limits: WireLimits::DEFAULT,
     };
-    let mut store = Store::open(&path, &identity, &[node], OpenMode::Fresh).unwrap();
+    let mut store = Store::open(&path, &identity, &[node], OpenMode::Fresh, &mut |_| true).unwrap();
     store.begin_incarnation(node).unwrap();
     let mut first = engine();
     let bound = BoundSockets::new(config).unwrap();
     let event_loop = bound.into_event_loop(&mut first, Clock::start()).with_store(store);
     event_loop.run(&[BootState::initial(node)], &mut ()).unwrap();
 
-    let mut store = Store::open(&path, &identity, &[node], OpenMode::Existing).unwrap();
+    let mut store =
+        Store::open(&path, &identity, &[node], OpenMode::Existing, &mut |_| true).unwrap();
     let boot_state = store.begin_incarnation(node).unwrap();
     assert!(boot_state.snapshot.is_some(), "the writes should have been compacted into a snapshot");
     let mut second = engine();

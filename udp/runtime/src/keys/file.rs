@@ -10,6 +10,8 @@ use zeroize::Zeroizing;
 use super::error::KeyError;
 use crate::platform;
 
+/// The start of a key file, which the version of its format follows.
+pub(super) const PREFIX: &str = "stormglass secret key ";
 /// The first line of a key file.
 pub(super) const HEADER: &[u8] = b"stormglass secret key 1\n";
 

@@ -17,6 +17,7 @@ use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
 use base16ct::{lower, mixed};
+use engine::trace::UnreadableFormat;
 use hkdf::Hkdf;
 use kernel::id::NodeId;
 use kernel::wire::encode;
@@ -61,6 +62,9 @@ impl SecretKey {
     pub fn read(path: &Path) -> Result<SecretKey, KeyError> {
         let text = file::read(path)?;
         let malformed = || KeyError::Malformed { path: path.to_owned() };
+        if let Some(format) = UnreadableFormat::of_marker("key", &text, file::PREFIX, 1) {
+            return Err(KeyError::Format { path: path.to_owned(), format });
+        }
         let line = text.strip_prefix(file::HEADER).ok_or_else(malformed)?;
         let line = line.strip_suffix(b"\n").unwrap_or(line);
         let mut bytes = Zeroizing::new([0; 32]);

@@ -115,6 +115,12 @@ pub(crate) fn private_file() -> OpenOptions {
     options
 }
 
+/// Restricts an existing file to its owner on Unix, if this process may.
+pub(crate) fn make_private(_file: &File) {
+    #[cfg(unix)]
+    let _ = _file.set_permissions(std::os::unix::fs::PermissionsExt::from_mode(0o600));
+}
+
 /// Creates a directory and its parents, accessible only to their owner on Unix.
 #[expect(clippy::disallowed_methods, reason = "the caller names the directory")]
 pub(crate) fn create_private_directory(path: &Path) -> io::Result<()> {

@@ -13,19 +13,22 @@
 //! stuck.
 
 mod heartbeat;
+mod migrate;
 mod replay;
 
 use std::fs::File;
-use std::io::{self, BufReader, BufWriter, Read, Write};
+use std::io::{self, BufRead, BufReader, BufWriter, Read, Write};
 use std::path::{Path, PathBuf};
 
 use engine::sim::{BootState, InstanceConfig, Output, Packet, Stall, StopReason};
+use engine::trace::ModelChange;
 use engine::trace::frame::{FrameFormat, FrameRead};
 use kernel::id::NodeId;
 use kernel::time::SimTime;
 use serde::{Deserialize, Serialize};
 
 use self::heartbeat::Heartbeat;
+use self::migrate::Format;
 use crate::clock::Clock;
 use crate::clock_sync::Alignment;
 use crate::platform;
@@ -199,11 +202,13 @@ pub struct RecordingReader {
     body: Vec<u8>,
     is_truncated: bool,
     heartbeat: SimTime,
+    model_change: Option<ModelChange>,
 }
 
 const TRUNCATED: &str = "the recording is truncated before its first entry";
 const CORRUPTED: &str = "the recording is corrupt; restore it from a backup";
-const FOREIGN: &str = "not a recording, or recorded by a different version of Stormglass";
+/// The length in bytes beyond which the first line is not that of a recording.
+const FIRST_LINE_MAX: u64 = 64;
 
 impl RecordingReader {
     /// Opens a recording and reads its header.
@@ -220,23 +225,24 @@ impl RecordingReader {
             body: Vec::new(),
             is_truncated: false,
             heartbeat: SimTime::ZERO,
+            model_change: None,
         };
-        let mut magic = Vec::new();
-        let result = reader.file.by_ref().take(MAGIC.len() as u64).read_to_end(&mut magic);
-        result.map_err(|error| error_with_path(path, &error))?;
-        if !MAGIC.starts_with(&magic) {
-            return Err(reader.error(io::ErrorKind::InvalidData, FOREIGN));
-        }
+        let mut line = Vec::new();
+        let result = reader.file.by_ref().take(FIRST_LINE_MAX).read_until(b'\n', &mut line);
+        let format = result.and_then(|_| Format::of(&line));
+        let format = format.map_err(|error| error_with_path(path, &error))?;
         if reader.read_frame()? {
             let heartbeat = heartbeat::decode(&reader.body);
             reader.heartbeat =
                 heartbeat.ok_or_else(|| reader.error(io::ErrorKind::InvalidData, CORRUPTED))?;
         }
-        match reader.read_entry()? {
-            Some(Entry::Header(header)) => Ok((*header, reader)),
-            Some(_) => Err(reader.error(io::ErrorKind::InvalidData, CORRUPTED)),
-            None => Err(reader.error(io::ErrorKind::UnexpectedEof, TRUNCATED)),
+        if !reader.read_frame()? {
+            return Err(reader.error(io::ErrorKind::UnexpectedEof, TRUNCATED));
         }
+        let header = format.decode_header(&reader.body);
+        let header = header.ok_or_else(|| reader.error(io::ErrorKind::InvalidData, CORRUPTED))?;
+        reader.model_change = ModelChange::since(Some(header.model_version));
+        Ok((header, reader))
     }
 
     /// Returns whether the reader has reached an incomplete entry, which a killed process leaves.

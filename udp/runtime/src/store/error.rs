@@ -3,9 +3,9 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use engine::trace::UnreadableFormat;
 use kernel::id::NodeId;
 
-use super::Owner;
 use crate::text;
 
 /// An error from opening or modifying a store.
@@ -38,7 +38,7 @@ pub enum StoreError {
         /// Path of the file.
         path: PathBuf,
     },
-    /// The file belongs to another cluster, program or set of processes.
+    /// The file belongs to another cluster, protocol, kind of links or set of processes.
     #[error(
         "{}: this storage belongs to a different {attribute}: found {found}, expected {expected}. \
          Specify the correct path",
@@ -47,12 +47,33 @@ pub enum StoreError {
     OwnerMismatch {
         /// Path of the file.
         path: PathBuf,
-        /// The attribute that differs: the cluster, the program or the processes.
+        /// The attribute that differs, such as the cluster.
         attribute: &'static str,
         /// The value that the caller expected.
         expected: String,
         /// The value in the file.
         found: String,
+    },
+    /// The file has a format that this build cannot read.
+    #[error("{}: {format}", text::path(.path))]
+    Format {
+        /// Path of the file.
+        path: PathBuf,
+        /// The two versions.
+        #[doc(hidden)]
+        format: UnreadableFormat,
+    },
+    /// The protocol cannot decode the disk of a process.
+    #[error(
+        "{}: cannot decode the stored state of {node}, because another version of the protocol \
+         wrote it. The file is unchanged. Start a version that can read it",
+        text::path(.path)
+    )]
+    Undecodable {
+        /// Path of the file.
+        path: PathBuf,
+        /// The process.
+        node: NodeId,
     },
     /// The file is corrupted.
     #[error(
@@ -99,6 +120,8 @@ pub(super) enum InternalError {
     Exists,
     InUse,
     OwnerMismatch { attribute: &'static str, expected: String, found: String },
+    Format(UnreadableFormat),
+    Undecodable(NodeId),
     Corrupted(String),
     Io(io::Error),
 }
@@ -121,33 +144,14 @@ impl InternalError {
             InternalError::OwnerMismatch { attribute, expected, found } => {
                 StoreError::OwnerMismatch { path, attribute, expected, found }
             }
+            InternalError::Format(format) => StoreError::Format { path, format },
+            InternalError::Undecodable(node) => StoreError::Undecodable { path, node },
             InternalError::Corrupted(reason) => StoreError::Corrupted { path, reason },
             InternalError::Io(error) => {
                 StoreError::Io { path, kind: error.kind(), message: error.to_string() }
             }
         }
     }
-}
-
-/// Returns the first difference between the expected owner and the one recorded in the file.
-pub(super) fn owner_mismatch(expected: &Owner, found: &Owner) -> Option<InternalError> {
-    let names = |nodes: &[NodeId]| {
-        let names: Vec<String> = nodes.iter().map(ToString::to_string).collect();
-        names.join(", ")
-    };
-    let attributes = [
-        ("cluster", expected.1.clone(), found.1.clone()),
-        ("program", expected.2.clone(), found.2.clone()),
-        ("set of nodes", names(&expected.3), names(&found.3)),
-    ];
-    let (attribute, expected, found) =
-        attributes.into_iter().find(|(_, expected, found)| expected != found)?;
-    let quote = |text: &str| format!("`{}`", text::sanitize(text));
-    Some(InternalError::OwnerMismatch {
-        attribute,
-        expected: quote(&expected),
-        found: quote(&found),
-    })
 }
 
 impl From<io::Error> for InternalError {

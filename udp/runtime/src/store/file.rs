@@ -19,10 +19,9 @@ use crate::platform;
 /// Size of the database cache in bytes. It is small because writes far outnumber reads.
 const CACHE_BYTES: usize = 8 << 20;
 
-/// Creates an empty file. Fails if the file exists.
-#[expect(clippy::disallowed_methods, reason = "creating a new file follows no link")]
+/// Creates an empty file that only its owner can access. Fails if the file exists.
 pub(super) fn create(path: &Path) -> InternalResult<File> {
-    let file = OpenOptions::new().read(true).write(true).create_new(true).open(path);
+    let file = platform::private_file().read(true).open(path);
     file.map_err(|error| match error.kind() {
         io::ErrorKind::AlreadyExists => InternalError::Exists,
         _ => InternalError::Io(error),
@@ -50,7 +49,7 @@ pub(super) fn with_backend(bytes: impl StorageBackend) -> InternalResult<Databas
 #[expect(clippy::disallowed_methods, reason = "only a valid database of this node is modified")]
 pub(super) fn open(
     path: &Path,
-    validate: impl Fn(&Database) -> InternalResult<()>,
+    validate: impl FnOnce(&Database) -> InternalResult<()>,
 ) -> InternalResult<Database> {
     let file = OpenOptions::new().read(true).write(true).open(path);
     let file = file.map_err(|error| match error.kind() {
@@ -64,11 +63,15 @@ pub(super) fn open(
     // first.
     file.unlock()?;
     result?;
+    platform::make_private(&file);
     catch_corruption(|| with_backend(FileBackend::new(file)?))
 }
 
 /// Checks a locked database file without modifying it.
-fn verify(file: &File, validate: impl Fn(&Database) -> InternalResult<()>) -> InternalResult<()> {
+fn verify(
+    file: &File,
+    validate: impl FnOnce(&Database) -> InternalResult<()>,
+) -> InternalResult<()> {
     validate_header(file)?;
     // Clone the handle that holds the lock. Locks are mandatory on Windows, so a separately opened
     // handle could not read the file.

@@ -1,9 +1,9 @@
 //! Stable storage in an embedded database, with one file for all processes of an event loop.
 //!
 //! Each process has a snapshot and an ordered log of later writes. The file also records its
-//! cluster, program and processes, and each process's incarnation. The store rejects a file that
-//! might be missing the last commit, because a process that has lost state is more dangerous than
-//! one that does not start.
+//! cluster, protocol, links and processes, and each process's incarnation. The store rejects a file
+//! that might be missing the last commit, because a process that has lost state is more dangerous
+//! than one that does not start.
 //!
 //! **Incarnation numbers are never reused**, even if the file is restored from an older copy. The
 //! host's clock provides a lower bound for the next incarnation number. If a number were reused,
@@ -17,6 +17,7 @@
 
 mod error;
 mod file;
+mod owner;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -35,6 +36,8 @@ use crate::clock_sync::Alignment;
 
 pub use error::StoreError;
 use error::{InternalError, InternalResult};
+pub use owner::Identity;
+use owner::Owner;
 
 /// Stable storage for the processes of one event loop.
 ///
@@ -52,15 +55,6 @@ pub struct Store {
     /// Lower bound on new incarnation numbers, derived from the wall clock. It does not apply to a
     /// process's first incarnation, which is always 0.
     min_incarnation: u32,
-}
-
-/// The cluster and program that own a storage file.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Identity {
-    /// The name of the cluster.
-    pub cluster: String,
-    /// The name of the protocol that the processes run.
-    pub program: String,
 }
 
 /// The run in which a node last took part.
@@ -98,11 +92,7 @@ struct NodeMetadata {
     has_snapshot: bool,
 }
 
-/// Version of the table layout. Increment it whenever an older file could be misread.
-const FORMAT: u32 = 1;
-
 const META: TableDefinition<&str, &[u8]> = TableDefinition::new("meta");
-const OWNER: &str = "owner";
 /// The key of the [`RunRecord`].
 const RUN: &str = "run";
 /// Metadata by process: next incarnation, first write, next write, and whether a snapshot exists.
@@ -111,30 +101,29 @@ const SNAPSHOTS: TableDefinition<u32, &[u8]> = TableDefinition::new("snapshots")
 /// Writes, keyed by process and sequence number.
 const WRITES: TableDefinition<(u32, u64), &[u8]> = TableDefinition::new("writes");
 
-/// The value stored under [`OWNER`]: format version, cluster, program and processes.
-type Owner = (u32, String, String, Vec<NodeId>);
-
 impl Store {
-    /// Opens or creates the file and locks it exclusively.
+    /// Opens or creates the file and locks it exclusively. `decodes` returns whether the protocol
+    /// can read the disk of a process.
     ///
     /// # Errors
-    /// Fails if the file is unexpectedly missing or present, is corrupted, or belongs to another
-    /// cluster, program or set of processes. The whole file is read and verified.
+    /// Fails if the file is unexpectedly missing or present, is corrupted, has another owner, or
+    /// does not decode. The whole file is read and verified, and a rejected one is not modified.
     pub fn open(
         path: &Path,
         identity: &Identity,
         nodes: &[NodeId],
         mode: OpenMode,
+        decodes: &mut dyn FnMut(&BootState) -> bool,
     ) -> Result<Store, StoreError> {
         let mut sorted = nodes.to_vec();
         sorted.sort();
         sorted.dedup();
         assert_eq!(sorted.len(), nodes.len(), "the node list must not contain duplicates");
-        let owner: Owner = (FORMAT, identity.cluster.clone(), identity.program.clone(), sorted);
+        let owner = Owner { identity: identity.clone(), nodes: sorted };
         let result = match mode {
             OpenMode::Fresh => Store::create(path, &owner, 0),
             OpenMode::Lost => Store::create(path, &owner, 1),
-            OpenMode::Existing => Store::open_existing(path, &owner),
+            OpenMode::Existing => Store::open_existing(path, &owner, decodes),
         };
         result.map_err(|error| error.with_path(path))
     }
@@ -305,11 +294,11 @@ impl Store {
     ) -> InternalResult<Store> {
         let metadata = NodeMetadata { next_incarnation, ..NodeMetadata::default() };
         let metadata_by_node: BTreeMap<_, _> =
-            owner.3.iter().map(|node| (*node, metadata)).collect();
+            owner.nodes.iter().map(|node| (*node, metadata)).collect();
         let change = begin_durable_write(&database)?;
         {
             let mut tables = Tables::open(&change)?;
-            tables.meta.insert(OWNER, encode(owner).as_slice())?;
+            owner.write(&mut tables.meta)?;
             for (node, metadata) in &metadata_by_node {
                 tables.nodes.insert(node.0, metadata.to_tuple())?;
             }
@@ -319,11 +308,24 @@ impl Store {
         Ok(Store::from_database(path, database, metadata_by_node))
     }
 
-    fn open_existing(path: &Path, owner: &Owner) -> InternalResult<Store> {
-        let database = file::open(path, |database| load_metadata(database, owner).map(drop))?;
+    fn open_existing(
+        path: &Path,
+        owner: &Owner,
+        decodes: &mut dyn FnMut(&BootState) -> bool,
+    ) -> InternalResult<Store> {
+        let database = file::open(path, |database| {
+            for (node, metadata) in load_metadata(database, owner)? {
+                if !decodes(&read_disk(database, node, &metadata)?) {
+                    return Err(InternalError::Undecodable(node));
+                }
+            }
+            Ok(())
+        })?;
         let metadata_by_node = load_metadata(&database, owner)?;
-        // A crash may have occurred between the two transactions of a commit, so repeat the second,
-        // empty one.
+        // This commit also completes one that a crash has left between its two transactions.
+        let change = begin_durable_write(&database)?;
+        owner.write(&mut change.open_table(META)?)?;
+        change.commit()?;
         commit_empty(&database)?;
         Ok(Store::from_database(path, database, metadata_by_node))
     }
@@ -387,17 +389,25 @@ impl Store {
 
     /// Reads the state with which a process starts `incarnation`.
     fn read(&self, node: NodeId, incarnation: u32) -> InternalResult<BootState> {
-        let transaction = self.database.begin_read()?;
-        let snapshot = transaction.open_table(SNAPSHOTS)?.get(node.0)?;
-        let snapshot = snapshot.map(|bytes| bytes.value().to_vec());
-        let mut writes = Vec::new();
-        let metadata = self.metadata(node);
-        let table = transaction.open_table(WRITES)?;
-        for entry in table.range((node.0, metadata.first_write)..(node.0, metadata.next_write))? {
-            writes.push(entry?.1.value().to_vec());
-        }
-        Ok(BootState { node, incarnation, snapshot, writes })
+        Ok(BootState { incarnation, ..read_disk(&self.database, node, self.metadata(node))? })
     }
+}
+
+/// Reads the disk of a process, as that of its first incarnation.
+fn read_disk(
+    database: &Database,
+    node: NodeId,
+    metadata: &NodeMetadata,
+) -> InternalResult<BootState> {
+    let transaction = database.begin_read()?;
+    let snapshot = transaction.open_table(SNAPSHOTS)?.get(node.0)?;
+    let snapshot = snapshot.map(|bytes| bytes.value().to_vec());
+    let mut writes = Vec::new();
+    let table = transaction.open_table(WRITES)?;
+    for entry in table.range((node.0, metadata.first_write)..(node.0, metadata.next_write))? {
+        writes.push(entry?.1.value().to_vec());
+    }
+    Ok(BootState { snapshot, writes, ..BootState::initial(node) })
 }
 
 impl NodeMetadata {
@@ -463,12 +473,7 @@ fn load_metadata(
     owner: &Owner,
 ) -> InternalResult<BTreeMap<NodeId, NodeMetadata>> {
     let transaction = database.begin_read()?;
-    let meta = transaction.open_table(META)?.get(OWNER)?;
-    let meta = meta.ok_or(InternalError::corrupted("the owner record is missing"))?;
-    let found = decode_owner(meta.value())?;
-    if let Some(mismatch) = error::owner_mismatch(owner, &found) {
-        return Err(mismatch);
-    }
+    owner.verify(&transaction.open_table(META)?)?;
     let mut metadata_by_node = BTreeMap::new();
     for entry in transaction.open_table(NODES)?.iter()? {
         let (node, metadata) = entry?;
@@ -476,7 +481,7 @@ fn load_metadata(
         let metadata = NodeMetadata { next_incarnation, first_write, next_write, has_snapshot };
         metadata_by_node.insert(NodeId(node.value()), metadata);
     }
-    if !metadata_by_node.keys().eq(&owner.3) {
+    if !metadata_by_node.keys().eq(&owner.nodes) {
         return Err(InternalError::corrupted("the node table is incomplete"));
     }
     let snapshots = transaction.open_table(SNAPSHOTS)?;
@@ -499,17 +504,6 @@ fn load_metadata(
     match numbers.next() {
         None => Ok(metadata_by_node),
         Some(_) => Err(InternalError::corrupted("the last writes are missing")),
-    }
-}
-
-/// Decodes the owner record and checks the format version, since other versions may use a different
-/// layout.
-fn decode_owner(bytes: &[u8]) -> InternalResult<Owner> {
-    match decode::<Owner>(bytes) {
-        Some(owner) if owner.0 == FORMAT => Ok(owner),
-        _ => Err(InternalError::corrupted(
-            "the owner record is invalid or was written by a different version of Stormglass",
-        )),
     }
 }
 

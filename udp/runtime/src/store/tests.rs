@@ -17,12 +17,12 @@ const N0: NodeId = NodeId(0);
 const N1: NodeId = NodeId(1);
 
 fn identity() -> Identity {
-    Identity { cluster: "demo".to_owned(), program: "register/majority".to_owned() }
+    Identity::hosted("demo", "register/majority")
 }
 
 /// Opens a store without the clock-based lower bound, so that incarnation numbers are consecutive.
 fn open(path: &Path, mode: OpenMode) -> Result<Store, StoreError> {
-    let store = Store::open(path, &identity(), &[N0, N1], mode)?;
+    let store = Store::open(path, &identity(), &[N0, N1], mode, &mut |_| true)?;
     Ok(Store { min_incarnation: 0, ..store })
 }
 
@@ -140,8 +140,10 @@ fn store_with_different_owner_is_rejected() {
     let (_directory, path) = temp_path();
     drop(open(&path, OpenMode::Fresh).unwrap());
     let open_error = |cluster: &str, program: &str, nodes: &[NodeId]| {
-        let identity = Identity { cluster: cluster.to_owned(), program: program.to_owned() };
-        Store::open(&path, &identity, nodes, OpenMode::Existing).unwrap_err().to_string()
+        let identity = Identity::hosted(cluster, program);
+        Store::open(&path, &identity, nodes, OpenMode::Existing, &mut |_| true)
+            .unwrap_err()
+            .to_string()
     };
     let program = "register/majority";
     for (message, expected) in [
@@ -151,7 +153,7 @@ fn store_with_different_owner_is_rejected() {
         ),
         (
             open_error("demo", "lease/clocks", &[N0, N1]),
-            "a different program: found `register/majority`, expected `lease/clocks`",
+            "a different protocol: found `register/majority`, expected `lease/clocks`",
         ),
         (
             open_error("demo", program, &[N0]),
@@ -164,7 +166,7 @@ fn store_with_different_owner_is_rejected() {
     ] {
         assert!(message.contains(expected), "{message}");
     }
-    assert!(Store::open(&path, &identity(), &[N1, N0], OpenMode::Existing).is_ok());
+    assert!(Store::open(&path, &identity(), &[N1, N0], OpenMode::Existing, &mut |_| true).is_ok());
 }
 
 /// Exhausted incarnation numbers are an error, and a failed store rejects all further calls.
@@ -506,7 +508,7 @@ fn commits_survive_power_failure_exhaustive() {
 fn check_power_failures(stride: usize) {
     let (_directory, path) = temp_path();
     let recorder = Recorder::default();
-    let owner: Owner = (FORMAT, identity().cluster, identity().program, vec![N0, N1]);
+    let owner = Owner { identity: identity(), nodes: vec![N0, N1] };
     let database = file::with_backend(recorder.clone()).unwrap();
     let mut store = Store::initialize(&path, database, &owner, 0).unwrap();
     for number in 0..60_u8 {

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use engine::trace::MODEL_VERSION;
 use format::{Sources, Trust};
 use frontend::budget::{Budget, Deadline};
 use frontend::console::Console;
@@ -32,7 +33,7 @@ use search::{
 };
 
 use crate::args::resolve_shard;
-use crate::build_id::build_id;
+use crate::program_version::{Programs, have_same_named_files};
 use crate::runner::save_and_run;
 use crate::runner::{RunnerArgs, run_all};
 use crate::saved::search::{SCHEMA, ScenarioResult, SearchResults};
@@ -68,7 +69,7 @@ pub fn check(
         }
         out.eprintln(format_args!("random seed: --seed {}", seed.value));
     }
-    signals::install_handler();
+    let _orderly = signals::finish_work();
     let checks = Vec::from_iter(planned.iter().enumerate().map(|(index, planned_run)| {
         let PlannedRun { file, variant, .. } = planned_run;
         let arguments = SearchArguments {
@@ -89,12 +90,13 @@ pub fn check(
     if let Some(number) = args.only {
         let checks = checks.iter().take_while(|_| !interrupt::is_requested());
         let exits = checks.map(|it| it.show_run(out, number).unwrap_or_else(|it| out.report(it)));
-        let exit = exits.fold(Exit::Success, Exit::worst);
-        return Ok(if interrupt::is_requested() { Exit::Interrupted } else { exit });
+        return Ok(exits.fold(Exit::Success, Exit::worst));
     }
     let is_saved = args.json || args.shard.is_some();
+    let programs =
+        Programs::from_iter(planned.iter().flat_map(|it| it.scenario.protocol.programs()));
     // Hash the executable now, because it may be replaced during the search.
-    let build = if is_saved { build_id(out) } else { "" };
+    let build = if is_saved { programs.version(out) } else { String::new() };
     let mut deadline = Deadline::after(args.long.map(|it| Duration::from_nanos(it.as_nanos())));
     let mut scenarios = Vec::new();
     for check in &checks {
@@ -110,15 +112,13 @@ pub fn check(
         scenarios.push(result);
     }
     let is_interrupted = interrupt::is_requested();
-    let worst_exit = if is_interrupted {
-        Exit::Interrupted
-    } else {
-        scenarios.iter().map(|result| result.verdict).fold(Exit::Success, Exit::worst)
-    };
+    let verdicts = scenarios.iter().map(|result| result.verdict).chain(interrupt::exit());
+    let worst_exit = verdicts.fold(Exit::Success, Exit::worst);
     let results = SearchResults {
         schema: SCHEMA.to_owned(),
         id: search_id(&planned, args, shard),
-        build: build.to_owned(),
+        model_version: MODEL_VERSION,
+        build,
         seed: args.overriding.seed.map(|seed| seed.value),
         shard: Some(shard.index),
         shards: shard.count,
@@ -131,11 +131,15 @@ pub fn check(
     } else if planned.len() > 1 && !is_interrupted {
         out.print(format_args!("\n{}\n", format_summary_table(&results.scenarios)));
     }
+    let published = args.ci.publish(out, &results.test_cases());
     if args.shard.is_some() {
+        if !have_same_named_files(&programs.version(out), &results.build) {
+            let message = "the nodes' program changed during the search, so the shard is not saved";
+            return Err(Error::new(results.verdict.worst(Exit::Inconclusive), message));
+        }
         save_shard(out, &results, &args.runs, shard)?;
     }
-    args.ci.publish(out, &results.test_cases())?;
-    Ok(results.verdict)
+    published.map(|()| results.verdict)
 }
 
 /// The search for one scenario.

@@ -4,7 +4,6 @@ use format::{Overrides, Trust};
 use frontend::console::Console;
 use frontend::error::Error;
 use frontend::exit::Exit;
-use frontend::interrupt;
 use frontend::minimize::{failures_dir, minimize};
 use frontend::plan::{require_program, require_reproducible};
 use frontend::shell::{program_name, shell_quote};
@@ -18,6 +17,7 @@ use super::CheckArgs;
 use crate::runner::RunnerArgs;
 use crate::runner::save_and_run;
 use crate::saved::directory::load_with_overrides;
+use crate::saved::report::model_change;
 use crate::signals;
 
 /// Minimizes a run that has a violation, even if the scenario expects that violation.
@@ -36,7 +36,7 @@ pub(super) fn shrink(
              --shrink`"
         )));
     }
-    signals::install_handler();
+    let _orderly = signals::finish_work();
     let runs = args.runs.as_path();
     let (_, path) =
         run_directory::read(runs, name, run_directory::RESOLVED).map_err(Error::read)?;
@@ -61,7 +61,10 @@ pub(super) fn shrink(
             Verdict::Pass => "all assertions held",
             _ => "the run was inconclusive",
         };
-        let message = format!("{path}: {verdict}, so there is nothing to shrink");
+        let mut message = format!("{path}: {verdict}, so there is nothing to shrink");
+        if let Some(change) = model_change(runs, name) {
+            message += &format!("; {change} since that run");
+        }
         return Err(Error::new(Exit::NothingToRun, message));
     };
     let loader = ScenarioLoader {
@@ -75,6 +78,5 @@ pub(super) fn shrink(
     let minimized = minimize(&scenario, failure, out);
     out.note(format_args!("{} runs", minimized.runs));
     let result = save_and_run(out, loader, &dir, &minimized, &RunnerArgs::with_runs_dir(runs));
-    let exit = result.map_or_else(|error| out.report(error), |(exit, _)| exit);
-    if interrupt::is_requested() { Ok(Exit::Interrupted) } else { Ok(exit) }
+    result.map(|(exit, _)| exit)
 }

@@ -3,13 +3,12 @@
 use std::collections::BTreeSet;
 use std::path::{Display, Path};
 
-use engine::trace::MODEL_VERSION;
 use format::Trust;
 use frontend::console::Console;
 use frontend::error::Error;
 use frontend::shell::{program_name, shell_quote};
 use registry::Registry;
-use run::storage::bundle::{BundleManifest, BundledFile, pack};
+use run::storage::bundle::{BundledFile, has_recordings, pack};
 use run::storage::{OutputPath, run_directory};
 
 use super::ExportArgs;
@@ -40,9 +39,7 @@ pub(super) fn export_bundle(
     let (sources, scenario) = load_scenario(registry, received, &path)?;
     let name = output.file_name().unwrap_or_default().to_string_lossy();
     let reproduce = format!("{} run {}", program_name(), shell_quote(&name));
-    let versions =
-        BundleManifest { program: env!("CARGO_PKG_VERSION").to_owned(), model: MODEL_VERSION };
-    let bundle = pack(&dir, &scenario, &sources, &reproduce, &versions).map_err(Error::read)?;
+    let bundle = pack(&dir, &scenario, &sources, &reproduce).map_err(Error::read)?;
     let outside = bundle.contents.iter().filter(|it| it.is_outside).flat_map(|it| &it.origin);
     let outside: String = outside.map(|path| format!("\n  {}", display(path))).collect();
     if !outside.is_empty() && !args.allow_outside_files {
@@ -63,6 +60,7 @@ pub(super) fn export_bundle(
             directory.display()
         ));
     }
+    let output = if has_recordings(&dir) { output.private() } else { output };
     write_file(out, &output, &bundle.archive, args.force)
 }
 

@@ -95,15 +95,16 @@ fn export_history(
     if args.filter != EventFilter::default() {
         return Err(Error::usage("a history contains the whole run; remove the event filters"));
     }
-    let (report, path) = run_directory::read_report(&args.runs, &args.run).map_err(Error::read)?;
+    let (stored, path) = run_directory::read_report(&args.runs, &args.run).map_err(Error::read)?;
     let resolved = containing_run_dir(&args.runs, &path).join(run_directory::RESOLVED);
     let (_, scenario) = load_scenario(registry, received, &resolved)?;
     frontend::plan::require_program(&scenario)?;
     let (fingerprint, lines) = run::jepsen_history(&scenario).map_err(Error::usage)?;
-    if report.fingerprint != engine::trace::format_fingerprint(fingerprint) {
-        return Err(Error::usage(
-            "the program no longer reproduces this run; run the scenario again",
-        ));
+    if stored.report.fingerprint != engine::trace::format_fingerprint(fingerprint) {
+        let cause = stored.model_change().map(|change| format!(" ({change})")).unwrap_or_default();
+        return Err(Error::usage(format!(
+            "the program no longer reproduces this run{cause}; run the scenario again"
+        )));
     }
     let mut target = Target::open(out, args, &path)?;
     target.write(format!("; made by Stormglass\n{}\n", lines.join("\n")).as_bytes())?;

@@ -10,9 +10,9 @@ use frontend::error::Error;
 use frontend::exit::Exit;
 use frontend::shell::program_name;
 use run::storage::OutputPath;
-use sweep::{BuildSelection, RunRow};
+use sweep::{BuildSelection, RunRow, ShardError};
 
-use crate::errors::shard_error;
+use crate::errors::{have_same_programs, shard_error};
 use crate::output::ci::CiArgs;
 use crate::saved::shards::{read_shards, write_and_print_results};
 
@@ -40,6 +40,13 @@ pub struct MergeArgs {
     pub runs_dir: PathBuf,
 }
 
+impl MergeArgs {
+    /// Returns whether the user accepts the shards of several builds, each given with its files.
+    fn accepts(&self, builds: &[(String, Vec<String>)]) -> bool {
+        self.mixed_builds && have_same_programs(builds)
+    }
+}
+
 /// Merges the shards.
 pub fn merge(out: Console, args: &MergeArgs) -> Result<Exit, Error> {
     let (searches, shards): (Vec<_>, Vec<_>) =
@@ -59,8 +66,13 @@ pub fn merge(out: Console, args: &MergeArgs) -> Result<Exit, Error> {
         }
         (None, _) => (),
     }
-    let builds = if args.mixed_builds { BuildSelection::Mixed } else { BuildSelection::Same };
-    let Some(merged) = sweep::merge(&shards, builds).map_err(shard_error)? else {
+    let merged = match sweep::merge(&shards, BuildSelection::Same) {
+        Err(ShardError::BuildMismatch(builds)) if args.accepts(&builds) => {
+            sweep::merge(&shards, BuildSelection::Mixed)
+        }
+        merged => merged,
+    };
+    let Some(merged) = merged.map_err(shard_error)? else {
         let message =
             "no shard files found (`sweep --shard i/n` and `check --shard i/n` write them)";
         return Err(Error::new(Exit::NothingToRun, message));

@@ -2,7 +2,10 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 
+use engine::trace::ModelChange;
+use format::stored;
 use frontend::console::Console;
 use frontend::error::Error;
 use frontend::exit::Exit;
@@ -10,12 +13,11 @@ use frontend::minimize::{failure_path, failures_dir, write_failure};
 use frontend::search_report::{Detail, wrap_note};
 use run::storage::OutputPath;
 use search::{Gap, KnownStatus, SearchResult};
-use serde::Deserialize;
 use sweep::ShardError;
 
 use super::MergeArgs;
 use crate::errors::shard_error;
-use crate::saved::search::{SCHEMA, ScenarioResult, SearchResults};
+use crate::saved::search::{ScenarioResult, SearchResults};
 
 /// Maximum number of missing shards that a message lists.
 const MAX_LISTED: usize = 20;
@@ -31,7 +33,7 @@ pub(super) fn merge(
     args: &MergeArgs,
     files: &[(String, Vec<u8>)],
 ) -> Result<Exit, Error> {
-    let shards = parse(files, args.mixed_builds)?;
+    let shards = parse(files, args)?;
     let completed: BTreeSet<u32> =
         shards.iter().flat_map(|shard| shard.completed_shards.clone()).collect();
     let mut merged = shards[0].clone();
@@ -54,7 +56,7 @@ pub(super) fn merge(
         let parts: Vec<&ScenarioResult> =
             shards.iter().map(|shard| &shard.scenarios[index]).collect();
         *result = merge_scenario(&parts, gap.clone());
-        save_failures(&dir, &mut result.search)?;
+        save_failures(&dir, &mut result.search, merged.model_version)?;
         result.summarize();
         if result.verdict != Exit::Success {
             result.next = None;
@@ -87,12 +89,17 @@ pub(super) fn merge(
             listed.join(", ")
         )));
     }
+    if let Some(change) = ModelChange::since(Some(merged.model_version)) {
+        out.note(wrap_note(&format!(
+            "note: {change} since this search, so a repetition of its runs may differ"
+        )));
+    }
     args.ci.publish(out, &merged.test_cases())?;
     Ok(merged.verdict)
 }
 
 /// Parses the shards, checks that they belong to one search, and keeps one result per shard.
-fn parse(files: &[(String, Vec<u8>)], mixed_builds: bool) -> Result<Vec<SearchResults>, Error> {
+fn parse(files: &[(String, Vec<u8>)], args: &MergeArgs) -> Result<Vec<SearchResults>, Error> {
     let mut shards = Vec::new();
     let mut builds: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for (name, bytes) in files {
@@ -101,25 +108,35 @@ fn parse(files: &[(String, Vec<u8>)], mixed_builds: bool) -> Result<Vec<SearchRe
                 "{name}: invalid shard file ({error}); delete it and rerun the shard"
             ))
         };
-        let shard = SearchResults::deserialize(&mut serde_json::Deserializer::from_slice(bytes))
-            .map_err(|error| invalid(&error))?;
-        if shard.schema != SCHEMA || shard.shard.is_none() {
-            return Err(invalid(&format_args!("expected one shard in the schema {SCHEMA}")));
+        let shard = SearchResults::parse(bytes).map_err(|error| match error.kind() {
+            io::ErrorKind::Other => Error::usage(format!("{name}: {error}")),
+            _ => invalid(&error),
+        })?;
+        if shard.shard.is_none() {
+            return Err(invalid(&"expected one shard, not merged results"));
         }
         let first: &SearchResults = shards.first().unwrap_or(&shard);
+        if first.model_version != shard.model_version {
+            return Err(Error::usage(format!(
+                "{} and {name} cannot be merged: model versions {} and {}",
+                files[0].0, first.model_version, shard.model_version
+            )));
+        }
         if (&first.id, first.shards, first.scenarios.len())
             != (&shard.id, shard.shards, shard.scenarios.len())
         {
             return Err(Error::usage(format!(
-                "{} and {name} belong to different searches; pass the directory of only one",
+                "{} and {name} belong to different searches, or to different versions of their \
+                 files; pass the directory of only one",
                 files[0].0
             )));
         }
         builds.entry(shard.build.clone()).or_default().push(name.clone());
         shards.push(shard);
     }
-    if builds.len() > 1 && !mixed_builds {
-        return Err(shard_error(ShardError::BuildMismatch(builds.into_iter().collect())));
+    let builds = Vec::from_iter(builds);
+    if builds.len() > 1 && !args.accepts(&builds) {
+        return Err(shard_error(ShardError::BuildMismatch(builds)));
     }
     // A scheduler may run a shard twice. With a time limit, the results differ, so keep the one
     // with the most failures.
@@ -154,16 +171,20 @@ fn merge_scenario(parts: &[&ScenarioResult], gap: Option<Gap>) -> ScenarioResult
 
 /// Keeps the smallest scenario of each failure, and saves it below `dir`, because the shards may
 /// have saved theirs on other machines.
-fn save_failures(dir: &OutputPath, result: &mut SearchResult) -> Result<(), Error> {
+fn save_failures(
+    dir: &OutputPath,
+    result: &mut SearchResult,
+    model_version: u32,
+) -> Result<(), Error> {
     let dir = failures_dir(dir, &result.name);
     result.minimized =
         result.failures().iter().filter_map(|it| result.example(it)).cloned().collect();
     for minimized in &mut result.minimized {
         let original = minimized.original.as_deref();
         let path = failure_path(&dir, &minimized.failure.property, |_, it| {
-            it.lines().eq(minimized.scenario.lines())
+            it.lines().eq(stored::migrate(minimized.scenario.clone()).lines())
         });
-        write_failure(&path, &minimized.scenario, original).map_err(Error::io)?;
+        write_failure(&path, &minimized.scenario, original, model_version).map_err(Error::io)?;
         minimized.file = Some(path.display().to_string());
     }
     Ok(())

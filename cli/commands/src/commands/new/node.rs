@@ -1,15 +1,12 @@
 //! `stormglass new node`: generates a protocol in Python, with a scenario.
 
-use std::io::ErrorKind;
-
 use frontend::console::Console;
 use frontend::error::Error;
 use frontend::exit::Exit;
 use frontend::shell::program_name;
-use run::storage::OutputPath;
 
-use super::scenario::{create_file, validate_name};
-use crate::output::write::already_exists;
+use super::scenario::validate_name;
+use crate::output::write::create_project;
 
 const NODE: &str = include_str!("../../../template/python/node.py");
 const SCENARIO: &str = include_str!("../../../template/python/scenario.ron");
@@ -18,17 +15,12 @@ const TEST: &str = include_str!("../../../template/python/test_node.py");
 /// Writes the node, its scenario and a test into the new directory `name`.
 pub fn create_python_node(out: Console, name: &str) -> Result<Exit, Error> {
     let name = validate_name(name)?;
-    OutputPath::named(name).create_new_dir().map_err(|error| match error.kind() {
-        ErrorKind::AlreadyExists => already_exists(name),
-        _ => Error::io(error),
-    })?;
-    let scenario = SCENARIO.replace("scenario0", name);
-    create_file(&format!("{name}/{name}.ron"), &scenario)?;
-    create_file(&format!("{name}/node.py"), NODE)?;
-    create_file(
-        &format!("{name}/test_{}.py", name.replace(['-', '.'], "_")),
-        &TEST.replace("scenario0", name),
-    )?;
+    let files = [
+        (format!("{name}.ron"), SCENARIO.replace("scenario0", name)),
+        ("node.py".to_owned(), NODE.to_owned()),
+        (format!("test_{}.py", name.replace(['-', '.'], "_")), TEST.replace("scenario0", name)),
+    ];
+    create_project(name, &files)?;
     let program = program_name();
     out.print(format_args!(
         "created  {name}/   (a node, a scenario, a test)\n\

@@ -8,9 +8,8 @@ use frontend::console::Console;
 use frontend::error::Error;
 use frontend::exit::Exit;
 use registry::Registry;
-use run::storage::OutputPath;
 
-use crate::output::write::already_exists;
+use crate::output::write::create_project;
 
 /// A file of the crate `cli/commands/template`.
 macro_rules! template {
@@ -229,11 +228,7 @@ impl CrateNames {
     }
 
     fn write(&self, port: PortTemplate, source: &DependencySource) -> Result<(), Error> {
-        let dir = OutputPath::named("").join(&self.package);
-        if dir.exists() {
-            return Err(already_exists(&self.package));
-        }
-        let write_file = |path: OutputPath, text: &str| path.write(text).map_err(Error::io);
+        let mut files = Vec::new();
         let dependency = format!(
             "{{ {}, default-features = false, features = {:?} }}",
             source.manifest_entry(),
@@ -248,14 +243,14 @@ impl CrateNames {
                 .replace("Protocol0", &self.protocol_type)
                 .replace("crate0", crate_name)
                 .replace("{ source }", &dependency);
-            write_file(dir.join(path.replace("crate0", &self.package)), &text)?;
+            files.push((path.replace("crate0", &self.package), text));
         }
         // Copy the lock file to use the dependency versions that Stormglass is tested with.
         if let DependencySource::Path(checkout_dir) = source
             && let Ok(lock) = fs::read_to_string(checkout_dir.join("Cargo.lock"))
         {
-            write_file(dir.join("Cargo.lock"), &lock)?;
+            files.push(("Cargo.lock".to_owned(), lock));
         }
-        Ok(())
+        create_project(&self.package, &files)
     }
 }

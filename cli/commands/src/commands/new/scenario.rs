@@ -5,7 +5,6 @@
 
 use std::cmp::Reverse;
 use std::fs;
-use std::io::ErrorKind;
 use std::path::Path;
 
 use engine::sim::StopReason;
@@ -17,11 +16,11 @@ use frontend::shell::program_name;
 use kernel::property::{PropertyKind, Quiescence};
 use kernel::protocol_spec::Template;
 use registry::{LibraryFile, LinkGuarantee, Registry, RegistryEntry};
-use run::storage::OutputPath;
+use run::storage::{OutputPath, Unfinished};
 use run::{AssertionResult, AssertionStatus, Run, RunOptions, Verdict, evaluate};
 
 use crate::output::reference::Reference;
-use crate::output::write::already_exists;
+use crate::output::write::{already_exists, creation_error};
 
 /// Writes `NAME.ron` with a scenario for `protocol`.
 pub fn create_from_template(
@@ -43,7 +42,7 @@ pub fn create_from_template(
     let name = validate_name(name)?;
     let entry = format::with_default_settings(entry);
     let text = generate_scenario(registry, &Reference::new(registry), &entry, name);
-    create_file(&format!("{name}.ron"), &text)?;
+    create_file(&format!("{name}.ron"), &text)?.keep();
     let program = program_name();
     out.print(format_args!(
         "created  {name}.ron   ({} lines, commented)\nrun      {program} run {name}.ron\n\
@@ -97,8 +96,9 @@ pub fn copy_builtin(
     if let Some((path, _)) = copies.iter().find(|(path, _)| Path::new(path).exists()) {
         return Err(already_exists(path));
     }
-    for (path, text) in &copies {
-        create_file(path, text)?;
+    let created = copies.iter().map(|(path, text)| create_file(path, text));
+    for (file, (path, _)) in created.collect::<Result<Vec<_>, _>>()?.into_iter().zip(&copies) {
+        file.keep();
         out.print(format_args!("created  {path}\n"));
     }
     let program = program_name();
@@ -124,11 +124,8 @@ pub(super) fn validate_name(name: &str) -> Result<&str, Error> {
 }
 
 /// Writes a new file.
-pub(super) fn create_file(path: &str, text: &str) -> Result<(), Error> {
-    match OutputPath::named(path).write_new(text) {
-        Err(error) if error.kind() == ErrorKind::AlreadyExists => Err(already_exists(path)),
-        result => result.map_err(Error::io),
-    }
+fn create_file(path: &str, text: &str) -> Result<Unfinished, Error> {
+    OutputPath::named(path).write_new(text.as_bytes()).map_err(|error| creation_error(path, error))
 }
 
 /// Candidate workloads, as a schedule and its alternative node sets.

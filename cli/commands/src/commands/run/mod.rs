@@ -84,7 +84,7 @@ pub fn run(
     };
     // Hash the executable now, because it may be replaced during the runs.
     build_id(out);
-    signals::install_handler();
+    let _orderly = signals::finish_work();
     Ok(run_all(out, &runner, &args.overrides, &sources, &planned))
 }
 

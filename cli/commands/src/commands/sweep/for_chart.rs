@@ -1,9 +1,11 @@
 //! Runs the sweeps that `plot` and `view` need for their charts.
 
 use std::collections::BTreeSet;
+use std::fmt::Display;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use engine::trace::ModelChange;
 use format::Trust;
 use frontend::console::{ColorChoice, Console};
 use frontend::error::Error;
@@ -11,12 +13,12 @@ use frontend::files::ScenarioFile;
 use frontend::overrides::OverrideArgs;
 use frontend::plan;
 use registry::Registry;
-use run::storage::OutputPath;
+use run::storage::{OutputPath, relocate};
 use serde::{Deserialize, Serialize};
-use viz::results::Results;
 
 use super::{Sweep, SweepArgs, choose_seeds};
 use crate::args::chart::ChartArgs;
+use crate::saved::results::read_sweep_results;
 
 /// The name of the [`SweepSource`] in the directory of a sweep.
 const SOURCE_FILE: &str = "source.json";
@@ -106,7 +108,7 @@ pub fn measure_for_chart(
     chart: &ChartArgs,
 ) -> Result<Option<PathBuf>, Error> {
     // Drawing the chart reports results that are unreadable, or lack a metric and a source.
-    let (Ok(results), Some(source)) = (Results::read(dir), SweepSource::read(dir)) else {
+    let (Ok(results), Some(source)) = (read_sweep_results(dir), SweepSource::read(dir)) else {
         return Ok(None);
     };
     let mut missing = chart.metrics(|name| results.has_parameter(name));
@@ -116,25 +118,33 @@ pub fn measure_for_chart(
     if missing.is_empty() {
         return Ok(None);
     }
+    let names = Vec::from_iter(missing.iter().map(|name| format!("`{name}`"))).join(" and ");
+    let is_measured = missing.iter().all(|it| results.is_measured(it));
+    let cannot_measure = |reason: &dyn Display| {
+        Error::usage(format!(
+            "cannot measure {names}, because {reason} since this sweep; repeat the sweep with \
+             `--measure`"
+        ))
+    };
+    if let Some(change) = ModelChange::since(Some(results.info.model_version)) {
+        return if is_measured { Ok(None) } else { Err(cannot_measure(&change)) };
+    }
     let SweepSource { path, text, overrides, vary, seeds, mut measure } = source;
     measure.extend(missing.iter().copied().cloned());
     let runs_dir = runs_dir.to_owned();
     let args =
         SweepArgs { sweep: vary, seeds, measure, overrides, runs_dir, ..SweepArgs::default() };
-    let location = ScenarioFile { path: path.into(), trust: received, bundle: None };
+    let path = relocate(Path::new(&path), &dir.join(SOURCE_FILE));
+    let location = ScenarioFile { path, trust: received, bundle: None };
     let mut sweep = Sweep::from_text(out, registry, &args, &location.path, &location, text)?;
     choose_seeds(std::slice::from_mut(&mut sweep));
-    let names = Vec::from_iter(missing.iter().map(|name| format!("`{name}`"))).join(" and ");
     let ids: BTreeSet<&str> = sweep.plan.runs.iter().map(|run| run.id.as_str()).collect();
     let is_longer = ids.len() > results.run_ids().len() && ids.is_superset(&results.run_ids());
-    if !is_longer && missing.iter().all(|it| results.is_measured(it)) {
+    if !is_longer && is_measured {
         return Ok(None);
     }
     if !is_longer && ids != results.run_ids() {
-        return Err(Error::usage(format!(
-            "cannot measure {names}, because the scenario's files or Stormglass have changed since \
-             this sweep; repeat the sweep with `--measure`"
-        )));
+        return Err(cannot_measure(&"the scenario's files or Stormglass have changed"));
     }
     out.note(format_args!("note: repeating the sweep to measure {names}"));
     sweep.run()?;

@@ -26,9 +26,10 @@ use viz::results::{PASSED, Results, comparisons};
 
 use crate::args::chart::{ChartArgs, parse_metric};
 use crate::args::{parse_image_path, parse_integer, parse_positive, resolve_shard};
-use crate::build_id::build_id;
 use crate::errors::{results_error, shard_error};
 use crate::output::chart::write_charts;
+use crate::program_version::{Programs, have_same_named_files};
+use crate::saved::results::read_sweep_results;
 use crate::saved::shards::{read_shard_files, shard_paths};
 use crate::signals;
 use for_chart::SweepSource;
@@ -172,10 +173,8 @@ fn results_dir(args: &SweepArgs, plan: &Plan) -> OutputPath {
 
 /// Prints the comparison of several completed sweeps, and writes the chart if there is to be one.
 fn compare_and_plot(out: Console, args: &SweepArgs, dirs: &[&Path]) -> Result<(), Error> {
-    let results: Vec<Results> = dirs
-        .iter()
-        .map(|dir| Results::read(dir).map_err(results_error))
-        .collect::<Result<_, _>>()?;
+    let results: Vec<Results> =
+        dirs.iter().map(|dir| read_sweep_results(dir)).collect::<Result<_, _>>()?;
     let chart = ChartArgs::of_metrics(&args.y);
     if dirs.len() > 1 {
         for spec in chart.specs() {
@@ -204,6 +203,9 @@ struct Sweep<'a> {
     plan: Plan,
     shard: Shard,
     dir: OutputPath,
+    programs: Programs,
+    /// The version of the code that produces the rows.
+    build: String,
 }
 
 impl<'a> Sweep<'a> {
@@ -277,6 +279,7 @@ impl<'a> Sweep<'a> {
             }
         };
         report(&plan.warnings);
+        let programs = Programs::from_iter(&plan.programs);
         let first_runs = plan.runs.iter().filter(|run| run.replicate == 0);
         if location.trust == Trust::Received {
             for run in first_runs {
@@ -286,7 +289,20 @@ impl<'a> Sweep<'a> {
             }
         }
         let dir = results_dir(args, &plan);
-        Ok(Sweep { out, registry, args, file: path, source, sources, plan, shard, dir })
+        let build = programs.version(out);
+        Ok(Sweep {
+            out,
+            registry,
+            args,
+            file: path,
+            source,
+            sources,
+            plan,
+            shard,
+            dir,
+            programs,
+            build,
+        })
     }
 
     /// Executes the selected runs that have no result yet. Returns all results and the number of
@@ -297,7 +313,7 @@ impl<'a> Sweep<'a> {
         // A program can read files that no hash covers, so its sweep is only resumed.
         let is_finished =
             selected_indices.iter().all(|it| completed.current_build.contains(id(it)));
-        if is_finished && self.runs_program() {
+        if is_finished && !self.programs.is_empty() {
             drop(shard_file);
             self.remove_results(selected_indices)?;
             shard_file = self.open_shard_file(selected_indices)?.0;
@@ -313,13 +329,20 @@ impl<'a> Sweep<'a> {
             1 => self.out.note("note: repeating 1 run from another build"),
             count => self.out.note(format_args!("note: repeating {count} runs from another build")),
         }
-        let rows = self.execute(&mut shard_file, &pending_indices)?;
+        let rows = self.execute(&mut shard_file, &pending_indices);
+        drop(shard_file);
+        if !have_same_named_files(&self.programs.version(self.out), &self.build) {
+            self.shard_path(selected_indices).remove_file().map_err(Error::io)?;
+            let message = "the nodes' program changed during the sweep; repeat the command";
+            return Err(Error::new(Exit::Inconclusive, message));
+        }
+        let rows = rows?;
         // If this process has just executed every run, use the rows in memory instead of reading
         // the shard files. Parsing a row takes as long as a short run.
         let merged = if rows.len() == self.plan.runs.len() {
             MergedSweep {
                 description: self.plan.description.clone(),
-                builds: vec![build_id(self.out).to_owned()],
+                builds: vec![self.build.clone()],
                 rows,
                 missing: Vec::new(),
                 excluded: completed.other_builds,
@@ -328,13 +351,6 @@ impl<'a> Sweep<'a> {
             self.merge_shards()?
         };
         Ok((merged, selected_indices.len() - pending_indices.len()))
-    }
-
-    /// Returns whether the nodes of some point are a program or a Python class.
-    fn runs_program(&self) -> bool {
-        let points = self.plan.runs.iter().filter(|run| run.replicate == 0);
-        let read = |run| self.plan.scenario(&self.sources, run, self.registry.entries());
-        points.flat_map(read).any(|it| it.protocol.hosting.program.is_some())
     }
 
     /// Removes the shard files that this process replaces.
@@ -360,6 +376,7 @@ impl<'a> Sweep<'a> {
     }
 
     fn run(&self) -> Result<Exit, Error> {
+        let _orderly = signals::finish_work();
         self.check_unique_ids()?;
         let selected_indices = self.selected_indices()?;
         if self.args.list {
@@ -436,7 +453,7 @@ impl<'a> Sweep<'a> {
     ) -> Result<(ShardFile, CompletedRuns), Error> {
         let path = self.shard_path(selected_indices);
         let (shard_file, mut completed) =
-            ShardFile::open(&path, &self.plan, build_id(self.out)).map_err(shard_error)?;
+            ShardFile::open(&path, &self.plan, &self.build).map_err(shard_error)?;
         if self.shard.count == 1 {
             let merged = self.merge_shards()?;
             completed.current_build.extend(merged.rows.iter().map(RunRow::id));
@@ -449,7 +466,7 @@ impl<'a> Sweep<'a> {
     fn merge_shards(&self) -> Result<MergedSweep, Error> {
         let shards = read_shard_files(&self.dir)?;
         let merged =
-            sweep::merge(&shards, BuildSelection::Only(build_id(self.out))).map_err(shard_error)?;
+            sweep::merge(&shards, BuildSelection::Only(&self.build)).map_err(shard_error)?;
         merged.ok_or_else(|| Error::io("the shard files of the sweep have disappeared"))
     }
 
@@ -458,7 +475,6 @@ impl<'a> Sweep<'a> {
         shard_file: &mut ShardFile,
         pending_indices: &[usize],
     ) -> Result<Vec<RunRow>, Error> {
-        signals::install_handler();
         let jobs = self.args.jobs.unwrap_or_else(|| {
             std::thread::available_parallelism().map_or(1, std::num::NonZero::get)
         });
@@ -468,6 +484,10 @@ impl<'a> Sweep<'a> {
         let mut rows = Vec::new();
         let mut failure = None;
         let mut on_row = |row: RunRow| {
+            // The signal may also have ended the processes of this run's nodes.
+            if interrupt::is_requested() && !self.programs.is_empty() {
+                return ControlFlow::Break(());
+            }
             let has_passed = row.json("verdict") == Some("\"pass\"");
             failed_runs += usize::from(!has_passed);
             if !has_passed || rows.is_empty() {

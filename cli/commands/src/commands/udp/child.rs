@@ -9,6 +9,7 @@ use format::Trust;
 use frontend::console::Console;
 use frontend::error::Error;
 use frontend::exit::Exit;
+use frontend::interrupt;
 use frontend::overrides::OverrideArgs;
 use frontend::plan;
 use registry::Registry;
@@ -35,12 +36,13 @@ pub fn child(
     received: Trust,
     args: &ChildArgs,
 ) -> Result<Exit, Error> {
+    let _orderly = signals::drain_nodes();
     let (sources, planned) = plan::plan_node(out, registry, received, &args.file, &args.overrides)?;
     let result = run_child(
         &planned.scenario,
         ScenarioFile { path: &planned.file, sources: &sources },
         &args.output_dir,
-        signals::install_shutdown_handler(),
+        &interrupt::REQUESTED,
         BufReader::new(io::stdin()),
         io::stdout(),
     );

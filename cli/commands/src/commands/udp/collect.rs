@@ -7,7 +7,7 @@ use std::time::Duration;
 use clap::Args;
 use cluster::{
     CheckOptions, CheckedRun, RecordingFile, ReplayError, check_recordings, consistency_error,
-    create_run_directory, read_recordings,
+    read_recordings,
 };
 use format::{Scenario, Sources, Trust};
 use frontend::console::Console;
@@ -20,11 +20,13 @@ use frontend::shell::{program_name, shell_quote};
 use kernel::time::SimTime;
 use registry::Registry;
 use run::report::{Document, Parts};
-use run::storage::OutputPath;
+use run::storage::Unfinished;
+use run::storage::run_directory::RunDirectory;
 use udp::recording::Mode;
 
 use super::report::{FinishedRun, saved_run_footer};
 use crate::runner::report_saving;
+use crate::signals;
 
 /// Arguments of `stormglass udp collect`.
 #[derive(Clone, Debug, Args)]
@@ -117,15 +119,15 @@ pub fn collect(
     let summary = format!("{} recordings merged; {clocks}", recordings.len());
     let path = |path: &PathBuf| shell_quote(&path.to_string_lossy());
     let arguments: Vec<String> = args.recordings.iter().map(path).collect();
-    let (id, dir) = create_run_directory(&args.runs_dir, &scenario.name).map_err(Error::io)?;
+    let dir = RunDirectory::for_udp(&args.runs_dir, &scenario).map_err(Error::io)?;
+    let unfinished = Unfinished::adopt(&dir);
     for (index, recording) in recordings.iter().enumerate() {
         let file =
             File::open(&recording.path).map_err(|error| Error::file(&recording.path, error))?;
-        OutputPath::named(&dir)
-            .join(format!("{index}.recording"))
-            .write_private(file)
-            .map_err(Error::io)?;
+        dir.join(format!("{index}.recording")).write_new(file).map_err(Error::io)?.keep();
     }
+    let _orderly = signals::finish_work();
+    unfinished.keep();
     let finished_run = FinishedRun {
         sources: &sources,
         scenario: &scenario,
@@ -136,7 +138,7 @@ pub fn collect(
         reproduce: format!("{} udp collect {}", program_name(), arguments.join(" ")),
     };
     let report = finished_run.report();
-    let saved = finished_run.save(out, &report, (&args.runs_dir, &id), Duration::ZERO);
+    let saved = finished_run.save(out, &report, &dir, Duration::ZERO);
     if args.json {
         out.print(Document::new(std::slice::from_ref(&report)).to_json());
     } else {

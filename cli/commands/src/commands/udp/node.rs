@@ -16,6 +16,7 @@ use format::{Scenario, Trust};
 use frontend::console::{Console, sanitize};
 use frontend::error::Error;
 use frontend::exit::Exit;
+use frontend::interrupt;
 use frontend::overrides::OverrideArgs;
 use frontend::plan;
 use kernel::id::NodeId;
@@ -95,8 +96,9 @@ fn parse_bind_address(text: &str) -> Result<(IpAddr, Option<u16>), &'static str>
         .map_err(|_| "expected an IP address and optionally a port, such as 0.0.0.0 or [::]:7000")
 }
 
-/// The time limit of a node that only serves standard input, unless the scenario states one.
-const SERVING_TIME: SimDuration = SimDuration::from_secs(365 * 24 * 3_600);
+/// The time limit of a node that only serves standard input, unless the scenario states one. It
+/// counts from the node's first start, so a restart must not find it expired.
+const SERVING_TIME: SimDuration = SimDuration::from_secs(100 * 365 * 24 * 3_600);
 /// The time that a node which has obeyed a signal has for its last notes.
 const FINAL_NOTES_TIME: Duration = Duration::from_secs(1);
 
@@ -162,7 +164,8 @@ pub fn node(
         )));
     }
     let addresses = addresses_with_bind(&peers, args)?;
-    OutputPath::named(&args.output_dir).create_dir().map_err(Error::io)?;
+    // The recording and the database hold decrypted payloads.
+    OutputPath::named(&args.output_dir).private().create_dir().map_err(Error::io)?;
     let state = args.state.clone();
     let deployment = Deployment {
         scenario,
@@ -229,7 +232,8 @@ fn run_standalone(
     deployment: Deployment<'_>,
     args: &NodeArgs,
 ) -> Result<Exit, LoopError> {
-    let stop = signals::install_shutdown_handler();
+    let _orderly = signals::drain_nodes();
+    let stop = &*interrupt::REQUESTED;
     let id = deployment.first_node;
     let scenario = deployment.scenario;
     out.note(format_args!(
@@ -262,7 +266,7 @@ fn run_standalone(
         reader.spawn(sockets.waker())?;
         Ok(conditions)
     });
-    let outcome = match (result, signals::requested_exit()) {
+    let outcome = match (result, interrupt::exit()) {
         (Err(LoopError::Io(error)), Some(exit)) if error.kind() == io::ErrorKind::Interrupted => {
             // The node never ran, so the same command must be able to create the database again.
             if args.fresh || args.lost {
@@ -273,7 +277,7 @@ fn run_standalone(
         (result, _) => result?,
     };
     // The recording is complete, and standard error may be blocked too.
-    if let Some(exit) = signals::requested_exit() {
+    if let Some(exit) = interrupt::exit() {
         thread::spawn(move || {
             thread::park_timeout(FINAL_NOTES_TIME);
             process::exit(exit.code());
@@ -289,7 +293,7 @@ fn run_standalone(
         counts.sockets.sent,
         counts.sockets.received
     ));
-    if signals::requested_exit().is_none()
+    if interrupt::exit().is_none()
         && outcome.outcome.end_time >= SimTime::ZERO.after(scenario.stop.at)
     {
         out.note(format_args!("the run ended at {} (stop.at)", scenario.stop.at));
@@ -309,10 +313,10 @@ fn run_standalone(
         out.eprintln(format_args!("error: the protocol panicked: {}", lines.join("\n  ")));
     }
     listener.supervisor.finish()?;
-    if let (Some(error), None) = (listener.output.error, signals::requested_exit()) {
+    if let (Some(error), None) = (listener.output.error, interrupt::exit()) {
         return Err(io::Error::other(format!("cannot write to standard output: {error}")).into());
     }
-    Ok(match (signals::requested_exit(), outcome.loop_outcome.stop_reason) {
+    Ok(match (interrupt::exit(), outcome.loop_outcome.stop_reason) {
         (Some(exit), _) => exit,
         (None, StopReason::Panicked) => Exit::Panicked,
         (None, StopReason::Violation) => Exit::Violated,

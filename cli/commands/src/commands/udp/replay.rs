@@ -13,6 +13,7 @@ use frontend::exit::Exit;
 use frontend::plan::require_program;
 use registry::Registry;
 use run::RunOptions;
+use run::storage::StoredReport;
 use run::storage::bundle::{has_recordings, is_bundle, unpack};
 use run::storage::run_directory::{REPORT, RESOLVED, RESULT};
 
@@ -41,7 +42,10 @@ fn replay_simulated(
     dir: &Path,
 ) -> Result<Exit, Error> {
     if !report_fingerprint_match(out, dir, &rerun_fingerprint(registry, received, dir)?) {
-        out.print("DIFFERENT   the run may have been made by another build\n");
+        let change = StoredReport::read(dir).map_err(Error::read)?.model_change();
+        let other_build = "the run may have been made by another build".to_owned();
+        let cause = change.map_or(other_build, |change| change.to_string());
+        out.print(format_args!("DIFFERENT   {cause}\n"));
         return Ok(Exit::Nondeterminism);
     }
     let (_, scenario) = load_scenario(registry, received, &dir.join(RESOLVED))?;
@@ -123,7 +127,11 @@ fn replay_run(
         if let Some(divergence) = replay_result.divergence {
             note_if_other_build(out, &recording.path);
             out.print(format_args!("{}: {divergence}\n", recording.path.display()));
-            out.print("NONDETERMINISM   the replay differs from the recording\n");
+            let label = match divergence.model_change {
+                Some(_) => "DIFFERENT",
+                None => "NONDETERMINISM",
+            };
+            out.print(format_args!("{label}   the replay differs from the recording\n"));
             return Ok(Exit::Nondeterminism);
         }
         inputs += replay_result.inputs;

@@ -15,7 +15,7 @@ use run::real_time_limitations;
 use run::report::{
     DatagramCounts, Latencies, MetricsReport, Note, RunReport, SimulatedRun, UdpReport,
 };
-use run::storage::run_directory::{self, RunFiles, SavedRun, TraceFile};
+use run::storage::run_directory::{self, RunDirectory, RunFiles, SavedRun, TraceFile};
 use run::storage::trace::TraceHeader;
 use serde_json::json;
 use udp::stats::LoopStats;
@@ -98,25 +98,24 @@ impl FinishedRun<'_> {
         notes
     }
 
-    /// Writes the run directory `id` below `root`.
+    /// Writes the results to the run directory.
     pub fn save(
         &self,
         out: Console,
         report: &RunReport,
-        (root, id): (&Path, &Path),
+        directory: &RunDirectory,
         wall_time: Duration,
     ) -> io::Result<SavedRun> {
         let scenario = self.scenario;
         let run = &self.checked.run;
         let trace = run.trace.as_ref().map(|trace| {
             let header = TraceHeader::new(scenario, run_report::format_params(scenario));
-            let mut file = TraceFile::create(root, id, &header)?;
+            let mut file = TraceFile::create(directory, &header)?;
             file.write_trace(trace);
             Ok(file)
         });
-        let files =
-            RunFiles { scenario, id: id.into(), report, run, wall_time, build: build_id(out) };
-        run_directory::write(root, &files, trace.transpose())
+        let files = RunFiles { scenario, report, run, wall_time, build: build_id(out) };
+        run_directory::write(directory, &files, trace.transpose())
     }
 
     fn sum(&self, counter: fn(&LoopStats) -> u64) -> u64 {

@@ -7,8 +7,7 @@ use std::{env, io};
 
 use clap::Args;
 use cluster::{
-    NODES_MAX, RealRun, ScenarioFile, StopFlag, bind_addresses, create_run_directory,
-    multicast_group, simulate,
+    NODES_MAX, RealRun, ScenarioFile, StopFlag, bind_addresses, multicast_group, simulate,
 };
 use format::Scenario;
 use format::{Sources, Trust};
@@ -16,6 +15,7 @@ use frontend::console::Console;
 use frontend::error::Error;
 use frontend::exit::Exit;
 use frontend::files;
+use frontend::interrupt;
 use frontend::overrides::OverrideArgs;
 use frontend::plan::{self, PlannedRun};
 use frontend::progress::Progress;
@@ -24,6 +24,7 @@ use frontend::shell::{program_name, shell_join};
 use kernel::time::SimDuration;
 use registry::Registry;
 use run::report::{Document, Note, Parts, RunReport};
+use run::storage::run_directory::RunDirectory;
 use run::{Run, Settlement, Verdict};
 use udp::event_loop::LoopError;
 
@@ -133,7 +134,8 @@ pub fn run(
     }
     // Hash the executable now, because it may be replaced during the runs.
     build_id(out);
-    let stop = signals::install_shutdown_handler();
+    let _orderly = signals::drain_nodes();
+    let stop = &*interrupt::REQUESTED;
     let mut worst_exit = Exit::Success;
     let mut reports = Vec::new();
     let mut counts = run_report::VerdictCounts::default();
@@ -176,7 +178,7 @@ pub fn run(
             }
         });
         progress.increment();
-        if let Some(exit) = signals::requested_exit() {
+        if let Some(exit) = interrupt::exit() {
             out.eprintln("interrupted: this run was stopped, and the rest were skipped");
             worst_exit = exit;
             break;
@@ -215,7 +217,7 @@ impl RunCommand<'_> {
             let text = "--processes needs a file: standard input cannot be read by every node";
             return Err(usage_error(text.to_owned()));
         }
-        let (id, dir) = create_run_directory(&args.runs_dir, &scenario.name)?;
+        let dir = RunDirectory::for_udp(&args.runs_dir, scenario)?;
         let addresses = bind_addresses(args.bind, args.port, scenario.nodes);
         let addresses = addresses.map_err(|error| match error.kind() {
             io::ErrorKind::InvalidInput => usage_error(format!("--port {error}")),
@@ -257,7 +259,7 @@ impl RunCommand<'_> {
             let at_ns = scenario.stop.at.as_nanos();
             checked.notes.push(Note::Settled { at_ns, stop_ns: full_time.as_nanos() });
         }
-        if signals::requested_exit().is_some() {
+        if interrupt::exit().is_some() {
             checked.run.object(run::Objection::Interrupted);
         }
         let mut reproduce = format!("{} udp run {}", program_name(), shell_join(&arguments));
@@ -278,7 +280,7 @@ impl RunCommand<'_> {
             reproduce,
         };
         let report = finished_run.report();
-        let saved = finished_run.save(out, &report, (&args.runs_dir, &id), wall_time);
+        let saved = finished_run.save(out, &report, &dir, wall_time);
         let saving = report_saving(out, &saved, &report, u64::MAX);
         let text = self.render(&report, scenario, &dir);
         Ok((report, text, saving))

@@ -4,6 +4,7 @@ use std::cell::OnceCell;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use engine::trace::ModelChange;
 use format::Trust;
 use frontend::console::Console;
 use frontend::error::Error;
@@ -107,6 +108,9 @@ struct ExampleRuns<'a> {
 impl ExampleRuns<'_> {
     /// Writes the viewers and lists them by point.
     fn write_viewers(&self) -> io::Result<RunLinks> {
+        if let Some(change) = ModelChange::since(Some(self.results.info.model_version)) {
+            self.out.note(format_args!("note: {change}, so the example runs may differ"));
+        }
         let rows = fs::read_to_string(self.dir.join("runs.jsonl")).unwrap_or_default();
         let rows: Vec<RunRow> = rows.lines().filter_map(RunRow::parse).collect();
         let points = group_by_point(&rows);

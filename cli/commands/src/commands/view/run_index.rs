@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::io;
 use std::path::Path;
 
 use format::Trust;
@@ -10,11 +11,11 @@ use frontend::error::Error;
 use registry::Registry;
 use run::report::RunReport;
 use run::storage::OutputPath;
+use run::storage::StoredReport;
 use run::storage::run_directory::INDEX;
 use serde_json::Value;
 use viz::report::{PointLinks, RunLinks};
 
-use crate::saved::report::report_in;
 use crate::saved::viewer::render_saved_run;
 
 /// Maximum number of rows. The latest runs are kept.
@@ -44,18 +45,27 @@ pub fn index_runs(
             continue;
         };
         // A repeated run is listed once, and deleted runs are skipped.
-        let Some(report) = report_in(&root.join(name)) else {
-            continue;
-        };
         if points.len() == MAX_RUNS || !seen.insert(name.to_owned()) {
             continue;
         }
+        let report = match StoredReport::read(&root.join(name)) {
+            Ok(stored) => stored.report,
+            Err(error) => {
+                if error.kind() != io::ErrorKind::NotFound {
+                    out.eprintln(format_args!("warning: {error}"));
+                }
+                continue;
+            }
+        };
         let mut links = Vec::new();
         if report.metrics.events as f64 <= max_events {
             let run = root.join(name).display().to_string();
             let page = render_saved_run(out, registry, received, root, &run)?;
             let file = format!("{}.html", name.replace(['/', '\\'], "-"));
-            viewer_dir.join(&file).write(page).map_err(Error::io)?;
+            let path = viewer_dir.join(&file);
+            // The page of a UDP run has decrypted payloads.
+            let path = if report.udp.is_some() { path.private() } else { path };
+            path.write(page).map_err(Error::io)?;
             links.push(("view".to_owned(), format!("{link_prefix}/{file}")));
         }
         let values = table_cells(&report);

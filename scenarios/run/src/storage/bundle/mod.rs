@@ -13,11 +13,10 @@ use std::path::{Component, Path, PathBuf};
 use std::{fs, io};
 
 use format::{Scenario, Sources, is_inside, sanitize_input};
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
-use crate::report::RunReport;
-use crate::storage::OutputPath;
 use crate::storage::files::{INPUTS, REPORT, RESOLVED, RESULT, error_with_path};
+use crate::storage::{OutputPath, StoredReport, Unfinished};
 use archive::Entry;
 
 /// Name of the directory into which bundles are extracted. It is inside the directory that holds
@@ -32,19 +31,12 @@ const PATH_DEPTH_MAX: usize = 8;
 pub const MANIFEST_FILE: &str = format::BUNDLE_MANIFEST;
 
 /// The bundle manifest, which records the versions that created the bundle.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct BundleManifest {
+#[derive(Serialize)]
+struct BundleManifest {
     /// Stormglass version.
-    pub program: String,
-    /// Version of the simulation semantics. Within one version, a scenario and a seed always
-    /// produce the same run.
-    pub model: u32,
-}
-
-/// Reads the manifest of an extracted bundle.
-#[must_use]
-pub fn read_manifest(directory: &Path) -> Option<BundleManifest> {
-    serde_json::from_slice(&fs::read(directory.join(MANIFEST_FILE)).ok()?).ok()
+    program: &'static str,
+    /// Version of the model that produced the run, if it is known.
+    model: Option<u32>,
 }
 
 /// Returns whether `directory` contains a `.recording` file, which is written by a run over a real
@@ -97,22 +89,21 @@ pub fn pack(
     scenario: &Scenario,
     sources: &Sources,
     reproduce_command: &str,
-    manifest: &BundleManifest,
 ) -> io::Result<PackedBundle> {
     let (text, files) = scenario.resolved_with_files(sources)?;
+    let mut stored = StoredReport::read(directory)?;
+    let manifest =
+        BundleManifest { program: env!("CARGO_PKG_VERSION"), model: stored.model_version };
     // The manifest comes first, so that it identifies the archive.
     let mut entries: Vec<Entry> = vec![
-        (MANIFEST_FILE.to_owned(), serde_json::to_vec(manifest)?),
+        (MANIFEST_FILE.to_owned(), serde_json::to_vec(&manifest)?),
         (RESOLVED.to_owned(), text.into_bytes()),
     ];
     // Replace the stored `reproduce` command, because it refers to a file that the bundle's
     // recipient does not have.
-    let path = directory.join(RESULT);
-    let mut report: RunReport = serde_json::from_slice(&read(&path)?)
-        .map_err(|error| error_with_path(&path, &io::Error::other(error)))?;
-    reproduce_command.clone_into(&mut report.reproduce);
-    entries.push((RESULT.to_owned(), report.to_json().into_bytes()));
-    entries.push((REPORT.to_owned(), report.to_string().into_bytes()));
+    reproduce_command.clone_into(&mut stored.report.reproduce);
+    entries.push((RESULT.to_owned(), stored.to_json().into_bytes()));
+    entries.push((REPORT.to_owned(), stored.report.to_string().into_bytes()));
     let names = sorted_file_names(directory)?.into_iter();
     let names = names.filter(|name| OPTIONAL_FILES.contains(&name.as_str()) || is_recording(name));
     for name in names {
@@ -174,7 +165,8 @@ pub fn unpack(root: &Path, path: &Path) -> io::Result<OutputPath> {
     let bytes = read(path)?;
     let stem = path.file_stem().unwrap_or_default().to_string_lossy();
     let name = format!("{stem}-{:08x}", crc32fast::hash(&bytes));
-    let directory = OutputPath::named(root).join(BUNDLES_DIRECTORY).join(name);
+    // A bundle of a UDP run has decrypted payloads.
+    let directory = OutputPath::named(root).join(BUNDLES_DIRECTORY).join(name).private();
     // The manifest is written last, so its presence means that extraction completed.
     if directory.join(MANIFEST_FILE).exists() {
         return directory.create_dir().map(|()| directory);
@@ -183,12 +175,11 @@ pub fn unpack(root: &Path, path: &Path) -> io::Result<OutputPath> {
         parse(&bytes).map_err(|reason| error_with_path(path, &io::Error::other(reason)))?;
     // The resolved scenario comes first, because it marks even an incomplete directory as received.
     entries.sort_by_key(|(name, _)| (name == MANIFEST_FILE, name != RESOLVED));
-    let extracted =
-        entries.into_iter().try_for_each(|(name, content)| directory.join(name).write(content));
-    if extracted.is_err() {
-        let _ = directory.remove_dir();
-    }
-    extracted.map(|()| directory)
+    directory.create_dir()?;
+    let unfinished = Unfinished::adopt(&directory);
+    entries.into_iter().try_for_each(|(name, content)| directory.join(name).write(content))?;
+    unfinished.keep();
+    Ok(directory)
 }
 
 /// Decompresses a bundle in memory and checks that its files are safe to extract.

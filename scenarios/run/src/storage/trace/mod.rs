@@ -22,7 +22,7 @@ mod write;
 use std::io;
 
 use engine::trace::frame::FrameFormat;
-use engine::trace::{FaultName, MODEL_VERSION};
+use engine::trace::{FaultName, MODEL_VERSION, UnreadableFormat};
 use format::Scenario;
 use serde::{Deserialize, Serialize};
 
@@ -33,7 +33,7 @@ pub use write::TraceWriter;
 
 /// Magic prefix of every trace file. The format version follows it.
 const MAGIC: &str = "stormglass.trace/";
-const VERSION: &str = "3";
+const VERSION: u64 = 3;
 
 /// A typical chunk needs about a fifth of the maximum length, which must also fit a header that
 /// lists all faults.
@@ -94,11 +94,8 @@ pub enum TraceError {
     #[error("not a trace file")]
     NotATrace,
     /// The file has an unsupported format version.
-    #[error(
-        "the trace has format version {0}, but this build reads version {VERSION} (run the \
-         scenario again)"
-    )]
-    Version(String),
+    #[error(transparent)]
+    Version(UnreadableFormat),
     /// The file is truncated, because the run was killed or the disk was full. The earlier chunks
     /// are valid.
     #[error(

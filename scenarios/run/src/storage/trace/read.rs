@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io::Read;
 
 use engine::trace::frame::FrameRead;
-use engine::trace::{StringId, Trace};
+use engine::trace::{StringId, Trace, UnreadableFormat};
 
 use super::{
     CHUNK, FOOTER, FRAMES, HEADER, LOADED_EVENTS_MAX, MAGIC, TraceError, TraceFooter, TraceHeader,
@@ -197,10 +197,8 @@ fn read_version(input: &mut impl Read) -> Result<u64, TraceError> {
     if expected.as_bytes().starts_with(&found) {
         return Err(TraceError::Truncated { offset: 0, chunks: 0, event: 0 });
     }
-    let other_version = found.strip_prefix(MAGIC.as_bytes()).and_then(|rest| {
-        let digits = rest.iter().take_while(|byte| byte.is_ascii_digit());
-        let digits: String = digits.map(|digit| char::from(*digit)).collect();
-        (!digits.is_empty() && digits != VERSION).then_some(digits)
-    });
+    // Another version can have more digits.
+    input.take(8).read_to_end(&mut found)?;
+    let other_version = UnreadableFormat::of_marker("trace", &found, MAGIC, VERSION);
     Err(other_version.map_or(TraceError::NotATrace, TraceError::Version))
 }

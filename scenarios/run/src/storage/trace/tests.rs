@@ -200,13 +200,12 @@ fn distinguishes_non_traces_other_versions_and_truncation() {
         ("# a text\n that is long enough", "not a trace file"),
         (
             "stormglass.trace/1\n....",
-            "the trace has format version 1, but this build reads version 3 (run the scenario \
-             again)",
+            "the trace has format version 1, but this build has version 3; use the release that \
+             wrote it",
         ),
         (
             "stormglass.trace/23\n....",
-            "the trace has format version 23, but this build reads version 3 (run the scenario \
-             again)",
+            "the trace has format version 23, but this build has version 3; use a newer release",
         ),
         (
             "",

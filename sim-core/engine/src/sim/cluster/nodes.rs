@@ -4,7 +4,6 @@ use std::fmt::Write;
 use std::hash::{Hash, Hasher};
 use std::rc::Rc;
 
-use kernel::disk::Disk;
 use kernel::driver::{LinkState, SendQueues, StatePart};
 use kernel::id::{NodeId, VersionId};
 use kernel::invariant::NodeLayer;
@@ -224,7 +223,7 @@ impl<P: Node> Nodes for TypedNodes<'_, P> {
     }
 
     fn restore(&mut self, boot_state: &BootState) -> bool {
-        let Some(disk) = restore_disk::<P::Disk>(boot_state) else {
+        let Some(disk) = boot_state.disk::<P::Disk>() else {
             return false;
         };
         let process = &mut self.processes[boot_state.node.index()];
@@ -277,16 +276,4 @@ impl<P: Node> Nodes for TypedNodes<'_, P> {
         let saved = &self.saved[saved as usize];
         current.program == saved.program && current.disk == saved.disk
     }
-}
-
-/// Reconstructs a disk from the snapshot and the writes of earlier incarnations.
-fn restore_disk<D: Disk>(boot_state: &BootState) -> Option<D> {
-    let mut disk: D = match &boot_state.snapshot {
-        Some(bytes) => wire::decode(bytes)?,
-        None => D::default(),
-    };
-    for bytes in &boot_state.writes {
-        disk.apply(wire::decode(bytes)?);
-    }
-    Some(disk)
 }

@@ -1,0 +1,79 @@
+//! A node's database belongs to its cluster, node, links and protocol, but not to their settings.
+
+use std::fs;
+
+use kernel::id::NodeId;
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+use udp::store::{Identity, OpenMode, Store};
+
+use super::specimens::{Project, extract};
+use crate::prerequisites::has_python;
+use crate::udp::workspace::loopback_peers;
+
+const OTHER_PROTOCOL: &str = r#"Scenario(name: "other", nodes: 1, protocol: EagerMulticast)"#;
+
+/// Starts the node with `arguments`, and asserts that it refuses its database without changing it.
+#[track_caller]
+fn assert_refused(project: &Project, arguments: &str, expected: &str) {
+    let database = || fs::read(project.0.join("node/n0.redb")).expect("the database should exist");
+    let before = database();
+    let line = format!("udp node --peers peers.ron --id 0 -o node --start-time 9h {arguments}");
+    project.prints(74, &format!("{line} --set stop.at=1ms"), expected);
+    assert!(before == database(), "{arguments} has changed the database");
+}
+
+#[test]
+fn any_settings_keep_the_log() {
+    let release = extract("8ed3540d");
+    let project = Project(release.path().join("udp-node-rust"));
+    let mut rng = ChaCha8Rng::seed_from_u64(1);
+    for hour in 1..=4 {
+        let heartbeat = rng.random_range(10..50);
+        let rto = rng.random_range(10..500);
+        let arguments = format!(
+            "raft.ron --start-time {hour}h --set protocol.heartbeat_every={heartbeat}ms --set \
+             links=Reliable(rto:\"{rto}ms\")"
+        );
+        project.run_node(&arguments, "", r#""command":"b""#);
+    }
+    assert_refused(&project, "raft.ron --set links=Logged", "found `Reliable`, expected `Logged`");
+    project.write("other.ron", OTHER_PROTOCOL);
+    assert_refused(&project, "other.ron", "found `Raft`, expected `EagerMulticast`");
+}
+
+#[test]
+fn database_that_does_not_decode_is_refused() {
+    let release = extract("8ed3540d");
+    let project = Project(release.path().join("udp-node-rust"));
+    project.write("peers.ron", &loopback_peers("demo", 1));
+    project.write("other.ron", OTHER_PROTOCOL);
+    assert_refused(&project, "other.ron", "found `Raft`, expected `EagerMulticast`");
+
+    let identity = Identity { links: "FairLoss".to_owned(), ..Identity::hosted("demo", "Raft") };
+    let path = project.0.join("node/n0.redb");
+    let store = Store::open(&path, &identity, &[NodeId(0)], OpenMode::Existing, &mut |_| true);
+    let mut store = store.expect("the database should open");
+    store.write(NodeId(0), b"the write of another version");
+    store.commit().expect("the write should be committed");
+    drop(store);
+    assert_refused(&project, "raft.ron", "cannot decode the stored state of n0");
+}
+
+#[test]
+fn python_database_belongs_to_its_class() {
+    if !has_python() {
+        return;
+    }
+    let release = extract("8ed3540d");
+    let project = Project(release.path().join("udp-node-python"));
+    project.run_node("counter.ron --start-time 1h", "Get\n", "count=2");
+    project.write("moved.py", &project.read("counter.py"));
+    project.run_node(
+        "counter.ron --start-time 2h --set protocol.node=moved.py",
+        "Get\n",
+        "count=2",
+    );
+    project.replace("counter.py", "class Counter", "class Register");
+    assert_refused(&project, "counter.ron", "found `Python(Counter)`, expected `Python(Register)`");
+}
