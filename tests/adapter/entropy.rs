@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use engine::sim::{BootState, InstanceConfig};
 use kernel::time::SimTime;
-use run::{RunOptions, Verdict, playback, real_time_engine, run};
+use run::{RunOptions, Verdict, playback, real_time_runner, run};
 use stormglass::adapter::{Context, StateMachine, host};
 use stormglass::consensus::{Consensus, Decide, Uniform};
 use stormglass::prelude::*;
@@ -92,13 +92,13 @@ fn real_time_outputs_do_not_depend_on_the_event_loop() {
     let scenario = parse::<Interposed>(FIELDS).unwrap();
     let outputs = |hash_sets_per_iteration: usize| {
         let instance = InstanceConfig::all_nodes(2, 7);
-        let mut engine = real_time_engine(&scenario, instance, 0);
-        engine.start(&[0, 1].map(|id| BootState::initial(NodeId(id)))).unwrap();
+        let mut runner = real_time_runner(&scenario, instance, 0);
+        runner.start(&[0, 1].map(|id| BootState::initial(NodeId(id)))).unwrap();
         for millis in 0..35 {
             (0..hash_sets_per_iteration).for_each(|_| drop(HashSet::from([0])));
-            engine.advance(SimTime::from_nanos(millis * 1_000_000));
+            runner.advance(SimTime::from_nanos(millis * 1_000_000));
         }
-        std::mem::take(engine.real_time.outputs())
+        std::mem::take(runner.real_time.outputs())
     };
     assert_eq!(outputs(0).len(), 12);
     assert_eq!(outputs(0), outputs(3));

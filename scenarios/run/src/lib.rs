@@ -54,8 +54,8 @@ pub use execute::{
     explore_engine,
 };
 pub use execute::{
-    FaultClass, Interruption, ProtocolPanic, TimeSeries, is_simulating, real_time_engine,
-    real_time_trace_limit, record_panic_location, unchecked_engine,
+    FaultClass, Interruption, ProtocolPanic, TimeSeries, is_simulating, real_time_runner,
+    real_time_trace_limit, record_panic_location, unchecked_runner,
 };
 pub use jepsen::{jepsen_history, record_history};
 pub use judge::{

@@ -195,15 +195,15 @@ fn churn_continues_in_later_incarnation() {
         injected_faults: [0].map(FaultNumber).into(),
         ..InstanceConfig::all_nodes(3, 1)
     };
-    let mut engine = run::unchecked_engine(&scenario, part);
+    let mut runner = run::unchecked_runner(&scenario, part);
     let second = BootState { incarnation: 1, ..BootState::initial(node) };
-    engine.start(&[second]).expect("the second incarnation should start");
-    while let Some(next) = engine.next_at().filter(|next| *next <= at(2_500)) {
-        engine.advance(next);
+    runner.start(&[second]).expect("the second incarnation should start");
+    while let Some(next) = runner.next_at().filter(|next| *next <= at(2_500)) {
+        runner.advance(next);
     }
     let crashed = Output::Crashed(node, FaultNumber(0));
     assert!(
-        engine.real_time.outputs().contains(&crashed),
+        runner.real_time.outputs().contains(&crashed),
         "the node should crash again after one second"
     );
 }

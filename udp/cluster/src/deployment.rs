@@ -20,7 +20,7 @@ use udp::recording::{Header, Mode, RecordingWriter, finish};
 use udp::store::{Identity, OpenMode, RunRecord, Store};
 use udp::wire::WireLimits;
 
-use crate::recordings::{RecordingFile, build_engine};
+use crate::recordings::{RecordingFile, build_runner};
 
 /// The configuration of the nodes that run in this process, including their file locations.
 pub struct Deployment<'a> {
@@ -184,7 +184,7 @@ impl Deployment<'_> {
         })?;
         let mut decodes = |state: &BootState| {
             let instance = InstanceConfig::all_nodes(self.scenario.nodes, 0);
-            run::unchecked_engine(self.scenario, instance).load_disk(state)
+            run::unchecked_runner(self.scenario, instance).load_disk(state)
         };
         let mut store =
             Store::open(&self.state_path, &identity, &nodes, self.open_mode, &mut decodes)?;
@@ -226,8 +226,8 @@ impl Deployment<'_> {
             alignment,
         };
         let number_offset = header.instance.number_offset;
-        let mut engine =
-            build_engine(self.scenario, &header, run::real_time_trace_limit(self.scenario));
+        let mut runner =
+            build_runner(self.scenario, &header, run::real_time_trace_limit(self.scenario));
         let recording = RecordingWriter::create(&path(number), header)?;
         let clock = clock.unwrap_or_else(|| Clock::start().with_current_time(start_time));
         if self.mode == Mode::Standalone {
@@ -235,13 +235,13 @@ impl Deployment<'_> {
             store.save_run(&RunRecord { epoch: clock.epoch(), alignment, number_offset })?;
         }
         let event_loop = bound
-            .into_event_loop(engine.as_mut(), clock)
+            .into_event_loop(runner.as_mut(), clock)
             .with_store(store)
             .with_recording(recording)
             .reporting_stalls();
         let loop_outcome = event_loop.run(&boot_states, listener)?;
         let outcome =
-            finish(engine.as_mut(), (loop_outcome.stop_reason, loop_outcome.quiescent_since));
+            finish(runner.as_mut(), (loop_outcome.stop_reason, loop_outcome.quiescent_since));
         let panicked = loop_outcome.panic.as_ref().map(|cause| {
             let at = Moment { at: outcome.end_time, event: outcome.events.saturating_sub(1) };
             ProtocolPanic::from_payload(cause.as_ref(), at)

@@ -249,8 +249,8 @@ impl Merge<'_> {
             self.merger.step(cursor.part, |it| replay.release_last_commit(at, committed, it));
         }
         match cursor.crashed_at {
-            Some(at) => self.merger.crash_part(cursor.part, at, |engine| finish(engine, end)),
-            None => self.merger.end_part(cursor.part, |engine| finish(engine, end)),
+            Some(at) => self.merger.crash_part(cursor.part, at, |runner| finish(runner, end)),
+            None => self.merger.end_part(cursor.part, |runner| finish(runner, end)),
         }
         if let Some(&next) = cursor.successors.front() {
             let booted_at = self.recordings[next].summary.booted_at;
@@ -290,7 +290,7 @@ impl Merge<'_> {
 
     fn feed(&mut self, cursor: &mut Cursor, entry: &Entry) -> Result<(), ReplayError> {
         let recording = &self.recordings[cursor.index];
-        let result = self.merger.step(cursor.part, |engine| cursor.replay.feed(entry, engine));
+        let result = self.merger.step(cursor.part, |runner| cursor.replay.feed(entry, runner));
         result.map_err(|divergence| ReplayError::Divergence(recording.path.clone(), divergence))?;
         match entry {
             Entry::Outputs(at, outputs) => {

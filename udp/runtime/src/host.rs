@@ -241,8 +241,8 @@ impl<'a> Host<'a> {
         if !is_same_host || instance.local_nodes != BTreeSet::from([self.me]) {
             return Err(HostError::RecordingMismatch(path.to_owned()));
         }
-        let mut engine = Sim::real_time(setup(context.nodes), instance, move |_| program(&context));
-        Ok(recording::replay(entries, &mut engine)?)
+        let mut runner = Sim::real_time(setup(context.nodes), instance, move |_| program(&context));
+        Ok(recording::replay(entries, &mut runner)?)
     }
 
     fn node_context(&self) -> Result<NodeContext, HostError> {

@@ -146,9 +146,9 @@ fn assert_peer_is_not_suspected(local_nodes: u32, on_suspend: impl FnOnce(Socket
         on_suspend: Some(|| on_suspend(addresses[0])),
         indications: Vec::new(),
     };
-    let mut engine = Sim::real_time(setup, instance, |_| Detector);
+    let mut runner = Sim::real_time(setup, instance, |_| Detector);
     let boot_states: Vec<BootState> = local_nodes.into_iter().map(BootState::initial).collect();
-    let event_loop = bound.into_event_loop(&mut engine, Clock::start());
+    let event_loop = bound.into_event_loop(&mut runner, Clock::start());
     event_loop.run(&boot_states, &mut listener).unwrap();
     assert_eq!(listener.indications[..2], [Either::Right(PEER); 2]);
 }
@@ -266,7 +266,7 @@ fn compaction_does_not_duplicate_writes() {
     let path = dir.path().join("state.redb");
     let identity = Identity::hosted("counter", "counter");
     let node = NodeId(0);
-    let engine = || Sim::real_time(Setup::new(1, 1), InstanceConfig::all_nodes(1, 1), |_| Counter);
+    let runner = || Sim::real_time(Setup::new(1, 1), InstanceConfig::all_nodes(1, 1), |_| Counter);
     let config = TransportConfig {
         keys: None,
         cluster: "counter".to_owned(),
@@ -277,7 +277,7 @@ fn compaction_does_not_duplicate_writes() {
     };
     let mut store = Store::open(&path, &identity, &[node], OpenMode::Fresh, &mut |_| true).unwrap();
     store.begin_incarnation(node).unwrap();
-    let mut first = engine();
+    let mut first = runner();
     let bound = BoundSockets::new(config).unwrap();
     let event_loop = bound.into_event_loop(&mut first, Clock::start()).with_store(store);
     event_loop.run(&[BootState::initial(node)], &mut ()).unwrap();
@@ -286,7 +286,7 @@ fn compaction_does_not_duplicate_writes() {
         Store::open(&path, &identity, &[node], OpenMode::Existing, &mut |_| true).unwrap();
     let boot_state = store.begin_incarnation(node).unwrap();
     assert!(boot_state.snapshot.is_some(), "the writes should have been compacted into a snapshot");
-    let mut second = engine();
+    let mut second = runner();
     second.start(&[boot_state]).unwrap();
     let disk: Option<Count> = kernel::wire::decode(&second.nodes().disk(node));
     assert_eq!(disk, Some(Count(WRITES_MAX + 2)));

@@ -39,9 +39,9 @@ impl NodeRunner {
         program: impl Fn(&NodeContext) -> P + 'static,
     ) -> Result<FinalState, HostError> {
         let context = self.context;
-        let mut engine =
+        let mut runner =
             Sim::real_time(setup(context.nodes), self.instance, move |_| program(&context));
-        let mut event_loop = self.sockets.into_event_loop(&mut engine, Clock::start());
+        let mut event_loop = self.sockets.into_event_loop(&mut runner, Clock::start());
         if let Some(store) = self.store {
             event_loop = event_loop.with_store(store);
         }
@@ -58,7 +58,7 @@ impl NodeRunner {
         if outcome.stop_reason == StopReason::Memory {
             return Err(HostError::MemoryLimit);
         }
-        let queues = engine.send_queues();
+        let queues = runner.send_queues();
         let requests = self.listener.waiting_requests();
         if requests + queues.waiting > 0 {
             return Err(HostError::Unsent { requests, messages: queues.waiting });
