@@ -2,5 +2,6 @@
 //! second time.
 
 mod memory;
+mod pauses;
 mod real_time;
 mod reset;
