@@ -71,7 +71,7 @@ pub use plan::{job_streams, percentile, with_sampled_nodes};
 pub use playback::{Playback, StatusChange, inspect, playback};
 pub use profile::CheckerProfile;
 pub use registry::engine_builder::{EncodedObservation, Keys, RecordedObservation, SharedHistory};
-pub use settle::Settlement;
+pub use settle::{Settlement, planned_stop};
 pub use shard::Shard;
 pub use steps::RepeatedStep;
 

@@ -7,9 +7,9 @@
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
-use engine::sim::StopReason;
+use engine::sim::{Limits, StopReason};
 use engine::trace::{TraceEvent, TraceEventKind, TraceSink};
-use format::{Assertion, AssertionClass, Scenario, StopConditions, Timing};
+use format::{Assertion, AssertionClass, Scenario, StopWhen, Timing};
 use kernel::id::NodeId;
 use kernel::time::{SimDuration, SimTime};
 
@@ -35,7 +35,7 @@ impl Settlement {
     /// if an assertion has another result at the early end.
     #[must_use]
     pub fn of(scenario: &Scenario) -> Option<Settlement> {
-        if !has_default_end(scenario) || scenario.has_final_phase() {
+        if !can_end_early(scenario) || scenario.has_final_phase() {
             return None;
         }
         let mut activity = Activity::default();
@@ -56,17 +56,33 @@ impl Settlement {
             end_of_work: round_up(last.saturating_add(quiet_period)),
         };
         let short = || evaluate(&scenario.ending_at(settlement.end), RunOptions::default());
-        (settlement.end < scenario.stop.at && has_same_results(&full, &short()))
-            .then_some(settlement)
+        let is_early = settlement.end.as_nanos() < full.metrics.virtual_time_ns;
+        (is_early && has_same_results(&full, &short())).then_some(settlement)
     }
 }
 
-/// Returns whether the scenario leaves the end of its runs to the default.
-pub(crate) fn has_default_end(scenario: &Scenario) -> bool {
-    let default = StopConditions::default_for(scenario.protocol.nodes);
-    scenario.spans.stop_at.is_none()
-        && (scenario.stop.at, scenario.stop.when) == (default.at, default.when)
+/// Returns whether the scenario leaves the end of its runs to the default, and can be repeated.
+pub(crate) fn can_end_early(scenario: &Scenario) -> bool {
+    scenario.has_default_end()
+        && scenario.stop.when == StopWhen::Quiescent
         && scenario.protocol.nodes.is_reproducible()
+}
+
+/// Returns the `stop.at` of a run over UDP, whose processes must know it in advance. If the run
+/// [awaits its workload](Scenario::awaits_workload), a simulation determines it.
+#[must_use]
+pub fn planned_stop(scenario: &Scenario) -> SimDuration {
+    if !scenario.awaits_workload() || !scenario.protocol.nodes.is_reproducible() {
+        return scenario.stop.at;
+    }
+    let simulated = evaluate(scenario, RunOptions::default());
+    let length = SimDuration::from_nanos(simulated.metrics.virtual_time_ns);
+    // Real clients can be slower, and a run that has reached its stop time includes a margin.
+    let margin = match simulated.stop_reason {
+        StopReason::Time => SimDuration::ZERO,
+        _ => length.min(Limits::DEFAULT_TIME),
+    };
+    round_up(length.saturating_add(margin)).max(scenario.stop.at)
 }
 
 /// Returns whether an event is a request, an output, or the start or end of a fault.

@@ -16,7 +16,7 @@ use engine::trace::{Trace, TraceEvent, TraceEventKind, TraceSink, format_fingerp
 use format::Scenario;
 use kernel::id::NodeId;
 
-use crate::settle::{has_default_end, is_activity};
+use crate::settle::{can_end_early, is_activity};
 use crate::{Run, RunOptions, evaluate_into, stable_fault_names};
 
 /// Number of events that a snapshot contains as text.
@@ -66,9 +66,7 @@ impl Snapshot {
             }
         });
         let mut remark = "";
-        if run.stop_reason == StopReason::Time
-            && has_default_end(scenario)
-            && active_events < events
+        if run.stop_reason == StopReason::Time && can_end_early(scenario) && active_events < events
         {
             remark = "  (the trace ends at the last request, fault or output)";
             events = active_events;

@@ -286,6 +286,7 @@ fn budgets_stop_nonterminating_run() {
         (outcome.stop_reason, outcome.events, outcome.end_time.as_nanos())
     };
     let all = Limits {
+        awaits_workload: false,
         max_time: SimDuration::from_millis(9),
         stop_when_quiescent: true,
         max_events: 1_000_000,

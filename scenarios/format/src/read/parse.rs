@@ -86,7 +86,7 @@ pub(super) fn parse_scenario(
     let protocol = protocol?;
     let registered = registry.iter().find(|it| it.info.name == texts.name);
     let origin = scenario_origin(f, registered.unwrap_or(&protocol.entry))?;
-    let scenario = Scenario {
+    let mut scenario = Scenario {
         name,
         description,
         params,
@@ -125,6 +125,9 @@ pub(super) fn parse_scenario(
         stated_trace: trace,
         origin: Arc::new(origin),
     };
+    if spans.stop_at.is_none() {
+        scenario.environment.stop.at = scenario.default_stop().at;
+    }
     check_scenario(f, &scenario);
     Some(scenario)
 }

@@ -1,6 +1,7 @@
 //! A parsed and validated scenario, with all defaults filled in.
 
 pub mod confidentiality;
+pub(crate) mod default_end;
 pub(crate) mod environment;
 pub(crate) mod fault_model;
 pub(crate) mod permit;

@@ -1,5 +1,6 @@
 //! The conditions that end a run.
 
+use engine::sim::Limits;
 use kernel::time::SimDuration;
 use registry::NodeKind;
 use serde::ser::SerializeStruct;
@@ -29,11 +30,11 @@ pub struct StopConditions {
 }
 
 impl StopConditions {
-    /// Returns the conditions of a scenario without `stop`.
+    /// Returns the conditions of a scenario without `stop`, whose work ends in the first minute.
     pub const fn default_for(nodes: NodeKind) -> StopConditions {
         let (events, events_after_violation) = default_event_limits(nodes);
         StopConditions {
-            at: SimDuration::from_secs(60),
+            at: Limits::DEFAULT_TIME,
             when: StopWhen::Quiescent,
             events,
             events_after_violation,
@@ -87,7 +88,11 @@ fn parse_conditions(f: &mut Fields<'_>, nodes: NodeKind) -> StopConditions {
     let when = STOP_CONDITIONS.choice().or(default.when);
     let doc = "Condition for stopping early. A run is quiescent when no messages, timers or \
         scheduled events are pending.";
-    let at = f.field("at", at, "Maximum simulated time");
+    let at = f.field(
+        "at",
+        at,
+        "Maximum simulated time. Without it, a run also covers later requests and timed faults.",
+    );
     let when = f.field("when", when, doc);
     let doc = "Maximum number of events. Default: 10 million, 1 million for Python or 2 million for \
         programs, and few after an unexpected violation.";
@@ -119,6 +124,8 @@ options! {
 pub(crate) struct StatedStop {
     pub(crate) stop: StopConditions,
     pub(crate) default: StopConditions,
+    /// Whether `at` differs in meaning from the default, even if it has the same value.
+    pub(crate) needs_at: bool,
 }
 
 impl Serialize for StatedStop {
@@ -129,7 +136,7 @@ impl Serialize for StatedStop {
         let has_limit =
             events != default.events || events_after_violation != default.events_after_violation;
         let mut out = serializer.serialize_struct("Stop", 1)?;
-        out.optional("at", unless(default.at, at))?;
+        out.optional("at", (self.needs_at || at != default.at).then_some(at))?;
         out.optional("when", unless(default.when, when))?;
         out.optional("events", has_limit.then_some(events))?;
         out.optional("memory", unless(default.memory, memory).map(format_size))?;

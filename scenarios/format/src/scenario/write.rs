@@ -13,7 +13,7 @@ use crate::faults::chaos::ChaosSettings;
 use crate::faults::{FaultSpec, NamedFault};
 use crate::network::{NetworkSpec, Timing};
 use crate::scenario::environment::Environment;
-use crate::scenario::stop::{StatedStop, StopConditions};
+use crate::scenario::stop::StatedStop;
 use crate::scenario::{Scenario, TraceLevel};
 use crate::syntax::file::FileReference;
 use crate::syntax::resolved::RonValue;
@@ -145,7 +145,8 @@ impl Scenario {
             expect_violation,
             stop,
         } = environment;
-        let default = StopConditions::default_for(self.protocol.nodes);
+        let default = self.default_stop_in(environment);
+        let needs_at = self.spans.stop_at.is_some() && environment.has_open_end();
         let assertions = expect.iter().map(|it| match &it.condition {
             Some((condition, _)) => format!("{} where {condition}", it.text),
             None => it.text.clone(),
@@ -170,7 +171,8 @@ impl Scenario {
         file.optional("interleaving", interleaving.as_ref().map(Steps));
         file.list("expect", assertions);
         file.list("expect_violation", expect_violation);
-        file.optional("stop", unless(default, *stop).map(|stop| StatedStop { stop, default }));
+        let stated = StatedStop { stop: *stop, default, needs_at };
+        file.optional("stop", (needs_at || *stop != default).then_some(stated));
     }
 }
 

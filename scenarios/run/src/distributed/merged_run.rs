@@ -122,6 +122,7 @@ impl DistributedRun {
             samples: last.samples,
             real_time: RealTimeMetrics { snapshots, idle_snapshots, ..RealTimeMetrics::default() },
             last_repair: self.last_repair(scenario).map(|at| FaultRepair { at, fault: None }),
+            client_requests: self.client_requests(),
             blocked_client: self.parts.iter().filter_map(|it| it.blocked_client).max(),
             interleaving: engine::sim::InterleavingOutcome::default(),
             state_bytes: 0,
@@ -175,6 +176,14 @@ impl DistributedRun {
             Timing::Asynchronous => None,
         };
         repair.map(|it| it.moment.at).max(stabilized)
+    }
+
+    fn client_requests(&self) -> BTreeMap<usize, u64> {
+        let mut totals = BTreeMap::new();
+        for (job, requests) in self.parts.iter().flat_map(|part| &part.client_requests) {
+            *totals.entry(*job).or_default() += requests;
+        }
+        totals
     }
 
     /// Returns the upgrades of all nodes.

@@ -96,6 +96,8 @@ pub struct Run {
     /// The longest wait of a closed-loop client, if it was long enough to distort the metrics.
     #[doc(hidden)]
     pub blocked_client: Option<engine::sim::BlockedClient>,
+    /// The number of requests of each closed loop, by its position in the workload.
+    pub(crate) client_requests: BTreeMap<usize, u64>,
     /// The way in which the run followed its interleaving, if it has one.
     #[doc(hidden)]
     pub interleaving: engine::sim::InterleavingOutcome,
@@ -246,6 +248,7 @@ pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
         version_changes: outcome.version_changes,
         version_contacts: outcome.version_contacts,
         blocked_client: outcome.blocked_client,
+        client_requests: outcome.client_requests,
         interleaving: outcome.interleaving,
         state_bytes: outcome.state_bytes,
         fingerprint: outcome.fingerprint,

@@ -374,7 +374,7 @@ impl<'a> FaultPlanner<'a> {
         };
         let session_length = sampler(session_length);
         let downtime = sampler(downtime);
-        let horizon = self.scenario.horizon();
+        let horizon = self.scenario.planning_horizon();
         let draws = |cycle: u64| self.draws(Purpose::Fault, u64::from(node.0) | cycle << 32);
         // Enforce a minimum of 1 ns. Otherwise a distribution that always yields zero would loop
         // forever.

@@ -22,7 +22,7 @@ pub(crate) fn final_phase(scenario: &Scenario, setup: &mut Setup) -> Option<Plan
     let fault_ends = setup.faults.iter().filter_map(|it| last_change(it, stop));
     let schedule = RecoverySchedule {
         earliest: workload_ends.chain(fault_ends).max().unwrap_or(SimTime::ZERO),
-        latest: SimTime::ZERO.after(scenario.horizon()),
+        latest: SimTime::ZERO.after(scenario.planning_horizon()),
         waits: scenario.recovery_waits(),
     };
     let permanent = setup.faults.iter().filter(|it| is_permanent(it));

@@ -15,7 +15,7 @@ use registry::metrics::{
 
 use super::Note;
 use crate::judge::describe_delayers;
-use crate::plan::plan_faults;
+use crate::plan::{plan_faults, requests_after_stop};
 use crate::{AssertionStatus, Run, TooManyFaulty, Verdict, partition_layouts};
 
 impl Run {
@@ -77,6 +77,7 @@ fn collect(scenario: &Scenario, run: &Run) -> Vec<Note> {
     if scenario.workload.iter().any(|it| it.repeats_payload()) {
         notes.push(Note::EqualPayloads);
     }
+    notes.extend(cut_off_note(scenario, run));
     notes.extend(stop_note(scenario, run));
     notes.extend(run.late_failure().map(|at| Note::LateFailure { at_ns: at.as_nanos() }));
     if !scenario.protocol.nodes.is_reproducible() {
@@ -336,6 +337,19 @@ fn cost_notes(scenario: &Scenario, run: &Run) -> Vec<Note> {
     notes
 }
 
+fn cut_off_note(scenario: &Scenario, run: &Run) -> Option<Note> {
+    let stop_ns = scenario.stop.at.as_nanos();
+    // An interleaving issues requests regardless of their times.
+    if run.metrics.virtual_time_ns < stop_ns
+        || scenario.interleaving.is_some()
+        || scenario.has_default_end()
+    {
+        return None;
+    }
+    let (requests, is_exact) = requests_after_stop(scenario, &run.client_requests);
+    (requests > 0).then_some(Note::CutOffRequests { requests, is_exact, stop_ns })
+}
+
 fn stop_note(scenario: &Scenario, run: &Run) -> Option<Note> {
     let stop = scenario.stop;
     match run.stop_reason {
@@ -357,7 +371,7 @@ fn stop_note(scenario: &Scenario, run: &Run) -> Option<Note> {
                 name => run.time_series.is_final(scenario, name),
             };
             let affects_result = is_undecided || !scenario.measure.iter().all(is_final);
-            affects_result.then_some(Note::StillActive { stop_ns: stop.at.as_nanos() })
+            affects_result.then_some(Note::StillActive { stop_ns: run.metrics.virtual_time_ns })
         }
         StopReason::Events => {
             Some(Note::EventLimit { events: stop.events, repeated_step: run.repeated_step.clone() })

@@ -149,6 +149,13 @@ pub enum Note {
     )]
     StillActive { stop_ns: u64 },
     #[display(
+        "`stop.at` ({}) cut off {}{}",
+        SimDuration::from_nanos(*stop_ns),
+        if *is_exact { "" } else { "at least " },
+        pluralize(*requests, "request")
+    )]
+    CutOffRequests { requests: u64, is_exact: bool, stop_ns: u64 },
+    #[display(
         "the limit of {events} events was reached (raise it with `--set stop.events=..`){}",
         repeated_step.as_ref().map(|it| format!("; {it}")).unwrap_or_default()
     )]
@@ -308,6 +315,7 @@ impl Note {
                 | Note::TooManyFaulty { .. }
                 | Note::UngroupedNodes { .. }
                 | Note::DroppedRequests { .. }
+                | Note::CutOffRequests { .. }
                 | Note::IgnoredRequests { .. }
                 | Note::ExtendedDeadline { .. }
                 | Note::OmittedOperations { .. }
@@ -359,6 +367,7 @@ impl Note {
                 format!("{fault} has no group for some nodes, which can still reach every group")
             }
             Note::DroppedRequests { .. } => "nodes that were down dropped requests".into(),
+            Note::CutOffRequests { .. } => "`stop.at` cut off requests".into(),
             Note::IgnoredRequests { .. } => {
                 "nodes whose previous request was still open ignored requests".into()
             }
@@ -408,6 +417,7 @@ impl Note {
     const fn amount(&self) -> Option<u64> {
         match *self {
             Note::DroppedRequests { dropped: amount, .. }
+            | Note::CutOffRequests { requests: amount, .. }
             | Note::IgnoredRequests { ignored: amount, .. }
             | Note::OmittedOperations { operations: amount, .. }
             | Note::NoChannel { messages: amount, .. }

@@ -60,6 +60,15 @@ impl ClosedLoops {
         self.groups.get(&(node, job)).map(|it| it.issued)
     }
 
+    /// Returns the number of requests that the clients of each job have issued.
+    pub(super) fn requests_by_job(&self) -> BTreeMap<usize, u64> {
+        let mut requests = BTreeMap::new();
+        for ((_, job), clients) in &self.groups {
+            *requests.entry(u32::from(*job) as usize).or_default() += clients.issued;
+        }
+        requests
+    }
+
     /// Records a request of any job, because all requests of a node share its IDs.
     pub(super) fn on_request(&mut self, node: NodeId, job: JobIndex, now: SimTime) {
         let count = self.received.entry(node).or_default();

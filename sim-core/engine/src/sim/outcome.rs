@@ -471,6 +471,8 @@ pub struct SimOutcome {
     pub outages: Vec<Outage>,
     /// The longest wait of a closed-loop client, if it was long enough to distort the metrics.
     pub blocked_client: Option<BlockedClient>,
+    /// The number of requests of each closed loop, by the position of its job.
+    pub client_requests: BTreeMap<usize, u64>,
     /// The way in which the run followed its interleaving, if it has one.
     pub interleaving: super::InterleavingOutcome,
     /// The last measured size of all node states and the overlay, in bytes.

@@ -9,11 +9,11 @@ use std::collections::BTreeMap;
 
 use kernel::id::NodeId;
 use kernel::random::{LazyDrawKey, Purpose, Sampler};
-use kernel::time::SimDuration;
+use kernel::time::{SimDuration, SimTime};
 
 use super::ids::JobIndex;
 use super::index_vec::IndexVec;
-use super::setup::{Interarrival, Repeat};
+use super::setup::{Interarrival, Job, Repeat};
 
 /// The timing and the target nodes of a job.
 #[derive(Clone, Debug)]
@@ -29,6 +29,8 @@ pub(super) struct Workload {
     jobs: IndexVec<JobIndex, JobSchedule>,
     pub(super) seed: u64,
     key: LazyDrawKey,
+    /// The time at which a request was last due.
+    pub(super) last_request: SimTime,
     /// Number of requests issued or skipped so far, by job and node. Stored only for random or
     /// ramped intervals.
     request_counts: BTreeMap<(JobIndex, NodeId), u64>,
@@ -41,6 +43,7 @@ impl Workload {
             jobs: IndexVec::new(),
             seed,
             key: LazyDrawKey::new(seed, Purpose::Workload),
+            last_request: SimTime::ZERO,
             request_counts: BTreeMap::new(),
         }
     }
@@ -54,6 +57,7 @@ impl Workload {
     pub(super) fn reset(&mut self, seed: u64) {
         self.key = LazyDrawKey::new(seed, Purpose::Workload);
         self.seed = seed;
+        self.last_request = SimTime::ZERO;
         self.request_counts.clear();
     }
 
@@ -237,6 +241,46 @@ impl Workload {
         #[expect(clippy::cast_possible_truncation, reason = "only the low 32 bits are needed")]
         let lane = n as u32;
         distribution.sample(draws, lane)
+    }
+}
+
+impl<R> Job<R> {
+    /// Counts the requests of an open loop that are due after `end` in a run with this seed. Where
+    /// only sampling reveals their number, counts at most `limit` for each node. Also returns
+    /// whether the count is complete.
+    #[must_use]
+    pub fn requests_after(&self, end: SimTime, seed: u64, limit: u64) -> (u64, bool) {
+        let workload = Workload::new(seed);
+        let job = JobSchedule { at: self.at, repeat: self.repeat.clone(), nodes: Vec::new() };
+        let start_time = end.as_nanos().saturating_add(1);
+        let mut total: u64 = 0;
+        let mut is_complete = true;
+        for &node in &self.nodes {
+            let Some((first, mut at)) = workload.first_arrival(&job, node, start_time) else {
+                continue;
+            };
+            let count = match &job.repeat {
+                None => 1,
+                Some(repeat) if repeat.until == SimDuration::MAX => repeat.count - first,
+                Some(Repeat {
+                    interarrival: Interarrival::Period(period),
+                    ramp: None,
+                    until,
+                    count,
+                }) => (until.as_nanos() - at).div_ceil(period.as_nanos()).min(count - first),
+                Some(repeat) => {
+                    let mut n = first;
+                    while repeat.includes(n, at) && n - first < limit {
+                        n += 1;
+                        at = workload.next_arrival(&job, repeat, node, n, at);
+                    }
+                    is_complete &= !repeat.includes(n, at);
+                    n - first
+                }
+            };
+            total = total.saturating_add(count);
+        }
+        (total, is_complete)
     }
 }
 

@@ -75,6 +75,7 @@ pub(super) fn setup(nodes: u32) -> Setup {
         .sampler()
         .expect("a zero delay should be a valid distribution");
     setup.limits = Limits {
+        awaits_workload: false,
         max_time: SimDuration::from_nanos(u64::MAX / 2),
         stop_when_quiescent: false,
         max_events: u64::MAX,

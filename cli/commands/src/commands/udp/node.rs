@@ -111,9 +111,11 @@ pub fn node(
 ) -> Result<Exit, Error> {
     let (sources, mut planned) =
         plan::plan_node(out, registry, received, &args.file, &args.overrides)?;
-    if only_serves_input(&planned.scenario) {
-        planned.scenario.environment.stop.at = SERVING_TIME;
-    }
+    planned.scenario.environment.stop.at = if only_serves_input(&planned.scenario) {
+        SERVING_TIME
+    } else {
+        run::planned_stop(&planned.scenario)
+    };
     if !args.peers.exists() {
         return Err(Error::usage(format!(
             "{}: no such file; `--peers` takes a peer list, which `stormglass udp keygen DIR -n \

@@ -9,6 +9,7 @@ use clap::Args;
 use cluster::{
     NODES_MAX, RealRun, ScenarioFile, StopFlag, bind_addresses, multicast_group, simulate,
 };
+use engine::sim::Limits;
 use format::Scenario;
 use format::{Sources, Trust};
 use frontend::console::Console;
@@ -23,6 +24,7 @@ use frontend::run_report::{self, RunName, render_footer};
 use frontend::shell::{program_name, shell_join};
 use kernel::time::SimDuration;
 use registry::Registry;
+use run::planned_stop;
 use run::report::{Document, Note, Parts, RunReport};
 use run::storage::run_directory::RunDirectory;
 use run::{Run, Settlement, Verdict};
@@ -103,10 +105,9 @@ pub fn run(
             ));
             continue;
         }
-        let full_time = planned.scenario.stop.at;
-        if let Some(settlement) = Settlement::of(&planned.scenario) {
-            planned.scenario.environment.stop.at = settlement.end;
-        }
+        let full_time = planned_stop(&planned.scenario);
+        let settlement = Settlement::of(&planned.scenario);
+        planned.scenario.environment.stop.at = settlement.map_or(full_time, |early| early.end);
         let simulated = simulate(&planned.scenario);
         let duration = SimDuration::from_nanos(simulated.metrics.virtual_time_ns);
         if args.longest.is_none_or(|longest| duration <= longest) {
@@ -147,6 +148,9 @@ pub fn run(
         let duration = simulated.metrics.virtual_time_ns / 1_000_000_000;
         if duration >= LONG_RUN_SECONDS && name_width.is_none() {
             out.note(format_args!("this run takes about {duration} s"));
+        } else if duration > Limits::DEFAULT_TIME.as_nanos() / 1_000_000_000 {
+            let name = &planned.scenario.name;
+            progress.suspend(|| out.note(format_args!("{name} takes about {duration} s")));
         }
         let mut output = String::new();
         let udp_run = RunCommand { out, args, sources: &sources, stop, name_width };
