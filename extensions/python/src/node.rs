@@ -8,6 +8,7 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 
 use kernel::canonical::digest;
+use kernel::driver::Hooks;
 use kernel::either::Either;
 use kernel::env::Env;
 use kernel::prelude::*;
@@ -241,12 +242,15 @@ impl<P: Port> Protocol for Process<P> {
         Some(StateSummary { phase: phase.0, detail, items })
     }
 
-    fn waiting_tasks(&self) -> Vec<String> {
-        self.object.ask("tasks").and_then(|it| serde_json::from_str(&it).ok()).unwrap_or_default()
-    }
-
-    fn export_state(&self) -> Option<String> {
-        self.object.ask("attributes")
+    fn hooks() -> Hooks<Self> {
+        Hooks {
+            waiting_tasks: |process| {
+                let tasks = process.object.ask("tasks");
+                tasks.and_then(|json| serde_json::from_str(&json).ok()).unwrap_or_default()
+            },
+            export_state: |process| process.object.ask("attributes"),
+            ..Hooks::default()
+        }
     }
 }
 

@@ -28,7 +28,7 @@ use core::marker::PhantomData;
 
 use kernel::canonical::nominal_size;
 use kernel::driver::Adversary;
-use kernel::driver::SendQueues;
+use kernel::driver::{Hooks, SendQueues};
 use kernel::prelude::*;
 use macros::payload;
 
@@ -192,9 +192,12 @@ impl<M: Payload, Q: AtLeast<Reliable>> Protocol for FifoLink<M, Q> {
         }
     }
 
-    fn send_queues(&self) -> SendQueues {
-        let queues = self.outgoing.values().map(|it| SendQueues::one(it.queued.len(), self.window));
-        queues.fold(SendQueues::default(), SendQueues::and)
+    fn hooks() -> Hooks<Self> {
+        Hooks::with_send_queues(|link| {
+            let queues =
+                link.outgoing.values().map(|it| SendQueues::one(it.queued.len(), link.window));
+            queues.fold(SendQueues::default(), SendQueues::and)
+        })
     }
 }
 

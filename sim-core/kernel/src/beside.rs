@@ -34,6 +34,7 @@
 //! ```
 
 use super::disk::{Boot, DiskPair};
+use super::driver::Hooks;
 use super::either::Either;
 use super::invariant::{Invariant, LayerRef};
 use super::port::{Arrival, Guarantee, Link, Payload, Transmit};
@@ -84,8 +85,9 @@ where
         }
     }
 
-    fn lifecycle_timer() -> Option<Self::Timer> {
-        A::lifecycle_timer().map(Either::Left).or_else(|| B::lifecycle_timer().map(Either::Right))
+    fn hooks() -> Hooks<Self> {
+        let left = A::hooks().lifecycle_timer.map(Either::Left);
+        Hooks::with_lifecycle_timer(left.or(B::hooks().lifecycle_timer.map(Either::Right)))
     }
 
     fn is_tick(timer: Self::Timer) -> bool {

@@ -122,11 +122,11 @@ impl<P: Protocol> Describe for P {
     }
 
     fn tasks(&self) -> Vec<String> {
-        self.waiting_tasks()
+        (P::hooks().waiting_tasks)(self)
     }
 
     fn export(&self) -> Option<String> {
-        self.export_state()
+        (P::hooks().export_state)(self)
     }
 }
 
@@ -157,13 +157,13 @@ impl<'a> LayerRef<'a> {
         self.described.summary()
     }
 
-    /// Returns the layer's [`Protocol::waiting_tasks`].
+    /// Returns the layer's [waiting tasks](crate::driver::Hooks::waiting_tasks).
     #[must_use]
     pub fn waiting_tasks(&self) -> Vec<String> {
         self.described.tasks()
     }
 
-    /// Returns the layer's [`Protocol::export_state`].
+    /// Returns the layer's [exported state](crate::driver::Hooks::export_state).
     #[must_use]
     #[doc(hidden)] // For the adapters.
     pub fn export_state(&self) -> Option<String> {

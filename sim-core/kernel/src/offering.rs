@@ -4,6 +4,7 @@ use core::convert::identity;
 use core::fmt;
 use core::marker::PhantomData;
 
+use super::driver::Hooks;
 use super::invariant::{Invariant, LayerRef};
 use super::port::{Ind, Port, Req};
 use super::protocol::{Effect, Effects, Event, Protocol};
@@ -37,8 +38,8 @@ where
         }
     }
 
-    fn lifecycle_timer() -> Option<Self::Timer> {
-        L::lifecycle_timer()
+    fn hooks() -> Hooks<Self> {
+        Hooks::with_lifecycle_timer(L::hooks().lifecycle_timer)
     }
 
     fn is_tick(timer: Self::Timer) -> bool {

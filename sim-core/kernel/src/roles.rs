@@ -37,6 +37,7 @@ use core::convert::identity;
 use core::marker::PhantomData;
 
 use super::disk::DiskPair;
+use super::driver::Hooks;
 use super::either::Either;
 use super::invariant::{Invariant, LayerRef};
 use super::port::Port;
@@ -79,8 +80,9 @@ where
         }
     }
 
-    fn lifecycle_timer() -> Option<Self::Timer> {
-        A::lifecycle_timer().map(Either::Left).or_else(|| B::lifecycle_timer().map(Either::Right))
+    fn hooks() -> Hooks<Self> {
+        let left = A::hooks().lifecycle_timer.map(Either::Left);
+        Hooks::with_lifecycle_timer(left.or(B::hooks().lifecycle_timer.map(Either::Right)))
     }
 
     fn is_tick(timer: Self::Timer) -> bool {

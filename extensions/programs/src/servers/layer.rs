@@ -6,6 +6,7 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::rc::Rc;
 
+use kernel::driver::Hooks;
 use kernel::prelude::*;
 use macros::payload;
 
@@ -85,8 +86,8 @@ impl Protocol for Layer {
             .handle(event, fx);
     }
 
-    fn lifecycle_timer() -> Option<Self::Timer> {
-        Some(Timer::Tick)
+    fn hooks() -> Hooks<Self> {
+        Hooks::with_lifecycle_timer(Some(Timer::Tick))
     }
 
     fn is_tick(timer: Timer) -> bool {

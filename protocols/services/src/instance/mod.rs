@@ -5,6 +5,7 @@ mod telemetry;
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use kernel::driver::Hooks;
 
 use kernel::driver::Kills;
 use kernel::prelude::*;
@@ -64,8 +65,8 @@ impl Protocol for Instance {
         self.handle(event, fx);
     }
 
-    fn lifecycle_timer() -> Option<Timer> {
-        Some(Timer::Lifecycle)
+    fn hooks() -> Hooks<Self> {
+        Hooks::with_lifecycle_timer(Some(Timer::Lifecycle))
     }
 
     fn state_summary(&self) -> Option<StateSummary> {

@@ -13,6 +13,7 @@ mod twins;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::convert::identity;
+use kernel::driver::Hooks;
 
 use kernel::env::Env;
 use kernel::invariant::{Invariant, LayerRef};
@@ -94,8 +95,8 @@ where
         }
     }
 
-    fn lifecycle_timer() -> Option<Self::Timer> {
-        P::lifecycle_timer().map(TwinTimer::first)
+    fn hooks() -> Hooks<Self> {
+        Hooks::with_lifecycle_timer(P::hooks().lifecycle_timer.map(TwinTimer::first))
     }
 
     fn is_tick(timer: Self::Timer) -> bool {

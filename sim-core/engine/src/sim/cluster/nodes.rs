@@ -108,7 +108,7 @@ impl dyn Nodes + '_ {
         self.layers(node).iter().find_map(|it| it.layer.state_summary())
     }
 
-    /// Returns the [waiting tasks](kernel::protocol::Protocol::waiting_tasks) of a node's layers.
+    /// Returns the [waiting tasks](kernel::driver::Hooks::waiting_tasks) of a node's layers.
     pub fn waiting_tasks(&self, node: NodeId) -> Vec<String> {
         self.layers(node).iter().flat_map(|it| it.layer.waiting_tasks()).collect()
     }
@@ -197,7 +197,7 @@ impl<P: Node> Nodes for TypedNodes<'_, P> {
     }
 
     fn send_queues(&self, node: NodeId) -> SendQueues {
-        self.program(node).send_queues()
+        SendQueues::of(self.program(node))
     }
 
     fn roll_back_sends(&mut self, node: NodeId, count: u32) {
@@ -240,7 +240,7 @@ impl<P: Node> Nodes for TypedNodes<'_, P> {
 
     fn visit_state(&self, node: NodeId, visit: &mut dyn FnMut(&str, &dyn StatePart)) {
         let Process { program, disk, .. } = &self.processes[node.index()];
-        program.visit_parts(&mut |part| visit("", part));
+        (P::hooks().visit_parts)(program, &mut |part| visit("", part));
         if *disk != P::Disk::default() {
             visit("disk ", disk);
         }

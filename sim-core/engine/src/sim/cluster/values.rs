@@ -205,7 +205,7 @@ impl<P: Node> Values for TypedValues<P> {
     }
 
     fn create_lifecycle_timer(&mut self) -> Option<(TimerSlot, u64)> {
-        let timer = P::lifecycle_timer()?;
+        let timer = P::hooks().lifecycle_timer?;
         Some((self.timers.insert(timer), digest(&timer).hash))
     }
 

@@ -1,0 +1,60 @@
+//! The functions through which the engine and the adapters reach into a layer.
+
+use super::{SendQueues, StatePart};
+use crate::protocol::Protocol;
+
+/// A receiver of the parts of a node's state.
+pub type PartVisitor<'v> = dyn FnMut(&dyn StatePart) + 'v;
+
+/// The hooks of the layer `P`. Only links, adapters and composite layers change the defaults.
+#[derive(Debug)]
+pub struct Hooks<P: Protocol> {
+    /// The timer that the driver fires when the application is killed or may restart. Only a
+    /// protocol that supports `Kill` needs one. See [`Kills`](super::Kills).
+    pub lifecycle_timer: Option<P::Timer>,
+    /// Describes the place at which each task waits, such as `node.py:12 in write`. The report of a
+    /// liveness violation lists them.
+    pub waiting_tasks: fn(&P) -> Vec<String>,
+    /// Returns a copy of the state for a test in another language, in the encoding of that
+    /// language's adapter.
+    pub export_state: fn(&P) -> Option<String>,
+    /// Passes each part of the state that can change on its own. A stack has one part for each
+    /// layer.
+    pub visit_parts: fn(&P, &mut PartVisitor<'_>),
+    /// Returns the outgoing messages that the layer holds.
+    pub send_queues: fn(&P) -> SendQueues,
+}
+
+impl<P: Protocol> Default for Hooks<P> {
+    fn default() -> Self {
+        Hooks {
+            lifecycle_timer: None,
+            waiting_tasks: |_| Vec::new(),
+            export_state: |_| None,
+            visit_parts: |layer, visit| visit(layer),
+            send_queues: |_| SendQueues::default(),
+        }
+    }
+}
+
+impl<P: Protocol> Hooks<P> {
+    /// Returns the default hooks with a lifecycle timer.
+    #[must_use]
+    pub fn with_lifecycle_timer(lifecycle_timer: Option<P::Timer>) -> Self {
+        Hooks { lifecycle_timer, ..Hooks::default() }
+    }
+
+    /// Returns the default hooks for a layer that holds outgoing messages.
+    #[must_use]
+    pub fn with_send_queues(send_queues: fn(&P) -> SendQueues) -> Self {
+        Hooks { send_queues, ..Hooks::default() }
+    }
+}
+
+impl SendQueues {
+    /// Returns the outgoing messages that a layer holds.
+    #[must_use]
+    pub fn of<P: Protocol>(layer: &P) -> SendQueues {
+        (P::hooks().send_queues)(layer)
+    }
+}
