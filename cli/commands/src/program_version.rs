@@ -2,6 +2,7 @@
 //! different versions are never combined.
 
 use std::collections::BTreeSet;
+use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
@@ -15,10 +16,12 @@ use crate::build_id::{build_id, checksum_and_length};
 /// changes.
 const SOURCE_EXTENSIONS: &str = "beam cfg cjs class clj conf dll erl ex exs go ini jar java js lua \
     mjs php pl pm py rb sh so toml ts wasm yaml yml";
+/// The extensions of data, which counts only if the program mentions the file's name.
+const DATA_EXTENSIONS: &str = "csv edn env json properties ron tsv xml";
 /// The number of levels below a program's directory that can hold its modules.
 const MODULE_DEPTH: usize = 4;
-/// The size in bytes above which a file is not searched for the commands of a shell script.
-const SCRIPT_SIZE_MAX: u64 = 64 << 10;
+/// The size in bytes above which a file is not searched for the names of other files.
+const TEXT_SIZE_MAX: u64 = 1 << 20;
 
 /// The separator before the checksum of the named files in a [`Programs::version`].
 const NAMED_FILES: char = '+';
@@ -46,8 +49,9 @@ impl Programs {
 
     /// Returns the build of Stormglass, followed by checksums of the programs as they are now.
     ///
-    /// The first checksum covers the code that a program may use: installed executables, and the
-    /// source files around it. The second covers the files that its command line names.
+    /// The first checksum covers what a program may use: installed executables, the source files
+    /// around it, and the data that it mentions. The second covers the files that its command line
+    /// names, and the source files that those mention, directly or indirectly.
     pub fn version(&self, out: Console) -> String {
         let build = build_id(out);
         if self.is_empty() {
@@ -56,25 +60,77 @@ impl Programs {
         let mut surrounding = crc32fast::Hasher::new();
         let mut named = crc32fast::Hasher::new();
         for program in &self.0 {
-            let directory = Path::new(".").join(&program.directory);
-            let mut modules = BTreeSet::from([directory.clone()]);
-            for word in words(program, &directory) {
-                let file = directory.join(&word);
-                let is_code = is_source(&file) || which::which(&file).is_ok();
-                if is_code && Path::new(&word).is_relative() {
-                    add_file(&mut named, &file);
-                    modules.extend(file.parent().map(Path::to_owned));
-                } else if is_code {
-                    add_file(&mut surrounding, &file);
-                } else if let Ok(installed) = which::which(&word) {
-                    add_file(&mut surrounding, &installed);
-                }
-            }
-            for file in modules.iter().flat_map(|directory| source_files(directory)) {
-                add_file(&mut surrounding, &file);
-            }
+            let files = ProgramFiles::of(program);
+            files.surrounding.iter().for_each(|file| add_file(&mut surrounding, file));
+            files.named.iter().for_each(|file| add_file(&mut named, file));
         }
         format!("{build}-{:08x}{NAMED_FILES}{:08x}", surrounding.finalize(), named.finalize())
+    }
+}
+
+/// The files of one program, in a fixed order.
+#[derive(Default)]
+struct ProgramFiles {
+    named: Vec<PathBuf>,
+    surrounding: Vec<PathBuf>,
+}
+
+impl ProgramFiles {
+    fn of(program: &ExternalProgram) -> ProgramFiles {
+        let directory = Path::new(".").join(&program.directory);
+        let project = dunce::canonicalize(&directory).unwrap_or_else(|_| directory.clone());
+        let mut files = ProgramFiles::default();
+        let mut modules = BTreeSet::from([directory.clone()]);
+        for word in words(program, &directory) {
+            let file = directory.join(&word);
+            let is_own = Path::new(&word).is_relative() || file.starts_with(&project);
+            let is_executable = which::which(&file).is_ok();
+            if has_extension(&file, SOURCE_EXTENSIONS) || is_executable && is_own {
+                modules.extend(file.parent().map(Path::to_owned));
+                files.named.push(file);
+            } else if is_executable || has_extension(&file, DATA_EXTENSIONS) {
+                files.surrounding.push(file);
+            } else {
+                files.surrounding.extend(which::which(&word));
+            }
+        }
+        files.add_modules(modules.iter().flat_map(|directory| files_below(directory)).collect());
+        files
+    }
+
+    /// Adds the files around the program, according to whether its code mentions them.
+    fn add_modules(&mut self, mut candidates: Vec<PathBuf>) {
+        let mut next = 0;
+        while let Some(file) = self.named.get(next) {
+            next += 1;
+            let text = read_text(file).unwrap_or_default();
+            let words = text.split(|c: char| !c.is_alphanumeric() && !"_-".contains(c));
+            let words = BTreeSet::from_iter(words);
+            let is_data = |file: &mut PathBuf| {
+                let name = file.file_name().and_then(OsStr::to_str).unwrap_or_default();
+                has_extension(file, DATA_EXTENSIONS) && text.contains(name)
+            };
+            self.surrounding.extend(candidates.extract_if(.., is_data));
+            let is_module = |file: &mut PathBuf| {
+                has_extension(file, SOURCE_EXTENSIONS) && is_mentioned(file, &words)
+            };
+            self.named.extend(candidates.extract_if(.., is_module));
+        }
+        candidates.retain(|file| has_extension(file, SOURCE_EXTENSIONS));
+        self.surrounding.append(&mut candidates);
+    }
+}
+
+/// Returns whether code with these words may load a file. A package has the name of its directory.
+fn is_mentioned(file: &Path, words: &BTreeSet<&str>) -> bool {
+    let is_word = |name: Option<&OsStr>| {
+        name.and_then(OsStr::to_str).is_some_and(|name| words.contains(name))
+    };
+    let stem = file.file_stem();
+    if stem.is_some_and(|stem| ["__init__", "index"].iter().any(|name| stem == *name)) {
+        is_word(file.parent().and_then(Path::file_name))
+    } else {
+        is_word(stem)
     }
 }
 
@@ -99,30 +155,37 @@ fn words(program: &ExternalProgram, directory: &Path) -> BTreeSet<String> {
     words
 }
 
+fn read_text(path: &Path) -> Option<String> {
+    fs::metadata(path).ok().filter(|file| file.is_file() && file.len() <= TEXT_SIZE_MAX)?;
+    fs::read_to_string(path).ok()
+}
+
 fn read_shell_script(path: &Path) -> Option<String> {
-    fs::metadata(path).ok().filter(|file| file.is_file() && file.len() <= SCRIPT_SIZE_MAX)?;
-    let text = fs::read_to_string(path).ok()?;
+    let text = read_text(path)?;
     let has_shebang =
         text.lines().next().is_some_and(|it| it.starts_with("#!") && it.ends_with("sh"));
     (has_shebang || path.extension().is_some_and(|extension| extension == "sh")).then_some(text)
 }
 
-fn is_source(path: &Path) -> bool {
+fn has_extension(path: &Path, extensions: &str) -> bool {
     let extension = path.extension().unwrap_or_default();
-    SOURCE_EXTENSIONS.split(' ').any(|known| extension == known) && path.is_file()
+    extensions.split(' ').any(|known| extension == known) && path.is_file()
 }
 
-/// Returns the source files below a directory in a fixed order, without caches and environments.
-fn source_files(directory: &Path) -> impl Iterator<Item = PathBuf> {
+/// Returns the source and data files below a directory, without caches and environments.
+fn files_below(directory: &Path) -> impl Iterator<Item = PathBuf> {
     let is_visible = |entry: &DirEntry| {
         let is_hidden = entry.file_name().as_encoded_bytes().starts_with(b".");
         let has_marker = |marker: &str| entry.path().join(marker).exists();
         let is_generated = || ["CACHEDIR.TAG", "pyvenv.cfg"].into_iter().any(has_marker);
         entry.depth() == 0 || !(is_hidden || entry.file_type().is_dir() && is_generated())
     };
-    let entries = WalkDir::new(directory).max_depth(MODULE_DEPTH).sort_by_file_name();
+    let entries =
+        WalkDir::new(directory).follow_links(true).max_depth(MODULE_DEPTH).sort_by_file_name();
     let entries = entries.into_iter().filter_entry(is_visible).flatten();
-    entries.map(DirEntry::into_path).filter(|path| is_source(path))
+    entries.map(DirEntry::into_path).filter(|path| {
+        has_extension(path, SOURCE_EXTENSIONS) || has_extension(path, DATA_EXTENSIONS)
+    })
 }
 
 fn add_file(hasher: &mut crc32fast::Hasher, path: &Path) {

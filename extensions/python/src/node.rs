@@ -20,7 +20,7 @@ use macros::payload;
 use serde::{Deserialize, Serialize};
 
 use crate::channel::Failure;
-use crate::host::Callbacks;
+use crate::host::{Callbacks, Unattended};
 use crate::marshal::{Reader, Writer, invalid};
 use crate::message::Message;
 use crate::name::Name;
@@ -84,6 +84,15 @@ pub struct Storage(BTreeMap<Value, Value>);
 /// An atomic update of some keys. A key without a value is deleted.
 #[payload(Display)]
 pub struct Update(Vec<(Value, Option<Value>)>);
+
+impl Storage {
+    fn write(&self, writer: &mut Writer) {
+        writer.tuple(self.0.len());
+        for (key, value) in &self.0 {
+            writer.tuple(2).value(key).value(value);
+        }
+    }
+}
 
 impl Disk for Storage {
     type Write = Update;
@@ -249,12 +258,22 @@ impl<P: Port> Protocol for Process<P> {
                 tasks.and_then(|json| serde_json::from_str(&json).ok()).unwrap_or_default()
             },
             export_state: |process| process.object.ask("attributes"),
+            decodes: Process::decodes,
             ..Hooks::default()
         }
     }
 }
 
 impl<P: Port> Process<P> {
+    /// Rebuilds all values of a disk in a new instance, which runs no handler.
+    fn decodes(&self, disk: &Storage, node: NodeId, nodes: u32) -> bool {
+        let mut writer = Writer::named("decode", 6);
+        writer.integer(node.0).integer(nodes).integers(&self.settings.group_sizes);
+        writer.none().integer(0);
+        disk.write(&mut writer);
+        self.settings.new_object().step(writer.finish(), [0; 2], nodes, &mut Unattended).is_ok()
+    }
+
     fn handle(&mut self, event: Vec<u8>, fx: &mut impl Effects<Self>) -> Result<(), Failure> {
         let env = fx.env();
         let clocks = [env.now.as_nanos(), env.monotonic.as_nanos()];
@@ -322,10 +341,8 @@ fn boot_event(settings: &PythonSettings, boot: &Boot<Storage>, env: &Env) -> Vec
         let neighbors = (0..overlay.degree(*me)).map(|it| overlay.neighbor(*me, it).0);
         writer.integers(&Vec::from_iter(neighbors));
     }
-    writer.integer(boot.incarnation).tuple(boot.disk.0.len());
-    for (key, value) in &boot.disk.0 {
-        writer.tuple(2).value(key).value(value);
-    }
+    writer.integer(boot.incarnation);
+    boot.disk.write(&mut writer);
     writer.fields(&settings.attributes).finish()
 }
 

@@ -249,6 +249,8 @@ class Host:
 
 
 _EVENTS: dict[str, Callable[..., None]] = {
+    # Unpacking this event has already rebuilt the values of its disk.
+    "decode": lambda *_: None,
     "message": Runtime.on_message,
     "timer": Runtime.on_timer,
     "request": Runtime.on_request,

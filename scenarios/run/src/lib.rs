@@ -12,6 +12,7 @@ mod distributed;
 mod excerpt;
 mod execute;
 pub mod explanation;
+mod interrupt;
 mod jepsen;
 mod judge;
 mod limitations;
@@ -57,6 +58,7 @@ pub use execute::{
     FaultClass, Interruption, ProtocolPanic, TimeSeries, is_simulating, real_time_runner,
     real_time_trace_limit, record_panic_location, unchecked_runner,
 };
+pub use interrupt::{current_interrupt, interruptible};
 pub use jepsen::{jepsen_history, record_history};
 pub use judge::{
     AssertionResult, AssertionStatus, Doubt, Objection, Run, RunDivergence, TooManyFaulty, Verdict,

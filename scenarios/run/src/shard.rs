@@ -217,9 +217,9 @@ impl BatchScheduler {
                 .transpose()
         };
         let task = number(self.index_variable, &text)?;
-        let mut first = variable(self.first_task_variable)?.unwrap_or(self.default_first_task);
-        let mut step = variable(self.step_variable)?.unwrap_or(1).max(1);
-        let mut reported_count = match self.task_count {
+        let first = variable(self.first_task_variable)?.unwrap_or(self.default_first_task);
+        let step = variable(self.step_variable)?.unwrap_or(1).max(1);
+        let reported_count = match self.task_count {
             TaskCount::Count(name) => variable(Some(name))?,
             TaskCount::Last(name) => {
                 variable(Some(name))?.map(|last| last.saturating_sub(first) / step + 1)
@@ -227,12 +227,13 @@ impl BatchScheduler {
             TaskCount::Unknown => None,
         };
         // An array with fewer tasks than shards repeats some tasks of an earlier one. Its variables
-        // describe only those, so the task's number is that of its shard.
-        let is_partial = reported_count.zip(shards).is_some_and(|(tasks, shards)| tasks < shards);
-        if self.first_task_variable.is_some() && is_partial {
-            first = first.min(self.default_first_task);
-            step = 1;
-            reported_count = None;
+        // describe only those, so the shard must follow from the task's number alone.
+        if let Some((tasks, shards)) = reported_count.zip(shards)
+            && self.first_task_variable.is_some()
+            && (tasks < shards || tasks == shards && step == 1)
+        {
+            let remainder = task.checked_rem(shards).filter(|remainder| *remainder > 0);
+            return Shard::new(remainder.unwrap_or(shards), shards).map(Some);
         }
         let Some(count) = reported_count.or(shards) else {
             return Err(format!(
@@ -297,7 +298,7 @@ mod tests {
         let table: [Case<'_>; 12] = [
             (&[("STORMGLASS_SHARD", "3/8")], None, "3/8"),
             (&slurm, None, "3/8"),
-            (&slurm, Some(8), "3/8"),
+            (&slurm, Some(8), "4/8"),
             (&stepped, None, "3/4"),
             (&[("HQ_TASK_ID", "3")], Some(8), "3/8"),
             (&[("JOB_COMPLETION_INDEX", "0")], Some(8), "1/8"),
@@ -316,8 +317,11 @@ mod tests {
     #[test]
     fn resubmitted_tasks_run_their_own_shards() {
         const SHARDS: u32 = 8;
-        for subset in 1_u32..1 << SHARDS {
-            let tasks = Vec::from_iter((1..=SHARDS).filter(|task| subset >> (task - 1) & 1 == 1));
+        for (base, subset) in
+            (0..2).flat_map(|base| (1_u32..1 << SHARDS).map(move |set| (base, set)))
+        {
+            let offsets = (0..SHARDS).filter(|offset| subset >> offset & 1 == 1);
+            let tasks = Vec::from_iter(offsets.map(|offset| base + offset));
             // Slurm reports the distance of the first two tasks as the step.
             let step = tasks.get(1).map_or(1, |second| second - tasks[0]).to_string();
             let first = tasks[0].to_string();
@@ -331,7 +335,7 @@ mod tests {
                 ];
                 assert_eq!(
                     detect_shard(&slurm, Some(SHARDS)),
-                    Ok(format!("{task}/8")),
+                    Ok(format!("{}/8", if task == "0" { "8" } else { &task })),
                     "{slurm:?}"
                 );
             }

@@ -6,7 +6,7 @@ use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use format::{Scenario, Sources};
 use registry::RegistryEntry;
 use run::pool::run_in_order;
-use run::{Replications, Run};
+use run::{Replications, Run, current_interrupt, interruptible};
 
 use super::plan::{Plan, PlannedRun};
 use super::row::RunRow;
@@ -36,6 +36,7 @@ pub fn execute(
     }
     let budget = &budget;
     let scenarios = &ScenarioCache::default();
+    let is_interrupted = current_interrupt().unwrap_or(|| false);
     let worker = || {
         // The runs of a point differ only in their seed, so reuse the resolved scenario and the
         // engine.
@@ -63,7 +64,8 @@ pub fn execute(
                         scenarios.get(planned, || plan.scenario(sources, planned, registry))?,
                     ),
                 };
-                let row = budget.run_within(shares, &mut replications).map(|run| {
+                let run = || budget.run_within(shares, &mut replications);
+                let row = interruptible(is_interrupted, run).map(|run| {
                     RunRow::from_run(planned, replications.scenario(), &run, plan.theory(planned))
                 });
                 // A job without a reservation keeps at most one share.

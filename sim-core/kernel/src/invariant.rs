@@ -114,6 +114,7 @@ trait Describe: core::fmt::Debug {
     fn summary(&self) -> Option<StateSummary>;
     fn tasks(&self) -> Vec<String>;
     fn export(&self) -> Option<String>;
+    fn decodes(&self, disk: &dyn Any, node: NodeId, nodes: u32) -> bool;
 }
 
 impl<P: Protocol> Describe for P {
@@ -127,6 +128,10 @@ impl<P: Protocol> Describe for P {
 
     fn export(&self) -> Option<String> {
         (P::hooks().export_state)(self)
+    }
+
+    fn decodes(&self, disk: &dyn Any, node: NodeId, nodes: u32) -> bool {
+        disk.downcast_ref().is_some_and(|disk| (P::hooks().decodes)(self, disk, node, nodes))
     }
 }
 
@@ -168,6 +173,13 @@ impl<'a> LayerRef<'a> {
     #[doc(hidden)] // For the adapters.
     pub fn export_state(&self) -> Option<String> {
         self.described.export()
+    }
+
+    /// Returns whether the layer [can read its disk](crate::driver::Hooks::decodes).
+    #[must_use]
+    #[doc(hidden)] // For the engine.
+    pub fn decodes(&self, node: NodeId, nodes: u32) -> bool {
+        self.described.decodes(self.disk, node, nodes)
     }
 }
 

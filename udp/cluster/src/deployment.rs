@@ -184,7 +184,7 @@ impl Deployment<'_> {
         })?;
         let mut decodes = |state: &BootState| {
             let instance = InstanceConfig::all_nodes(self.scenario.nodes, 0);
-            run::unchecked_runner(self.scenario, instance).load_disk(state)
+            run::unchecked_runner(self.scenario, instance).decodes(state)
         };
         let mut store =
             Store::open(&self.state_path, &identity, &nodes, self.open_mode, &mut decodes)?;

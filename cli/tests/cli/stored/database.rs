@@ -23,6 +23,12 @@ fn assert_refused(project: &Project, arguments: &str, expected: &str) {
     assert!(before == database(), "{arguments} has changed the database");
 }
 
+fn start_fresh(project: &Project, scenario: &str) {
+    fs::remove_dir_all(project.0.join("node")).expect("the directory should exist");
+    let node = "udp node --peers peers.ron --id 0 -o node --fresh --set stop.at=1ms";
+    crate::common::run_combined(&project.0, &Vec::from_iter(node.split(' ').chain([scenario])));
+}
+
 #[test]
 fn any_settings_keep_the_log() {
     let release = extract("8ed3540d");
@@ -37,9 +43,14 @@ fn any_settings_keep_the_log() {
         );
         project.run_node(&arguments, "", r#""command":"b""#);
     }
-    assert_refused(&project, "raft.ron --set links=Logged", "found `Reliable`, expected `Logged`");
     project.write("other.ron", OTHER_PROTOCOL);
     assert_refused(&project, "other.ron", "found `Raft`, expected `EagerMulticast`");
+    // This release did not record the links, so other ones must not lock out the original ones.
+    project.run_node("raft.ron --start-time 5h --set links=Logged", "", r#""command":"b""#);
+    project.run_node("raft.ron --start-time 6h", "", r#""command":"b""#);
+
+    start_fresh(&project, "raft.ron");
+    assert_refused(&project, "raft.ron --set links=Logged", "found `FairLoss`, expected `Logged`");
 }
 
 #[test]
@@ -68,12 +79,19 @@ fn python_database_belongs_to_its_class() {
     let release = extract("8ed3540d");
     let project = Project(release.path().join("udp-node-python"));
     project.run_node("counter.ron --start-time 1h", "Get\n", "count=2");
-    project.write("moved.py", &project.read("counter.py"));
     project.run_node(
-        "counter.ron --start-time 2h --set protocol.node=moved.py",
+        "counter.ron --start-time 2h --set protocol.node=./counter.py",
         "Get\n",
         "count=2",
     );
+    fs::create_dir(project.0.join("renamed")).expect("the directory should be new");
+    project.write("renamed/counter.py", &project.read("counter.py").replace("Role", "Part"));
+    let renamed = "counter.ron --set protocol.node=renamed/counter.py";
+    assert_refused(&project, renamed, "cannot decode the stored state of n0");
+
+    start_fresh(&project, "counter.ron");
+    project.write("moved.py", &project.read("counter.py"));
+    project.run_node("counter.ron --start-time 3h --set protocol.node=moved.py", "Get\n", "count=");
     project.replace("counter.py", "class Counter", "class Register");
     assert_refused(&project, "counter.ron", "found `Python(Counter)`, expected `Python(Register)`");
 }

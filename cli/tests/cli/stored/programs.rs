@@ -21,6 +21,8 @@ fn project(directory: &tempfile::TempDir, command: &str) -> Project {
     fs::create_dir(project.0.join("lib")).expect("the directory should be new");
     project.write("lib/tuning.py", "ANSWER = []\n");
     project.write("node.py", NODE);
+    project.write("unrelated.py", "");
+    project.write("settings.json", "{}");
     project.write("start.sh", "exec python3 node.py\n");
     project.write(
         "set.ron",
@@ -39,7 +41,14 @@ fn edited_program_is_not_resumed_or_merged() {
     }
     let script = r#"program: "python3", args: ["node.py"]"#;
     let wrapper = r#"program: "sh", args: ["start.sh"]"#;
-    for (command, file) in [(script, "node.py"), (script, "lib/tuning.py"), (wrapper, "node.py")] {
+    let configured = r#"program: "python3", args: ["node.py", "settings.json"]"#;
+    for (command, file, is_named) in [
+        (script, "node.py", true),
+        (script, "lib/tuning.py", true),
+        (script, "unrelated.py", false),
+        (wrapper, "node.py", true),
+        (configured, "settings.json", false),
+    ] {
         let directory = temp_dir();
         let project = project(&directory, command);
         let edit = || project.write(file, &(project.read(file) + "# edited\n"));
@@ -51,7 +60,7 @@ fn edited_program_is_not_resumed_or_merged() {
         edit();
         project.run(0, &format!("{sweep} --shard 2/2"));
         project.prints(2, "merge sweeps", "different builds");
-        project.run(if file == "node.py" { 2 } else { 0 }, "merge sweeps --mixed-builds");
+        project.run(if is_named { 2 } else { 0 }, "merge sweeps --mixed-builds");
         edit();
         assert!(!project.run(0, sweep).contains("reused"));
     }

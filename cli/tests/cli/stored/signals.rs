@@ -67,6 +67,12 @@ fn long_commands_keep_their_results() {
             &["out.xml", "check-1-of-2.json"],
         ),
         ("sweep failing.ron -j1 --seeds 100000", "part-", &["part-1-of-1.jsonl"]),
+        ("sweep long.ron -j1 --seeds 2", "part-", &["part-1-of-1.jsonl"]),
+        (
+            "check failing.ron long.ron -j1 --shard 1/2 --seeds 1 --junit out.xml",
+            "agreement.ron",
+            &["out.xml", "check-1-of-2.json"],
+        ),
         ("trace long.ron", "trace.part", &[]),
     ];
     parallel_map(&commands, |(line, sign, results)| {

@@ -41,6 +41,24 @@ fn later_formats_are_refused_and_left_unchanged() {
 }
 
 #[test]
+fn a_repetition_does_not_replace_a_later_format() {
+    let release = extract("8ed3540d");
+    let project = Project(release.path().join("run-directory"));
+    for (line, directory, name, schema) in [
+        ("run hello.ron", "new/hello/s0-", "result.json", "run/"),
+        ("check hello.ron --seeds 2 --shard 1/2", "new/check-", "check-1-of-2.json", "check/"),
+    ] {
+        let line = format!("{line} --set protocol=EagerMulticast --runs-dir new");
+        project.run(0, &line);
+        let file = format!("{}/{name}", project.find(directory));
+        project.replace(&file, &format!("stormglass.{schema}1"), &format!("stormglass.{schema}37"));
+        let stored = project.read(&file);
+        project.prints(74, &line, "format version 37");
+        assert_eq!(project.read(&file), stored);
+    }
+}
+
+#[test]
 fn mismatches_name_a_change_of_the_model() {
     let release = extract("b44f8624");
     let specimen = |kind: &str| Project(release.path().join(kind));

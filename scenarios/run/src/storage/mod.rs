@@ -10,5 +10,5 @@ mod unfinished;
 
 pub use files::relocate;
 pub use output::{OutputFile, OutputPath};
-pub use result_file::{StoredReport, check_schema};
+pub use result_file::{StoredReport, check_schema, is_unreadable_format};
 pub use unfinished::{Unfinished, remove_unfinished};

@@ -122,6 +122,26 @@ pub fn check_schema(kind: &'static str, found: &str, current: &str) -> io::Resul
     }
 }
 
+/// Returns whether an error means that a file has a later format, and must not be replaced.
+#[must_use]
+pub fn is_unreadable_format(error: &io::Error) -> bool {
+    error.get_ref().is_some_and(|cause| cause.is::<UnreadableFormat>())
+}
+
+/// Fails if a run directory has a result of a later format.
+pub(super) fn check_replaceable(directory: &Path) -> io::Result<()> {
+    #[derive(Deserialize)]
+    struct Stored {
+        schema: String,
+    }
+    let path = directory.join(RESULT);
+    let stored = fs::read(&path).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
+    match stored.map(|Stored { schema }| check_schema("result", &schema, SCHEMA)) {
+        Some(Err(error)) if is_unreadable_format(&error) => Err(error_with_path(&path, &error)),
+        _ => Ok(()),
+    }
+}
+
 fn model_version_of_trace(directory: &Path) -> Option<u32> {
     let reader = TraceReader::new(File::open(directory.join(TRACE)).ok()?).ok()?;
     Some(reader.header().model_version)

@@ -77,7 +77,9 @@ impl RunDirectory {
         hasher.write_word(u64::from(MODEL_VERSION));
         let hash = format!("{:016x}", hasher.finish());
         let id = format!("{}/s{}-{}", scenario.name, scenario.seed, &hash[..6]);
-        Ok(RunDirectory { root: root.to_owned(), path: OutputPath::named(root).join(&id), id })
+        let path = OutputPath::named(root).join(&id);
+        super::result_file::check_replaceable(&path)?;
+        Ok(RunDirectory { root: root.to_owned(), path, id })
     }
 
     /// Creates the directory for a run over UDP. It is private, because it holds decrypted

@@ -48,7 +48,10 @@ impl Unfinished {
     }
 
     /// Keeps the file under the name `target`, which it replaces atomically.
-    pub(super) fn rename(mut self, target: &Path) -> io::Result<()> {
+    ///
+    /// # Errors
+    /// Fails if the file cannot be renamed, and then removes it.
+    pub fn rename(mut self, target: &Path) -> io::Result<()> {
         // Another thread can use the old name as soon as it is free.
         let mut paths = lock();
         let result = self.path.iter().try_for_each(|path| fs::rename(path, target));

@@ -1,6 +1,7 @@
 //! The functions through which the engine and the adapters reach into a layer.
 
 use super::{SendQueues, StatePart};
+use crate::id::NodeId;
 use crate::protocol::Protocol;
 
 /// A receiver of the parts of a node's state.
@@ -18,6 +19,9 @@ pub struct Hooks<P: Protocol> {
     /// Returns a copy of the state for a test in another language, in the encoding of that
     /// language's adapter.
     pub export_state: fn(&P) -> Option<String>,
+    /// Returns whether a layer that has not booted can read all values on the disk of a node, given
+    /// the node and the size of its cluster. An adapter may decode them only on demand.
+    pub decodes: fn(&P, &P::Disk, NodeId, u32) -> bool,
     /// Passes each part of the state that can change on its own. A stack has one part for each
     /// layer.
     pub visit_parts: fn(&P, &mut PartVisitor<'_>),
@@ -31,6 +35,7 @@ impl<P: Protocol> Default for Hooks<P> {
             lifecycle_timer: None,
             waiting_tasks: |_| Vec::new(),
             export_state: |_| None,
+            decodes: |_, _, _, _| true,
             visit_parts: |layer, visit| visit(layer),
             send_queues: |_| SendQueues::default(),
         }

@@ -322,10 +322,8 @@ impl Store {
             Ok(())
         })?;
         let metadata_by_node = load_metadata(&database, owner)?;
-        // This commit also completes one that a crash has left between its two transactions.
-        let change = begin_durable_write(&database)?;
-        owner.write(&mut change.open_table(META)?)?;
-        change.commit()?;
+        // A crash may have occurred between the two transactions of a commit, so repeat the second,
+        // empty one.
         commit_empty(&database)?;
         Ok(Store::from_database(path, database, metadata_by_node))
     }

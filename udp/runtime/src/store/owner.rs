@@ -13,7 +13,8 @@ const FORMAT: u32 = 1;
 
 /// The key of the format version, the cluster, the protocol's settings and the nodes.
 const OWNER: &str = "owner";
-/// The key of the protocol and the links. A file of an earlier release lacks it.
+/// The key of the protocol and the links. A file of an earlier release lacks it, and never gets it,
+/// because a start with the wrong links would then lock out the right ones.
 const STACK: &str = "stack";
 
 type OwnerRecord = (u32, String, String, Vec<NodeId>);
@@ -93,11 +94,15 @@ impl Owner {
     }
 }
 
-/// Returns the part of a protocol's text that identifies it: its name, or for Python the file of its
-/// class. The name of a hosted protocol has no settings.
+/// Returns the part of a protocol's text that identifies it: its name, or for Python the name of its
+/// class's file. The name of a hosted protocol has no settings.
 fn protocol_in(settings: &str) -> &str {
     match settings.split_once('(') {
-        Some(("Python", rest)) => rest.split('"').nth(1).unwrap_or(settings),
+        Some(("Python", rest)) => {
+            let path = rest.split('"').nth(1).unwrap_or(settings);
+            let file = path.rsplit(['/', '\\']).next().unwrap_or(path);
+            file.split(':').next().unwrap_or(file)
+        }
         Some((name, _)) if name.chars().all(char::is_alphanumeric) => name,
         _ => settings,
     }

@@ -202,15 +202,14 @@ impl ScenarioCheck<'_> {
             ..ScenarioResult::default()
         };
         result.search.name = self.planned_run.scenario.name.clone();
-        if interrupt::is_requested() {
-            result.search.gap = Some(Gap::Interrupted);
-        } else {
-            match self.plan() {
-                Ok(plan) => self.search(out, plan, budget, &mut result),
-                Err(error) => {
-                    result.error = Some(error.message.clone());
-                    result.error_exit = out.report(error);
-                }
+        let plan = || run::interruptible(interrupt::is_requested, || self.plan());
+        let plan = (!interrupt::is_requested()).then(plan);
+        match plan.filter(|_| !interrupt::is_requested()) {
+            None => result.search.gap = Some(Gap::Interrupted),
+            Some(Ok(plan)) => self.search(out, plan, budget, &mut result),
+            Some(Err(error)) => {
+                result.error = Some(error.message.clone());
+                result.error_exit = out.report(error);
             }
         }
         result.summarize();

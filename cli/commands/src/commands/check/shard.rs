@@ -8,6 +8,7 @@ use frontend::console::Console;
 use frontend::error::Error;
 use frontend::plan::PlannedRun;
 use run::Shard;
+use run::storage::is_unreadable_format;
 
 use super::args::CheckArgs;
 use crate::saved::search::{SCHEMA, SearchResults};
@@ -38,6 +39,11 @@ pub(super) fn save_shard(
     let dir = results.directory(runs_dir);
     let path = dir.join(format!("check-{}-of-{}.json", shard.index, shard.count));
     let earlier = fs::read(&path).and_then(|bytes| SearchResults::parse(&bytes));
+    if let Err(error) = &earlier
+        && is_unreadable_format(error)
+    {
+        return Err(Error::io(format!("{}: {error}", path.display())));
+    }
     if earlier.is_ok_and(|earlier| is_more_complete(&earlier, results)) {
         out.note(format_args!("note: kept the complete results in {}", path.display()));
         return Ok(());

@@ -21,6 +21,7 @@ use frontend::{interrupt, plan};
 use registry::Registry;
 use run::Shard;
 use run::storage::OutputPath;
+use run::storage::Unfinished;
 use sweep::{BuildSelection, CompletedRuns, MergedSweep, Plan, RunRow, ShardFile};
 use viz::results::{PASSED, Results, comparisons};
 
@@ -313,10 +314,13 @@ impl<'a> Sweep<'a> {
         // A program can read files that no hash covers, so its sweep is only resumed.
         let is_finished =
             selected_indices.iter().all(|it| completed.current_build.contains(id(it)));
+        let mut path = self.shard_path(selected_indices);
+        let mut repetition = None;
         if is_finished && !self.programs.is_empty() {
-            drop(shard_file);
-            self.remove_results(selected_indices)?;
-            shard_file = self.open_shard_file(selected_indices)?.0;
+            // The earlier results stay until the repetition is complete.
+            path = self.dir.join(format!("repetition.{}.part", std::process::id()));
+            repetition = Some(Unfinished::adopt(&path));
+            shard_file = ShardFile::open(&path, &self.plan, &self.build).map_err(shard_error)?.0;
             completed = CompletedRuns::default();
         }
         let is_missing = |index: &usize| !completed.current_build.contains(id(index));
@@ -332,11 +336,15 @@ impl<'a> Sweep<'a> {
         let rows = self.execute(&mut shard_file, &pending_indices);
         drop(shard_file);
         if !have_same_named_files(&self.programs.version(self.out), &self.build) {
-            self.shard_path(selected_indices).remove_file().map_err(Error::io)?;
+            path.remove_file().map_err(Error::io)?;
             let message = "the nodes' program changed during the sweep; repeat the command";
             return Err(Error::new(Exit::Inconclusive, message));
         }
         let rows = rows?;
+        if let Some(repetition) = repetition {
+            self.remove_results(selected_indices)?;
+            repetition.rename(&self.shard_path(selected_indices)).map_err(Error::io)?;
+        }
         // If this process has just executed every run, use the rows in memory instead of reading
         // the shard files. Parsing a row takes as long as a short run.
         let merged = if rows.len() == self.plan.runs.len() {
@@ -484,8 +492,8 @@ impl<'a> Sweep<'a> {
         let mut rows = Vec::new();
         let mut failure = None;
         let mut on_row = |row: RunRow| {
-            // The signal may also have ended the processes of this run's nodes.
-            if interrupt::is_requested() && !self.programs.is_empty() {
+            // The signal may have cut this run short.
+            if interrupt::is_requested() {
                 return ControlFlow::Break(());
             }
             let has_passed = row.json("verdict") == Some("\"pass\"");
@@ -499,19 +507,12 @@ impl<'a> Sweep<'a> {
                 return ControlFlow::Break(());
             }
             rows.push(row);
-            if interrupt::is_requested() {
-                return ControlFlow::Break(());
-            }
             ControlFlow::Continue(())
         };
-        let result = sweep::execute(
-            &self.sources,
-            &self.plan,
-            self.registry.entries(),
-            pending_indices,
-            jobs,
-            &mut on_row,
-        );
+        let entries = self.registry.entries();
+        let result = run::interruptible(interrupt::is_requested, || {
+            sweep::execute(&self.sources, &self.plan, entries, pending_indices, jobs, &mut on_row)
+        });
         progress.finish();
         let sync_result = shard_file.sync();
         result.map_err(|error| Error::unlabeled(Exit::Usage, error))?;
