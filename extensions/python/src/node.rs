@@ -8,11 +8,11 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 
 use kernel::canonical::digest;
-use kernel::driver::Hooks;
 use kernel::either::Either;
 use kernel::env::Env;
 use kernel::prelude::*;
 use kernel::property::Ignored;
+use kernel::protocol::Hooks;
 use kernel::protocol::StateSummary;
 use kernel::protocol_spec::Terminal;
 use kernel::summary::summarize_into;

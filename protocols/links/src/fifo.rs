@@ -28,8 +28,9 @@ use core::marker::PhantomData;
 
 use kernel::canonical::nominal_size;
 use kernel::driver::Adversary;
-use kernel::driver::{Hooks, SendQueues};
+use kernel::driver::SendQueues;
 use kernel::prelude::*;
+use kernel::protocol::Hooks;
 use macros::payload;
 
 use super::arq::{MESSAGE_BYTES_MAX, TOO_LARGE};

@@ -130,7 +130,7 @@ struct HighestTtl {
 /// The flooding layer of one node.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Flooding<M, Q> {
-    ttl: Ttl,
+    pub(super) ttl: Ttl,
     ids: MsgIdGenerator,
     neighbor_ids: MsgIdGenerator,
     seen: SeenSet<SequenceKey>,

@@ -65,6 +65,11 @@ impl RoutingLayer {
     pub(super) const fn is_flooding(&self) -> bool {
         self.flooding.is_some()
     }
+
+    /// Returns the hop limit, if the layer floods.
+    pub(super) fn ttl(&self) -> Option<Ttl> {
+        self.flooding.as_ref().map(|flooding| flooding.ttl)
+    }
 }
 
 impl Protocol for RoutingLayer {

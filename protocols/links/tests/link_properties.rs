@@ -321,14 +321,14 @@ impl<Q: Guarantees> Harness<Q> {
     }
 
     /// Returns the result for a run that ended at `at`, with a bound of 10 ms.
-    fn result_at(&mut self, at: u64, is_quiescent: bool) -> &'static str {
+    fn result_at(&mut self, at: u64, is_idle: bool) -> &'static str {
         if self.is_violated {
             return "violated";
         }
         let end = RunEnd {
             at: ms(at),
             complete: true,
-            idle_since: is_quiescent.then_some(ms(at)),
+            idle_since: is_idle.then_some(ms(at)),
             inactive_since: None,
         };
         match self.property.finish(&end) {

@@ -94,7 +94,7 @@ impl<Q: Guarantees> CrashFixture<Q> {
     }
 
     /// Delivers messages in LIFO order, and fires timers whenever no message is in flight.
-    fn run_until_quiescent(&mut self) {
+    fn run_until_idle(&mut self) {
         for _ in 0..1_000 {
             self.now += 1;
             if let Some((to, arrival)) = self.in_flight.pop() {
@@ -186,10 +186,10 @@ fn violations_per_crash_point<Q: Guarantees>(config: LinkConfig) -> Vec<Vec<&'st
     for crash_after in 0.. {
         let mut fixture = CrashFixture::<Q>::new(config, crash_after);
         (0..4).for_each(|msg| fixture.send(msg));
-        fixture.run_until_quiescent();
+        fixture.run_until_idle();
         let first_phase_count = fixture.delivered.len();
         (4..6).for_each(|msg| fixture.send(msg));
-        fixture.run_until_quiescent();
+        fixture.run_until_idle();
         if fixture.incarnations == 1 {
             break; // The run ended before the crash point.
         }

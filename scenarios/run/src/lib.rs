@@ -12,7 +12,6 @@ mod distributed;
 mod excerpt;
 mod execute;
 pub mod explanation;
-mod interrupt;
 mod jepsen;
 mod judge;
 mod limitations;
@@ -46,10 +45,13 @@ use policy::Policy;
 pub use diagnose::Trials;
 pub use diagnose::most_varied_field;
 pub use diagnose::{diagnose, is_slow_to_diagnose, locate_divergence};
-pub use distributed::{DistributedRun, Merger, PartId, RealFault, apply_suspension};
+pub use distributed::{
+    DistributedRun, Merger, PartId, RealFault, apply_stalled_links, apply_suspension,
+};
 pub use excerpt::excerpt;
 pub use execute::cluster::keys_from_seed;
 pub use execute::cluster::may_duplicate;
+pub use execute::interrupt::{current_interrupt, interruptible};
 pub use execute::{
     CheckSelection, Extent, FaultSelection, LiveRun, Unexplored, Variation, Weakening,
     explore_engine,
@@ -58,7 +60,6 @@ pub use execute::{
     FaultClass, Interruption, ProtocolPanic, TimeSeries, is_simulating, real_time_runner,
     real_time_trace_limit, record_panic_location, unchecked_runner,
 };
-pub use interrupt::{current_interrupt, interruptible};
 pub use jepsen::{jepsen_history, record_history};
 pub use judge::{
     AssertionResult, AssertionStatus, Doubt, Objection, Run, RunDivergence, TooManyFaulty, Verdict,

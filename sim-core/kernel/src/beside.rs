@@ -34,11 +34,10 @@
 //! ```
 
 use super::disk::{Boot, DiskPair};
-use super::driver::Hooks;
 use super::either::Either;
 use super::invariant::{Invariant, LayerRef};
 use super::port::{Arrival, Guarantee, Link, Payload, Transmit};
-use super::protocol::{Effect, Effects, Event, Protocol};
+use super::protocol::{Effect, Effects, Event, Hooks, Protocol};
 use super::roles::EitherPort;
 
 /// Two protocols that run side by side on one node. Created by [`Protocol::beside`].

@@ -162,20 +162,20 @@ impl<'a> LayerRef<'a> {
         self.described.summary()
     }
 
-    /// Returns the layer's [waiting tasks](crate::driver::Hooks::waiting_tasks).
+    /// Returns the layer's [waiting tasks](crate::protocol::Hooks::waiting_tasks).
     #[must_use]
     pub fn waiting_tasks(&self) -> Vec<String> {
         self.described.tasks()
     }
 
-    /// Returns the layer's [exported state](crate::driver::Hooks::export_state).
+    /// Returns the layer's [exported state](crate::protocol::Hooks::export_state).
     #[must_use]
     #[doc(hidden)] // For the adapters.
     pub fn export_state(&self) -> Option<String> {
         self.described.export()
     }
 
-    /// Returns whether the layer [can read its disk](crate::driver::Hooks::decodes).
+    /// Returns whether the layer [can read its disk](crate::protocol::Hooks::decodes).
     #[must_use]
     #[doc(hidden)] // For the engine.
     pub fn decodes(&self, node: NodeId, nodes: u32) -> bool {

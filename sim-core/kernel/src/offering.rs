@@ -4,10 +4,9 @@ use core::convert::identity;
 use core::fmt;
 use core::marker::PhantomData;
 
-use super::driver::Hooks;
 use super::invariant::{Invariant, LayerRef};
 use super::port::{Ind, Port, Req};
-use super::protocol::{Effect, Effects, Event, Protocol};
+use super::protocol::{Effect, Effects, Event, Hooks, Protocol};
 
 /// The protocol `L` with the port `P`, which has the same requests and indications as the port of
 /// `L`. Created by [`Protocol::offering`].

@@ -37,11 +37,10 @@ use core::convert::identity;
 use core::marker::PhantomData;
 
 use super::disk::DiskPair;
-use super::driver::Hooks;
 use super::either::Either;
 use super::invariant::{Invariant, LayerRef};
 use super::port::Port;
-use super::protocol::{Effect, Effects, Event, Protocol};
+use super::protocol::{Effect, Effects, Event, Hooks, Protocol};
 
 /// The union of two ports. A node offers this port if it runs one of two roles, or if it runs two
 /// protocols [side by side](super::beside).

@@ -111,7 +111,7 @@ const ELECTED: SimDuration = SimDuration::from_secs(1);
 fn with_leader(nodes: u32, commands: u32) -> Setup {
     let mut setup = setup(nodes, ms(1, 10));
     setup.limits.max_time = ELECTED.saturating_add(SimDuration::from_millis(u64::from(commands)));
-    setup.limits.stop_when_quiescent = false;
+    setup.limits.stop_when_idle = false;
     let slow = |node| Fault {
         number: FaultNumber(0),
         target: Target::Node(node),

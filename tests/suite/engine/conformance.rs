@@ -288,7 +288,7 @@ fn budgets_stop_nonterminating_run() {
     let all = Limits {
         awaits_workload: false,
         max_time: SimDuration::from_millis(9),
-        stop_when_quiescent: true,
+        stop_when_idle: true,
         max_events: 1_000_000,
         max_memory: 1 << 30,
         horizon: SimDuration::ZERO,

@@ -1,5 +1,7 @@
 //! The links below a protocol are part of its environment. See `docs/models.md`.
 
+use std::fmt::Debug;
+
 use builtin::builtin_registry;
 use engine::sim::StopReason;
 use format::{Overrides, Sources, read};
@@ -90,7 +92,7 @@ fn random_fault(rng: &mut ChaCha8Rng, node: u32) -> String {
     ];
     let start = pick(rng, &starts);
     let end = pick(rng, &["", "", ", for: 900ms"]);
-    match rng.random_range(0..9) {
+    match rng.random_range(0..11) {
         0 => format!("Isolate(node: {node}, at: {at}ms{end})"),
         1 => format!("OneWay(from: {node}, to: {}, at: 5ms{end})", (node + 1) % 4),
         2 => format!("Pause(node: {node}, {start}, for: 700ms)"),
@@ -99,8 +101,80 @@ fn random_fault(rng: &mut ChaCha8Rng, node: u32) -> String {
             "Omission(node: {node}, send: 1, receive: {}, {start}{end})",
             pick(rng, &[0, 1])
         ),
+        5 => format!("Degrade(from: {node}, loss: 1, {start}{end})"),
+        6 => format!("OneWay(from: {node}, to: All, at: {at}ms), {}", random_fault(rng, node)),
         _ => format!("Crash(node: {node}, {start}{end})"),
     }
+}
+
+/// Returns a fault that permanently drops everything on some channels, and the network's settings.
+fn random_cut(rng: &mut ChaCha8Rng) -> (String, String) {
+    let from = rng.random_range(0..4);
+    let to = pick(rng, &["All".to_owned(), ((from + 1) % 4).to_string()]);
+    let at = pick(rng, &[0, 2, 150, 400]);
+    match rng.random_range(0..6) {
+        0 => (format!("Omission(node: {from}, send: 1, at: {at}ms)"), String::new()),
+        1 => (format!("Degrade(from: {from}, to: {to}, loss: 1, at: {at}ms)"), String::new()),
+        2 => (String::new(), format!("between: [(from: {from}, to: {to}, loss: 1)]")),
+        3 => (format!("Isolate({from}, at: {at}ms)"), String::new()),
+        _ => (format!("OneWay(from: {from}, to: {to}, at: {at}ms)"), String::new()),
+    }
+}
+
+/// A protocol that ends by itself becomes idle behind any permanent cut, and misses nothing by it.
+fn a_permanent_cut_keeps_no_system_active(cases: u64) {
+    for seed in 0..cases {
+        let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+        let (cut, between) = random_cut(rng);
+        let node = rng.random_range(0..4);
+        let others = [
+            String::new(),
+            String::new(),
+            format!("Slow(node: {node}, processing: 2ms)"),
+            format!("Crash(node: {node}, at: {}ms, for: 1ms)", rng.random_range(1..3_000)),
+            format!(r#"Crash(node: {node}, when: Mark("link_duplicate_dropped", 9), for: 1ms)"#),
+        ];
+        let faults = [cut, pick(rng, &others)].into_iter().filter(|fault| !fault.is_empty());
+        let fields = format!(
+            r#"seed: {seed}, nodes: 4, protocol: {}, links: {}, {} faults: [{}],
+            network: (latency: Uniform(1ms, {}ms), loss: {}, {between}),
+            workload: [(at: 1ms, every: 30ms, count: {}, {} {MULTICAST})]"#,
+            pick(rng, &PROTOCOLS),
+            pick(
+                rng,
+                &[
+                    "Reliable",
+                    "Fifo",
+                    "Logged",
+                    "Authenticated",
+                    "Tcp",
+                    "Reliable(congestion: true)"
+                ]
+            ),
+            pick(rng, &["", "", "topology: Ring, routing: Flooding,"]),
+            Vec::from_iter(faults).join(", "),
+            pick(rng, &[3, 80, 500]),
+            pick(rng, &[0.0, 0.1]),
+            pick(rng, &[1, 2, 7]),
+            pick(rng, &["", "", r#"size: "4000B","#, r#"size: "20000B","#]),
+        );
+        let idle = simulate(&format!(
+            r#"{fields}, stop: (at: 900s), expect: ["eventually quiescent within 800s"]"#
+        ));
+        assert_eq!(idle.verdict, Verdict::Pass, "{fields}");
+        let end = idle.metrics.virtual_time_ns / 1_000_000;
+        let endless =
+            simulate(&format!("{fields}, stop: (at: {}ms, when: Never)", 2 * end + 5_000));
+        assert_eq!(behavior(idle), behavior(endless), "{fields}");
+    }
+}
+
+in_both_tiers!(a_permanent_cut_keeps_no_system_active, 40, 2_000);
+
+/// Returns what the protocol has done in a run.
+fn behavior(run: Run) -> impl Debug + PartialEq {
+    let counters = run.metrics.counters;
+    (counters.sends, counters.indications, counters.recoveries, run.crashed)
 }
 
 /// The reference is the same run with `when: Never`, which simulates every retransmission.
@@ -131,10 +205,6 @@ fn the_protocol_does_nothing_after_an_idle_end(cases: u64) {
         assert!(idle.panicked.is_none(), "{fields}");
         if idle.has_stalled_links {
             stalled += 1;
-            let behavior = |run: Run| {
-                let counters = run.metrics.counters;
-                (counters.sends, counters.indications, counters.recoveries, run.crashed)
-            };
             let endless = simulate(&format!("{fields}, stop: (at: 16s, when: Never)"));
             assert_eq!(behavior(idle), behavior(endless), "{fields}");
         }
@@ -151,6 +221,8 @@ fn retransmission_to_an_unreachable_node_is_not_activity() {
         ("", crash),
         ("", "Isolate(2, at: 0s)"),
         ("", "Omission(node: 2, receive: 1)"),
+        ("", "OneWay(from: All, to: 2, at: 0s)"),
+        ("topology: Ring, routing: Flooding,", "Isolate(2, at: 0s)"),
         ("links: Tcp,", crash),
         ("topology: Ring, routing: Flooding,", crash),
         (r#"network: (latency: 300ms, uplink: "1Mbit/s", downlink: "1Mbit/s"),"#, crash),

@@ -16,7 +16,7 @@ fn record(fields: &str) -> run::Run {
 #[test]
 fn retransmissions_have_the_payload_of_the_original() {
     let run = record(
-        r#"network: (loss: 1), stop: (at: "2s"), workload: [(every: "1ms", count: 2, node: 0, do: Multicast("x"))]"#,
+        r#"network: (loss: 1), stop: (at: "2s", when: Never), workload: [(every: "1ms", count: 2, node: 0, do: Multicast("x"))]"#,
     );
     let trace = run.trace.unwrap();
     let sent = trace.events.iter().filter_map(|event| match event.kind {

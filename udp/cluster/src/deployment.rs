@@ -240,8 +240,7 @@ impl Deployment<'_> {
             .with_recording(recording)
             .reporting_stalls();
         let loop_outcome = event_loop.run(&boot_states, listener)?;
-        let outcome =
-            finish(runner.as_mut(), (loop_outcome.stop_reason, loop_outcome.quiescent_since));
+        let outcome = finish(runner.as_mut(), (loop_outcome.stop_reason, loop_outcome.idle_since));
         let panicked = loop_outcome.panic.as_ref().map(|cause| {
             let at = Moment { at: outcome.end_time, event: outcome.events.saturating_sub(1) };
             ProtocolPanic::from_payload(cause.as_ref(), at)

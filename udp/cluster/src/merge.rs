@@ -338,6 +338,6 @@ fn combine_ends(ends: Vec<RecordedEnd>) -> RecordedEnd {
     }
     let idle_since = ends.iter().map(|(_, idle_since)| *idle_since).collect::<Option<Vec<_>>>();
     let idle_since = idle_since.and_then(|idle_since| idle_since.into_iter().max());
-    let is_quiescent = !ends.is_empty() && ends.iter().all(|(it, _)| *it == StopReason::Quiescent);
-    (if is_quiescent { StopReason::Quiescent } else { StopReason::Time }, idle_since)
+    let is_idle = !ends.is_empty() && ends.iter().all(|(it, _)| *it == StopReason::Quiescent);
+    (if is_idle { StopReason::Quiescent } else { StopReason::Time }, idle_since)
 }

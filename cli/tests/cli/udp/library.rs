@@ -57,7 +57,7 @@ pub struct UntimedScenario {
     duration_ns: u64,
     /// Whether the simulated run ends because nothing is left to do. A real run can then take as
     /// long as it needs.
-    is_quiescent: bool,
+    is_idle: bool,
     /// Whether a node receives a message in the simulated run, with time to spare for delays.
     communicates: bool,
     /// Whether every real run decides some assertion. A run that is cut short may leave all
@@ -98,10 +98,10 @@ impl UntimedScenario {
             simulated = run(&scenario, RunOptions::default());
         }
         let duration_ns = simulated.metrics.virtual_time_ns.min(DURATION_MAX_NS);
-        let is_quiescent =
+        let is_idle =
             simulated.stop_reason == StopReason::Quiescent && duration_ns < DURATION_MAX_NS;
         let mut received = simulated.metrics.counters.received;
-        if !is_quiescent {
+        if !is_idle {
             scenario.environment.stop.at =
                 SimDuration::from_nanos(duration_ns.saturating_sub(SLACK_NS));
             received = run(&scenario, RunOptions::default()).metrics.counters.received;
@@ -121,8 +121,7 @@ impl UntimedScenario {
             if scenario.protocol.entry.invariants.contains(&property) {
                 invariants.push(text);
             } else {
-                is_conclusive |=
-                    is_quiescent || matches!(assertion.kind, AssertionKind::Always { .. });
+                is_conclusive |= is_idle || matches!(assertion.kind, AssertionKind::Always { .. });
                 assertions.push(text);
             }
         }
@@ -132,7 +131,7 @@ impl UntimedScenario {
             protocol: entry.info.name,
             nodes: scenario.nodes,
             duration_ns,
-            is_quiescent,
+            is_idle,
             communicates: received > 0,
             is_conclusive,
             omits_faults,
@@ -177,7 +176,7 @@ impl UntimedScenario {
         if self.omits_faults {
             arguments.extend(["--set", "faults=[]"]);
         }
-        let stop = if self.is_quiescent {
+        let stop = if self.is_idle {
             r#"stop=(at: "1h", when: Quiescent)"#.to_owned()
         } else {
             format!(r#"stop.at="{}ns""#, self.duration_ns)
@@ -190,10 +189,10 @@ impl UntimedScenario {
         let properties = run["properties"].as_array().expect("the run has a list");
         assert_eq!(properties.len(), assertions.len(), "{context}");
         let is_pending = properties.iter().any(|it| it["verdict"] == "pending");
-        assert!(!(is_pending && self.is_quiescent), "{context}");
+        assert!(!(is_pending && self.is_idle), "{context}");
         // A single process skips any stall above 100 ms, so a message arrives on every host.
         // Separate processes need not overlap in time.
-        let is_timely = self.is_quiescent || !options.contains(&"--processes");
+        let is_timely = self.is_idle || !options.contains(&"--processes");
         let progress = if is_timely { "received" } else { "messages" };
         let made_progress = run["metrics"][progress].as_u64() > Some(0);
         assert!(made_progress || !self.communicates, "{context}");
@@ -252,7 +251,7 @@ pub fn one_scenario_per_protocol() -> &'static [UntimedScenario] {
         scenarios.retain(|it| it.communicates);
         // Prefer the shortest quiescent run. A run that is cut short checks more if it is longer.
         scenarios.sort_by_key(|it| {
-            let quiescent_ns = if it.is_quiescent { it.duration_ns } else { u64::MAX };
+            let quiescent_ns = if it.is_idle { it.duration_ns } else { u64::MAX };
             (it.protocol, !it.is_conclusive, quiescent_ns, Reverse(it.duration_ns))
         });
         scenarios.dedup_by_key(|it| it.protocol);

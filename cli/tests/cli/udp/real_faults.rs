@@ -317,3 +317,20 @@ fn the_outputs_of_an_interrupted_commit_count_only_if_it_completed() {
         assert_eq!(run["metrics"]["indications"], expected, "{cut}, {durable}: {run}");
     }
 }
+
+#[test]
+fn duplicates_that_cannot_be_acknowledged_never_violate_quiescent() {
+    let scenario = r#"Scenario(
+        name: "faults", nodes: 3, protocol: EagerMulticast, stop: (at: "3s"),
+        workload: [(at: "1ms", node: 0, do: Multicast("hello"))],
+        faults: [OneWay(from: 1, to: 0, at: "0s")],
+        expect: ["eventually quiescent within 2s"],
+    )"#;
+    let workspace = workspace(scenario, 3);
+    let result = |options: &[&str]| {
+        let output = workspace.run(&[&["udp", "run", "faults.ron"], options].concat());
+        output.code
+    };
+    assert_eq!(result(&[]), Some(0));
+    assert_eq!(result(&["--processes"]), Some(3));
+}

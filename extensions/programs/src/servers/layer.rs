@@ -6,8 +6,8 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::rc::Rc;
 
-use kernel::driver::Hooks;
 use kernel::prelude::*;
+use kernel::protocol::Hooks;
 use macros::payload;
 
 use super::ServersSettings;

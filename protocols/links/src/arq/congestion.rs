@@ -80,6 +80,11 @@ impl CongestionState {
         (self.cwnd as usize).saturating_sub(in_flight)
     }
 
+    /// Returns the size to which a timeout reduces the window.
+    pub(super) const fn window_after_timeout(&self) -> usize {
+        self.min_cwnd as usize
+    }
+
     /// Handles an ack for a message that was last transmitted at `sent_at`. The window grows only
     /// if it has limited the sender, because an underused window gives no information about the
     /// network's capacity (RFC 9002, section 7.8).

@@ -54,6 +54,11 @@ impl<T> PeerMap<T> {
         }
     }
 
+    pub(super) fn get(&self, node: NodeId) -> Option<&T> {
+        let block = &self.0[self.search(node).ok()?];
+        block.values.get(block.search(node).ok()?)
+    }
+
     pub(super) fn get_mut(&mut self, node: NodeId) -> Option<&mut T> {
         let index = self.search(node).ok()?;
         let block = &mut self.0[index];

@@ -147,6 +147,15 @@ impl ReceiverState {
         self.classify(from, id, base, false)
     }
 
+    /// Returns whether a message is a duplicate, or comes from a replaced incarnation.
+    pub(super) fn would_drop(&self, from: NodeId, incarnation: u32, seq: u64) -> bool {
+        self.0.get(from).is_some_and(|peer| {
+            incarnation < peer.incarnation
+                || incarnation == peer.incarnation
+                    && peer.window.status(seq) == SeqStatus::Duplicate
+        })
+    }
+
     #[inline]
     fn classify(
         &mut self,

@@ -268,6 +268,13 @@ impl Reassembly {
         Some(Vec::from_iter(parts.into_values()).concat())
     }
 
+    /// Returns whether a segment is stored.
+    pub(super) fn contains<M>(&self, incarnation: u32, segment: &Segment<M>) -> bool {
+        let parts = self.messages.get(&(segment.seq, segment.count));
+        incarnation == self.incarnation
+            && parts.is_some_and(|parts| parts.contains_key(&segment.index))
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.messages.is_empty()
     }

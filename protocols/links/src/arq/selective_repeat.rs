@@ -212,6 +212,25 @@ impl<M: Payload> Arq<M> {
             && self.large.as_ref().is_none_or(|it| it.segments.awaited_peers().all(is_selected))
     }
 
+    /// See [`kernel::driver::LinkState::repeats_only_duplicates`].
+    pub(crate) fn repeats_only_duplicates(
+        &self,
+        from: NodeId,
+        to: NodeId,
+        receiver: &Self,
+    ) -> bool {
+        let incarnation = self.endpoint.incarnation;
+        let has_message = |seq| receiver.receiver_state.would_drop(from, incarnation, seq);
+        let reassembly = receiver.large.as_ref().and_then(|large| large.incomplete.get(&from));
+        let has_segment = |segment: &Segment<M>| {
+            has_message(segment.seq)
+                || reassembly.is_some_and(|parts| parts.contains(incarnation, segment))
+        };
+        let mut segments = self.large.iter().flat_map(|large| large.segments.repeatable(to));
+        self.messages.repeatable(to).all(|(seq, _)| has_message(seq))
+            && segments.all(|(_, segment)| has_segment(segment))
+    }
+
     pub(crate) fn send_queues(&self) -> SendQueues {
         let capacity = u64::from(self.endpoint.config.max_backlog);
         let backlogs = self.messages.backlog_lens().map(|len| SendQueues::one(len, capacity));

@@ -6,6 +6,8 @@ use alloc::collections::VecDeque;
 
 use kernel::time::{LocalTime, SimDuration};
 
+use super::segment::MSS;
+
 /// The number of selectively acknowledged segments that proves a loss on a path without reordering.
 const DUPLICATE_THRESHOLD: u32 = 3;
 
@@ -165,6 +167,15 @@ impl Scoreboard {
         self.by_time.clear();
         self.deadline = None;
         (0..self.segments.len()).for_each(|index| self.mark_lost(index));
+    }
+
+    /// Returns the offsets of the segments that a timeout retransmits, with its window of one MSS.
+    pub(super) fn repeatable(&self) -> impl Iterator<Item = u64> {
+        let missing = self.segments.iter().filter(|segment| segment.status != Status::Delivered);
+        missing.scan(0, |bytes, segment| {
+            *bytes += segment.len;
+            (*bytes <= MSS).then_some(segment.seq)
+        })
     }
 
     /// Selects the last transmission as a tail loss probe (§7.3).

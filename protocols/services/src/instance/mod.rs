@@ -5,7 +5,7 @@ mod telemetry;
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use kernel::driver::Hooks;
+use kernel::protocol::Hooks;
 
 use kernel::driver::Kills;
 use kernel::prelude::*;

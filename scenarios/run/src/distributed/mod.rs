@@ -11,4 +11,4 @@ mod uncertainty;
 
 pub use merged_run::{DistributedRun, RealFault};
 pub use merger::{Merger, PartId};
-pub use uncertainty::apply_suspension;
+pub use uncertainty::{apply_stalled_links, apply_suspension};

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use engine::sim::PropertyVerdict;
 use format::{Assertion, AssertionKind, MetricExpr, Scenario, Threshold};
-use kernel::property::{CheckResult, RunEnd};
+use kernel::property::{CheckResult, Quiescence, RunEnd};
 use kernel::time::{SimDuration, SimTime};
 use registry::engine_builder::{EncodedObservation, MonitorConfig, NodeScope, RecordedObservation};
 use registry::metrics::{MetricKind, is_builtin, split_label};
@@ -180,6 +180,21 @@ pub fn apply_suspension(scenario: &Scenario, resumed_at: SimTime, run: &mut Run)
             && result.recovery_deadline.is_some_and(|it| it < resumed_at.after(within))
         {
             make_undecided(result, Doubt::Suspension);
+        }
+    }
+    update_verdict(scenario, run);
+}
+
+/// Makes a violated `quiescent` inconclusive if it holds in a simulation whose links are stalled. A
+/// separate process cannot see whether a peer that never responds already has its messages.
+pub fn apply_stalled_links(scenario: &Scenario, simulated: &Run, run: &mut Run) {
+    let mut checked = simulated.assertions.iter().filter(|it| it.subject == Quiescence::INFO.name);
+    if !simulated.has_stalled_links || checked.any(AssertionResult::is_violation) {
+        return;
+    }
+    for (_, _, result) in results(scenario, run) {
+        if result.subject == Quiescence::INFO.name && result.is_violation() {
+            make_undecided(result, Doubt::FutileRetransmissions);
         }
     }
     update_verdict(scenario, run);

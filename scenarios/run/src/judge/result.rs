@@ -118,6 +118,8 @@ pub enum Doubt {
     BlockedOutput,
     /// A process was stopped while the others were still running.
     Interrupted,
+    /// The activity may have been only retransmissions that a process cannot recognize as futile.
+    FutileRetransmissions,
 }
 
 impl fmt::Display for Doubt {
@@ -142,6 +144,9 @@ impl fmt::Display for Doubt {
             Doubt::BlockedOutput => f.write_str("the blocked output of a node may have caused it"),
             Doubt::Interrupted => {
                 f.write_str("a node may have been stopped before the system was idle")
+            }
+            Doubt::FutileRetransmissions => {
+                f.write_str("a process cannot know whether its retransmissions are futile")
             }
         }
     }

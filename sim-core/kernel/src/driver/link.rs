@@ -1,5 +1,6 @@
 //! The reports and queries through which a driver watches the link layer of a node.
 
+use core::any::Any;
 use core::fmt::Display;
 
 use serde::Serialize;
@@ -83,18 +84,26 @@ impl LinkMessage {
     }
 }
 
-/// The link at the bottom of a node. The engine inspects it to recognize retransmissions that can
-/// never arrive.
+/// The link at the bottom of a node. The engine inspects it to recognize futile retransmissions.
 pub trait LinkState {
     /// Returns whether the link's timer serves only to retransmit, without a limit, to peers that
     /// `is_selected` accepts.
     fn retransmits_only_to(&self, is_selected: &dyn Fn(NodeId) -> bool) -> bool;
 
-    /// Returns whether other nodes forward the link's frames.
-    fn is_flooding(&self) -> bool;
+    /// Returns whether the link of `to` already has everything that this link of `from` will
+    /// transmit to it as long as no acknowledgment arrives.
+    fn repeats_only_duplicates(&self, from: NodeId, to: NodeId, receiver: &dyn LinkState) -> bool;
 
-    /// Returns whether a retransmission can emit this mark, at any node.
-    fn marks_retransmissions_with(&self, mark: &str) -> bool;
+    /// Returns the state that the link of another node inspects.
+    fn endpoint(&self) -> Option<&dyn Any>;
+
+    /// Returns the number of hops over which other nodes forward the link's frames, or `None` if
+    /// they do not.
+    fn flooding_hops(&self) -> Option<u32>;
+
+    /// Returns whether a retransmission can emit this mark, at any node. `arrives` is whether the
+    /// retransmission reaches its destination.
+    fn marks_retransmissions_with(&self, mark: &str, arrives: bool) -> bool;
 }
 
 /// The outgoing messages that the links of a node hold.

@@ -2,13 +2,11 @@
 //! Byzantine behavior and hosts of third-party code. A protocol needs nothing from this module.
 
 mod adversary;
-mod hooks;
 mod host;
 mod link;
 mod state;
 
 pub use adversary::{Adversary, Twin};
-pub use hooks::{Hooks, PartVisitor};
 pub use host::{FileCorruption, HostEnv, Kills, ReadCounts};
 pub use link::{LinkEvent, LinkLog, LinkMessage, LinkReports, LinkState, SendQueues};
 pub use state::StatePart;

@@ -89,7 +89,7 @@ fn request_is_queued_during_disk_write() {
             Output::Indicated(node, eight),
         ]
     );
-    assert!(sim.is_quiescent());
+    assert!(sim.is_idle());
 }
 
 /// After a restart, the remaining time-triggered faults are still injected. Event-triggered faults

@@ -157,7 +157,7 @@ impl<O: Port> NodeHandle<O> {
         self.thread.as_ref().is_none_or(JoinHandle::is_finished)
     }
 
-    /// Stops the node once it is quiescent or the [`Host::drain_timeout`] timeout expires.
+    /// Stops the node once it is idle or the [`Host::drain_timeout`] timeout expires.
     ///
     /// # Errors
     /// If the node had already failed, returns that error. Returns [`HostError::Unsent`] if the

@@ -77,7 +77,7 @@ pub(super) fn setup(nodes: u32) -> Setup {
     setup.limits = Limits {
         awaits_workload: false,
         max_time: SimDuration::from_nanos(u64::MAX / 2),
-        stop_when_quiescent: false,
+        stop_when_idle: false,
         max_events: u64::MAX,
         max_memory: MEMORY_MAX,
         horizon: SimDuration::ZERO,

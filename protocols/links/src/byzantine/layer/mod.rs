@@ -13,7 +13,7 @@ mod twins;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::convert::identity;
-use kernel::driver::Hooks;
+use kernel::protocol::Hooks;
 
 use kernel::env::Env;
 use kernel::invariant::{Invariant, LayerRef};

@@ -165,6 +165,26 @@ impl<M: Payload> Connection<M> {
         deadlines.into_iter().flatten().min()
     }
 
+    /// Returns whether nothing that this end will transmit without an ack is new to the other end.
+    /// That is `None` if the peer does not know the connection.
+    pub(super) fn repeats_only_duplicates(&self, other: Option<&Self>) -> bool {
+        // These expire once, and can transmit something else than a timeout does.
+        let deadlines = [self.ack_deadline, self.probe_deadline, self.outgoing.scoreboard.deadline];
+        if deadlines.iter().any(Option::is_some) {
+            return false;
+        }
+        match (self.state, other) {
+            (State::SynSent, _) => other.is_some(),
+            (State::FinSent, _) => false,
+            (_, None) => true,
+            (State::SynReceived, Some(client)) => client.state != State::SynSent,
+            (_, Some(other)) => {
+                let mut repeated = self.outgoing.scoreboard.repeatable();
+                other.token != self.token || repeated.all(|seq| seq < other.incoming.next())
+            }
+        }
+    }
+
     fn expiry(&self, settings: &TcpSettings) -> Option<LocalTime> {
         let default = if self.state == State::SynSent { CONNECT_TIMEOUT } else { DATA_TIMEOUT };
         self.timer.expiry(settings.user_timeout.unwrap_or(default))

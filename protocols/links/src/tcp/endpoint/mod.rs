@@ -87,6 +87,16 @@ impl<M: Payload> Tcp<M> {
             && self.connections.values().all(|it| it.wakeup.is_none() || is_selected(it.peer))
     }
 
+    /// See [`kernel::driver::LinkState::repeats_only_duplicates`].
+    pub(crate) fn repeats_only_duplicates(&self, to: NodeId, receiver: &Self) -> bool {
+        self.connections
+            .iter()
+            .filter(|(_, connection)| connection.peer == to && connection.wakeup.is_some())
+            .all(|(id, connection)| {
+                connection.repeats_only_duplicates(receiver.connections.get(id).map(Box::as_ref))
+            })
+    }
+
     fn dispatch(&mut self, event: Event<Self>, mut fx: &mut dyn Emit<Self>) {
         let settings = self.settings;
         let now = fx.monotonic();

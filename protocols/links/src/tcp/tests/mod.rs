@@ -49,7 +49,7 @@ fn handshakes_add_round_trips() {
         net.run_for(100);
         assert_eq!(net.sent.len() as u64, 2 * round_trips + 1, "only the last ack is separate");
         net.write(CLIENT, 0, 0, Some(2));
-        net.run_until_quiescent();
+        net.run_until_idle();
         assert_eq!(net.received(CLIENT), [(10 * round_trips, 0), (110, 2)]);
         assert_eq!(net.events[CLIENT][0], (10 * round_trips - 10, SocketEvent::Connected(id(0))));
         assert_eq!(net.events[SERVER][0], (15, SocketEvent::Accepted(id(0))));
@@ -75,7 +75,7 @@ fn nagle_stalls_write_write_read_until_the_delayed_ack() {
         let mut net = connected(|it| it.nodelay = nodelay);
         net.write(CLIENT, 0, 100, None);
         net.write(CLIENT, 0, 100, Some(0));
-        net.run_until_quiescent();
+        net.run_until_idle();
         assert_eq!(net.received(CLIENT), [(response_time, 0)]);
     }
 }
@@ -89,7 +89,7 @@ fn loss_blocks_later_messages_until_the_retransmission() {
         net.losses = 1;
         net.echoes = false;
         (0..messages).for_each(|msg| net.write(CLIENT, 0, 0, Some(msg)));
-        net.run_until_quiescent();
+        net.run_until_idle();
         let expected: Vec<_> = (0..messages).map(|msg| (delivery_time, msg)).collect();
         assert_eq!(net.received(SERVER), expected);
     }
@@ -100,7 +100,7 @@ fn syn_is_retransmitted_with_backoff() {
     let mut net = network(|_| ());
     net.losses = 2;
     net.connect(0);
-    net.run_until_quiescent();
+    net.run_until_idle();
     assert_eq!(net.events[CLIENT], [(3010, SocketEvent::Connected(id(0)))]);
 }
 
@@ -118,7 +118,7 @@ fn full_accept_queue_drops_syns() {
         net.request(CLIENT, Close(id(number)));
         net.run_for(100);
     }
-    net.run_until_quiescent();
+    net.run_until_idle();
     assert_eq!(net.received(SERVER), [(305, 2), (1215, 4)]);
 }
 
@@ -145,7 +145,7 @@ fn time_wait_holds_the_port_only_if_the_client_closes_first() {
         net.request(CLIENT, Close(id(1)));
         net.run_for(1);
         net.connect(2);
-        net.run_until_quiescent();
+        net.run_until_idle();
         let mut reasons = closed(&net, CLIENT);
         reasons.retain(|(_, _, reason)| *reason == CloseReason::NoPorts);
         assert_eq!(reasons, [(60_099, 1, CloseReason::NoPorts)][..failures]);
@@ -168,7 +168,7 @@ fn stopped_reader_blocks_the_sender() {
     net.reads[SERVER] = true;
     net.losses = 1;
     net.request(SERVER, Read(id(0)));
-    net.run_until_quiescent();
+    net.run_until_idle();
     assert_eq!(net.received(SERVER).len(), 20);
     assert!(matches!(net.events[CLIENT][1..], [(_, SocketEvent::Writable(_))]));
 }
@@ -181,7 +181,7 @@ fn crashed_node_is_silent_and_restarted_node_resets() {
     net.run_for(600_000);
     assert_eq!(closed(&net, CLIENT), []);
     net.restart(SERVER);
-    net.run_until_quiescent();
+    net.run_until_idle();
     assert!(matches!(closed(&net, CLIENT)[..], [(_, 0, CloseReason::Reset)]));
     assert_eq!(net.received(SERVER), []);
 }
@@ -192,7 +192,7 @@ fn user_timeout_ends_the_silence() {
     net.is_down[SERVER] = true;
     net.write(CLIENT, 0, 0, Some(0));
     net.connect(1);
-    net.run_until_quiescent();
+    net.run_until_idle();
     let expected = [(2100, 0, CloseReason::TimedOut), (2100, 1, CloseReason::ConnectTimeout)];
     assert_eq!(closed(&net, CLIENT), expected);
 }
@@ -202,7 +202,7 @@ fn dead_process_resets_and_refuses() {
     let mut net = connected(|_| ());
     net.request(SERVER, Listen(false));
     net.connect(1);
-    net.run_until_quiescent();
+    net.run_until_idle();
     let expected = [(105, 0, CloseReason::Reset), (110, 1, CloseReason::Refused)];
     assert_eq!(closed(&net, CLIENT), expected);
     assert_eq!(closed(&net, SERVER), []);
@@ -214,7 +214,7 @@ fn idle_repeats_until_the_connection_is_closed() {
     net.write(CLIENT, 0, 0, Some(1));
     net.run_for(2500);
     net.request(SERVER, Close(id(0)));
-    net.run_until_quiescent();
+    net.run_until_idle();
     let idle = [1105, 2105].map(|time| (time, SocketEvent::Idle(id(0))));
     assert_eq!(net.events[SERVER][2..], idle);
     assert_eq!(closed(&net, CLIENT), [(2605, 0, CloseReason::Eof)]);
@@ -224,12 +224,12 @@ fn idle_repeats_until_the_connection_is_closed() {
 fn replayed_segments_deliver_nothing() {
     let mut net = connected(|_| ());
     net.write(CLIENT, 0, 0, Some(0));
-    net.run_until_quiescent();
+    net.run_until_idle();
     net.restart(SERVER);
     for (node, segment) in net.sent.clone() {
         net.inject(node, 1, segment);
     }
-    net.run_until_quiescent();
+    net.run_until_idle();
     assert_eq!(net.received(SERVER).len(), 1);
     assert_eq!(net.nodes[SERVER].layer.connection_count(), 0);
 }

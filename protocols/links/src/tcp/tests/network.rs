@@ -106,7 +106,7 @@ impl Network {
     }
 
     /// Runs until no segment or timer is pending, and panics if that never happens.
-    pub(super) fn run_until_quiescent(&mut self) {
+    pub(super) fn run_until_idle(&mut self) {
         for _ in 0..100_000 {
             if self.next_time().is_none() {
                 return;

@@ -44,7 +44,7 @@ fn streams_are_delivered_exactly_once_and_in_order() {
             net.request(CLIENT, SocketRequest::Read(id(number)));
             net.request(SERVER, SocketRequest::Read(id(number)));
         }
-        net.run_until_quiescent();
+        net.run_until_idle();
 
         let mut received = Vec::new();
         for node in [CLIENT, SERVER] {
@@ -66,7 +66,7 @@ fn streams_are_delivered_exactly_once_and_in_order() {
         for number in 0..CONNECTIONS {
             net.request(rng.random_range(0..2), SocketRequest::Close(id(number)));
         }
-        net.run_until_quiescent();
+        net.run_until_idle();
         for node in &net.nodes {
             assert_eq!(node.layer.connection_count(), 0, "seed {seed}");
         }

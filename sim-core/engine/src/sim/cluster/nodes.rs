@@ -108,7 +108,7 @@ impl dyn Nodes + '_ {
         self.layers(node).iter().find_map(|it| it.layer.state_summary())
     }
 
-    /// Returns the [waiting tasks](kernel::driver::Hooks::waiting_tasks) of a node's layers.
+    /// Returns the [waiting tasks](kernel::protocol::Hooks::waiting_tasks) of a node's layers.
     pub fn waiting_tasks(&self, node: NodeId) -> Vec<String> {
         self.layers(node).iter().flat_map(|it| it.layer.waiting_tasks()).collect()
     }

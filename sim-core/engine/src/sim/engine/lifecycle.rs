@@ -75,6 +75,7 @@ impl AnyEngine<'_> {
         let incarnation = self.processes.incarnation(node);
         if incarnation > 0 {
             self.processes.restart_clock(node, self.scheduler.now());
+            self.revive_duplicates_for(node);
         }
         self.handle(node, ErasedEvent::Boot { incarnation }, cause);
     }

@@ -189,7 +189,18 @@ impl NetworkModel {
     pub(crate) fn hops<'m>(
         &'m self,
         model: &'m ChannelModel,
-        Transit { from, to, ordinal, .. }: Transit,
+        copy: Transit,
+    ) -> impl Iterator<Item = Hop<'m>> {
+        self.hops_between(model, copy.from, copy.to, copy.ordinal)
+    }
+
+    #[inline]
+    fn hops_between<'m>(
+        &'m self,
+        model: &'m ChannelModel,
+        from: NodeId,
+        to: NodeId,
+        ordinal: u64,
     ) -> impl Iterator<Item = Hop<'m>> {
         let into = move |node, ordinal| match &self.router {
             None => Hop { edge: (from, node), model, ordinal },
@@ -201,6 +212,14 @@ impl NetworkModel {
         std::iter::successors(Some(into(to, ordinal)), move |hop| {
             (hop.edge.0 != from).then(|| into(hop.edge.0, hop.ordinal + (1 << 32)))
         })
+    }
+
+    /// Returns whether the channel between two neighbors delivers no message.
+    pub(crate) fn loses_everything(&self, from: NodeId, to: NodeId) -> bool {
+        let channel = self.channel_model(from, to);
+        let mut path = self.hops_between(channel, from, to, 0);
+        self.checksum && channel.corrupt == Probability::ALWAYS
+            || path.any(|hop| hop.model.loss == Loss::Bernoulli(Probability::ALWAYS))
     }
 
     /// Returns whether the model is stateless and the same for all channels.

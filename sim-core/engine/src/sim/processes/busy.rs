@@ -173,6 +173,11 @@ impl Processes {
         (work, backlog)
     }
 
+    /// Returns whether a node is blocked on its disk.
+    pub(crate) fn has_unfinished_writes(&self) -> bool {
+        self.fault_state.values().any(|state| matches!(state.work, Work::Writing(..)))
+    }
+
     /// Returns whether a busy node has a request that its protocol has not received yet.
     pub(crate) fn has_waiting_requests(&self) -> bool {
         let is_request = |input: &PendingInput| !matches!(input, PendingInput::Event(_));

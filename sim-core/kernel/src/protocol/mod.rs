@@ -54,6 +54,8 @@
 //! );
 //! ```
 
+mod hooks;
+
 use core::fmt::{Debug, Display};
 use core::hash::Hash;
 
@@ -62,7 +64,6 @@ use serde::de::DeserializeOwned;
 
 use super::beside::Beside;
 use super::disk::{Boot, Disk};
-use super::driver::Hooks;
 use super::env::Env;
 use super::id::NodeId;
 use super::interface::InterfaceOutput;
@@ -73,6 +74,9 @@ use super::port::{Group, Ind, Net, Payload, Port, Req, Transmit};
 use super::random::{Probability, Sampler};
 use super::stack::Stack;
 use super::time::{LocalTime, SimDuration};
+
+#[doc(hidden)]
+pub use hooks::Hooks;
 
 /// A short description of a node's state. See [`Protocol::state_summary`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]

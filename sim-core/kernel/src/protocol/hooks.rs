@@ -1,17 +1,17 @@
 //! The functions through which the engine and the adapters reach into a layer.
 
-use super::{SendQueues, StatePart};
+use super::Protocol;
+use crate::driver::{SendQueues, StatePart};
 use crate::id::NodeId;
-use crate::protocol::Protocol;
 
 /// A receiver of the parts of a node's state.
-pub type PartVisitor<'v> = dyn FnMut(&dyn StatePart) + 'v;
+type PartVisitor<'v> = dyn FnMut(&dyn StatePart) + 'v;
 
 /// The hooks of the layer `P`. Only links, adapters and composite layers change the defaults.
 #[derive(Debug)]
 pub struct Hooks<P: Protocol> {
     /// The timer that the driver fires when the application is killed or may restart. Only a
-    /// protocol that supports `Kill` needs one. See [`Kills`](super::Kills).
+    /// protocol that supports `Kill` needs one. See [`Kills`](crate::driver::Kills).
     pub lifecycle_timer: Option<P::Timer>,
     /// Describes the place at which each task waits, such as `node.py:12 in write`. The report of a
     /// liveness violation lists them.
