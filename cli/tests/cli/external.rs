@@ -56,6 +56,13 @@ impl Project {
         Project::with_python(&NODE.replace("HANDLER", handler))
     }
 
+    /// Moves the files to a new directory in `parent`.
+    fn moved_into(self, parent: &Path) -> Project {
+        let moved = Project(TempDir::new_in(parent).expect("the parent should be writable"));
+        fs::rename(self.path(), moved.path()).expect("the directory should be movable");
+        moved
+    }
+
     pub fn path(&self) -> &Path {
         self.0.path()
     }
@@ -354,11 +361,12 @@ fn bundle_starts_no_program_without_permission() {
     if !has_python() {
         return;
     }
-    let project = Project::with_python("open('started', 'w')");
+    let project = Project::with_python("");
+    let marker = project.path().join("started");
+    project.write("node.py", &format!("open({marker:?}, 'w')"));
     project.write_scenario("mode: Library", "");
     project.expect("run s.ron", 5, &["exited"]);
     project.expect("export --to bundle -o b.zip", 0, &[]);
-    let marker = project.path().join("started");
     fs::remove_file(&marker).unwrap();
     project.expect("run b.zip", 2, &["program: \"./node\"", "--allow-programs"]);
     for command in [
@@ -412,8 +420,11 @@ fn every_workload_and_nemesis_gives_a_valid_scenario() {
 fn no_process_outlives_a_killed_simulator() {
     for mode in ["supervised", "library", "real-time"] {
         let project = Project::with_script(
-            "#!/bin/sh\nexec 3>fifo\n(trap '' HUP TERM; : >ready; while :; do :; done) &\nwait",
+            "#!/bin/sh\nexec 3>fifo\n(trap '' HUP TERM; : >runs/ready; while :; do :; done) &\nwait",
         );
+        let scratch = temp_dir();
+        // Nodes get links to these two entries.
+        fs::create_dir(project.path().join("runs")).unwrap();
         assert!(
             Command::new("mkfifo").arg(project.path().join("fifo")).status().unwrap().success()
         );
@@ -429,10 +440,14 @@ fn no_process_outlives_a_killed_simulator() {
             "--mode",
             mode,
         ]);
-        let mut simulator =
-            simulator.current_dir(project.path()).stderr(Stdio::null()).spawn().unwrap();
+        let mut simulator = simulator
+            .current_dir(project.path())
+            .env("TMPDIR", scratch.path())
+            .stderr(Stdio::null())
+            .spawn()
+            .unwrap();
         let fifo = fs::File::open(project.path().join("fifo")).unwrap();
-        while !project.path().join("ready").exists() {
+        while !project.path().join("runs/ready").exists() {
             park_timeout(Duration::from_millis(10));
         }
         simulator.kill().unwrap();
@@ -528,4 +543,42 @@ def handle(body):
     project.write_scenario("", "");
     let report = project.expect("run s.ron", 1, &["the violation", "trace --kinds log"]);
     assert!(!report.contains("handling a request"), "{report}");
+}
+
+/// Each ID is a count from a file, which must be the node's own and survive its restarts.
+#[test]
+fn a_node_keeps_its_files_until_the_run_ends() {
+    if !has_python_and_ptrace() {
+        return;
+    }
+    let handler = r#"
+def handle(body):
+    assert open("../seed.txt").read() + open("data/seed.txt").read() == "ab"
+    path = os.path.expandvars(sys.argv[1])
+    with open(path, "a") as file:
+        file.write("x")
+    return {"id": f"{me} {open(path).read()}"}
+"#;
+    let outer = temp_dir();
+    fs::write(outer.path().join("seed.txt"), "a").unwrap();
+    let project = Project::with_handler(handler).moved_into(outer.path());
+    fs::create_dir(project.path().join("data")).unwrap();
+    project.write("data/seed.txt", "b");
+    project.write("data/old.txt", "");
+    for path in ["new.txt", "data/new.txt", "data/old.txt", "$TMPDIR/new.txt"] {
+        let scenario = format!(
+            r#"(name: "s", nodes: 3, stop: (at: "3s"), faults: [Crash(node: 0, at: "1200ms", for: "50ms")],
+            protocol: Maelstrom(workload: UniqueIds, program: "./node", args: ["{path}"]),
+            workload: [(every: "500ms", at: "1s", count: 2, node: [0, 1], do: Generate)],
+            expect: ["always unique_ids", "eventually availability within 300ms"])"#
+        );
+        project.write("s.ron", &scenario);
+        project.expect("run s.ron --check-determinism", 0, &["identical in both runs"]);
+        project.expect("trace --kinds output", 0, &["n0 x", "n1 x", "n0 xx", "n1 xx"]);
+        if path == "new.txt" {
+            project.expect("run s.ron --set faults.0.disk=Lost", 1, &["unique_ids"]);
+        }
+    }
+    assert!(!project.path().join("new.txt").exists());
+    assert_eq!(fs::read_to_string(project.path().join("data/old.txt")).unwrap(), "");
 }

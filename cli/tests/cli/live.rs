@@ -135,7 +135,8 @@ fn uses_only_the_files_and_programs_of_the_named_scenario() {
 fn uses_only_the_versions_of_the_named_scenario() {
     let directory = temp_dir();
     let scenario = |name: &str, at: &str| {
-        let script = format!(r#"touch {name}; while read l; do echo '{{"wake": null}}'; done"#);
+        let marker = directory.path().join(name).display().to_string();
+        let script = format!(r#"touch '{marker}'; while read l; do echo '{{"wake": null}}'; done"#);
         format!(
             r#"(name: "m", nodes: 2, protocol: Maelstrom(workload: Echo, program: "sh", args: ["-c", "exit"], mode: Library),
             faults: [Upgrade(0, {{"protocol.args.1": {script:?}}}, at: {at})], stop: (at: 50ms, when: Never))"#

@@ -101,6 +101,13 @@ impl<M: StateMachine> Context<M> {
         self.incarnation
     }
 
+    /// Returns whether the node runs over a real network, or in the replay of such a run.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_real_time(&self) -> bool {
+        self.state.borrow().env.host.is_real_time
+    }
+
     /// Returns the node's files.
     #[must_use]
     pub const fn storage(&self) -> &Storage {

@@ -7,8 +7,8 @@
 
 pub mod maelstrom;
 mod message;
+mod node_directory;
 mod output;
-
 mod process;
 mod program;
 mod servers;

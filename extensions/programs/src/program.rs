@@ -5,6 +5,7 @@ use std::fmt::Display;
 use std::panic::resume_unwind;
 use std::path::{PathBuf, is_separator};
 use std::process::Command;
+use std::sync::Arc;
 
 use hosted_rust::{Context, Log, StateMachine};
 use kernel::prelude::*;
@@ -17,12 +18,13 @@ use serde_json::value::RawValue;
 use supervisor::{Clocks, Options, START_OF_RUN, StepEnd};
 
 use crate::message::{Message, SERVICES, parse_client, parse_node};
+use crate::node_directory::{NodeDirectory, SharedTemplate};
 use crate::output::{OUTPUT_MAX, Output, STDERR, STDOUT, quote};
 use crate::process::{Mode, Process, require};
 
 /// The variables that a program inherits. Others could make a run depend on the shell from which it
 /// is started.
-const INHERITED_VARIABLES: [&str; 5] = ["PATH", "HOME", "SYSTEMROOT", "TEMP", "USERPROFILE"];
+const INHERITED_VARIABLES: [&str; 4] = ["PATH", "HOME", "SYSTEMROOT", "USERPROFILE"];
 
 /// The destination of messages that are persisted, and the name of their file.
 const DISK: &str = "disk";
@@ -34,10 +36,10 @@ pub struct ProgramSettings {
     program: String,
     /// Command-line arguments.
     args: Vec<String>,
-    /// Working directory of the program, relative to the scenario file.
+    /// Directory of the program, relative to the scenario file. Each node works in its own copy.
     directory: PathBuf,
     /// Environment variables. The program inherits only `PATH` and `HOME`, and on Windows
-    /// `SYSTEMROOT`, `TEMP` and `USERPROFILE`.
+    /// `SYSTEMROOT` and `USERPROFILE`.
     env: Named<String>,
     /// Way in which the program is executed.
     #[setting(default = "Supervised")]
@@ -52,6 +54,8 @@ pub struct ProgramSettings {
     max_message_rate: u32,
     #[setting(value = None)]
     pub(crate) permit: Option<Permit>,
+    #[setting(value = SharedTemplate::default())]
+    template: SharedTemplate,
 }
 
 impl ProgramSettings {
@@ -67,20 +71,22 @@ impl ProgramSettings {
         }
     }
 
-    fn command(&self, seed: u64) -> Command {
+    fn command(&self, directories: &NodeDirectory, seed: u64) -> Command {
+        let directory = directories.path();
         // Platforms differ in whether they resolve a relative program before or after they change
         // the directory.
         let mut command = if self.program.contains(is_separator) {
-            Command::new(self.directory.join(&self.program))
+            Command::new(directory.join(&self.program))
         } else {
             Command::new(&self.program)
         };
         let inherited = INHERITED_VARIABLES.map(|name| Some((name, std::env::var_os(name)?)));
         command
             .args(&self.args)
-            .current_dir(&self.directory)
+            .current_dir(directory)
             .env_clear()
-            .envs(inherited.into_iter().flatten());
+            .envs(inherited.into_iter().flatten())
+            .env(if cfg!(windows) { "TEMP" } else { "TMPDIR" }, directories.temporary.path());
         // Otherwise the first run would compile modules, and later runs would load them from the
         // cache.
         command.env("PYTHONDONTWRITEBYTECODE", "1");
@@ -114,6 +120,7 @@ pub struct Program<M: StateMachine> {
     cx: Context<M>,
     settings: ProgramSettings,
     process: Process,
+    directory: Arc<NodeDirectory>,
     /// The number of nodes that run the program. If the cluster has one more, that node hosts the
     /// services.
     servers: u32,
@@ -147,7 +154,14 @@ impl<M: StateMachine<Message = Message>> Program<M> {
             output_limit: OUTPUT_MAX,
         };
         let permit = require(settings.permit);
-        let process = Process::spawn(permit, settings.mode, settings.command(seed), options);
+        let directory = NodeDirectory::open(&settings.directory, &settings.template, cx.storage());
+        let directory = directory.unwrap_or_else(|error| {
+            let source = settings.directory.display();
+            let message = format!("cannot copy `{source}` for node {}: {error}", me.0);
+            resume_unwind(Box::new(HostingError::new(message)))
+        });
+        let command = settings.command(&directory, seed);
+        let process = Process::spawn(permit, settings.mode, command, options);
         let process = process.unwrap_or_else(|error| {
             let hint = match error.kind() {
                 std::io::ErrorKind::NotFound => {
@@ -166,6 +180,7 @@ impl<M: StateMachine<Message = Message>> Program<M> {
             cx: cx.clone(),
             settings: settings.clone(),
             process,
+            directory,
             servers,
             disk,
             deadline: None,
@@ -233,7 +248,13 @@ impl<M: StateMachine<Message = Message>> Program<M> {
         let has_ended = !matches!(step.end, StepEnd::Idle(_));
         let stderr = self.streams.take_lines(STDERR, step.stderr, has_ended);
         for line in String::from_utf8_lossy(&stderr).lines() {
-            self.cx.log(self.streams.remember(line));
+            self.cx.log(self.streams.remember(&self.directory.with_source_paths(line)));
+        }
+        if self.cx.is_real_time()
+            && let Err(error) = self.directory.back_up(self.cx.storage())
+        {
+            let message = self.report(format!("cannot store its files: {error}"));
+            resume_unwind(Box::new(HostingError::new(message)));
         }
         let deadline = match step.end {
             StepEnd::Idle(deadline) => deadline,

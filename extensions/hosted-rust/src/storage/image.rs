@@ -1,10 +1,13 @@
 //! The contents of a disk: the durable files, and the operations that are only in the page cache.
 
+use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::sync::{Arc, OnceLock};
 
 use kernel::env::Env;
 use kernel::prelude::*;
+use kernel::property::Ignored;
 use macros::payload;
 
 /// The identity of a file, which a rename does not change.
@@ -102,7 +105,12 @@ pub struct DiskImage {
     unsynced: Vec<(u64, Operation)>,
     /// The number of operations so far.
     pub(super) operations: u64,
+    #[serde(skip)]
+    pub(super) attachment: Ignored<Attachment>,
 }
+
+/// A resource of the host that all copies of a disk share.
+pub(super) type Attachment = Arc<OnceLock<Arc<dyn Any + Send + Sync>>>;
 
 impl DiskImage {
     /// Samples the outcome of a crash. Returns `None` if everything was synced.

@@ -9,8 +9,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use kernel::disk::Disk;
 use kernel::env::Env;
 
+use image::{Attachment, Files, Inode, Operation};
 pub(crate) use image::{Change, DiskImage};
-use image::{Files, Inode, Operation};
 pub use log::Log;
 
 /// Maximum size of a file, in bytes. Files are kept in memory.
@@ -35,6 +35,7 @@ struct PageCache {
     operations: u64,
     /// The changes that have not been passed to the engine yet.
     changes: Vec<Change>,
+    attachment: Attachment,
 }
 
 impl PageCache {
@@ -120,6 +121,18 @@ impl Storage {
         self.sync(None);
     }
 
+    /// Returns a value that lives as long as this disk does in this process: it survives restarts,
+    /// but not the loss of the disk or the end of the run.
+    ///
+    /// # Panics
+    /// Panics if the disk has a value of another type.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn attachment<T: Default + Send + Sync + 'static>(&self) -> Arc<T> {
+        let value = Arc::clone(self.lock().attachment.get_or_init(|| Arc::new(T::default())));
+        value.downcast().expect("a disk should have one type of attachment")
+    }
+
     /// Returns the storage of a new incarnation, and whether the preceding crash lost or tore an
     /// operation.
     pub(crate) fn recover(disk: &DiskImage, env: &mut Env) -> (Storage, bool) {
@@ -136,6 +149,7 @@ impl Storage {
             files: disk.durable,
             operations: disk.operations,
             changes: crash.into_iter().collect(),
+            attachment: Arc::clone(&disk.attachment),
         };
         (Storage(Arc::new(Mutex::new(cache))), has_lost_writes)
     }
