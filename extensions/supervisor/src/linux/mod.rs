@@ -10,6 +10,7 @@ mod futex;
 mod io;
 mod machine;
 mod outcome;
+mod process_status;
 mod processes;
 mod schedule;
 mod signals;
@@ -90,6 +91,8 @@ pub struct Supervisor {
     exit_status: Option<ExitStatus>,
     /// The monotonic clock in nanoseconds. It can be slightly ahead of the caller's clock.
     now: u64,
+    /// The wall clock at the first step, in nanoseconds.
+    started_at: Option<u64>,
     /// The wall clock minus the monotonic clock, in nanoseconds and modulo 2⁶⁴.
     wall_offset: u64,
     entropy: ChaCha8Rng,
@@ -192,6 +195,7 @@ impl Supervisor {
             next_virtual_pid: FIRST_VIRTUAL_PID + u64::from(options.instance) * PIDS_PER_INSTANCE,
             exit_status: None,
             now: 0,
+            started_at: None,
             wall_offset: 0,
             entropy: ChaCha8Rng::seed_from_u64(options.seed),
             stdin: sys::nonblocking(input.1),
@@ -222,6 +226,7 @@ impl Supervisor {
     pub fn step(&mut self, clocks: Clocks, input: &[u8]) -> Step {
         self.now = self.now.max(clocks.monotonic);
         self.wall_offset = clocks.wall.wrapping_sub(clocks.monotonic);
+        self.started_at.get_or_insert(clocks.wall);
         self.sync_delay = clocks.sync_delay;
         self.pending_input.extend(input);
         self.slice_calls = 0;

@@ -124,6 +124,7 @@ impl Supervisor {
             virtual_id: self.next_virtual_pid,
             local_id: id.status(["NSpid"], 10)[0] as c_int,
             parent: parent.map(|it| it.id),
+            started_at: parent.map(|_| self.clock(libc::CLOCK_REALTIME)),
             group: self.group,
             local_group: parent.map_or(1.into(), |it| it.local_group.clone()),
             signalfd_mask: parent.map(|it| it.signalfd_mask.clone()).unwrap_or_default(),

@@ -98,6 +98,7 @@ impl Supervisor {
             .or_else(|| io::poll_call(thread))
             .or_else(|| self.host_call(thread))
             .or_else(|| self.contended_call(thread))
+            .or_else(|| self.open_process_status(thread))
             .or_else(|| self.open_fifo(thread))
             .or_else(|| {
                 filter::contains(filter::POLLED, thread.call().0).then_some(Outcome::Execute)

@@ -21,6 +21,8 @@ pub struct Process {
     /// The result of `getpid` for a program without its own PID namespace.
     pub virtual_id: u64,
     pub parent: Option<Tid>,
+    /// The wall clock at its creation, in nanoseconds, or `None` for the first process.
+    pub started_at: Option<u64>,
     /// The real process group, which all processes share.
     pub group: Tid,
     /// The process group that the program has requested.

@@ -21,21 +21,14 @@ pub const VOLATILE: [&CStr; 2] = [c"dev/shm", c"run"];
 
 /// The files in `/proc` that have fixed contents. They describe an idle machine with one CPU and 4
 /// GiB of memory.
-pub const PROC_FILES: [(&str, &str); 10] = [
+pub const PROC_FILES: [(&str, &str); 7] = [
     ("cpuinfo", "processor\t: 0\nphysical id\t: 0\ncore id\t\t: 0\ncpu MHz\t\t: 1000.000\n\n"),
     ("loadavg", "0.00 0.00 0.00 1/1 1\n"),
     ("meminfo", "MemTotal: 4194304 kB\nMemFree: 4194304 kB\nMemAvailable: 4194304 kB\n"),
     ("stat", "cpu  0 0 0 0 0 0 0 0 0 0\ncpu0 0 0 0 0 0 0 0 0 0 0\nbtime 1735688600\n"),
-    ("uptime", "1000.00 1000.00\n"),
     ("sys/net/core/somaxconn", "4096\n"),
     ("sys/vm/overcommit_memory", "1\n"),
-    (
-        "self/stat",
-        "2 (program) R 1 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 1 0 0 4096 1 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 \
-         0 0 0 0 0 0 0 0 0 0 0 0 0\n",
-    ),
     ("self/statm", "1 1 0 0 0 0 0\n"),
-    ("self/status", "Name:\tprogram\nVmSize:\t4 kB\nVmRSS:\t4 kB\nThreads:\t1\n"),
 ];
 
 /// Creates the files below `root`. Returns the source and the target of each mount. Relative paths
