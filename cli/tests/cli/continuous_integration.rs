@@ -81,6 +81,20 @@ fn inconclusive_run_is_not_a_passing_test_case() {
 }
 
 #[test]
+fn a_run_that_checks_nothing_is_a_skipped_test_case() {
+    let directory = project();
+    for (options, result) in [
+        ("run cast.ron --set expect=[]", "cast skipped"),
+        ("run cast.ron --set expect=[] --update-snapshots", "cast pass"),
+        ("run cast.ron", "cast pass"),
+    ] {
+        let (output, code) = run(&directory, &format!("{options} --junit junit.xml"));
+        assert_eq!(code, Some(0), "{output}");
+        assert_eq!(junit_cases(&directory.path().join("junit.xml")), [result], "{options}");
+    }
+}
+
+#[test]
 fn junit_report_replaces_only_an_earlier_report() {
     let directory = project();
     for _ in 0..2 {

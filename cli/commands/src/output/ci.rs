@@ -41,6 +41,8 @@ pub struct TestCase {
     pub name: String,
     pub file: String,
     pub exit: Exit,
+    /// Whether the scenario has anything to check. Otherwise, JUnit skips it unless it fails.
+    pub has_checks: bool,
     /// The reasons why the scenario did not pass.
     pub annotations: Vec<Annotation>,
     /// The text report.
@@ -63,6 +65,7 @@ impl TestCase {
             name: report.title(),
             file: file.to_owned(),
             exit: report.verdict.into(),
+            has_checks: !report.assertions.is_empty(),
             annotations: report.problems().into_iter().map(annotation).collect(),
             report: report.render(options) + &render_footer(footer.as_slice()),
             warnings: report.notes.iter().map(|it| format!("{}: {it}", it.level())).collect(),
@@ -75,6 +78,7 @@ impl TestCase {
             name: file.display().to_string(),
             file: file.display().to_string(),
             exit: Exit::Usage,
+            has_checks: true,
             report: message.clone(),
             warnings: Vec::new(),
             annotations: vec![Annotation { location, message }],
@@ -151,11 +155,12 @@ fn workflow_command(case: &TestCase, annotation: &Annotation) -> String {
     format!("::error file={file},line={line},title={title}::{}", data(&annotation.message))
 }
 
-/// Returns the JUnit element for a status: `failure` for a bug in the protocol, and `error` if
-/// there is no verdict.
-const fn junit_element(exit: Exit) -> Option<&'static str> {
-    match exit {
-        Exit::Success => None,
+/// Returns the JUnit element for a result: `failure` for a bug in the protocol, `error` if there is
+/// no verdict, and `skipped` if nothing was checked.
+const fn junit_element(case: &TestCase) -> Option<&'static str> {
+    match case.exit {
+        Exit::Success if case.has_checks => None,
+        Exit::Success => Some("skipped"),
         Exit::Violated | Exit::Panicked | Exit::Nondeterminism => Some("failure"),
         _ => Some("error"),
     }
@@ -163,13 +168,21 @@ const fn junit_element(exit: Exit) -> Option<&'static str> {
 
 fn junit(cases: &[TestCase]) -> io::Result<Vec<u8>> {
     let count = |element| {
-        cases.iter().filter(|case| junit_element(case.exit) == Some(element)).count().to_string()
+        cases.iter().filter(|case| junit_element(case) == Some(element)).count().to_string()
     };
     let tests = cases.len().to_string();
     let failures = count("failure");
     let errors = count("error");
-    let totals =
-        [("name", "stormglass"), ("tests", &tests), ("failures", &failures), ("errors", &errors)];
+    let skipped = count("skipped");
+    let mut totals = vec![
+        ("name", "stormglass"),
+        ("tests", &tests),
+        ("failures", &failures),
+        ("errors", &errors),
+    ];
+    if skipped != "0" {
+        totals.push(("skipped", &skipped));
+    }
     let mut writer = Writer::new_with_indent(Vec::new(), ' ', 2);
     writer.write_event(Event::Decl(BytesDecl::new("1.0", Some("UTF-8"), None)))?;
     writer.create_element("testsuites").write_inner_content(|writer| {
@@ -194,7 +207,7 @@ fn write_case(writer: &mut Writer<Vec<u8>>, case: &TestCase) -> io::Result<()> {
         ("classname", &*file),
         ("file", &*file),
     ]);
-    let Some(kind) = junit_element(case.exit) else {
+    let Some(kind) = junit_element(case) else {
         if case.warnings.is_empty() {
             return element.write_empty().map(drop);
         }
@@ -207,7 +220,10 @@ fn write_case(writer: &mut Writer<Vec<u8>>, case: &TestCase) -> io::Result<()> {
         };
         return element.write_inner_content(write_output).map(drop);
     };
-    let messages: Vec<_> = case.annotations.iter().map(|it| sanitize(&it.message)).collect();
+    let mut messages: Vec<_> = case.annotations.iter().map(|it| sanitize(&it.message)).collect();
+    if case.exit == Exit::Success {
+        messages.push("no assertions: nothing was checked".into());
+    }
     let report: Vec<_> = case.report.lines().map(sanitize).collect();
     element
         .write_inner_content(|writer| {
@@ -228,6 +244,7 @@ mod tests {
             name: "a,b:c".to_owned(),
             file: r".\dir\a.ron".to_owned(),
             exit: Exit::Violated,
+            has_checks: true,
             annotations: Vec::new(),
             report: String::new(),
             warnings: Vec::new(),

@@ -146,6 +146,7 @@ pub fn run_all(
         let has_snapshot = compares_snapshots && !is_interrupted;
         let snapshot = has_snapshot.then(|| finished.compare_snapshot(planned_run, args));
         let mut case = TestCase::of_run(&finished.report, &planned_run.file);
+        case.has_checks |= has_snapshot;
         progress.suspend(|| {
             let verdict = finished.report.verdict;
             if early_verdict == Some(verdict) {

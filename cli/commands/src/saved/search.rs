@@ -167,6 +167,7 @@ impl ScenarioResult {
             name: self.search.name.clone(),
             file: self.file.clone(),
             exit: self.verdict,
+            has_checks: true,
             annotations: found.chain(others).collect(),
             report: self.report.clone(),
         }
