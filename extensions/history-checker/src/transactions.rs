@@ -113,7 +113,7 @@ pub fn check_transactions(
                 )
             }));
         }
-        Verdict::Valid | Verdict::NoKnownAnomaly => (),
+        Verdict::Valid | Verdict::Undecided => (),
     }
     Ok(Some(TransactionReport {
         committed: history.iter().filter(|it| matches!(it.outcome, Outcome::Committed(_))).count(),

@@ -215,6 +215,14 @@ impl<'h> History<'h> {
         last.map(|index| self.point(index))
     }
 
+    /// Returns the time of each request and fault.
+    pub(super) fn input_times(&self) -> impl Iterator<Item = SimTime> {
+        let inputs = self.observations.iter();
+        inputs
+            .filter(|it| !matches!(it.observation, EncodedObservation::Indicated(..)))
+            .map(|it| it.moment.at)
+    }
+
     /// Returns the faults of one kind that `node` had.
     pub fn faults_of(&self, kind: Fault, node: NodeId) -> impl DoubleEndedIterator<Item = Point> {
         let own = self.faults.iter().filter(move |it| kind.node(&it.1.observation) == Some(node));

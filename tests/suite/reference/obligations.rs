@@ -132,7 +132,13 @@ impl History<'_> {
     pub fn check_quiescence(&self) -> Verdict {
         let since = self.last_input().map_or(SimTime::ZERO, |it| it.at);
         let idle = self.end.idle_since.map(|at| Point { index: END, at, node: NodeId(0) });
-        self.verdict(self.deadline(since, &[]), idle)
+        // A history does not show whether the system was idle at an earlier deadline.
+        let inputs = Vec::from_iter([SimTime::ZERO].into_iter().chain(self.input_times()));
+        let is_unknown = inputs.windows(2).any(|pair| pair[1] > self.deadline(pair[0], &[]));
+        match self.verdict(self.deadline(since, &[]), idle) {
+            Verdict::Holds if is_unknown => Verdict::Pending,
+            verdict => verdict,
+        }
     }
 
     /// Returns whether the faults before `index` waive an obligation.

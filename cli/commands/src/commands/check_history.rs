@@ -159,11 +159,8 @@ fn print_transactions(out: Console, level: &str, report: &TransactionReport) -> 
         }
         IsolationVerdict::Valid => (format!("PASS   {level}: {size}"), Exit::Success),
         _ => (
-            format!(
-                "PASS   no violation of {level} found: {size}\n  note: {}",
-                IsolationVerdict::LIMIT
-            ),
-            Exit::Success,
+            format!("?      inconclusive for {level}: {} ({size})", IsolationVerdict::UNDECIDED),
+            Exit::Inconclusive,
         ),
     };
     out.print(text + "\n");

@@ -51,6 +51,8 @@ pub(super) struct Inference<'h> {
     pub graph: Graph,
     /// Whether the absence of cycles proves the level.
     pub is_complete: bool,
+    /// The order of the writers in reads that disagree with the longest one.
+    other_orders: Vec<(usize, usize, Dependency)>,
 }
 
 fn anomaly(name: &'static str, transactions: &[usize], key: u64, problem: &'static str) -> Checked {
@@ -72,6 +74,7 @@ impl<'h> Inference<'h> {
             is_committed,
             graph: Graph::new(history.len(), level),
             is_complete: true,
+            other_orders: Vec::new(),
         };
         (0..history.len()).try_for_each(|index| inference.add_accesses(index))?;
         let keys = core::mem::take(&mut inference.keys);
@@ -90,7 +93,14 @@ impl<'h> Inference<'h> {
         }
         inference.add_real_time_order();
         inference.keys = keys;
-        inference.graph.find_cycle().map_or(Ok(inference), |cycle| Err(Verdict::Invalid(cycle)))
+        if let Some(cycle) = inference.graph.find_cycle() {
+            return Err(Verdict::Invalid(cycle));
+        }
+        if !inference.other_orders.is_empty() {
+            inference.graph.edges.append(&mut inference.other_orders);
+            inference.is_complete &= inference.graph.find_cycle().is_none();
+        }
+        Ok(inference)
     }
 
     /// Indexes the steps of a transaction, and checks its reads against its own earlier steps.
@@ -239,8 +249,7 @@ impl<'h> Inference<'h> {
         let reads = accesses.reads.iter().map(committed);
         let (witness, order) =
             reads.clone().max_by_key(|(_, values)| values.len()).unwrap_or_default();
-        if let Some((reader, _)) = reads.clone().find(|(_, values)| !order.starts_with(values)) {
-            self.is_complete = false;
+        for (reader, values) in reads.filter(|(_, values)| !order.starts_with(values)) {
             if self.graph.level > Isolation::ReadUncommitted {
                 return anomaly(
                     "incompatible-order",
@@ -249,6 +258,10 @@ impl<'h> Inference<'h> {
                     "T1 and T2 read lists of which neither is a prefix of the other",
                 );
             }
+            let writers = values.iter().map(|value| accesses.writes[value].writer);
+            let pairs = writers.clone().zip(writers.skip(1)).filter(|(from, to)| from != to);
+            self.other_orders
+                .extend(pairs.map(|(from, to)| (from, to, Dependency::WriteWrite(key))));
         }
         let readers_of = |version| accesses.readers.get(&version).into_iter().flatten().copied();
         let mut version = None;
@@ -341,6 +354,14 @@ impl<'h> Inference<'h> {
             first += own + 1;
         }
         self.graph.add(reader, suffixes + first, Dependency::ReadWrite(key));
+    }
+
+    /// Restricts the orders that a search tries to those that agree with real time.
+    pub fn with_real_time_order(mut self) -> Self {
+        let level = core::mem::replace(&mut self.graph.level, Isolation::StrictSerializable);
+        self.add_real_time_order();
+        self.graph.level = level;
+        self
     }
 
     fn add_real_time_order(&mut self) {

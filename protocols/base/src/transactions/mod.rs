@@ -11,9 +11,12 @@ mod serial_order;
 #[cfg(test)]
 mod tests;
 
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+
+use petgraph::unionfind::UnionFind;
 
 use inference::Inference;
 
@@ -159,9 +162,9 @@ impl Anomaly {
 pub enum Verdict {
     /// The history satisfies the level.
     Valid,
-    /// The known dependencies satisfy the level, which is all that Elle requires. See
-    /// [`Verdict::LIMIT`].
-    NoKnownAnomaly,
+    /// The known dependencies satisfy the level, but that proves nothing. See
+    /// [`Verdict::UNDECIDED`].
+    Undecided,
     /// The history violates the level.
     Invalid(Anomaly),
     /// The transaction with this index repeats a write, so the dependencies cannot be inferred.
@@ -169,15 +172,55 @@ pub enum Verdict {
 }
 
 impl Verdict {
-    /// The caveat of [`Verdict::NoKnownAnomaly`].
-    pub const LIMIT: &str =
-        "the order of some writes is unknown, so an anomaly among them may go undetected";
+    /// The reason for [`Verdict::Undecided`].
+    pub const UNDECIDED: &str = "the order of some writes is unknown, and no valid one was found";
 }
 
 /// Checks a history. If the graph has several anomalies, reports one that violates the weakest
 /// level.
 #[must_use]
 pub fn check(history: &[Transaction], datatype: Datatype, level: Isolation) -> Verdict {
+    let verdict = check_together(history, datatype, level);
+    if verdict != Verdict::Undecided {
+        return verdict;
+    }
+    // Transactions without common keys only multiply the orders that a search tries.
+    let groups = groups_with_common_keys(history);
+    if groups.len() == 1 {
+        return verdict;
+    }
+    let mut verdict = Verdict::Valid;
+    for group in groups {
+        let part = Vec::from_iter(group.iter().map(|index| history[*index].clone()));
+        match check_together(&part, datatype, level) {
+            Verdict::Valid => (),
+            Verdict::Invalid(mut anomaly) => {
+                anomaly.transactions.iter_mut().for_each(|index| *index = group[*index]);
+                return Verdict::Invalid(anomaly);
+            }
+            _ => verdict = Verdict::Undecided,
+        }
+    }
+    verdict
+}
+
+/// Partitions the indices of the transactions, so that each key belongs to one group.
+fn groups_with_common_keys(history: &[Transaction]) -> Vec<Vec<usize>> {
+    let mut sets = UnionFind::new(history.len());
+    let mut first_users = BTreeMap::new();
+    for (index, transaction) in history.iter().enumerate() {
+        for (key, _) in &transaction.steps {
+            sets.union(index, *first_users.entry(key).or_insert(index));
+        }
+    }
+    let mut groups = BTreeMap::<usize, Vec<usize>>::new();
+    for (index, group) in sets.into_labeling().into_iter().enumerate() {
+        groups.entry(group).or_default().push(index);
+    }
+    groups.into_values().collect()
+}
+
+fn check_together(history: &[Transaction], datatype: Datatype, level: Isolation) -> Verdict {
     let infer = |level| Inference::new(history, datatype, level);
     let levels = Isolation::ALL.into_iter().map(|(_, level)| level);
     let inference = match infer(level) {
@@ -194,17 +237,18 @@ pub fn check(history: &[Transaction], datatype: Datatype, level: Isolation) -> V
     };
     // A stronger level has fewer orders to search.
     let mut stronger = levels.rev().filter(|it| *it > level && *it >= Isolation::Serializable);
-    // A write cycle on registers leaves no trace in the reads, so that the history can even appear
-    // serializable.
-    if level == Isolation::ReadUncommitted && datatype == Datatype::Register {
-        Verdict::NoKnownAnomaly
-    } else if inference.is_complete
+    let is_valid_in_real_time = || {
+        let restricted = infer(level).map(Inference::with_real_time_order);
+        restricted.is_ok_and(|restricted| search(&restricted) == Verdict::Valid)
+    };
+    if inference.is_complete
+        || level == Isolation::Snapshot && is_valid_in_real_time()
         || stronger.any(|it| infer(it).is_ok_and(|it| search(&it) == Verdict::Valid))
     {
         Verdict::Valid
-    } else if level >= Isolation::Serializable {
+    } else if level >= Isolation::Snapshot {
         search(&inference)
     } else {
-        Verdict::NoKnownAnomaly
+        Verdict::Undecided
     }
 }

@@ -3,6 +3,9 @@
 //! A transaction can extend a prefix if its dependencies are in the prefix, and if it overwrites no
 //! version that a remaining transaction reads. The problem is NP-complete, so the search has a
 //! budget that is linear in the history.
+//!
+//! For snapshot isolation, each transaction is split into a start, which reads, and a commit, which
+//! writes (§4.3). The start locks the written keys until the commit.
 
 use alloc::collections::BTreeSet;
 use alloc::vec;
@@ -11,8 +14,9 @@ use core::ops::Bound;
 
 use kernel::random::mix;
 
+use super::graph::Graph;
 use super::inference::Inference;
-use super::{Anomaly, Evidence, Isolation, Verdict};
+use super::{Anomaly, Dependency, Evidence, Isolation, Verdict};
 
 const STEPS: usize = 100_000;
 const STEPS_PER_VERTEX: usize = 50;
@@ -43,26 +47,41 @@ struct Prefix {
 }
 
 impl Prefix {
+    /// The commit of a transaction has its index, and its start follows the graph's vertices.
     fn new(Inference { history, keys, is_committed, graph, .. }: &Inference<'_>) -> Prefix {
-        let mut vertices = vec![Vertex::default(); graph.vertices];
-        let mut missing_dependencies = vec![0; graph.vertices];
+        let starts = if graph.level == Isolation::Snapshot { history.len() } else { 0 };
+        let start_of = |vertex| if vertex < starts { graph.vertices + vertex } else { vertex };
+        let mut vertices = vec![Vertex::default(); graph.vertices + starts];
+        let mut missing_dependencies = vec![0; vertices.len()];
         let mut readers = Vec::new();
-        for (from, to, _) in &graph.edges {
-            vertices[*from].successors.push(*to);
-            missing_dependencies[*to] += 1;
+        let dependencies = graph.edges.iter().map(|&(from, to, dependency)| match dependency {
+            Dependency::ReadWrite(_) => (start_of(from), to),
+            _ => (from, start_of(to)),
+        });
+        for (from, to) in dependencies.chain((0..starts).map(|commit| (start_of(commit), commit))) {
+            vertices[from].successors.push(to);
+            missing_dependencies[to] += 1;
         }
-        for (key, accesses) in keys.values().enumerate() {
+        for accesses in keys.values() {
             let count = |version| accesses.readers.get(&version).map_or(0, Vec::len);
-            readers.push(count(None));
-            accesses.readers.values().flatten().for_each(|it| vertices[*it].reads.push(key));
+            let (key, lock) = (readers.len(), readers.len() + 1);
+            readers.extend([count(None), 0]);
+            for reader in accesses.readers.values().flatten() {
+                vertices[start_of(*reader)].reads.push(key);
+            }
             for (writer, value) in accesses.installed.iter().filter(|(it, _)| is_committed[**it]) {
                 vertices[*writer].writes.push((key, count(Some(*value))));
+                if starts > 0 {
+                    vertices[start_of(*writer)].writes.push((lock, 1));
+                    vertices[*writer].reads.push(lock);
+                }
             }
         }
         for (index, vertex) in vertices.iter_mut().enumerate() {
+            let transaction = history.get(transaction_of(index, graph));
             vertex.priority = (
                 vertex.writes.iter().any(|(_, count)| *count > 0),
-                history.get(index).map_or(0, |it| it.completed_at()),
+                transaction.map_or(0, |it| it.completed_at()),
                 index,
             );
         }
@@ -110,6 +129,11 @@ impl Prefix {
     }
 }
 
+/// Returns the index of the transaction that a start belongs to, and any other vertex unchanged.
+fn transaction_of(vertex: usize, graph: &Graph) -> usize {
+    vertex.checked_sub(graph.vertices).unwrap_or(vertex)
+}
+
 /// Searches depth first, and prefers the order of completion.
 pub(super) fn search(inference: &Inference<'_>) -> Verdict {
     let mut prefix = Prefix::new(inference);
@@ -120,7 +144,7 @@ pub(super) fn search(inference: &Inference<'_>) -> Verdict {
     let mut longest = 0;
     let mut blocked = Vec::new();
     for _ in 0..STEPS + STEPS_PER_VERTEX * prefix.vertices.len() {
-        if prefix.ready.is_empty() {
+        if order.len() == prefix.vertices.len() {
             return Verdict::Valid;
         }
         if let Some(&next @ (.., index)) = prefix.ready.range((after, Bound::Unbounded)).next()
@@ -137,14 +161,16 @@ pub(super) fn search(inference: &Inference<'_>) -> Verdict {
         }
         if order.len() >= longest {
             longest = order.len();
-            blocked = prefix.ready.iter().map(|(.., index)| *index).take(REPORTED_MAX).collect();
+            let ready =
+                prefix.ready.iter().map(|(.., index)| transaction_of(*index, &inference.graph));
+            blocked = ready.filter(|it| *it < inference.history.len()).take(REPORTED_MAX).collect();
         }
         dead_ends.insert(prefix.hash);
         let Some(last @ (has_readers, _, index)) = order.pop() else {
-            let name = if inference.graph.level == Isolation::Serializable {
-                "G2-item"
-            } else {
-                "G2-item-realtime"
+            let name = match inference.graph.level {
+                Isolation::Snapshot => "G-nonadjacent",
+                Isolation::Serializable => "G2-item",
+                _ => "G2-item-realtime",
             };
             return Verdict::Invalid(Anomaly {
                 name,
@@ -156,5 +182,5 @@ pub(super) fn search(inference: &Inference<'_>) -> Verdict {
         after = Bound::Excluded(last);
         is_dead_end = !has_readers;
     }
-    Verdict::NoKnownAnomaly
+    Verdict::Undecided
 }

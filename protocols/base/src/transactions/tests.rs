@@ -97,54 +97,81 @@ fn agrees_with_trying_every_order() {
             let expected =
                 is_legal(&Vec::from_iter(&history), &[State::default()], datatype, level);
             illegal += u32::from(!expected);
-            match check(&history, datatype, level) {
-                Verdict::NoKnownAnomaly => assert_eq!(level, Isolation::Snapshot),
-                verdict => assert_eq!(
-                    verdict == Verdict::Valid,
-                    expected,
-                    "{level:?} {datatype:?} {verdict:?} {history:?}"
-                ),
-            }
+            let verdict = check(&history, datatype, level);
+            assert_ne!(verdict, Verdict::Undecided, "{level:?} {datatype:?} {history:?}");
+            assert_eq!(
+                verdict == Verdict::Valid,
+                expected,
+                "{level:?} {datatype:?} {verdict:?} {history:?}"
+            );
         }
     }
     assert!((1_000..5_000).contains(&illegal), "{illegal}");
 }
 
-/// These transactions may have overwritten each other in opposite orders.
-#[test]
-fn read_uncommitted_on_registers_reports_its_limit() {
-    let write = |value| Transaction {
-        steps: alloc::vec![(0, Access::Write(value)), (1, Access::Write(value))],
-        invoked_at: 0,
-        outcome: Outcome::Committed(1),
-    };
-    assert_eq!(
-        check(&[write(1), write(2)], Datatype::Register, Isolation::ReadUncommitted),
-        Verdict::NoKnownAnomaly
-    );
+/// Returns the history of a database with snapshot isolation, whose first committer wins.
+fn snapshot_history(rng: &mut ChaCha8Rng, length: u64, keys: u64) -> Vec<Transaction> {
+    let mut versions = alloc::collections::BTreeMap::<u64, Vec<(u64, i64)>>::new();
+    let mut history = Vec::new();
+    for commit in (1..=length).map(|index| 100 + 10 * index) {
+        let start = commit - rng.random_range(1..60);
+        let first = rng.random_range(0..keys);
+        let mut steps = Vec::new();
+        let mut has_conflict = false;
+        for key in (first..first + rng.random_range(1..4)).map(|key| key % keys) {
+            let mut writes = versions.entry(key).or_default().iter().rev();
+            if rng.random() {
+                has_conflict |= writes.any(|(at, _)| *at > start);
+                steps.push((key, Access::Write(commit.cast_signed())));
+            } else {
+                let visible = writes.find(|(at, _)| *at <= start).map(|(_, value)| *value);
+                steps.push((key, Access::Read(Vec::from_iter(visible))));
+            }
+        }
+        for (key, access) in steps.iter().filter(|_| !has_conflict) {
+            if let Access::Write(value) = access {
+                versions.entry(*key).or_default().push((commit, *value));
+            }
+        }
+        let reply = commit + rng.random_range(0..15);
+        let outcome = if has_conflict { Outcome::Aborted } else { Outcome::Committed(reply) };
+        history.push(Transaction { steps, invoked_at: start - rng.random_range(0..15), outcome });
+    }
+    history
 }
 
-/// All transactions use one key, so that explicit real-time edges or anti-dependencies would be
-/// quadratic.
 #[test]
-fn the_graph_is_linear_in_the_history() {
-    let transaction = |at: u64| Transaction {
-        steps: alloc::vec![(
-            0,
-            if at < 500 { Access::Read(Vec::new()) } else { Access::Write(at.cast_signed()) }
-        )],
-        invoked_at: at,
-        outcome: Outcome::Committed(at + 100),
+fn a_database_with_snapshot_isolation_passes() {
+    for (seed, length) in (0..).zip([50, 300, 2_000].repeat(10)) {
+        let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+        let history = snapshot_history(rng, length, 4 + seed);
+        let verdict = check(&history, Datatype::Register, Isolation::Snapshot);
+        assert_eq!(verdict, Verdict::Valid, "seed {seed}");
+    }
+}
+
+#[test]
+fn transactions_on_other_keys_change_no_verdict() {
+    let rng = &mut ChaCha8Rng::seed_from_u64(2);
+    let is_valid = |history: &[Transaction], level| {
+        let verdict = check(history, Datatype::Register, level);
+        assert_ne!(verdict, Verdict::Undecided, "{history:?}");
+        verdict == Verdict::Valid
     };
-    let history = Vec::from_iter((0..1_000).map(transaction));
-    for datatype in [Datatype::List, Datatype::Register] {
-        assert!(
-            Inference::new(&history, datatype, Isolation::StrictSerializable)
-                .unwrap()
-                .graph
-                .edges
-                .len()
-                < 5_000
-        );
+    for _ in 0..300 {
+        let history = random_history(rng, Datatype::Register);
+        let others = (10..40).flat_map(|key| {
+            let steps =
+                [1, 2].map(|value| [Access::Write(value), Access::Read(alloc::vec![value])]);
+            steps.into_iter().flatten().map(move |access| Transaction {
+                steps: alloc::vec![(key, access)],
+                invoked_at: 0,
+                outcome: Outcome::Committed(1_000),
+            })
+        });
+        let padded = Vec::from_iter(history.iter().cloned().chain(others));
+        for level in [Isolation::Snapshot, Isolation::Serializable] {
+            assert_eq!(is_valid(&padded, level), is_valid(&history, level), "{history:?}");
+        }
     }
 }

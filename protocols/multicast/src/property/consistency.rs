@@ -6,17 +6,14 @@ use alloc::vec;
 
 use kernel::id::NodeId;
 use kernel::port::Payload;
-use kernel::property::{Caveat, Checker, Description, Moment, Observation, Violation, always};
+use kernel::property::{
+    CheckResult, Description, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+};
 use kernel::summary::summary;
 
 use super::common::Port;
 use super::message_table::DeliveryCounts;
 use crate::port::Deliver;
-
-const ONLY_COUNTED: Caveat = Caveat(
-    "`consistency` can only count the payloads of a Byzantine sender with several multicasts, so \
-     it may miss an equivocation",
-);
 
 /// Checks that no two correct processes deliver different messages for the same multicast.
 ///
@@ -27,7 +24,8 @@ const ONLY_COUNTED: Caveat = Caveat(
 ///
 /// The check is sound: a consistent run has at most one payload per multicast. It is not complete:
 /// it misses a sender that equivocates in one multicast and uses one of the conflicting payloads
-/// for the next, or whose other multicast is lost. The result then has a caveat.
+/// for the next, or whose other multicast is lost. The result is therefore inconclusive if correct
+/// processes have delivered different payloads from a Byzantine sender.
 ///
 /// The checker counts one multicast per `Multicast` request, even if the sender is Byzantine. A
 /// Byzantine sender may replace the requested payloads. If it starts additional multicasts, their
@@ -35,22 +33,45 @@ const ONLY_COUNTED: Caveat = Caveat(
 /// multicast.
 ///
 /// When a process stops being correct, its earlier deliveries are discarded.
-pub(super) fn consistency<P: Payload>(nodes: u32) -> impl Checker<Port<P>> {
-    let origins = BTreeMap::<NodeId, OriginRecord<P>>::new();
-    always::<Port<P>, _>("delivery", origins, move |origins, cx, observation| {
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct Consistency<P> {
+    nodes: u32,
+    failures: FailurePattern,
+    origins: BTreeMap<NodeId, OriginRecord<P>>,
+    deliveries: u64,
+}
+
+impl<P: Payload> Consistency<P> {
+    pub(super) const fn new(nodes: u32) -> Self {
+        Consistency {
+            nodes,
+            failures: FailurePattern::new(),
+            origins: BTreeMap::new(),
+            deliveries: 0,
+        }
+    }
+}
+
+impl<P: Payload> Property<Port<P>> for Consistency<P> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, Port<P>>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, observation);
         match *observation {
             Observation::Requested(node, _) => {
-                origins.entry(node).or_default().multicast_count += 1
+                self.origins.entry(node).or_default().multicast_count += 1
             }
             Observation::AlternativeRequest(node) => {
-                origins.entry(node).or_default().multicast_count -= 1
+                self.origins.entry(node).or_default().multicast_count -= 1
             }
             Observation::Byzantine(node)
             | Observation::Omitted(node)
             | Observation::Crashed(node, _)
-                if !cx.failures.is_correct(node) =>
+                if !self.failures.is_correct(node) =>
             {
-                for record in origins.values_mut() {
+                for record in self.origins.values_mut() {
                     record.delivered.retain(|_, counts| {
                         counts.remove(node);
                         counts.first().is_some()
@@ -58,27 +79,36 @@ pub(super) fn consistency<P: Payload>(nodes: u32) -> impl Checker<Port<P>> {
                 }
             }
             Observation::Indicated(node, Deliver { origin, payload })
-                if cx.failures.is_correct(node) =>
+                if self.failures.is_correct(node) =>
             {
-                cx.count();
-                let record = origins.entry(*origin).or_default();
-                if let Some(counts) = record.delivered.get_mut(payload) {
-                    counts.add(node, nodes);
-                    return Ok(());
+                self.deliveries += 1;
+                let record = self.origins.entry(*origin).or_default();
+                if !record.delivered.contains_key(payload)
+                    && record.delivered.len() >= record.multicast_count.max(1)
+                {
+                    return Err(record.violation(moment, node, *origin, payload));
                 }
-                if record.delivered.len() >= record.multicast_count.max(1) {
-                    return Err(record.violation(cx.moment, node, *origin, payload));
-                }
-                if !record.delivered.is_empty() && cx.failures.is_byzantine(*origin) {
-                    cx.add_caveat(ONLY_COUNTED);
-                }
-                let counts = record.delivered.entry(payload.clone()).or_default();
-                counts.add(node, nodes);
+                record.delivered.entry(payload.clone()).or_default().add(node, self.nodes);
             }
             _ => (),
         }
         Ok(())
-    })
+    }
+
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        let mut origins = self.origins.iter();
+        let unmatched = origins.find(|(origin, record)| {
+            self.failures.is_byzantine(**origin) && record.has_different_deliveries(self.nodes)
+        });
+        match unmatched {
+            Some((origin, _)) => CheckResult::Pending(format!(
+                "correct nodes delivered different payloads from {}, which may or may not belong \
+                 to the same multicast",
+                origin.named()
+            )),
+            None => CheckResult::held(self.deliveries, "delivery"),
+        }
+    }
 }
 
 /// The multicast count and the delivered payloads of one sender.
@@ -96,6 +126,14 @@ impl<P> Default for OriginRecord<P> {
 }
 
 impl<P: Payload> OriginRecord<P> {
+    /// Returns whether some process has delivered one of the payloads, but not all of them.
+    fn has_different_deliveries(&self, nodes: u32) -> bool {
+        (0..nodes).map(NodeId).any(|node| {
+            let delivered = self.delivered.values().filter(|counts| counts.count(node) > 0);
+            (1..self.delivered.len()).contains(&delivered.count())
+        })
+    }
+
     /// Builds the violation for `node`, which delivered one distinct payload too many.
     fn violation(&self, moment: Moment, node: NodeId, origin: NodeId, payload: &P) -> Violation {
         let mut description =

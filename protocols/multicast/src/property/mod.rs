@@ -35,7 +35,7 @@ use super::port::{
     Probabilistic, Reliable, TotalOrder, Uniform,
 };
 use common::Port;
-use consistency::consistency;
+use consistency::Consistency;
 use delivery::{Agreement, Validity};
 pub use dissemination::Dissemination;
 pub use latency::DeliveryLatency;
@@ -162,7 +162,7 @@ properties! {
     Safety integrity("BCB3") [detecting_forgery] as INTEGRITY => no_creation(),
         "If a correct process delivers a message with a correct sender p, then p previously \
          multicast it.";
-    Safety consistency("BCB4") [pairwise] as CONSISTENCY => consistency(nodes),
+    Safety consistency("BCB4") [pairwise] as CONSISTENCY => Consistency::new(nodes),
         "No two correct processes deliver different messages for one multicast, even if its sender \
          is Byzantine.";
     Liveness totality("BRB5") as TOTALITY => eventually(Totality::new(nodes)),

@@ -16,7 +16,7 @@ use alloc::vec::Vec;
 use kernel::id::NodeId;
 use kernel::port::Payload;
 use kernel::property::{
-    Caveat, CheckResult, Description, Moment, Observation, Property, RunEnd, Violation,
+    CheckResult, Description, Moment, Observation, Property, RunEnd, Violation,
 };
 use kernel::summary::summary;
 
@@ -47,9 +47,6 @@ pub(super) struct MulticastOrder<P> {
     deliveries: u64,
     /// Whether any delivery had a predecessor that had to be delivered first.
     is_exercised: bool,
-    /// Whether a process may have delivered a multicast from before its join, which has no queue
-    /// entry to check it against.
-    has_unchecked_deliveries: bool,
 }
 
 impl<P: Payload> MulticastOrder<P> {
@@ -61,7 +58,6 @@ impl<P: Payload> MulticastOrder<P> {
             early_deliveries: BTreeMap::new(),
             deliveries: 0,
             is_exercised: false,
-            has_unchecked_deliveries: false,
         }
     }
 
@@ -86,9 +82,13 @@ impl<P: Payload> MulticastOrder<P> {
             Description::about(payload, format!("{delivery} from {} {problem}", origin.named()))
         };
         let (stream, causes) = match self.queues.deliver(node, origin, payload) {
-            QueuePosition::Unchecked => {
-                self.has_unchecked_deliveries |= self.queues.has_skipped(node, origin);
+            QueuePosition::Unchecked => return None,
+            QueuePosition::Missed => {
+                self.deliveries += 1;
                 return None;
+            }
+            QueuePosition::Overtaken if self.causal => {
+                return Some(describe("after a message that it causally precedes"));
             }
             QueuePosition::OutOfOrder(missing, dependency) => {
                 if self.causal {
@@ -147,12 +147,6 @@ impl<P: Payload> Property<Port<P>> for MulticastOrder<P> {
 
     fn finish(&mut self, _: &RunEnd) -> CheckResult {
         order_held(self.deliveries, self.is_exercised)
-    }
-
-    fn caveats(&self) -> Vec<Caveat> {
-        let caveat =
-            Caveat("the order of multicasts from before a node joined is not checked at that node");
-        Vec::from_iter(self.has_unchecked_deliveries.then_some(caveat))
     }
 }
 
@@ -228,23 +222,6 @@ mod tests {
         harness.multicast(0, 2);
         harness.deliver_all(1, &[(0, 2)]);
         assert!(harness.deliver(1, 0, 1).is_err());
-    }
-
-    #[test]
-    fn result_states_when_deliveries_of_a_new_member_were_not_checked() {
-        for earlier in [&[][..], &[(0, 1)], &[(0, 2), (0, 1)]] {
-            for mut harness in [fifo(), causal()] {
-                let absence = Observation::Crashed(NodeId(2), CrashKind::Permanent);
-                assert_eq!(harness.observe(&absence), Ok(()));
-                harness.multicast(0, 1);
-                harness.multicast(0, 2);
-                harness.deliver_all(1, &[(0, 1), (0, 2)]);
-                assert_eq!(harness.observe(&Observation::Recovered(NodeId(2))), Ok(()));
-                harness.deliver_all(2, earlier);
-                assert!(matches!(harness.finish(), CheckResult::Held(_)));
-                assert_eq!(harness.checker.caveats().is_empty(), earlier.is_empty());
-            }
-        }
     }
 
     /// With one message per sender, every delivery order is FIFO.

@@ -5,8 +5,11 @@
 //! *stable* once all checked processes have delivered it, and is then discarded. If several
 //! multicasts are identical, a delivery is matched to the first one that the process has not
 //! delivered. Other properties check for duplicates and for messages that were never multicast.
+//!
+//! A process need not deliver the multicasts from before its join. One that it does deliver must not
+//! follow a message that it precedes.
 
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -52,8 +55,20 @@ struct MulticastQueue<P> {
     lagging: usize,
     /// Whether the sender has crashed, so that its next multicast starts another stream.
     has_ended: bool,
-    /// The number of multicasts that each process need not deliver, because it joined after them.
-    skipped: BTreeMap<NodeId, u64>,
+    joiners: BTreeMap<NodeId, Joiner>,
+    /// The latest stable multicasts, from the time when a process was first absent.
+    retained: Vec<(P, Vec<Dependency>)>,
+}
+
+/// The view of a stream at a process that has joined.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+struct Joiner {
+    /// The number of multicasts that preceded its join.
+    skipped: u64,
+    /// The positions of those that it has not delivered.
+    missed: BTreeSet<u64>,
+    /// The number of multicasts that precede or equal a message that it has delivered.
+    passed: u64,
 }
 
 /// The position of a delivered message in its sender's queue.
@@ -64,7 +79,9 @@ pub(super) enum QueuePosition<P> {
     /// The message is out of order. Holds the earliest multicast that the process has not
     /// delivered, and the dependency that includes the message.
     OutOfOrder(P, Dependency),
-    /// The process has already delivered a message from a later incarnation of the sender.
+    /// The message is from before the process joined, and is in order.
+    Missed,
+    /// The process has already delivered a later message, which did not have to wait for this one.
     Overtaken,
     /// The delivery is not checked: the message was never multicast or is a duplicate, or its
     /// sender or receiver is exempt.
@@ -110,14 +127,61 @@ impl<P: Payload> MulticastQueues<P> {
             match queue.position(Stream { origin, index }, node, payload) {
                 QueuePosition::Unchecked => (),
                 _ if index < current => result = QueuePosition::Overtaken,
-                next @ QueuePosition::Next(..) => {
+                QueuePosition::Next(stream, causes) => {
                     queue.record_delivery(node, &self.failures);
-                    return next;
+                    if self.failures.last_join(node).is_some() {
+                        let count = queue.delivered[node.index()];
+                        self.pass(node, Dependency { stream, count }, &causes);
+                    }
+                    return QueuePosition::Next(stream, causes);
                 }
                 position => result = position,
             }
         }
+        match result {
+            QueuePosition::Unchecked => self.deliver_missed(node, origin, payload),
+            result => result,
+        }
+    }
+
+    /// Records the delivery of a message that may be from before the join of `node`.
+    fn deliver_missed(&mut self, node: NodeId, origin: NodeId, payload: &P) -> QueuePosition<P> {
+        let queues = self.senders.get_mut(&origin).into_iter().flatten().enumerate();
+        let mut result = QueuePosition::Unchecked;
+        for (index, queue) in queues {
+            let Some(joiner) = queue.joiners.get(&node) else { continue };
+            let is_match =
+                |position: &&u64| queue.get(**position).is_some_and(|it| it.0 == *payload);
+            if let Some(&position) = joiner.missed.range(joiner.passed..).find(is_match) {
+                queue.joiners.entry(node).or_default().missed.remove(&position);
+                let stream = Stream { origin, index };
+                self.pass(node, Dependency { stream, count: position + 1 }, &[]);
+                return QueuePosition::Missed;
+            }
+            if joiner.missed.range(..joiner.passed).any(|position| is_match(&position)) {
+                result = QueuePosition::Overtaken;
+            }
+        }
         result
+    }
+
+    /// Records that `node` can no longer deliver anything that precedes the `delivered` message.
+    fn pass(&mut self, node: NodeId, delivered: Dependency, causes: &[Dependency]) {
+        let Stream { origin, index } = delivered.stream;
+        let earlier = self.senders.get_mut(&origin).into_iter().flatten().take(index);
+        for joiner in earlier.filter_map(|queue| queue.joiners.get_mut(&node)) {
+            joiner.passed = joiner.passed.max(joiner.skipped);
+        }
+        let mut pending = [&[delivered], causes].concat();
+        while let Some(Dependency { stream, count }) = pending.pop() {
+            let queues = self.senders.get_mut(&stream.origin);
+            let Some(queue) = queues.and_then(|it| it.get_mut(stream.index)) else { continue };
+            let Some(joiner) = queue.joiners.get_mut(&node) else { continue };
+            let first = joiner.passed;
+            joiner.passed = first.max(count);
+            let entries = (first..count).filter_map(|position| queue.get(position));
+            pending.extend(entries.flat_map(|(_, causes)| causes));
+        }
     }
 
     /// Updates the failure pattern, and discards the multicasts that no longer need to be checked.
@@ -145,12 +209,6 @@ impl<P: Payload> MulticastQueues<P> {
     /// Returns the number of multicasts of a stream that `node` has delivered.
     pub(super) fn delivered(&self, node: NodeId, stream: Stream) -> u64 {
         self.queue(stream).map_or(0, |queue| queue.delivered[node.index()])
-    }
-
-    /// Returns whether `node` joined after some multicast of `origin`.
-    pub(super) fn has_skipped(&self, node: NodeId, origin: NodeId) -> bool {
-        let mut queues = self.senders.get(&origin).into_iter().flatten();
-        queues.any(|queue| queue.skipped.contains_key(&node))
     }
 
     /// Returns the streams of which `node` has delivered a message.
@@ -187,14 +245,22 @@ impl<P: Payload> MulticastQueue<P> {
             delivered: vec![0; nodes as usize],
             lagging: 0,
             has_ended: false,
-            skipped: BTreeMap::new(),
+            joiners: BTreeMap::new(),
+            retained: Vec::new(),
         };
         queue.discard_stable(failures);
         queue
     }
 
     fn has_delivery(&self, node: NodeId) -> bool {
-        self.delivered[node.index()] > self.skipped.get(&node).copied().unwrap_or(0)
+        self.delivered[node.index()] > self.joiners.get(&node).map_or(0, |joiner| joiner.skipped)
+    }
+
+    /// Returns a multicast that is unstable or retained.
+    fn get(&self, position: u64) -> Option<&(P, Vec<Dependency>)> {
+        let first = self.stable - self.retained.len() as u64;
+        let index = usize::try_from(position.checked_sub(first)?).ok()?;
+        self.retained.get(index).or_else(|| self.unstable.get(index - self.retained.len()))
     }
 
     fn record_delivery(&mut self, node: NodeId, failures: &FailurePattern) {
@@ -208,8 +274,10 @@ impl<P: Payload> MulticastQueue<P> {
     /// Excuses a process that has just joined from all multicasts so far.
     fn skip_all(&mut self, node: NodeId) {
         let length = self.stable + self.unstable.len() as u64;
+        let joiner = self.joiners.entry(node).or_default();
+        joiner.skipped = length;
+        joiner.missed.extend(self.delivered[node.index()]..length);
         self.delivered[node.index()] = length;
-        self.skipped.insert(node, length);
     }
 
     /// Returns the multicasts that `node` has not delivered, in order.
@@ -244,7 +312,10 @@ impl<P: Payload> MulticastQueue<P> {
         let stable = stable.unwrap_or(self.stable);
         self.lagging = checked().filter(|(delivered, _)| **delivered == stable).count();
         let newly_stable = usize::try_from(stable - self.stable).unwrap_or(usize::MAX);
-        self.unstable.drain(..newly_stable);
+        let discarded = self.unstable.drain(..newly_stable);
+        if failures.absent().next().is_some() || !self.joiners.is_empty() {
+            self.retained.extend(discarded);
+        }
         self.stable = stable;
     }
 }

@@ -1,9 +1,10 @@
 //! Tests for the deadlines of validity and agreement, and for the processes to which consistency
 //! applies.
 
-use base::test_support::is_violated;
+use base::test_support::{is_violated, run_end};
 use kernel::id::NodeId;
-use kernel::property::{CrashKind, Observation};
+use kernel::property::{CheckResult, CrashKind, Moment, Observation};
+use kernel::time::SimTime;
 
 use super::checker;
 use crate::{BestEffort, Deliver, Multicast, MulticastPort};
@@ -71,4 +72,61 @@ fn consistency_ignores_a_process_that_omits_messages() {
         [(0, Observation::Omitted(NodeId(1))), (0, MULTICAST), (1, deliver(0)), (2, other)];
     assert!(!is_violated(checker("consistency", 2), &history));
     assert!(is_violated(checker("consistency", 2), &history[1..]));
+}
+
+/// Returns the result of a safety property on a history with four nodes.
+fn result_of(name: &str, history: &[Observation<'_, Port>]) -> CheckResult {
+    let mut checker = checker(name, 4).expect("the property should exist");
+    for (observation, event) in history.iter().zip(1..) {
+        let moment = Moment { at: SimTime::from_nanos(event), event };
+        if let Err(violation) = checker.observe(moment, observation) {
+            return CheckResult::Violated(violation);
+        }
+    }
+    checker.finish(&run_end())
+}
+
+/// Tries every pair of sets that two nodes can deliver from a sender with three multicasts.
+#[test]
+fn different_deliveries_from_a_byzantine_sender_never_pass() {
+    let deliveries = [0, 1, 2].map(|payload| Deliver { origin: NodeId(0), payload });
+    for (first, second) in (1..8).flat_map(|first| (0..8).map(move |second| (first, second))) {
+        let mut history =
+            alloc::vec![MULTICAST, MULTICAST, MULTICAST, Observation::Byzantine(NodeId(0))];
+        for (node, set) in [(1, first), (2, second)] {
+            let delivered = deliveries.iter().filter(|it| set >> it.payload & 1 == 1_u8);
+            history.extend(delivered.map(|it| Observation::Indicated(NodeId(node), it)));
+        }
+        match result_of("consistency", &history) {
+            CheckResult::Held(_) => assert!(second == 0 || second == first, "{first} {second}"),
+            CheckResult::Pending(_) => assert!(second != 0 && second != first, "{first} {second}"),
+            result => panic!("{first} {second}: {result:?}"),
+        }
+    }
+}
+
+/// Nodes 0 and 1 take turns in one causal chain. Node 3 joins in its middle, and then delivers every
+/// pair of the messages.
+#[test]
+fn a_node_that_joins_delivers_earlier_multicasts_in_order() {
+    let requests = [0, 1, 2, 3, 4, 5].map(Multicast);
+    let chain = [0, 1, 2, 3, 4, 5]
+        .map(|payload: u8| Deliver { origin: NodeId((payload % 2).into()), payload });
+    for (first, second) in (0..5).flat_map(|first| (0..4).map(move |second| (first, second))) {
+        let mut history = alloc::vec![
+            Observation::Absent(NodeId(3)),
+            Observation::Crashed(NodeId(3), CrashKind::Permanent)
+        ];
+        for (request, delivery) in requests.iter().zip(&chain) {
+            history.extend((request.0 == 4).then_some(Observation::Recovered(NodeId(3))));
+            history.push(Observation::Requested(delivery.origin, request));
+            history.extend((0..3).map(|node| Observation::Indicated(NodeId(node), delivery)));
+        }
+        history
+            .extend([first, second].map(|it: usize| Observation::Indicated(NodeId(3), &chain[it])));
+        let is_violated = |name| matches!(result_of(name, &history), CheckResult::Violated(_));
+        assert_eq!(is_violated("causal_order"), second < first, "{first} {second}");
+        let has_one_sender = first % 2 == second % 2;
+        assert_eq!(is_violated("fifo_order"), second < first && has_one_sender, "{first} {second}");
+    }
 }

@@ -1,9 +1,8 @@
 //! Builds a checker from the rule that defines a safety property.
 
-use std::collections::BTreeSet;
 use std::hash::Hash;
 
-use super::{Caveat, CheckResult, Checker, Description, FailurePattern, Ignored, Moment};
+use super::{CheckResult, Checker, Description, FailurePattern, Ignored, Moment};
 use super::{Observation, Property, RunEnd, Violation};
 use crate::id::NodeId;
 use crate::port::Port;
@@ -20,13 +19,7 @@ pub fn always<P: Port, S: Clone + Eq + Hash + 'static>(
     + Clone
     + 'static,
 ) -> impl Checker<P> {
-    Always {
-        failures: FailurePattern::new(),
-        count: 0,
-        caveats: Ignored::default(),
-        state,
-        rule: Ignored((rule, noun)),
-    }
+    Always { failures: FailurePattern::new(), count: 0, state, rule: Ignored((rule, noun)) }
 }
 
 /// The circumstances of the observation that a rule is checking.
@@ -37,7 +30,6 @@ pub struct Context<'a> {
     /// The node faults up to and including the observation.
     pub failures: &'a FailurePattern,
     count: &'a mut u64,
-    caveats: &'a mut BTreeSet<Caveat>,
 }
 
 impl Context<'_> {
@@ -49,11 +41,6 @@ impl Context<'_> {
     /// Counts one checked item if `condition` is true.
     pub const fn count_if(&mut self, condition: bool) {
         *self.count += condition as u64;
-    }
-
-    /// Records a gap in the evidence, which becomes a note of the run if the property holds.
-    pub fn add_caveat(&mut self, caveat: Caveat) {
-        self.caveats.insert(caveat);
     }
 
     /// Returns whether `node` recovered at this instant, so that it may be replaying its log.
@@ -96,7 +83,6 @@ impl Context<'_> {
 struct Always<S, R> {
     failures: FailurePattern,
     count: u64,
-    caveats: Ignored<BTreeSet<Caveat>>,
     state: S,
     /// The rule, and the noun for the items that it counts.
     rule: R,
@@ -119,12 +105,7 @@ where
         ) {
             return Ok(());
         }
-        let mut context = Context {
-            moment,
-            failures: &self.failures,
-            count: &mut self.count,
-            caveats: &mut self.caveats,
-        };
+        let mut context = Context { moment, failures: &self.failures, count: &mut self.count };
         let (rule, _) = &*self.rule;
         rule(&mut self.state, &mut context, observation)
     }
@@ -132,9 +113,5 @@ where
     fn finish(&mut self, _: &RunEnd) -> CheckResult {
         let (_, noun) = &*self.rule;
         CheckResult::held(self.count, noun)
-    }
-
-    fn caveats(&self) -> Vec<Caveat> {
-        self.caveats.iter().copied().collect()
     }
 }

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kernel::id::NodeId;
 use kernel::property::{
-    Caveat, CheckResult, Description, Ledger, Liveness, Observation, Operations, Sample, Source,
-    Unmet, Violation,
+    CheckResult, Description, Ledger, Liveness, Observation, Operations, Sample, Source, Unmet,
+    Violation,
 };
 use kernel::summary::{node_list, pluralize};
 
@@ -39,7 +39,7 @@ fn contains(read: &Call, message: i64) -> bool {
     )
 }
 
-pub fn no_creation(history: &History, _: &mut Vec<Caveat>) -> Result<CheckResult, Violation> {
+pub fn no_creation(history: &History) -> Result<CheckResult, Violation> {
     let mut first_broadcast = BTreeMap::new();
     for call in history.calls.iter().filter(|call| !call.has_failed()) {
         if let Operation::Broadcast(message) = call.operation {

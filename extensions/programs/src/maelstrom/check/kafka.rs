@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use kernel::property::{Caveat, CheckResult, Violation};
+use kernel::property::{CheckResult, Violation};
 
 use super::history::{Call, History};
 use crate::maelstrom::{Operation, Reply};
@@ -34,7 +34,7 @@ fn records(source: &Call) -> Vec<Record<'_>> {
     }
 }
 
-pub fn unique_offsets(history: &History, _: &mut Vec<Caveat>) -> Result<CheckResult, Violation> {
+pub fn unique_offsets(history: &History) -> Result<CheckResult, Violation> {
     let mut sends = BTreeMap::new();
     for call in history.calls.iter().filter(|call| !call.has_failed()) {
         if let Operation::Send(key, message) = call.operation
@@ -75,7 +75,7 @@ pub fn unique_offsets(history: &History, _: &mut Vec<Caveat>) -> Result<CheckRes
     Ok(CheckResult::held(by_offset.len() as u64, "message"))
 }
 
-pub fn no_lost_write(history: &History, _: &mut Vec<Caveat>) -> Result<CheckResult, Violation> {
+pub fn no_lost_write(history: &History) -> Result<CheckResult, Violation> {
     let mut known = BTreeMap::new();
     for record in history.completed().flat_map(records) {
         known.entry((record.key, record.offset)).or_insert(record);
@@ -123,7 +123,7 @@ pub fn no_lost_write(history: &History, _: &mut Vec<Caveat>) -> Result<CheckResu
     Ok(CheckResult::held(count, "polled range"))
 }
 
-pub fn monotonic_offsets(history: &History, _: &mut Vec<Caveat>) -> Result<CheckResult, Violation> {
+pub fn monotonic_offsets(history: &History) -> Result<CheckResult, Violation> {
     // For each node and key, the sends that raised the highest offset, in the order of their
     // completions.
     let mut highest_sends: BTreeMap<_, Vec<Record<'_>>> = BTreeMap::new();

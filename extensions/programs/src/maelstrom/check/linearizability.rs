@@ -3,7 +3,7 @@ use std::collections::BTreeMap;
 
 use base::linearizability::SequentialSpec;
 use base::linearizability::{self as search, Response, STEPS, STEPS_PER_CALL, Verdict};
-use kernel::property::{Caveat, CheckResult, Violation};
+use kernel::property::{CheckResult, Violation};
 use kernel::summary::summary;
 use kernel::time::LocalTime;
 
@@ -41,7 +41,7 @@ impl SequentialSpec for Store {
     }
 }
 
-pub fn registers(history: &History, _: &mut Vec<Caveat>) -> Result<CheckResult, Violation> {
+pub fn registers(history: &History) -> Result<CheckResult, Violation> {
     let mut by_key: BTreeMap<u64, Vec<&Call>> = BTreeMap::new();
     for call in &history.calls {
         if let Operation::Get(key) | Operation::Put(key, _) | Operation::Cas(key, ..) =

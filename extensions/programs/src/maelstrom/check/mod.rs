@@ -43,8 +43,8 @@ const UNSERVED_MIN: u64 = 5;
 const NO_FINAL_OPERATIONS: Caveat =
     Caveat("the run had no final operations, so a lost write or an outage may go undetected");
 
-/// A check of a whole history. It adds the gaps in its evidence to the list.
-type Check = fn(&History, &mut Vec<Caveat>) -> Result<CheckResult, Violation>;
+/// A check of a whole history.
+type Check = fn(&History) -> Result<CheckResult, Violation>;
 
 pub fn properties() -> Vec<PropertySpec<MaelstromPort>> {
     let spec = |(info, check): (PropertyInfo, Check)| {
@@ -127,7 +127,7 @@ fn safety_checks() -> Vec<(PropertyInfo, Check)> {
         (
             safety("read_uncommitted", "Transactions have no write cycles (Adya's G0).")
                 .cross_node(),
-            |history, caveats| transactions::check(history, Isolation::ReadUncommitted, caveats),
+            |history| transactions::check(history, Isolation::ReadUncommitted),
         ),
         (
             safety(
@@ -136,7 +136,7 @@ fn safety_checks() -> Vec<(PropertyInfo, Check)> {
                  flow (Adya's G1).",
             )
             .cross_node(),
-            |history, caveats| transactions::check(history, Isolation::ReadCommitted, caveats),
+            |history| transactions::check(history, Isolation::ReadCommitted),
         ),
         (
             safety(
@@ -144,12 +144,12 @@ fn safety_checks() -> Vec<(PropertyInfo, Check)> {
                 "Every dependency cycle of transactions has two adjacent anti-dependencies.",
             )
             .cross_node(),
-            |history, caveats| transactions::check(history, Isolation::Snapshot, caveats),
+            |history| transactions::check(history, Isolation::Snapshot),
         ),
         (
             safety("serializability", "Transactions have no dependency cycles (Adya's G2).")
                 .cross_node(),
-            |history, caveats| transactions::check(history, Isolation::Serializable, caveats),
+            |history| transactions::check(history, Isolation::Serializable),
         ),
         (
             safety(
@@ -158,7 +158,7 @@ fn safety_checks() -> Vec<(PropertyInfo, Check)> {
                  its response.",
             )
             .cross_node(),
-            |history, caveats| transactions::check(history, Isolation::StrictSerializable, caveats),
+            |history| transactions::check(history, Isolation::StrictSerializable),
         ),
     ]
 }
@@ -234,8 +234,7 @@ impl Property<MaelstromPort> for HistoryChecker {
         let check = || {
             self.caveats.clear();
             let history = &self.history;
-            let result =
-                (self.check)(history, &mut self.caveats).unwrap_or_else(CheckResult::Violated);
+            let result = (self.check)(history).unwrap_or_else(CheckResult::Violated);
             match (result, find_unfinished(history, |it| history.failures.is_correct(it))) {
                 (result @ CheckResult::Held(_), Some(Unfinished::NotStarted)) => {
                     self.caveats.push(NO_FINAL_OPERATIONS);
@@ -270,7 +269,7 @@ fn newly_faulty(
     }
 }
 
-fn valid_responses(history: &History, _: &mut Vec<Caveat>) -> Result<CheckResult, Violation> {
+fn valid_responses(history: &History) -> Result<CheckResult, Violation> {
     // For each kind of operation, the numbers of successes and of completions.
     let mut counts: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
     for call in history.completed() {
@@ -294,7 +293,7 @@ fn valid_responses(history: &History, _: &mut Vec<Caveat>) -> Result<CheckResult
     })
 }
 
-fn total_availability(history: &History, _: &mut Vec<Caveat>) -> Result<CheckResult, Violation> {
+fn total_availability(history: &History) -> Result<CheckResult, Violation> {
     match history.workload().find(|call| !call.is_served()) {
         Some(call) => Err(call.violation(format_args!(
             "ended with {}",
@@ -304,7 +303,7 @@ fn total_availability(history: &History, _: &mut Vec<Caveat>) -> Result<CheckRes
     }
 }
 
-fn unique_ids(history: &History, _: &mut Vec<Caveat>) -> Result<CheckResult, Violation> {
+fn unique_ids(history: &History) -> Result<CheckResult, Violation> {
     let mut generated = BTreeMap::new();
     for call in history.completed() {
         if let Some(Reply::Id(id)) = call.reply()

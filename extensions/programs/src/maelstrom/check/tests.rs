@@ -131,7 +131,7 @@ fn verdict(property: &str, entries: &[Entry]) -> String {
     };
     let mut history = History::default();
     run.replay(100, |moment, observation| _ = history.observe(moment, observation));
-    abbreviate(check(&history, &mut Vec::new()).unwrap_or_else(CheckResult::Violated))
+    abbreviate(check(&history).unwrap_or_else(CheckResult::Violated))
 }
 
 #[track_caller]

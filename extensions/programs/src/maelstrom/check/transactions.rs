@@ -1,7 +1,7 @@
 //! The isolation levels of the transactional workloads.
 
 use base::transactions::{self, Access, Datatype, Isolation, Outcome, Transaction, Verdict};
-use kernel::property::{Caveat, CheckResult, Violation};
+use kernel::property::{CheckResult, Violation};
 
 use super::history::{Call, History};
 use crate::maelstrom::{Operation, Reply};
@@ -39,11 +39,7 @@ pub fn datatype(history: &History) -> Datatype {
     }
 }
 
-pub fn check(
-    history: &History,
-    level: Isolation,
-    caveats: &mut Vec<Caveat>,
-) -> Result<CheckResult, Violation> {
+pub fn check(history: &History, level: Isolation) -> Result<CheckResult, Violation> {
     let (calls, all): (Vec<_>, Vec<_>) =
         history.calls.iter().filter_map(|it| Some((it, transaction(it)?))).unzip();
     let committed = calls.iter().filter(|it| it.reply().is_some()).count();
@@ -56,10 +52,7 @@ pub fn check(
                 calls[index]
             )));
         }
-        Verdict::NoKnownAnomaly => {
-            caveats.push(Caveat(Verdict::LIMIT));
-            return Ok(held);
-        }
+        Verdict::Undecided => return Ok(CheckResult::Pending(Verdict::UNDECIDED.to_owned())),
         Verdict::Valid => return Ok(held),
     };
     let mut members = Vec::from_iter(anomaly.transactions.iter().map(|it| calls[*it]));
