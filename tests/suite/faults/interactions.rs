@@ -41,7 +41,7 @@ fn ending_one_fault_keeps_the_other_active() {
         slow_process(1, 1, 5, FaultDuration::Forever),
     ];
     let (output, _) = run(Setup::new(2, 0), faults, &requests);
-    assert_eq!(output, ["7.000 n1 count 1", "25.000 n1 count 2"]);
+    assert_eq!(output, ["10.000 n1 count 1", "25.000 n1 count 2"]);
 
     let requests = [(2, 1, Command::Write(1)), (20, 1, Command::Write(2))];
     let faults = vec![
@@ -49,7 +49,7 @@ fn ending_one_fault_keeps_the_other_active() {
         slow_disk(1, 1, 5, FaultDuration::Forever),
     ];
     let (output, _) = run(Setup::new(2, 0), faults, &requests);
-    assert_eq!((&*output[0], &*output[2]), ("7.000 n1 wrote 1", "25.000 n1 wrote 2"));
+    assert_eq!((&*output[0], &*output[2]), ("10.000 n1 wrote 1", "25.000 n1 wrote 2"));
 
     let loses_writes =
         |count, number, duration| disk_fault(number, 1, DiskFault::LosesWrites(count), duration);
@@ -70,7 +70,7 @@ fn ending_one_fault_keeps_the_other_active() {
     ];
     let requests = [(2, 1, Command::Send(1, unicast(0))), (20, 1, Command::Send(2, unicast(0)))];
     let (output, _) = run(Setup::new(2, 0), faults, &requests);
-    assert_eq!(output, ["8.000 n0 1 from n1", "26.000 n0 2 from n1"]);
+    assert_eq!(output, ["11.000 n0 1 from n1", "26.000 n0 2 from n1"]);
 }
 
 /// Two negative drifts add up and stop the clock. When one drift ends, the other still applies.

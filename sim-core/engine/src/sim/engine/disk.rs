@@ -53,13 +53,17 @@ impl AnyEngine<'_> {
                 return WriteStatus::Failed;
             }
         };
-        let Some((delay, fault)) = latency else {
+        let Some(delay) = latency else {
             return WriteStatus::Durable;
         };
         if !self.cluster.values().waits_for_device(write) {
             return WriteStatus::Durable;
         }
-        self.record_delay(fault, event, self.scheduler.now().after(delay));
+        let mut position = 0;
+        while let Some(fault) = self.processes.disk_slowdown(node, position) {
+            self.record_delay(fault, event, self.scheduler.now().after(delay));
+            position += 1;
+        }
         if delay == SimDuration::ZERO {
             return WriteStatus::Durable;
         }

@@ -113,14 +113,14 @@ pub enum FaultEffect {
     Drain(NodeId),
     /// Damages a file of the node. The protocol implements this.
     CorruptFile(kernel::driver::FileCorruption),
-    /// Adds a processing time to every event, during which the node is busy. If several such faults
-    /// overlap, the latest one applies.
+    /// Adds a processing time to every event, during which the node is busy. The times of
+    /// overlapping faults add up.
     Slow {
         /// Distribution of the processing time per event.
         processing: Sampler,
     },
-    /// Scales all durations that the node samples, such as RPC service times (a brownout). If
-    /// several such faults overlap, the latest one applies.
+    /// Scales all durations that the node samples, such as RPC service times (a brownout). The
+    /// factors of overlapping faults multiply.
     BrownOut {
         /// Multiplier for the durations, in thousandths.
         permille: u32,

@@ -44,7 +44,12 @@ impl<T> ActiveFaults<T> {
         self.iter().last()
     }
 
-    pub(crate) fn last_mut(&mut self) -> Option<(&mut T, FaultNumber)> {
-        self.0.last_mut().map(|(value, fault)| (value, *fault))
+    pub(crate) fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
+        self.0.iter_mut().map(|(value, _)| value)
+    }
+
+    /// Returns the fault at a position in the order of activation.
+    pub(crate) fn fault_at(&self, position: usize) -> Option<FaultNumber> {
+        self.0.get(position).map(|(_, fault)| *fault)
     }
 }

@@ -61,23 +61,29 @@ impl Processes {
         self.fault_state(node).backlog.push_back(input);
     }
 
-    /// Starts processing an input if the node is slow. Returns the time at which its handler runs,
-    /// and the responsible fault.
+    /// Starts processing an input if the node is slow. Returns the time at which its handler runs.
     #[inline]
     pub(crate) fn start_slow_step(
         &mut self,
         node: NodeId,
         input: PendingInput,
         now: SimTime,
-    ) -> Option<(SimTime, FaultNumber)> {
-        let state = self.fault_state.get_mut(&node)?;
-        let ((processing, ordinal), fault) = state.slowdowns.last_mut()?;
-        let draws = self.keys.processing.get().at(u64::from(node.0), u64::from(*ordinal));
-        let at = now.after(processing.sample(draws, 0));
-        *ordinal += 1;
+    ) -> Option<SimTime> {
+        let state = self.fault_state.get_mut(&node).filter(|state| !state.slowdowns.is_empty())?;
+        let mut at = now;
+        for (processing, ordinal) in state.slowdowns.values_mut() {
+            let draws = self.keys.processing.get().at(u64::from(node.0), u64::from(*ordinal));
+            at = at.after(processing.sample(draws, 0));
+            *ordinal += 1;
+        }
         state.work = Work::Handling(input, at.as_nanos());
         self.pending_inputs += 1;
-        Some((at, fault))
+        Some(at)
+    }
+
+    /// Returns one of the faults that slow down the steps of a node.
+    pub(crate) fn slowdown(&self, node: NodeId, position: usize) -> Option<FaultNumber> {
+        self.fault_state.get(&node)?.slowdowns.fault_at(position)
     }
 
     /// Blocks a node until `at`, when the write at the front of `effects` becomes durable.

@@ -12,7 +12,7 @@
 use std::collections::VecDeque;
 
 use kernel::id::NodeId;
-use kernel::random::{Probability, Sampler};
+use kernel::random::{Draws, Probability, Sampler};
 use kernel::time::SimDuration;
 
 use super::Processes;
@@ -34,6 +34,12 @@ pub(super) struct DiskFaults {
 }
 
 impl DiskFaults {
+    /// Samples the time that a write takes, if the disk is slow.
+    pub(super) fn total_latency(&self, draws: Draws) -> Option<SimDuration> {
+        let latencies = self.latency.iter().map(|(latency, _)| latency.sample(draws, 1));
+        latencies.reduce(SimDuration::saturating_add)
+    }
+
     /// Returns the number of recent writes that a crash would lose.
     fn writes_at_risk(&self) -> usize {
         self.lost_writes.iter().map(|(count, _)| *count as usize).max().unwrap_or(0)
@@ -42,7 +48,7 @@ impl DiskFaults {
 
 impl Processes {
     /// Starts write number `ordinal`, of `size` bytes, on a faulty disk. If the disk is slow,
-    /// returns the latency and the responsible fault.
+    /// returns the latency.
     ///
     /// # Errors
     /// Returns the fault that makes the write fail.
@@ -52,7 +58,7 @@ impl Processes {
         node: NodeId,
         ordinal: u32,
         size: u64,
-    ) -> Result<Option<(SimDuration, FaultNumber)>, FaultNumber> {
+    ) -> Result<Option<SimDuration>, FaultNumber> {
         let draws = self.keys.storage.get().at(u64::from(node.0), u64::from(ordinal));
         let disk = &mut self.fault_state(node).disk;
         if let Some((_, fault)) = disk.write_failures.iter().find(|(p, _)| draws.chance(0, **p)) {
@@ -63,7 +69,12 @@ impl Processes {
             return Err(fault);
         }
         disk.bytes_written = used;
-        Ok(disk.latency.last().map(|(latency, fault)| (latency.sample(draws, 1), fault)))
+        Ok(disk.total_latency(draws))
+    }
+
+    /// Returns one of the faults that slow down the disk of a node.
+    pub(crate) fn disk_slowdown(&self, node: NodeId, position: usize) -> Option<FaultNumber> {
+        self.fault_state.get(&node)?.disk.latency.fault_at(position)
     }
 
     /// Records a write that a faulty disk has acknowledged, but that a crash can still lose.

@@ -48,11 +48,10 @@ impl Processes {
         env.host.version = state.version;
         env.host.corruptions.clone_from(&state.corruptions);
         env.host.reads = Default::default();
-        env.host.slowdown_permille = state.brownouts.last().map(|(permille, _)| *permille);
-        if let Some((latency, _)) = state.disk.latency.last() {
-            let draws = storage_key.at(u64::from(node.0), u64::from(ordinal));
-            env.host.sync_latency = latency.sample(draws, 1);
-        }
+        let factors = state.brownouts.iter().map(|(permille, _)| *permille);
+        env.host.slowdown_permille = factors.reduce(multiply_permille);
+        let draws = storage_key.at(u64::from(node.0), u64::from(ordinal));
+        env.host.sync_latency = state.disk.total_latency(draws).unwrap_or_default();
     }
 
     /// Removes the node's faults from the environment after a handler, and returns those that
@@ -74,10 +73,10 @@ impl Processes {
             timing.extend(state.clock.drifts.iter().map(|(_, fault)| fault));
         }
         if reads.durations > 0 {
-            timing.extend(state.brownouts.last().map(|(_, fault)| fault));
+            timing.extend(state.brownouts.iter().map(|(_, fault)| fault));
         }
         if reads.syncs > 0 {
-            timing.extend(state.disk.latency.last().map(|(_, fault)| fault));
+            timing.extend(state.disk.latency.iter().map(|(_, fault)| fault));
         }
         let byzantine = (0..)
             .zip(&state.behaviors)
@@ -91,4 +90,9 @@ impl Processes {
     pub(crate) fn first_behavior_fault(&self, node: NodeId, behaviors: u64) -> FaultNumber {
         self.fault_state[&node].behaviors[behaviors.trailing_zeros() as usize]
     }
+}
+
+/// Multiplies two factors that are given in thousandths.
+fn multiply_permille(first: u32, second: u32) -> u32 {
+    u32::try_from(u64::from(first) * u64::from(second) / 1_000).unwrap_or(u32::MAX)
 }

@@ -261,7 +261,9 @@ impl Processes {
     #[inline]
     pub(crate) fn send_delay(&self, node: NodeId) -> Option<(SimDuration, FaultNumber)> {
         let state = self.flagged_state(node, NodeFlags::BYZANTINE_SENDS)?;
-        state.send_delays.last().map(|(delay, fault)| (*delay, fault))
+        let (_, fault) = state.send_delays.last()?;
+        let delays = state.send_delays.iter().map(|(delay, _)| *delay);
+        Some((delays.fold(SimDuration::ZERO, SimDuration::saturating_add), fault))
     }
 
     /// Returns the faults that degrade the channel of a copy, or `None` if its sender has none.
