@@ -84,14 +84,14 @@ def measure(it, devices, repeat):
 
 
 def predict(it, seed):
-    """Returns the simulated result in seconds. Linux grows its buffers, but HTTP/2 keeps its default window."""
-    mode, window = ("Multiplexed", "64KiB") if it.http == 2 else ("OneAtATime", "4MiB")
+    """Returns the simulated result in seconds."""
+    mode = "Multiplexed" if it.http == 2 else "OneAtATime"
     ping = f'(at: "{it.ping_at_ms + 13 * seed}ms", do: Call("web.ping"))' if it.ping_at_ms else ""
     scenario = f"""Scenario(name: "transfer", seed: {seed}, trace: Off, expect: ["min(call_latency) > 0s"],
         network: (latency: Fixed("{it.rtt_ms * 500}us"), bandwidth: "{it.mbit}Mbit/s", queue: "{QUEUE_BYTES}B", loss: {it.loss}),
         services: {{
-            "client": (tcp: (window: "{window}"), calls: {{"web": [Timeout("1min"), Pool(size: 1, mode: {mode})]}}),
-            "web": (tcp: (window: "{window}"), on: {{"get": [Body("{it.download}B")], "ping": []}}),
+            "client": (calls: {{"web": [Timeout("1min"), Pool(size: 1, mode: {mode})]}}),
+            "web": (on: {{"get": [Body("{it.download}B")], "ping": []}}),
         }},
         workload: [(at: "0s", do: Call(endpoint: "web.get", size: "{it.upload}B")), {ping}])"""
     with tempfile.TemporaryDirectory() as directory:

@@ -160,6 +160,9 @@ fn format_assertions(out: Console, explored: &ExploredScenario) -> String {
                 ("✔", Style::Success, format!("searched, not proven: {reason}"))
             }
             ExploredStatus::Violated => ("✘", Style::Failure, "violated".to_owned()),
+            ExploredStatus::ViolatedInRun(detail) => {
+                ("✘", Style::Failure, format!("in the plain run: {detail}"))
+            }
             ExploredStatus::Inconclusive(reason) => ("?", Style::Warning, reason.clone()),
             ExploredStatus::Skipped(reason) => ("-", Style::Dim, format!("skipped: {reason}")),
         };
@@ -199,6 +202,11 @@ fn format_verdict(out: Console, explored: &ExploredScenario, stop_reason: &str) 
             };
             ("FAIL", Style::Failure, format!("{finding}, and the simulator confirmed it"))
         }
+        (_, Verdict::Fail) => (
+            "FAIL",
+            Style::Failure,
+            "the plain run of the scenario fails; `stormglass run` explains it".to_owned(),
+        ),
         (ExplorationEnd::Violated(found), _) => {
             let steps: String = found.steps.iter().map(|step| format!("\n  {step}")).collect();
             inconclusive(format!(

@@ -198,3 +198,43 @@ fn default_links_are_assumed_unless_they_must_handle_a_fault() {
         assert!(report.contains("explored") && !report.contains("was assumed"), "{report}");
     }
 }
+
+/// Node 0 decides its own value, unless another offer overtakes its message to itself.
+#[test]
+fn a_message_to_its_sender_arrives_immediately() {
+    if !crate::prerequisites::has_python() {
+        return;
+    }
+    let directory = temp_dir();
+    let protocol = r#"
+from stormglass import Consensus
+
+class Leader(Consensus):
+    links = "Reliable"
+
+    def start(self):
+        self.has_proposed = False
+
+    def propose(self, value):
+        self.has_proposed = True
+        self.send(self.id, "own", value=value)
+        self.send(self.peers, "other")
+
+    def on_own(self, sender, value):
+        self.has_proposed = False
+        self.decide(value)
+
+    def on_other(self, sender):
+        assert not self.has_proposed
+"#;
+    fs::write(directory.path().join("node.py"), protocol).unwrap();
+    for nodes in 2..=3 {
+        let scenario = format!(
+            r#"(name: "s", nodes: {nodes}, protocol: Python("node.py"), expect: ["always validity"],
+            workload: [(at: "1ms", node: All, do: Propose("a"))])"#
+        );
+        fs::write(directory.path().join("s.ron"), scenario).unwrap();
+        let (report, code) = run_combined(directory.path(), &["explore", "s.ron"]);
+        assert_eq!(code, Some(0), "{report}");
+    }
+}

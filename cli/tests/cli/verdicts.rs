@@ -456,19 +456,19 @@ fn finding_a_failure_again_leaves_its_file_unchanged() {
 fn exploration_reports_what_it_does_not_cover() {
     let directory = copy_inputs();
     for (arguments, code, fragment) in [
-        ("explore-drops-partition.ron", 3, "faults[0] is not covered"),
+        ("explore-drops-partition.ron", 1, "the plain run of the scenario fails"),
         (
-            r#"explore-drops-partition.ron --set faults=[OneWay(from:0,to:2,at:"0s")]"#,
+            r#"explore-drops-partition.ron --set faults=[OneWay(from:0,to:2,at:"1s")]"#,
             3,
             "faults[0] is not covered",
         ),
         ("explore-drops-partition.ron --set faults[0].for=1s", 0, "PROVEN"),
         (
             "explore-drops-partition.ron --set faults=[] --set network.latency=2s",
-            3,
-            "`stormglass run` fails",
+            1,
+            "the plain run of the scenario fails",
         ),
-        ("explore-endless-retry.ron --timers 3", 3, "`stormglass run` fails"),
+        ("explore-endless-retry.ron --timers 3", 1, "the plain run of the scenario fails"),
         ("replica-read.ron", 1, "the simulator confirmed it"),
     ] {
         assert_command(&directory, &format!("explore {arguments}"), code, fragment);
@@ -493,6 +493,9 @@ fn failures_that_need_different_faults_are_separate() {
 fn a_saved_run_starts_its_program_only_with_consent() {
     let directory = copy_inputs();
     let marker = directory.path().join("MARKER");
+    let file = directory.path().join("view-starts-program.ron");
+    let text = fs::read_to_string(&file).unwrap().replace("MARKER", marker.to_str().unwrap());
+    fs::write(file, text).unwrap();
     assert_command(&directory, "run view-starts-program.ron", 5, "did not respond to `init`");
     fs::remove_file(&marker).unwrap();
     for (command, code) in
@@ -609,7 +612,7 @@ fn models_and_checkers_state_their_limits() {
         ),
         ("run tls-confidentiality.ron", 3, "only the handshake"),
         (
-            r#"run tls-confidentiality.ron --set services.web.on.get=[Body("1MiB")]"#,
+            r#"run tls-confidentiality.ron --set services.web.on.get=[Body("1MiB")] --set services.web.tcp.window="64KiB" --set services.client.tcp.window="64KiB""#,
             3,
             "note: the fixed `window`",
         ),

@@ -107,7 +107,7 @@ impl Graph {
 
     /// Returns a node's receive window, in bytes.
     pub(super) fn window_of(&self, node: NodeId) -> u64 {
-        self.services[self.service_of(node)].settings.tcp.window
+        self.services[self.service_of(node)].settings.tcp.initial_window()
     }
 
     /// Returns whether the service `caller` can stream messages to an endpoint.

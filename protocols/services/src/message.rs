@@ -3,9 +3,11 @@
 use alloc::vec::Vec;
 
 use derive_more::Display;
+use kernel::canonical::{MessagePart, serialize_framed};
 use kernel::prelude::*;
 use macros::payload;
 use rpc::layer::MessageOf;
+use serde::{Deserialize, Serialize, Serializer};
 
 use crate::Rows;
 
@@ -19,6 +21,27 @@ pub enum Datagram {
     Rpc(MessageOf<Rows>),
     /// A message of replication or autoscaling.
     Control(Control),
+    /// A message of a call that has a body.
+    WithBody(WithBody),
+}
+
+/// A message of a call, and the body that it stands for.
+#[payload]
+#[display("{msg}")]
+pub struct WithBody {
+    pub(crate) msg: MessageOf<Rows>,
+    pub(crate) body: Body,
+}
+
+/// A number of bytes that count toward the size of a message, but have no contents.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
+#[serde(transparent)]
+pub struct Body(pub(crate) u32);
+
+impl Serialize for Body {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serialize_framed(serializer, &MessagePart { bytes: &[], size: self.0, kind: "" }, &self.0)
+    }
 }
 
 /// A message of replication or autoscaling.

@@ -41,8 +41,6 @@ const DEFAULT_CLIENT: &str = "client";
     stream_ended = "a `Receive` step failed, because its request had no more messages",
     stream_unread = "a handler succeeded without a `Receive` for each message of its request, so \
         the rest was not sent",
-    body_in_datagram = "a large body used no bandwidth, because its call has no `Pool` and is a \
-        single datagram",
     scaled_up = "new replicas started to serve requests",
     scaled_down = "an autoscaler removed replicas",
 )]
@@ -131,7 +129,7 @@ impl ProtocolSpec for ServicesSettings {
         ],
         has_own_transport: true,
         warning_marks: &["process_stopped"],
-        limit_marks: &["body_in_datagram", "http2_window_full", "stream_ended", "stream_unread"],
+        limit_marks: &["http2_window_full", "stream_ended", "stream_unread"],
         metrics: &[
             RetryRpcSettings::INFO.metrics[0],
             Metric::gauge("depth", "messages in a queue, including unacknowledged ones"),
@@ -231,7 +229,7 @@ impl ProtocolSpec for ServicesSettings {
         let service = self.graph.service_of(node);
         let ServiceSettings { tcp, store, .. } = &self.graph.services[service].settings;
         let transport = QueueLayer::new(store.as_ref(), node)
-            .beside(Framing::new(self.graph.clone(), tcp.window).over(Tcp::new(*tcp)));
+            .beside(Framing::new(self.graph.clone(), tcp.initial_window()).over(Tcp::new(*tcp)));
         Instance::new(self.graph, self.versions, node, self.links_duplicate).over(transport)
     }
 }

@@ -13,6 +13,7 @@ use format::{Assertion, AssertionClass, Scenario, StopWhen, Timing};
 use kernel::id::NodeId;
 use kernel::time::{SimDuration, SimTime};
 
+use crate::plan::requests_after_stop;
 use crate::{AssertionResult, Run, RunOptions, evaluate, evaluate_into};
 
 const QUIET_PERIOD_MIN: SimDuration = SimDuration::from_secs(1);
@@ -55,9 +56,15 @@ impl Settlement {
             end: round_up(last.saturating_add(longest)),
             end_of_work: round_up(last.saturating_add(quiet_period)),
         };
-        let short = || evaluate(&scenario.ending_at(settlement.end), RunOptions::default());
-        let is_early = settlement.end.as_nanos() < full.metrics.virtual_time_ns;
-        (is_early && has_same_results(&full, &short())).then_some(settlement)
+        if settlement.end.as_nanos() >= full.metrics.virtual_time_ns {
+            return None;
+        }
+        let ending_early = scenario.ending_at(settlement.end);
+        let short = evaluate(&ending_early, RunOptions::default());
+        // A request that waits for a paused node has no event.
+        let (later_requests, _) = requests_after_stop(&ending_early, &full.client_requests);
+        let is_complete = later_requests == 0 || scenario.awaits_workload();
+        (is_complete && has_same_results(&full, &short)).then_some(settlement)
     }
 }
 

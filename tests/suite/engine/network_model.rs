@@ -449,8 +449,8 @@ fn the_timeout_adapts_to_a_long_or_growing_round_trip() {
                 run.metrics.counters.messages / 2 - count
             });
             assert_eq!(shorter, longer, "{delay}");
-            // A silent peer gets up to four probes every 200 ms.
-            let probes_per_round_trip = 2 * seconds * 4 * 5;
+            // A silent peer gets up to four probes every 165 ms, on average.
+            let probes_per_round_trip = 2 * seconds * 4 * 6;
             assert!(longer <= 3 * probes_per_round_trip, "{delay}: {longer}");
         }
     }

@@ -1,6 +1,7 @@
 //! A single run of a scenario: its plan, its report and the explanation of a failure.
 
 mod default_end;
+mod defaults;
 mod edits;
 mod environment_links;
 pub mod explanations;

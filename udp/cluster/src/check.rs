@@ -161,7 +161,7 @@ fn check_processes(
         merged.apply_possible_faults(&judged, &faults, Doubt::BlockedOutput, &mut run);
     }
     apply_suspensions(&judged, recordings, &mut run);
-    if mode != Mode::WholeCluster && merged.idle_since.is_none() {
+    if merged.idle_since.is_none() {
         run::apply_stalled_links(&judged, &simulated, &mut run);
     }
     // The time limit also interrupts an idle node, if the clock of a peer is behind.

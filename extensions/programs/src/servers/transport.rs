@@ -115,7 +115,7 @@ fn incoming_flow(from: NodeId, to: NodeId, [source, destination]: [u16; 2]) -> F
 impl Transport {
     pub fn new(machine: Machine) -> Transport {
         // Linux grows its buffers up to several megabytes.
-        let tcp = Tcp::new(TcpSettings { window: 4 << 20, ..TcpSettings::DEFAULT });
+        let tcp = Tcp::new(TcpSettings { window: Some(4 << 20), ..TcpSettings::DEFAULT });
         Transport {
             machine,
             tcp,

@@ -132,10 +132,9 @@ impl<M> Ord for SegmentData<M> {
     }
 }
 
-/// Omits the bytes, because the memory limit counts what is hashed, and already counts the message.
 impl<M> Hash for SegmentData<M> {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        self.range.len().hash(state);
+        self.bytes().hash(state);
     }
 }
 

@@ -35,5 +35,5 @@ mod wakeups;
 pub use endpoint::Tcp;
 pub use link::TcpLink;
 pub use port::{CloseReason, ConnectionId, SocketEvent, SocketRequest, Sockets};
-pub use segment::{Control, DataSegment, Header, MSS, Padding, Segment, Token};
+pub use segment::{Control, DataSegment, Header, MSS, Padding, Segment, Token, is_segment_kind};
 pub use settings::{TcpSettings, Tls};

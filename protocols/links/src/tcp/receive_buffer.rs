@@ -2,7 +2,10 @@
 
 use alloc::collections::{BTreeMap, VecDeque};
 
+use kernel::time::{LocalTime, SimDuration};
+
 use super::segment::{DataSegment, MSS};
+use super::settings::MAX_WINDOW;
 
 /// The position of an arriving segment in the stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,11 +38,13 @@ pub(super) struct ReceiveBuffer<M> {
     /// The values in the latest header that was sent.
     advertised_ack: u64,
     advertised_end: u64,
+    /// The start of the current measurement of the reader's speed, and `consumed` at that time.
+    measured_from: (LocalTime, u64),
 }
 
 impl<M> ReceiveBuffer<M> {
     /// Creates an empty buffer of `capacity` bytes, which is ready to deliver its first message.
-    pub(super) const fn new(capacity: u64) -> Self {
+    pub(super) const fn new(capacity: u64, now: LocalTime) -> Self {
         ReceiveBuffer {
             capacity,
             next: 0,
@@ -50,7 +55,23 @@ impl<M> ReceiveBuffer<M> {
             is_reading: true,
             advertised_ack: 0,
             advertised_end: capacity,
+            measured_from: (now, 0),
         }
+    }
+
+    /// Enlarges the buffer to four times what the reader consumes in a round trip. The sender's
+    /// window can double twice before the next measurement reaches it (Fisk and Feng 2001).
+    pub(super) fn grow(&mut self, rtt: SimDuration, now: LocalTime) {
+        let (since, consumed) = self.measured_from;
+        let elapsed = now.since(since);
+        if elapsed < rtt || elapsed == SimDuration::ZERO {
+            return;
+        }
+        let bytes = u128::from(self.consumed.saturating_sub(consumed));
+        let needed = 4 * bytes * u128::from(rtt.as_nanos()) / u128::from(elapsed.as_nanos());
+        let needed = u64::try_from(needed).unwrap_or(u64::MAX).min(MAX_WINDOW);
+        self.capacity = self.capacity.max(needed);
+        self.measured_from = (now, self.consumed);
     }
 
     /// Returns the number of bytes that were received in order.

@@ -30,6 +30,18 @@ struct Transmission {
     status: Status,
 }
 
+/// What an acknowledgment has revealed.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Delivery {
+    /// The newly delivered bytes.
+    pub(super) bytes: u64,
+    /// An unambiguous round-trip time.
+    pub(super) rtt: Option<SimDuration>,
+    /// The order and the round-trip time of a first transmission that has arrived, although it
+    /// counted as lost.
+    pub(super) late: Option<(u64, SimDuration)>,
+}
+
 /// The state of each segment above the cumulative acknowledgment.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Scoreboard {
@@ -75,17 +87,12 @@ impl Scoreboard {
         self.pipe += len;
     }
 
-    /// Records an acknowledgment. Returns the newly delivered bytes, and a round-trip time if there
-    /// is an unambiguous one.
-    pub(super) fn on_ack(
-        &mut self,
-        ack: u64,
-        sack: &[u64],
-        now: LocalTime,
-    ) -> (u64, Option<SimDuration>) {
+    /// Records an acknowledgment.
+    pub(super) fn on_ack(&mut self, ack: u64, sack: &[u64], now: LocalTime) -> Delivery {
         let cumulative = self.segments.partition_point(|it| it.seq + it.len <= ack);
         let mut bytes = 0;
         let mut sample = None;
+        let mut late = None;
         let previous = self.latest.0;
         for position in 0..cumulative + sack.len() {
             let index = position
@@ -96,12 +103,14 @@ impl Scoreboard {
             else {
                 continue;
             };
+            let rtt = now.since(segment.at);
             if core::mem::replace(&mut segment.status, Status::Delivered) == Status::InFlight {
                 self.pipe -= segment.len;
+            } else if !segment.is_repeated {
+                late = Some((segment.order, rtt));
             }
             bytes += segment.len;
             self.sacked += 1;
-            let rtt = now.since(segment.at);
             // An acknowledgment that is too early for the retransmission belongs to the original.
             let is_spurious = segment.is_repeated && Some(rtt) < self.min_rtt;
             self.has_reordering |= is_spurious || !segment.is_repeated && segment.order < previous;
@@ -112,7 +121,7 @@ impl Scoreboard {
         }
         self.segments.drain(..cumulative).for_each(|_| self.sacked -= 1);
         self.min_rtt = self.min_rtt.into_iter().chain(sample).min();
-        (bytes, sample)
+        Delivery { bytes, rtt: sample, late }
     }
 
     /// Marks the segments that are overdue. Returns whether there are any.
@@ -167,6 +176,29 @@ impl Scoreboard {
         self.by_time.clear();
         self.deadline = None;
         (0..self.segments.len()).for_each(|index| self.mark_lost(index));
+    }
+
+    /// Undoes a spurious timeout. `latest` is the transmission that has revealed it.
+    pub(super) fn undo_timeout(&mut self, latest: (u64, SimDuration)) {
+        self.latest = latest;
+        self.lost.clear();
+        self.by_time.clear();
+        for segment in self.segments.iter_mut().filter(|it| it.status != Status::Delivered) {
+            if core::mem::replace(&mut segment.status, Status::InFlight) == Status::Lost {
+                self.pipe += segment.len;
+            }
+            if segment.is_repeated {
+                // Its acknowledgment will be for the original, and must make nothing look lost.
+                segment.order = 0;
+            } else {
+                self.by_time.push_back(segment.seq);
+            }
+        }
+    }
+
+    /// Reverses the order in which the lost segments are retransmitted.
+    pub(super) fn reverse_lost(&mut self) {
+        self.lost.make_contiguous().reverse();
     }
 
     /// Returns the offsets of the segments that a timeout retransmits, with its window of one MSS.

@@ -152,6 +152,12 @@ pub enum Segment<M> {
     Loopback(M),
 }
 
+/// Returns whether a [`Segment`] in the network can have this [frame kind](kernel::canonical::frame_kind).
+#[must_use]
+pub fn is_segment_kind(kind: &str) -> bool {
+    matches!(kind, "Segment" | "Ack" | "Syn" | "SynAck" | "WindowProbe" | "Fin" | "FinAck" | "Rst")
+}
+
 impl<M> Segment<M> {
     /// Applies a function to each inner message.
     pub(crate) fn map<N>(self, mut convert: impl FnMut(M) -> N) -> Segment<N> {

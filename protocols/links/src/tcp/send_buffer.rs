@@ -9,7 +9,7 @@ use kernel::prelude::*;
 use kernel::wire;
 
 use super::congestion::Reno;
-use super::scoreboard::Scoreboard;
+use super::scoreboard::{Delivery, Scoreboard};
 use super::segment::{Header, MSS};
 
 /// The size of the length prefix of a message, in bytes.
@@ -45,6 +45,18 @@ pub(super) struct AckOutcome {
     pub(super) rtt: Option<SimDuration>,
 }
 
+/// A retransmission timeout that may be spurious (F-RTO, RFC 5682).
+///
+/// The first ack after it may be for the retransmission. The sender then repeats the last segments
+/// instead of the next ones. If the second ack is for a next one, that was only late.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Timeout {
+    /// The values from before the timeout.
+    reno: Reno,
+    recover: u64,
+    has_first_ack: bool,
+}
+
 /// The bytes that were written but are not yet acknowledged.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct SendBuffer<M> {
@@ -62,6 +74,7 @@ pub(super) struct SendBuffer<M> {
     /// The value of `next` at the latest loss. Recovery lasts until it is acknowledged.
     recover: u64,
     pub(super) scoreboard: Scoreboard,
+    timeout: Option<Timeout>,
     pub(super) reno: Reno,
     /// The value of `next` when `cwnd` last delayed a segment. An unused window does not grow (RFC
     /// 2861).
@@ -83,6 +96,7 @@ impl<M: Payload> SendBuffer<M> {
             window_end: 0,
             small_segment_end: 0,
             recover: 0,
+            timeout: None,
             scoreboard: Scoreboard::default(),
             reno: Reno::INITIAL,
             limited_until: 0,
@@ -214,7 +228,7 @@ impl<M: Payload> SendBuffer<M> {
     /// Processes the acknowledgments and the window of a segment from the peer.
     pub(super) fn on_ack(&mut self, header: &Header, now: LocalTime) -> AckOutcome {
         self.open_window(header.window_end);
-        let (delivered, rtt) =
+        let delivery =
             self.scoreboard.on_ack(header.ack, header.sack.as_slice().as_flattened(), now);
         let before = self.acked;
         while let Some(segment) = self.in_flight.front()
@@ -224,9 +238,38 @@ impl<M: Payload> SendBuffer<M> {
             self.in_flight.pop_front();
         }
         if before < self.limited_until && (before >= self.recover || self.reno.is_slow_start()) {
-            self.reno.on_ack(delivered);
+            self.reno.on_ack(delivery.bytes);
         }
-        AckOutcome { is_progress: self.acked > before, rtt }
+        let is_progress = self.acked > before;
+        let late_rtt = self.examine_timeout(delivery, is_progress);
+        AckOutcome { is_progress, rtt: late_rtt.or(delivery.rtt) }
+    }
+
+    /// Returns whether the latest timeout may still turn out to be spurious.
+    pub(super) const fn may_undo_timeout(&self) -> bool {
+        self.timeout.is_some()
+    }
+
+    /// Undoes a timeout that an ack shows to be spurious, and then returns the round-trip time.
+    fn examine_timeout(&mut self, delivery: Delivery, is_progress: bool) -> Option<SimDuration> {
+        let has_in_flight = self.has_in_flight();
+        let timeout = self.timeout.as_mut().filter(|_| delivery.bytes > 0)?;
+        if !timeout.has_first_ack && has_in_flight {
+            if is_progress {
+                timeout.has_first_ack = true;
+                self.scoreboard.reverse_lost();
+            }
+            return None;
+        }
+        let Timeout { reno, recover, .. } = self.timeout.take()?;
+        let Some(late @ (_, rtt)) = delivery.late else {
+            self.scoreboard.reverse_lost();
+            return None;
+        };
+        self.reno = reno;
+        self.recover = recover;
+        self.scoreboard.undo_timeout(late);
+        Some(rtt)
     }
 
     /// Starts fast recovery if a segment is lost. Returns whether the smaller window delays any
@@ -245,7 +288,11 @@ impl<M: Payload> SendBuffer<M> {
     /// Returns to slow start after a retransmission timeout.
     pub(super) fn on_timeout(&mut self) {
         if self.acked >= self.recover {
+            let reno = self.reno.clone();
+            self.timeout = Some(Timeout { reno, recover: self.recover, has_first_ack: false });
             self.reno.on_loss();
+        } else if let Some(timeout) = &mut self.timeout {
+            timeout.has_first_ack = false;
         }
         self.reno.cwnd = MSS;
         self.recover = self.next;

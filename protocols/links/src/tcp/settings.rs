@@ -6,6 +6,9 @@ use macros::payload;
 /// The smallest window, in bytes. A window must hold two full segments, or every ack would be
 /// delayed.
 pub(super) const MIN_WINDOW: u64 = 4096;
+/// The sizes between which a buffer without a stated size grows, in bytes.
+const INITIAL_WINDOW: u64 = 64 << 10;
+pub(super) const MAX_WINDOW: u64 = 4 << 20;
 
 /// The version of the TLS handshake that follows the TCP handshake.
 #[payload(Copy)]
@@ -56,9 +59,10 @@ pub struct TcpSettings {
     /// Maximum time that an acknowledgment waits for data to piggyback on.
     #[setting(default = "40ms")]
     pub delayed_ack: SimDuration,
-    /// Size of the receive buffer and of the send buffer of each connection. Minimum: 4KiB.
-    #[setting(size, default = "64KiB")]
-    pub window: u64,
+    /// Fixed size of the receive buffer and of the send buffer of each connection. Minimum: 4KiB.
+    /// Default: they grow from 64KiB to 4MiB as needed, as in Linux.
+    #[setting(size)]
+    pub window: Option<u64>,
     /// Capacity of the accept queue. Handshake segments are dropped while it is full.
     #[setting(default = 128, range = 1..=1_000_000)]
     pub backlog: u32,
@@ -88,7 +92,7 @@ impl TcpSettings {
         tls: Tls::Off,
         nodelay: true,
         delayed_ack: SimDuration::from_millis(40),
-        window: 64 * 1024,
+        window: None,
         backlog: 128,
         max_connections: None,
         idle_timeout: None,
@@ -96,6 +100,12 @@ impl TcpSettings {
         time_wait: SimDuration::from_secs(60),
         user_timeout: None,
     };
+
+    /// Returns the size of the buffers of a new connection, in bytes.
+    #[must_use]
+    pub fn initial_window(&self) -> u64 {
+        self.window.unwrap_or(INITIAL_WINDOW)
+    }
 
     /// Returns whether no timeout or limit can end or starve a connection between two live nodes,
     /// except during an outage of several minutes.
@@ -105,7 +115,7 @@ impl TcpSettings {
     }
 
     fn validate(&mut self, reader: &dyn Reader) {
-        if self.window < MIN_WINDOW {
+        if self.initial_window() < MIN_WINDOW {
             let title = "`window` must be at least 4KiB";
             reader.error(ErrorKind::OutOfRange, "window", title, "too small");
         }

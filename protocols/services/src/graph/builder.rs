@@ -408,7 +408,7 @@ impl<'r> Builder<'r> {
                 with_defaults(listed.map_or(Vec::new(), |(_, policies)| policies.clone()));
             for policy in &mut policies {
                 if let Policy::Pool(pool) = policy {
-                    pool.window = services[callee].settings.tcp.window;
+                    pool.window = services[callee].settings.tcp.initial_window();
                 }
             }
             (callee, policies)

@@ -11,7 +11,7 @@ use kernel::driver::Kills;
 use kernel::prelude::*;
 use kernel::property::Ignored;
 use kernel::protocol::StateSummary;
-use links::tcp::{ConnectionId, MSS, SocketEvent, SocketRequest, Sockets};
+use links::tcp::{ConnectionId, SocketEvent, SocketRequest, Sockets};
 use rpc::caller::{CompletedCall, Edge, NewCall};
 use rpc::executor::Executor;
 use rpc::layer::{MessageOf, RpcLayer, ServerLayer};
@@ -29,6 +29,8 @@ use super::message::{Control, Datagram, Timer};
 use super::program::BODY_MAX;
 use super::queue::{QueueEvent, QueuePort};
 use super::settings::Store;
+use crate::message::Body;
+use crate::message::WithBody;
 use crate::{Data, Indication, Invoke, Operation, Reply, Request, Rows, ServiceGraph};
 
 /// The time for which a replica finishes its requests after an autoscaler has removed it.
@@ -76,7 +78,11 @@ impl Protocol for Instance {
 
 impl RpcLayer<Rows> for Instance {
     fn datagram(to: NodeId, msg: MessageOf<Rows>) -> Req<Self::Needs> {
-        Either::Left(Either::Left(Transmit { to: to.into(), msg: Datagram::Rpc(msg) }))
+        let msg = match body_size(&msg) {
+            0 => Datagram::Rpc(msg),
+            size => Datagram::WithBody(WithBody { msg, body: Body(size) }),
+        };
+        Either::Left(Either::Left(Transmit { to: to.into(), msg }))
     }
 
     fn request_stream(request: &Request) -> (u32, u32) {
@@ -192,10 +198,7 @@ impl Instance {
                 self.on_queue_event(event, fx.monotonic())
             }
             Event::Indication(Either::Left(Either::Left(Arrival { from, msg }))) => match msg {
-                Datagram::Rpc(msg) => {
-                    if u64::from(body_size(&msg)) > MSS {
-                        fx.mark("body_in_datagram");
-                    }
+                Datagram::Rpc(msg) | Datagram::WithBody(WithBody { msg, .. }) => {
                     self.on_message(Arrival { from, msg }, None, fx);
                 }
                 Datagram::Control(msg) => self.on_control(Arrival { from, msg }, fx),

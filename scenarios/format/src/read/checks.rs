@@ -97,7 +97,9 @@ fn check_payload_memory(f: &mut Fields<'_>, scenario: &Scenario) {
     let mut total = 0_u64;
     for entry in &scenario.workload {
         let Some(size) = entry.size else { continue };
-        let payloads = scenario.distinct_payloads(entry).unwrap_or(1);
+        // The link of each sender holds its own copy of a payload.
+        let senders = if scenario.links.is_assumed() { 1 } else { entry.node.size(scenario.nodes) };
+        let payloads = scenario.distinct_payloads(entry).unwrap_or(1).max(senders);
         total = total.saturating_add(payloads.saturating_mul(size));
         if total > scenario.stop.memory {
             let title = format!(

@@ -148,6 +148,9 @@ impl Environment {
                 };
                 by_time.into_iter().chain(count.map(|it| it.saturating_mul(nodes))).min()
             }
+            RequestSchedule::Once { .. } if entry.is_numbered() => {
+                Some(entry.node.size(self.nodes))
+            }
             _ => Some(1),
         }
     }

@@ -79,7 +79,7 @@ pub(crate) fn parse_stop(
         spans.stop_at = f.span_if_present("at");
         parse_conditions(f, nodes)
     });
-    f.field("stop", conditions, "Stop conditions. The run ends as soon as one is met.")
+    f.field("stop", conditions, "Conditions that end the run")
 }
 
 fn parse_conditions(f: &mut Fields<'_>, nodes: NodeKind) -> StopConditions {
@@ -91,7 +91,8 @@ fn parse_conditions(f: &mut Fields<'_>, nodes: NodeKind) -> StopConditions {
     let at = f.field(
         "at",
         at,
-        "Maximum simulated time. Without it, a run also covers later requests and timed faults.",
+        "Time after which the run continues only to decide what is open. The default also covers \
+         later requests and timed faults.",
     );
     let when = f.field("when", when, doc);
     let doc = "Maximum number of events. Default: 10 million, 1 million for Python or 2 million for \

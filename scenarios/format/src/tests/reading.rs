@@ -395,7 +395,7 @@ fn brief_links_omit_defaults_and_parse_to_the_same_links() {
         ("Assumed(guarantee: Fifo)", "Assumed(Fifo)"),
         ("Encrypted", "Encrypted(Reliable)"),
         ("Encrypted(Tcp(nodelay: true, tls: Tls13))", "Encrypted(Tcp(tls: Tls13))"),
-        (r#"Tcp(window: "65536B")"#, "Tcp"),
+        (r#"Tcp(delayed_ack: "40000us")"#, "Tcp"),
         ("Stubborn(acks: false)", r#"Stubborn(every: "100ms")"#),
         ("Fifo(1000ms, 3, true)", r#"Fifo(rto: "1s", attempts: 3, congestion: true)"#),
         ("FairLoss(batching: ())", "FairLoss(batching: (messages: 1000000))"),

@@ -185,11 +185,13 @@ pub fn apply_suspension(scenario: &Scenario, resumed_at: SimTime, run: &mut Run)
     update_verdict(scenario, run);
 }
 
-/// Makes a violated `quiescent` inconclusive if it holds in a simulation whose links are stalled. A
-/// separate process cannot see whether a peer that never responds already has its messages.
+/// Makes a violated `quiescent` of a real run that never went idle inconclusive, if it holds in a
+/// simulation whose links are stalled or whose faults never end. A real node cannot see whether
+/// its retransmissions are futile then.
 pub fn apply_stalled_links(scenario: &Scenario, simulated: &Run, run: &mut Run) {
     let mut checked = simulated.assertions.iter().filter(|it| it.subject == Quiescence::INFO.name);
-    if !simulated.has_stalled_links || checked.any(AssertionResult::is_violation) {
+    let may_be_futile = simulated.has_stalled_links || !simulated.is_idle;
+    if !may_be_futile || checked.any(AssertionResult::is_violation) {
         return;
     }
     for (_, _, result) in results(scenario, run) {

@@ -35,9 +35,11 @@ pub(super) fn network(scenario: &Scenario, latency: LatencyMode) -> sim::Network
     network.overlay = scenario.protocol_overlay();
     network.shared_medium = scenario.topology == TopologySpec::Bus;
     network.mtu = scenario.mtu();
-    if scenario.links.is_tcp() || scenario.protocol.entry.info.has_own_transport {
-        // These messages include their own headers.
+    // A TCP segment includes its own headers.
+    if scenario.links.is_tcp() {
         network.header_bytes = 0;
+    } else if scenario.protocol.entry.info.has_own_transport {
+        network.has_own_headers = Some(links::tcp::is_segment_kind);
     }
     network.checksum = scenario.network.checksum || scenario.links.is_encrypted();
     if let Timing::PartiallySynchronous { gst, bound } = scenario.timing

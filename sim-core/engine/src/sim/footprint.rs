@@ -3,7 +3,11 @@
 //! Allocations are not tracked. Instead, the *accounted size* of a state is the number of bytes
 //! that its `Hash` implementation feeds to a hasher. Large clusters are sampled, because all nodes
 //! run the same few programs.
+//!
+//! A long run of bytes, such as a payload, is a *block*. Its address shows whether several values
+//! share it, and affects nothing else.
 
+use std::collections::BTreeSet;
 use std::hash::{Hash, Hasher};
 
 /// Fixed overhead in bytes that each node counts toward the memory limit, in addition to its state.
@@ -16,6 +20,47 @@ pub(super) const BYTES_PER_HASHED_BYTE: u64 = 4;
 /// The sampling interval. The first `SAMPLE_STRIDE` nodes are all measured. After that, one node in
 /// every `SAMPLE_STRIDE` is measured.
 const SAMPLE_STRIDE: u64 = 64;
+
+/// The minimum size of a block, in bytes.
+pub(super) const BLOCK_BYTES_MIN: u32 = 256;
+
+/// A hasher that measures many values, and counts each of their blocks once.
+#[derive(Default)]
+pub(super) struct Footprint {
+    /// The address and the length of each block.
+    blocks: BTreeSet<(usize, usize)>,
+    /// The total size of the blocks.
+    pub(super) block_bytes: u64,
+    /// The size of the current value without its blocks.
+    other_bytes: u64,
+}
+
+impl Footprint {
+    /// Adds the blocks of the value that `hash` hashes, and returns the size of its other parts.
+    pub(super) fn add(&mut self, hash: impl FnOnce(&mut dyn Hasher)) -> u64 {
+        hash(self);
+        std::mem::take(&mut self.other_bytes)
+    }
+}
+
+impl Hasher for Footprint {
+    fn finish(&self) -> u64 {
+        self.other_bytes
+    }
+
+    fn write(&mut self, bytes: &[u8]) {
+        let length = bytes.len() as u64;
+        if length < u64::from(BLOCK_BYTES_MIN) {
+            self.other_bytes += length;
+        } else if self.blocks.insert((bytes.as_ptr().addr(), bytes.len())) {
+            self.block_bytes += length;
+        }
+    }
+
+    fn write_usize(&mut self, _: usize) {
+        self.other_bytes += 8;
+    }
+}
 
 /// A hasher that counts its input bytes.
 struct ByteCounter(u64);

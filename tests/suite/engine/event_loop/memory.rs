@@ -59,7 +59,7 @@ fn initial_state_counts_toward_memory_limit() {
 /// gives a run a part of the limit.
 #[test]
 fn a_limit_only_decides_which_measurement_stops_the_run() {
-    let mut stops: Vec<u64> = (6..=20).map(|tenths| run(1, tenths * 100_000).1).collect();
+    let mut stops: Vec<u64> = (6..=20).map(|steps| run(1, steps * 25_000).1).collect();
     stops.dedup();
     assert!(stops.len() > 3, "{stops:?}");
     assert!(stops.windows(2).all(|pair| pair[1] == pair[0] + pair[0] / 4), "{stops:?}");

@@ -9,7 +9,7 @@ use crate::tcp::receive_buffer::{Position, ReceiveBuffer};
 use crate::tcp::retransmission::RetransmissionTimer;
 use crate::tcp::segment::{Control, DataSegment, Header, Padding, Segment, Token};
 use crate::tcp::send_buffer::{SendBuffer, SentSegment};
-use crate::tcp::settings::{TcpSettings, Tls};
+use crate::tcp::settings::{MAX_WINDOW, TcpSettings, Tls};
 
 /// The size of each flight of a TLS handshake, in bytes.
 const TLS_FLIGHT: u16 = 512;
@@ -130,7 +130,7 @@ impl<M: Payload> Connection<M> {
             wakeup: None,
             tls: cx.settings.tls,
             outgoing: SendBuffer::new(),
-            incoming: ReceiveBuffer::new(cx.settings.window),
+            incoming: ReceiveBuffer::new(cx.settings.initial_window(), cx.now),
             timer: RetransmissionTimer::default(),
             probe_deadline: None,
             leaves_at: None,
@@ -284,6 +284,8 @@ impl<M: Payload> Connection<M> {
             self.timer.backoffs = 0;
         }
         match (outcome.is_progress, self.outgoing.has_in_flight()) {
+            // The acks may be further apart than the timeout, and the next one decides.
+            (true, true) if self.outgoing.may_undo_timeout() => self.timer.start(cx.now),
             (true, true) => {
                 self.timer.backoffs = 0;
                 self.timer.start(cx.now);
@@ -421,7 +423,10 @@ impl<M: Payload> Connection<M> {
         if self.is_peer_closed && self.is_visible() && !self.incoming.has_messages() {
             return Err(CloseReason::Eof);
         }
-        if self.is_visible() && self.outgoing.len() <= cx.settings.window {
+        if cx.settings.window.is_none() {
+            self.incoming.grow(self.timer.rtt.srtt(), cx.now);
+        }
+        if self.is_visible() && self.outgoing.len() <= self.send_buffer_size(&cx.settings) {
             for _ in 0..core::mem::take(&mut self.pending_flushes) {
                 cx.fx.indicate(SocketEvent::Writable(self.id));
             }
@@ -435,6 +440,13 @@ impl<M: Payload> Connection<M> {
             cx.send(self.peer, Control::Ack(header));
         }
         Ok(())
+    }
+
+    /// Returns the bytes that the layer above may keep unacknowledged. Two congestion windows keep
+    /// the sender busy.
+    fn send_buffer_size(&self, settings: &TcpSettings) -> u64 {
+        let needed = (2 * self.outgoing.reno.cwnd).min(MAX_WINDOW);
+        settings.window.unwrap_or(needed.max(settings.initial_window()))
     }
 
     /// Sends the next TLS flight, and opens the connection after the last one. The flights
@@ -481,7 +493,10 @@ impl<M: Payload> Connection<M> {
             self.schedule_probe(cx.now);
             self.transmit(segment, cx);
         }
-        if self.outgoing.fills_window() && !core::mem::replace(&mut self.was_window_limited, true) {
+        if cx.settings.window.is_some()
+            && self.outgoing.fills_window()
+            && !core::mem::replace(&mut self.was_window_limited, true)
+        {
             cx.fx.mark("tcp_window_limited");
         }
         if self.outgoing.len() > 0 && self.timer.deadline.is_none() {
@@ -494,7 +509,7 @@ impl<M: Payload> Connection<M> {
     /// Sends the SYN, SYN-ACK or FIN whose response the current state awaits, if any.
     pub(super) fn send_control(&mut self, cx: &mut Context<'_, M>) {
         let connection = self.id;
-        let window = cx.settings.window;
+        let window = cx.settings.initial_window();
         let tls = self.tls;
         let control = match (self.state, self.token) {
             (State::SynSent, _) => Control::Syn { connection, window },
@@ -514,7 +529,7 @@ impl<M: Payload> Connection<M> {
             // A retransmission of the first segment gets a whole timeout, but does not extend the
             // user timeout.
             if self.outgoing.is_first(&segment) {
-                self.timer.deadline = Some(cx.now.after(self.timer.rto()));
+                self.timer.deadline = self.timer.deadline.max(Some(cx.now.after(self.timer.rto())));
             }
             cx.fx.mark("tcp_retransmitted");
             self.transmit(segment, cx);

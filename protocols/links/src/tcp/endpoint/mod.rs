@@ -36,7 +36,7 @@ impl<M> Tcp<M> {
     /// Creates a listening endpoint. A window below 4 KiB is raised to that size.
     #[must_use]
     pub fn new(mut settings: TcpSettings) -> Self {
-        settings.window = settings.window.max(MIN_WINDOW);
+        settings.window = settings.window.map(|window| window.max(MIN_WINDOW));
         Tcp {
             settings,
             is_listening: true,

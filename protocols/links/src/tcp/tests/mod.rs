@@ -101,7 +101,10 @@ fn syn_is_retransmitted_with_backoff() {
     net.losses = 2;
     net.connect(0);
     net.run_until_idle();
-    assert_eq!(net.events[CLIENT], [(3010, SocketEvent::Connected(id(0)))]);
+    let [(at, event)] = &net.events[CLIENT][..] else { panic!("{:?}", net.events[CLIENT]) };
+    assert_eq!(*event, SocketEvent::Connected(id(0)));
+    // The timeouts are 1 s, and 2 s with up to a tenth of jitter.
+    assert!((3010..=3210).contains(at), "{at}");
 }
 
 #[test]
@@ -155,8 +158,9 @@ fn time_wait_holds_the_port_only_if_the_client_closes_first() {
 
 #[test]
 fn stopped_reader_blocks_the_sender() {
-    let mut net =
-        connected(|it| (it.window, it.user_timeout) = (4096, Some(SimDuration::from_secs(1))));
+    let mut net = connected(|it| {
+        (it.window, it.user_timeout) = (Some(4096), Some(SimDuration::from_secs(1)))
+    });
     net.reads[SERVER] = false;
     net.echoes = false;
     (0..20).for_each(|msg| net.write(CLIENT, 0, 1000, Some(msg)));

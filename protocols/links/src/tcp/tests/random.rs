@@ -17,7 +17,7 @@ fn streams_are_delivered_exactly_once_and_in_order() {
         let mut net = Network::new(TcpSettings {
             tls: [Tls::Off, Tls::Tls13, Tls::Tls12][rng.random_range(0..3)],
             nodelay: rng.random(),
-            window: rng.random_range(4096..20_000),
+            window: Some(rng.random_range(4096..20_000)),
             ..TcpSettings::DEFAULT
         });
         net.rng = rng.clone();

@@ -16,13 +16,12 @@ use kernel::property::{
 };
 use kernel::time::{SimDuration, SimTime};
 
-use crate::sim::footprint::{BYTES_PER_HASHED_BYTE, accounted_size};
 use crate::sim::outcome::PropertyVerdict;
 
 /// The checkers and the metric collectors of a run, in the order in which they were added.
 pub trait Checkers {
-    /// Returns the estimated size of all checkers and metrics, in bytes.
-    fn accounted_bytes(&self) -> u64;
+    /// Hashes the states of all checkers and metrics, to measure them.
+    fn hash_states(&self, hasher: &mut dyn Hasher);
 
     /// Returns the event at which a checker reported a violation, if it has.
     fn violating_event(&self, checker: usize) -> Option<u64>;
@@ -301,14 +300,12 @@ impl<P: Port> CheckerEntry<P> {
 }
 
 impl<P: Port> Checkers for TypedCheckers<P> {
-    fn accounted_bytes(&self) -> u64 {
-        let mut size = 0;
+    fn hash_states(&self, hasher: &mut dyn Hasher) {
         for entry in &self.entries {
             if let Check::Property { property, .. } = &entry.check {
-                size += accounted_size(property);
+                property.hash_state(hasher);
             }
         }
-        BYTES_PER_HASHED_BYTE * size
     }
 
     fn violating_event(&self, checker: usize) -> Option<u64> {

@@ -78,7 +78,7 @@ impl<P: Node> Emit<P> for EffectBuffer<'_, P> {
             Effect::Request(Transmit { to, msg }) => {
                 let digest = digest(&msg);
                 if let Some(uplink) = &mut self.context.uplink {
-                    uplink.add(to, digest.size, &mut self.context.env);
+                    uplink.add(to, &msg, digest.size, &mut self.context.env);
                 }
                 let body = self.values.messages.insert(msg);
                 let ordinal = *self.sends;

@@ -1,5 +1,7 @@
 //! The messages, timer names, requests, indications and writes that are pending in a run.
 
+use std::hash::{Hash, Hasher};
+
 use kernel::canonical::{digest, payload_digest};
 use kernel::disk::Disk;
 use kernel::port::{Ind, Req};
@@ -59,6 +61,12 @@ pub trait Values {
 
     /// Returns the number of occupied slots.
     fn occupied_slots(&self) -> usize;
+
+    /// Hashes a message, to measure it.
+    fn hash_message(&self, slot: PayloadSlot, hasher: &mut dyn Hasher);
+
+    /// Returns the slots of all messages.
+    fn message_slots(&self) -> Vec<PayloadSlot>;
 }
 
 /// One slab for each kind of value of the program `P`, and the sources of requests.
@@ -108,6 +116,14 @@ impl<P: Node> TypedValues<P> {
 }
 
 impl<P: Node> Values for TypedValues<P> {
+    fn hash_message(&self, slot: PayloadSlot, mut hasher: &mut dyn Hasher) {
+        Hash::hash(self.messages.get(slot), &mut hasher);
+    }
+
+    fn message_slots(&self) -> Vec<PayloadSlot> {
+        self.messages.iter().map(|(slot, _)| slot).collect()
+    }
+
     fn get(&self, value: ValueRef) -> &dyn ErasedValue {
         match value {
             ValueRef::Message(slot) => self.messages.get(slot),

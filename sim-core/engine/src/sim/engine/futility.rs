@@ -131,10 +131,15 @@ impl AnyEngine<'_> {
         let reaches = self.reachability(node, link, Direction::Outgoing);
         let hears = self.reachability(node, link, Direction::Incoming);
         let has_everything = |peer| {
-            let receiver = self.local_link(peer);
+            let receiver = self.local_link(peer).filter(|_| !self.can_alter_frames(node));
             receiver.is_some_and(|receiver| link.repeats_only_duplicates(node, peer, receiver))
         };
         link.retransmits_only_to(&|peer| !reaches(peer) || !hears(peer) && has_everything(peer))
+    }
+
+    /// Returns whether a duplicate from `node` can arrive as a new message.
+    fn can_alter_frames(&self, node: NodeId) -> bool {
+        self.processes.forged_sender(node).is_some() || self.net.model().delivers_corrupted()
     }
 
     /// Returns the link of a node that runs in this instance.

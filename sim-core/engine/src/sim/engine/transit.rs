@@ -70,10 +70,21 @@ impl AnyEngine<'_> {
         {
             return Err(DropReason::ForgeryRejected(fault));
         }
-        if self.net.has_rates() && self.net.enqueue_at_sender(copy, &mut self.scheduler)? {
+        if !self.net.has_rates() {
+            return self.depart(network, copy);
+        }
+        let copy = self.with_headers(copy);
+        if self.net.enqueue_at_sender(copy, &mut self.scheduler)? {
             return Ok(1);
         }
         self.depart(network, copy)
+    }
+
+    /// Returns a copy with the headers that it has in queues.
+    pub(super) fn with_headers(&self, copy: Transit) -> Transit {
+        let body = ValueRef::Message(self.net.in_flight.get(copy.slot).body);
+        let header_bytes = self.net.model().header_bytes_of(self.cluster.values().get(body));
+        Transit { header_bytes, ..copy }
     }
 
     /// Applies the network's faults to a copy that leaves its sender now. Returns the number of

@@ -165,6 +165,7 @@ impl<'e, 's> Search<'e, 's> {
             transitions: search.transitions,
             quiescent_states: search.quiescent_states,
             reached_timer_bound: search.system.reached_timer_bound,
+            has_loopbacks: search.system.has_loopbacks,
             is_reduced: mode.is_reduced,
             reads_clock: mode.has_clock,
             sampled_choice: search.system.locals.sampled_choice,

@@ -5,7 +5,7 @@ use kernel::time::SimTime;
 
 use super::local::{Input, Locals, Status, Step};
 use super::observers::{CheckerStep, Observers};
-use super::{Abort, Bounds, Interner, Mode, Part, Start, Violated, to_id};
+use super::{Abort, Bounds, Interner, Loopbacks, Mode, Part, Start, Violated, to_id};
 
 /// The number of words that precede the local states: the IDs of the [`Shared`] part and of the
 /// checkers.
@@ -54,7 +54,9 @@ pub(super) struct System<'e, 's> {
     nodes: usize,
     is_fifo: bool,
     is_reduced: bool,
+    loopbacks: Loopbacks,
     pub(super) reached_timer_bound: bool,
+    pub(super) has_loopbacks: bool,
     scratch: Vec<u32>,
 }
 
@@ -84,7 +86,9 @@ impl<'e, 's> System<'e, 's> {
             nodes: states.len(),
             is_fifo: start.is_fifo,
             is_reduced: mode.is_reduced,
+            loopbacks: mode.loopbacks,
             reached_timer_bound: false,
+            has_loopbacks: false,
             scratch: Vec::new(),
         };
         let mut words = [&[0, checkers.unwrap_or(0)][..], &states].concat();
@@ -136,6 +140,10 @@ impl<'e, 's> System<'e, 's> {
             self.add(source, (node, Input::Boot), None, shared, out)?;
             return Ok(false);
         }
+        let has_loopbacks = self.add_loopbacks(source, out)?;
+        if has_loopbacks && self.loopbacks == Loopbacks::Immediate {
+            return Ok(false);
+        }
         let remaining = shared.remaining;
         let spend = |budget: fn(&mut Bounds) -> &mut u8| {
             let mut next = shared;
@@ -143,19 +151,15 @@ impl<'e, 's> System<'e, 's> {
             *budget = budget.checked_sub(1)?;
             Some(next)
         };
-        let mut is_quiescent = true;
+        let mut is_quiescent = !has_loopbacks;
         let mut is_down = 0_u64;
         for (node, &id) in state.locals.iter().enumerate() {
             let local = &self.locals.states[id as usize];
             let status = local.status;
             let timers = local.timers.len();
-            let enabled = [
-                (Input::Request(None), local.remaining_requests > 0),
-                (Input::Loopback, !local.loopback.is_empty()),
-            ];
-            for (input, _) in enabled.into_iter().filter(|(_, is_enabled)| *is_enabled) {
+            if local.remaining_requests > 0 {
                 is_quiescent = false;
-                self.add(source, (node, input), None, shared, out)?;
+                self.add(source, (node, Input::Request(None)), None, shared, out)?;
             }
             for group in (0..to_id(self.locals.groups.len())).map(Some) {
                 if self.locals.next_request(&self.locals.states[id as usize], group).is_some() {
@@ -232,6 +236,28 @@ impl<'e, 's> System<'e, 's> {
             }
         }
         Ok(is_quiescent && is_down & self.bounds.essential_nodes == 0)
+    }
+
+    /// Adds the deliveries of the messages from nodes to themselves, and returns whether there are
+    /// any. If they are immediate, also adds the crashes that lose them.
+    fn add_loopbacks(
+        &mut self,
+        source: Source<'_>,
+        out: &mut Vec<Transition>,
+    ) -> Result<bool, Abort> {
+        let mut has_loopbacks = false;
+        for (node, &id) in source.state.locals.iter().enumerate() {
+            if self.locals.states[id as usize].loopback.is_empty() {
+                continue;
+            }
+            has_loopbacks = true;
+            self.add(source, (node, Input::Loopback), None, source.shared, out)?;
+            if self.loopbacks == Loopbacks::Immediate && source.shared.remaining.crashes > 0 {
+                self.add(source, (node, Input::Crash), None, source.shared, out)?;
+            }
+        }
+        self.has_loopbacks |= has_loopbacks;
+        Ok(has_loopbacks)
     }
 
     /// Returns whether a transition needs a fault or a restart, or delivers a message that a crash

@@ -14,6 +14,8 @@ pub(crate) struct Transit {
     pub(crate) ordinal: u64,
     /// Payload size in bytes.
     pub(crate) size: u64,
+    /// The bytes that each packet takes in a queue, in addition to its part of the payload.
+    pub(crate) header_bytes: u32,
     /// Additional scripted delay.
     pub(crate) extra_delay: SimDuration,
     /// The transfer that has already sent the first packets, if any.
@@ -34,6 +36,7 @@ impl Transit {
             slot,
             ordinal: ordinal.into(),
             size: size.into(),
+            header_bytes: 0,
             extra_delay: SimDuration::ZERO,
             transfer: None,
         }

@@ -4,6 +4,7 @@ use kernel::id::NodeId;
 
 use super::copy::Transit;
 use super::model::NetworkModel;
+use crate::sim::value::ErasedValue;
 use crate::trace::DropReason;
 
 /// Maximum size of an encoded message on a network with an MTU, in bytes.
@@ -43,10 +44,18 @@ impl Packets {
 }
 
 impl NetworkModel {
+    /// Returns the bytes that each packet of a message takes in a queue, in addition to its part.
+    pub(crate) fn header_bytes_of(&self, message: &dyn ErasedValue) -> u32 {
+        match self.has_own_headers {
+            Some(has_own_headers) if has_own_headers(message.frame_kind()) => 0,
+            _ => self.header_bytes,
+        }
+    }
+
     /// Returns the packets of a message of `size` bytes.
-    pub(super) fn packets(&self, size: u64) -> Packets {
+    pub(super) fn packets(&self, size: u64, header_bytes: u32) -> Packets {
         let capacity = u64::from(self.mtu.map_or(STREAM_PACKET_BYTES, |_| self.packet_capacity()));
-        let header = u64::from(self.header_bytes);
+        let header = u64::from(header_bytes);
         let count = size.div_ceil(capacity).max(1);
         Packets { count, full_bytes: capacity + header, total_bytes: size + count * header }
     }

@@ -40,6 +40,8 @@ pub struct NetworkModel {
     pub downlinks: HostLimits,
     /// The bytes that each packet takes in a queue, in addition to its part of a message.
     pub header_bytes: u32,
+    /// Selects the frames that include their own headers, by their kind, if only some do.
+    pub has_own_headers: Option<fn(&str) -> bool>,
     /// The maximum size of a packet in bytes, including its header. A larger message is fragmented,
     /// and is lost if one of its fragments is. `None` means that every message is one packet, and
     /// that its size is unlimited.
@@ -109,6 +111,7 @@ impl NetworkModel {
             uplinks: HostLimits::default(),
             downlinks: HostLimits::default(),
             header_bytes: HEADER_BYTES,
+            has_own_headers: None,
             mtu: None,
             checksum: true,
             buffer_during_partition: false,
@@ -219,7 +222,14 @@ impl NetworkModel {
         let channel = self.channel_model(from, to);
         let mut path = self.hops_between(channel, from, to, 0);
         self.checksum && channel.corrupt == Probability::ALWAYS
-            || path.any(|hop| hop.model.loss == Loss::Bernoulli(Probability::ALWAYS))
+            || path.any(|hop| hop.model.loss.is_total())
+    }
+
+    /// Returns whether some channel can deliver a corrupted message.
+    pub(crate) fn delivers_corrupted(&self) -> bool {
+        let overrides = self.overrides.iter().map(|entry| &entry.model);
+        let mut channels = overrides.chain([&self.default_channel]);
+        !self.checksum && channels.any(|channel| !channel.corrupt.is_never())
     }
 
     /// Returns whether the model is stateless and the same for all channels.
@@ -405,6 +415,14 @@ pub enum Loss {
 impl Loss {
     /// A lossless channel.
     pub const NEVER: Loss = Loss::Bernoulli(Probability::NEVER);
+
+    /// Returns whether every message is lost.
+    fn is_total(self) -> bool {
+        match self {
+            Loss::Bernoulli(p) => p == Probability::ALWAYS,
+            Loss::GilbertElliott { good, bad, .. } => [good, bad] == [Probability::ALWAYS; 2],
+        }
+    }
 
     /// Returns whether no message is ever lost, given that a channel starts in the good state.
     #[must_use]

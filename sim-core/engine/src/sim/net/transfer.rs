@@ -12,6 +12,7 @@ use kernel::time::{SimDuration, SimTime};
 
 use super::NetworkState;
 use super::copy::Transit;
+use super::fragmentation::MESSAGE_BYTES_MAX;
 use super::fragmentation::Packets;
 use super::path::{Path, SHARED_MEDIUM};
 use crate::sim::ids::{EnvelopeSlot, PacketSlot, TransferSlot};
@@ -128,11 +129,12 @@ impl NetworkState {
         copy: Transit,
         scheduler: &mut Scheduler,
     ) -> Result<bool, DropReason> {
+        self.has_assumed_transport |= copy.size > MESSAGE_BYTES_MAX.into();
         let path = self.path_from_here(copy);
         let Some(queue) = path.transmit_queue else {
             return Ok(false);
         };
-        let packets = self.model.packets(copy.size);
+        let packets = self.model.packets(copy.size, copy.header_bytes);
         let now = scheduler.now();
         let end =
             self.channels.reserve_frame(&queue, self.model.shared_medium, now, packets.total_bytes);
@@ -153,6 +155,11 @@ impl NetworkState {
         if self.is_real_time {
             path.queues.pop_if(|it| it.is_downlink());
         }
+        if self.has_assumed_transport && copy.header_bytes > 0 {
+            for queue in path.transmit_queue.iter_mut().chain(&mut path.queues) {
+                queue.limit.queue = u64::MAX;
+            }
+        }
         path
     }
 
@@ -160,7 +167,7 @@ impl NetworkState {
         self.transfers.all.insert(Transfer {
             copy,
             path,
-            packets: self.model.packets(copy.size),
+            packets: self.model.packets(copy.size, copy.header_bytes),
             stage,
             launched: 0,
             in_transit: 0,

@@ -10,6 +10,7 @@ use kernel::time::{SimDuration, SimTime};
 
 use super::NetworkState;
 use super::model::{Bandwidth, NetworkModel};
+use crate::sim::value::ErasedValue;
 
 /// The uplink of a node, as it will be once the effects of the current handler are executed.
 #[derive(Clone, Debug)]
@@ -21,11 +22,12 @@ pub(crate) struct UplinkForecast {
 impl UplinkForecast {
     /// Adds the copies of a message of `size` bytes to `env.host.uplink_backlog`.
     #[cold]
-    pub(crate) fn add(&self, to: Group, size: u32, env: &mut Env) {
+    pub(crate) fn add(&self, to: Group, message: &dyn ErasedValue, size: u32, env: &mut Env) {
         let overlay = &self.network.overlay;
         let copies = overlay.count_neighbors(env.me, &to.receivers(env.me, overlay));
         let frames = if self.network.shared_medium { copies.min(1) } else { copies };
-        let bytes = self.network.packets(size.into()).total_bytes;
+        let header_bytes = self.network.header_bytes_of(message);
+        let bytes = self.network.packets(size.into(), header_bytes).total_bytes;
         let mut backlog = env.host.uplink_backlog.as_nanos();
         for _ in 0..frames {
             backlog = self.limit.finish_time(0, backlog, bytes).unwrap_or(backlog);
