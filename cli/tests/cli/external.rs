@@ -565,7 +565,9 @@ def handle(body):
     fs::create_dir(project.path().join("data")).unwrap();
     project.write("data/seed.txt", "b");
     project.write("data/old.txt", "");
-    for path in ["new.txt", "data/new.txt", "data/old.txt", "$TMPDIR/new.txt"] {
+    fs::write(project.path().join("run.sh"), "").unwrap();
+    fs::set_permissions(project.path().join("run.sh"), fs::Permissions::from_mode(0o755)).unwrap();
+    for path in ["new.txt", "run.sh", "data/new.txt", "data/old.txt", "$TMPDIR/new.txt"] {
         let scenario = format!(
             r#"(name: "s", nodes: 3, stop: (at: "3s"), faults: [Crash(node: 0, at: "1200ms", for: "50ms")],
             protocol: Maelstrom(workload: UniqueIds, program: "./node", args: ["{path}"]),

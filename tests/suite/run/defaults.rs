@@ -226,3 +226,34 @@ fn an_exploration_fails_whenever_its_plain_run_does() {
     }
     assert!((5..25).contains(&failures), "{failures}");
 }
+
+/// The message takes from 1 ms to 425 ms to leave its sender.
+#[test]
+fn a_partition_during_a_transmission_loses_the_message() {
+    let rng = &mut ChaCha8Rng::seed_from_u64(0);
+    for _ in 0..30 {
+        let (at, duration) = (rng.random_range(0..400), rng.random_range(20..300));
+        let run = simulate(&format!(
+            r#"nodes: 2, protocol: FairLossLink, network: (uplink: "1Mbit/s"),
+            workload: [(at: 1ms, node: 0, size: "50KiB", do: Send(1, "m"))],
+            faults: [Isolate(1, at: {at}ms, for: {duration}ms)]"#
+        ));
+        let counters = run.metrics.counters;
+        assert_eq!((counters.received, counters.partitioned), (0, 1), "{at} {duration}");
+    }
+}
+
+#[test]
+fn corruption_is_as_likely_as_loss_at_any_size() {
+    for size in [100, 3_000, 20_000] {
+        let received = |fault| {
+            let run = simulate(&format!(
+                r#"nodes: 2, protocol: FairLossLink, network: ({fault}: 0.05),
+                workload: [(every: 1ms, count: 600, node: 0, size: "{size}B", do: Send(1, "m"))]"#
+            ));
+            run.metrics.counters.received
+        };
+        // That is 3.5 standard deviations at the worst size.
+        assert!(received("loss").abs_diff(received("corrupt")) < 60, "{size}");
+    }
+}

@@ -88,6 +88,7 @@ pub(crate) fn check_whole_cluster(
 ) -> CheckedRun {
     let mut run = evaluate_outcome(scenario, outcome, panicked, simulated.metrics.steps);
     apply_suspensions(scenario, std::slice::from_ref(recording), &mut run);
+    run::apply_stalled_links(scenario, &simulated, &mut run);
     explain_real_run(scenario, &mut run, |limit| {
         let replayed = recording.replay(scenario, limit).ok()?;
         if replayed.divergence.is_some() {
@@ -161,9 +162,7 @@ fn check_processes(
         merged.apply_possible_faults(&judged, &faults, Doubt::BlockedOutput, &mut run);
     }
     apply_suspensions(&judged, recordings, &mut run);
-    if merged.idle_since.is_none() {
-        run::apply_stalled_links(&judged, &simulated, &mut run);
-    }
+    run::apply_stalled_links(&judged, &simulated, &mut run);
     // The time limit also interrupts an idle node, if the clock of a peer is behind.
     let first_interruption = final_interruptions(recordings).min();
     if let Some(at) = first_interruption.or(merged.idle_since.map(|_| limit)) {

@@ -333,4 +333,7 @@ fn duplicates_that_cannot_be_acknowledged_never_violate_quiescent() {
     };
     assert_eq!(result(&[]), Some(0));
     assert_eq!(result(&["--processes"]), Some(3));
+    let endless =
+        r#"faults=[OneWay(1, 0, at: "0s"), Pause(1, at: "2500ms", for: "1ms", every: "1s")]"#;
+    assert_eq!(result(&["--set", endless]), Some(3));
 }

@@ -4,11 +4,10 @@
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Component, Path, PathBuf};
-use std::time::UNIX_EPOCH;
 
 use hosted_rust::Storage;
 
-use super::layout::{UNCHANGED, children, mark_unchanged};
+use super::layout::{children, unchanged_time};
 
 /// The start of the names of the copies in the storage.
 const PREFIX: &str = "files/";
@@ -24,10 +23,10 @@ pub(super) fn save(directory: &Path, storage: &Storage) -> io::Result<()> {
         if metadata.is_dir() {
             pending.extend(children(directory, &path).unwrap_or_default());
         } else if metadata.is_file()
-            && metadata.modified()? != UNIX_EPOCH + UNCHANGED
+            && metadata.modified()? != unchanged_time(&path)
             && let Ok(file) = File::options().write(true).open(&absolute)
         {
-            mark_unchanged(&file)?;
+            file.set_modified(unchanged_time(&path))?;
             let mut copy = storage.open(&format!("{PREFIX}{}", path.display()));
             copy.set_len(0)?;
             copy.write_all(&fs::read(&absolute).unwrap_or_default())?;
@@ -50,7 +49,7 @@ pub(super) fn save(directory: &Path, storage: &Storage) -> io::Result<()> {
 /// Writes the stored files into `directory`.
 pub(super) fn restore(storage: &Storage, directory: &Path) -> io::Result<()> {
     for (name, path) in copies(storage) {
-        let absolute = directory.join(path);
+        let absolute = directory.join(&path);
         // A database can come from someone else, so no link may lead a write out of the directory.
         let mut parents = absolute.ancestors().skip(1).take_while(|parent| *parent != directory);
         if parents.any(Path::is_symlink) {
@@ -60,7 +59,7 @@ pub(super) fn restore(storage: &Storage, directory: &Path) -> io::Result<()> {
         _ = fs::remove_file(&absolute);
         let mut file = File::create_new(&absolute)?;
         file.write_all(&storage.read(&name).unwrap_or_default())?;
-        mark_unchanged(&file)?;
+        file.set_modified(unchanged_time(&path))?;
     }
     Ok(())
 }

@@ -12,6 +12,7 @@ mod pipes;
 use std::io;
 use std::panic::resume_unwind;
 use std::process::Command;
+use std::sync::RwLock;
 use std::time::{Duration, Instant};
 
 use kernel::protocol_spec::{HostingError, Permit};
@@ -19,6 +20,10 @@ use macros::Settings;
 use supervisor::{Clocks, Machine, Options, Step, StepEnd, Supervisor};
 
 use pipes::PipedProcess;
+
+/// Held for reading while a program is started. An executable cannot be started while a `fork` has
+/// a descriptor that writes to it, so its writer excludes all forks.
+pub static FORKS: RwLock<()> = RwLock::new(());
 
 /// The way in which a program is executed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Settings)]
@@ -66,7 +71,9 @@ enum Kind {
 
 impl Process {
     pub fn spawn(_: Permit, mode: Mode, command: Command, options: Options) -> io::Result<Process> {
-        let kind = match mode.effective() {
+        let mode = mode.effective();
+        let _forking = FORKS.read();
+        let kind = match mode {
             Mode::Supervised => Kind::Supervised(Box::new(Supervisor::spawn(command, options)?)),
             Mode::Library => Kind::Library(PipedProcess::spawn(command, options)?),
             Mode::RealTime => Kind::RealTime(PipedProcess::spawn(command, options)?),

@@ -1,9 +1,8 @@
 //! The retransmission timer of one connection.
 
-use kernel::random::mix;
 use kernel::time::{LocalTime, SimDuration};
 
-use crate::arq::{JITTER_STEPS, RttEstimator, with_jitter};
+use crate::arq::{RttEstimator, with_jitter};
 
 /// The retransmission timeout (RTO) before the first RTT sample.
 const INITIAL_RTO: SimDuration = SimDuration::from_secs(1);
@@ -40,11 +39,8 @@ impl RetransmissionTimer {
 
     /// Restarts the timer with twice the RTO. Like a timer of Linux, it can be a tenth late, which
     /// keeps it from staying in step with a periodic outage.
-    pub(super) fn back_off(&mut self, now: LocalTime) {
+    pub(super) fn back_off(&mut self, now: LocalTime, jitter: u32) {
         self.backoffs = self.backoffs.saturating_add(1);
-        // A random choice would shift the later choices of the layers above.
-        let noise = mix(now.as_nanos().cast_unsigned()) % u64::from(JITTER_STEPS);
-        let jitter = u32::try_from(noise).unwrap_or_default();
         self.deadline = Some(now.after(with_jitter(self.rto(), jitter)));
         self.waiting_since.get_or_insert(now);
     }

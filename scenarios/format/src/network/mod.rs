@@ -253,7 +253,7 @@ fn parse_network_fields(f: &mut Fields<'_>) -> NetworkSpec {
     let downlink = f.optional("downlink", rate(), doc);
     let default_host = HostSpec { uplink, downlink, queue_bytes: default_changes.queue_bytes };
     let doc = "Maximum size of a packet, including 48B for headers. A larger message is split, and \
-        `loss` applies to each packet. Default: 1200B, as in `udp run`.";
+        `loss` and `corrupt` apply to each packet. Default: 1200B, as in `udp run`.";
     let mtu = f.optional("mtu", size(), doc);
     if mtu.is_some_and(|it| it < MTU_MIN) {
         let diagnostic = Diagnostic::error(Code::S105, f.span_of("mtu"), "`mtu` is out of range");

@@ -191,7 +191,7 @@ pub fn apply_suspension(scenario: &Scenario, resumed_at: SimTime, run: &mut Run)
 pub fn apply_stalled_links(scenario: &Scenario, simulated: &Run, run: &mut Run) {
     let mut checked = simulated.assertions.iter().filter(|it| it.subject == Quiescence::INFO.name);
     let may_be_futile = simulated.has_stalled_links || !simulated.is_idle;
-    if !may_be_futile || checked.any(AssertionResult::is_violation) {
+    if run.is_idle || !may_be_futile || checked.any(AssertionResult::is_violation) {
         return;
     }
     for (_, _, result) in results(scenario, run) {

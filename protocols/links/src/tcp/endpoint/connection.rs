@@ -3,7 +3,7 @@
 use kernel::prelude::*;
 
 use super::Tcp;
-use crate::arq::departure_time;
+use crate::arq::{JITTER_STEPS, departure_time};
 use crate::tcp::port::{CloseReason, ConnectionId, SocketEvent};
 use crate::tcp::receive_buffer::{Position, ReceiveBuffer};
 use crate::tcp::retransmission::RetransmissionTimer;
@@ -395,7 +395,7 @@ impl<M: Payload> Connection<M> {
         if is_bounded && self.timer.backoffs >= MAX_CONTROL_RETRIES {
             return Err(CloseReason::TimedOut);
         }
-        self.timer.back_off(cx.now);
+        self.timer.back_off(cx.now, cx.fx.jitter("retransmission", JITTER_STEPS));
         if matches!(self.state, State::SynSent | State::SynReceived | State::FinSent) {
             cx.fx.mark("tcp_retransmitted");
             self.send_control(cx);

@@ -101,10 +101,7 @@ fn syn_is_retransmitted_with_backoff() {
     net.losses = 2;
     net.connect(0);
     net.run_until_idle();
-    let [(at, event)] = &net.events[CLIENT][..] else { panic!("{:?}", net.events[CLIENT]) };
-    assert_eq!(*event, SocketEvent::Connected(id(0)));
-    // The timeouts are 1 s, and 2 s with up to a tenth of jitter.
-    assert!((3010..=3210).contains(at), "{at}");
+    assert_eq!(net.events[CLIENT], [(3010, SocketEvent::Connected(id(0)))]);
 }
 
 #[test]

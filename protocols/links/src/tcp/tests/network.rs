@@ -204,6 +204,8 @@ impl Network {
 
 fn boot(settings: TcpSettings, node: usize, incarnation: u32) -> TestHarness<Tcp<u32>> {
     let mut harness = TestHarness::new(Tcp::new(settings));
+    // No timeout has jitter.
+    harness.choices(&[0; 10_000]);
     let boot = Boot { disk: (), incarnation };
     harness.as_node(NODES[node], 3).boot_with(boot);
     harness

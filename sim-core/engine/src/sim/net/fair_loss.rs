@@ -70,14 +70,15 @@ impl NetworkState {
         Some(self.path_delay(channel, copy, &key, sender | SECOND_DRAW))
     }
 
-    /// Samples whether a copy is corrupted.
+    /// Samples whether some fragment of a copy is corrupted.
     #[inline]
     pub(crate) fn sample_corruption(&self, channel: &ChannelModel, copy: Transit) -> bool {
         if channel.corrupt.is_never() {
             return false;
         }
-        let draws = self.keys.corrupt.get().at(u64::from(copy.from.0), copy.ordinal);
-        draws.chance(copy.to.0, channel.corrupt)
+        let draws = |fragment| self.keys.corrupt.get().at(fragment, copy.ordinal);
+        let mut fragments = self.model.fragments(copy);
+        fragments.any(|fragment| draws(fragment).chance(copy.to.0, channel.corrupt))
     }
 
     /// Flips one random bit in the encoding of a corrupted copy.

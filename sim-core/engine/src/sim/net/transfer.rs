@@ -361,6 +361,29 @@ impl NetworkState {
         Some((copy, result))
     }
 
+    /// Discards the selected copies of which only some packets have left their sender. Returns them
+    /// in send order. Their other packets still take their time in the queue.
+    pub(crate) fn discard_partly_sent(
+        &mut self,
+        now: SimTime,
+        is_selected: impl Fn(&Transit) -> bool,
+    ) -> Vec<Transit> {
+        let is_partly_sent = |Transfer { stage, path, packets, .. }: &Transfer| {
+            let (Stage::AtSender { start, .. }, Some(queue)) = (stage, path.transmit_queue) else {
+                return false;
+            };
+            let first = queue.limit.transmission_time(packets.bytes_of(0));
+            packets.count > 1 && start.after(SimDuration::from_nanos(first)) < now
+        };
+        let ids = self.transfers_where(|it| is_partly_sent(it) && is_selected(&it.copy));
+        let discard = |id| {
+            let transfer = self.transfers.all.get_mut(id);
+            transfer.stage = Stage::Discarded;
+            transfer.copy
+        };
+        ids.into_iter().map(discard).collect()
+    }
+
     /// Empties the transmit queues of a crashed node. Returns their copies, in send order.
     pub(crate) fn discard_queues(&mut self, node: NodeId) -> Vec<Transit> {
         let is_waiting =
