@@ -132,13 +132,13 @@ fn tcp_transfer(network: &str, kibibytes: u32) -> f64 {
     milliseconds(&fields, "max(delivery_latency)")
 }
 
-/// The needless retransmissions before the first ack take about as long as eight segments.
+/// The queue never overflows. The needless retransmissions take about as long as eight segments.
 fn a_slow_lossless_path_is_used_fully_by_tcp(cases: u64) {
     for seed in 0..cases {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let (rate, size) = (rng.random_range(9..130), rng.random_range(30..120));
         let latency = rng.random_range(1..60);
-        let network = format!(r#"latency: {latency}ms, bandwidth: "{rate}kbit/s""#);
+        let network = format!(r#"latency: {latency}ms, bandwidth: "{rate}kbit/s", queue: "1MiB""#);
         let ideal = f64::from((size + 12) * 1_024 * 8) / f64::from(rate);
         let actual = tcp_transfer(&network, size);
         assert!(actual < 1.2 * ideal + 500.0, "{size}KiB take {actual}ms: {network}");

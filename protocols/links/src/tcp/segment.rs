@@ -152,7 +152,8 @@ pub enum Segment<M> {
     Loopback(M),
 }
 
-/// Returns whether a [`Segment`] in the network can have this [frame kind](kernel::canonical::frame_kind).
+/// Returns whether a [`Segment`] in the network can have this
+/// [frame kind](kernel::canonical::frame_kind).
 #[must_use]
 pub fn is_segment_kind(kind: &str) -> bool {
     matches!(kind, "Segment" | "Ack" | "Syn" | "SynAck" | "WindowProbe" | "Fin" | "FinAck" | "Rst")

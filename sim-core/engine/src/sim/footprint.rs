@@ -41,6 +41,14 @@ impl Footprint {
         hash(self);
         std::mem::take(&mut self.other_bytes)
     }
+
+    #[cold]
+    #[inline(never)]
+    fn add_block(&mut self, bytes: &[u8]) {
+        if self.blocks.insert((bytes.as_ptr().addr(), bytes.len())) {
+            self.block_bytes += bytes.len() as u64;
+        }
+    }
 }
 
 impl Hasher for Footprint {
@@ -52,8 +60,8 @@ impl Hasher for Footprint {
         let length = bytes.len() as u64;
         if length < u64::from(BLOCK_BYTES_MIN) {
             self.other_bytes += length;
-        } else if self.blocks.insert((bytes.as_ptr().addr(), bytes.len())) {
-            self.block_bytes += length;
+        } else {
+            self.add_block(bytes);
         }
     }
 

@@ -29,7 +29,6 @@ struct Delivery {
 
 struct Messages<'a> {
     history: &'a History,
-    port: Port,
     sent: Vec<Sent>,
     deliveries: Vec<Delivery>,
 }
@@ -99,7 +98,6 @@ impl Messages<'_> {
         };
         Messages {
             history,
-            port,
             sent: history.requests.iter().map(sent).collect(),
             deliveries: history.outputs.iter().map(delivery).collect(),
         }
@@ -187,10 +185,7 @@ impl Messages<'_> {
             let Delivery { node, ref message, moment } = *delivery;
             let is_relevant = |index: &usize| {
                 let sent = &self.sent[*index];
-                let has_missed = faults.joins(node).any(|it| sent.moment < it && it < moment);
-                !(has_missed && self.port == Port::Multicast)
-                    && sent.receivers.contains(&node)
-                    && !faults.is_byzantine(sent.message.0, moment)
+                sent.receivers.contains(&node) && !faults.is_byzantine(sent.message.0, moment)
             };
             let relevant = || (0..self.sent.len()).filter(is_relevant);
             let Some(index) = relevant().find(|it| self.sent[*it].message == *message) else {
