@@ -11,6 +11,7 @@ use format::stored;
 use format::{FAILURES_EXTENSION, Scenario, Sources, Trust};
 use run::report::{Parts, TextOptions};
 use run::storage::OutputPath;
+use search::Search;
 use search::{
     FailedRun, Failure, KnownFailure, MinimizedScenario, ORIGINAL_EXTENSION, SavedFailure,
     ScenarioLoader, ShrinkOptions, shrink,
@@ -209,8 +210,10 @@ pub fn save(
         let saved = SavedFailure { file: location.clone(), text: Some(existing) };
         let current = || loader.parse(&location, original.unwrap_or(&text).to_owned());
         saved.text.as_deref() == original
-            || current()
-                .is_some_and(|it| KnownFailure::replay(loader, &it, &saved).status.is_failure())
+            || current().is_some_and(|it| {
+                let search = Search { loader, scenario: &it, chaos: None };
+                KnownFailure::replay(search, &saved).status.is_failure()
+            })
     };
     let file = failure_path(dir, &minimized.failure.property, |path, it| {
         (it == text || resolved.is_some() && resolve(it) == resolved) && has_failing_test(path)

@@ -86,6 +86,7 @@ pub struct Description {
     pub groups: Vec<String>,
     pub has_summary: bool,
     has_own_outputs: bool,
+    has_disk: bool,
     /// A hash of the source files.
     pub code_hash: u64,
     /// The name and version of the interpreter.
@@ -266,6 +267,7 @@ fn declare(description: &'static Description, inherited: &Choices) -> Declaratio
         metrics: Vec::from_iter(gauges.chain(samples)).leak(),
         operations: Some(Box::leak(Box::new(Choices { options, example: inherited.example }))),
         has_own_outputs: description.has_own_outputs,
+        has_disk: description.has_disk,
     }
 }
 

@@ -131,6 +131,7 @@ class Program:
             "groups": groups,
             "has_summary": any(it.summary is not Node.summary for it in classes),
             "has_own_outputs": bool(self.operations or self.outputs),
+            "has_disk": _uses_disk(classes),
             "code_hash": int.from_bytes(hashlib.sha256(b"\0".join(sources)).digest()[:8], "big"),
             "interpreter": _interpreter.NAME,
             "interpreter_limit": _interpreter.find_limit(user_modules()),
@@ -339,28 +340,39 @@ def _parse(module: ModuleType) -> ast.Module:
     return ast.parse(_read(module))
 
 
+def _find_syntax(classes: Sequence[type[Node]], text: str) -> Iterator[ast.AST]:
+    """Yields the syntax nodes of the modules that contain `text`, except in the other classes of nodes."""
+    bases = {base for cls in classes for base in cls.__mro__}
+    for module in (it for it in user_modules() if text.encode() in _read(it)):
+        others = [name for name, it in vars(module).items() if _is_node_class(it) and it not in bases]
+        for statement in _parse(module).body:
+            if getattr(statement, "name", None) not in others:
+                yield from ast.walk(statement)
+
+
+def _uses_disk(classes: Sequence[type[Node]]) -> bool:
+    """Returns whether some classes, or the code that they can call, refer to a node's disk."""
+    return any(isinstance(it, ast.Attribute) and it.attr == "disk" for it in _find_syntax(classes, "disk"))
+
+
 def _find_arguments(classes: Sequence[type[Node]], method: str, position: int) -> Iterator[tuple[str, bool] | None]:
     """Yields one argument of each call of a method, except in the other classes of nodes.
 
     It is a string literal with `False`, the name of a record class with `True`, or `None` for any other expression.
     """
-    bases = {base for cls in classes for base in cls.__mro__}
     records = {it.__name__ for it in _records()}
-    for module in (it for it in user_modules() if f".{method}(".encode() in _read(it)):
-        others = [name for name, it in vars(module).items() if _is_node_class(it) and it not in bases]
-        statements = [it for it in _parse(module).body if getattr(it, "name", None) not in others]
-        for call in (it for statement in statements for it in ast.walk(statement) if isinstance(it, ast.Call)):
-            if getattr(call.func, "attr", "") != method or len(call.args) <= position:
-                continue
-            if ast.unparse(call.func).endswith("random.sample"):
-                continue
-            argument = call.args[position]
-            for option in [argument.body, argument.orelse] if isinstance(argument, ast.IfExp) else [argument]:
-                callee = ast.unparse(option.func).rpartition(".")[2] if isinstance(option, ast.Call) else None
-                if isinstance(option, ast.Constant) and isinstance(option.value, str):
-                    yield option.value, False
-                else:
-                    yield (callee, True) if callee is not None and callee in records else None
+    for call in (it for it in _find_syntax(classes, f".{method}(") if isinstance(it, ast.Call)):
+        if getattr(call.func, "attr", "") != method or len(call.args) <= position:
+            continue
+        if ast.unparse(call.func).endswith("random.sample"):
+            continue
+        argument = call.args[position]
+        for option in [argument.body, argument.orelse] if isinstance(argument, ast.IfExp) else [argument]:
+            callee = ast.unparse(option.func).rpartition(".")[2] if isinstance(option, ast.Call) else None
+            if isinstance(option, ast.Constant) and isinstance(option.value, str):
+                yield option.value, False
+            else:
+                yield (callee, True) if callee is not None and callee in records else None
 
 
 def _listed_names(classes: Sequence[type[Node]], noun: str) -> set[str]:

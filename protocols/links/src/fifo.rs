@@ -135,9 +135,6 @@ struct IncomingStream<M> {
 const OTHER_STREAM: &str = "fifo_other_stream";
 /// Mark: a message was dropped because it is beyond the reordering window.
 const BEYOND_WINDOW: &str = "fifo_above_window";
-/// Mark: a message was dropped because the queue for a receiver with an unknown incarnation is
-/// full.
-pub(super) const SEND_QUEUE_FULL: &str = "fifo_buffer_full";
 /// Mark: a message arrived out of order and was buffered.
 const BUFFERED: &str = "fifo_held";
 
@@ -196,7 +193,7 @@ impl<M: Payload, Q: AtLeast<Reliable>> Protocol for FifoLink<M, Q> {
     fn hooks() -> Hooks<Self> {
         Hooks::with_send_queues(|link| {
             let queues =
-                link.outgoing.values().map(|it| SendQueues::one(it.queued.len(), link.window));
+                link.outgoing.values().map(|it| SendQueues::one(it.queued.len(), u64::MAX));
             queues.fold(SendQueues::default(), SendQueues::and)
         })
     }
@@ -223,7 +220,6 @@ impl<M: Payload, Q: AtLeast<Reliable>> FifoLink<M, Q> {
             return fx.mark(TOO_LARGE);
         }
         let sender_incarnation = self.incarnation;
-        let max_queued = self.window;
         if let Some(victim) = fx.env().host.adversary.forged_sender
             && to != me
         {
@@ -239,10 +235,8 @@ impl<M: Payload, Q: AtLeast<Reliable>> FifoLink<M, Q> {
         let outgoing = self.outgoing(to, me);
         if let Some(frame) = outgoing.next_frame(sender_incarnation, &msg) {
             fx.send(to, frame);
-        } else if (outgoing.queued.len() as u64) < max_queued {
-            outgoing.queued.push(msg);
         } else {
-            fx.mark(SEND_QUEUE_FULL);
+            outgoing.queued.push(msg);
         }
     }
 
@@ -436,7 +430,8 @@ mod tests {
             let to = Group::One(NodeId(2));
             harness.request(Transmit { to, msg });
         }
-        assert_eq!(harness.marks(), ["fifo_buffer_full"]);
+        let running = Arrival { from: NodeId(2), msg: FifoFrame::Running(0) };
+        assert_eq!(harness.indication(running).effects().len(), 5, "no message should be dropped");
     }
 
     #[test]

@@ -55,4 +55,4 @@ pub use stubborn::{RetransmitUntil, StubbornConfig, StubbornLink};
 
 /// The marks with which a reliable link reports that it could not accept a message.
 #[doc(hidden)] // For the UDP runtime.
-pub const REJECTION_MARKS: [&str; 3] = [arq::BACKLOG_FULL, arq::TOO_LARGE, fifo::SEND_QUEUE_FULL];
+pub const REJECTION_MARKS: [&str; 2] = [arq::BACKLOG_FULL, arq::TOO_LARGE];

@@ -50,7 +50,7 @@ pub struct RegistryEntry {
     pub marks: &'static [MarkInfo],
     /// Whether the state of a node is opaque, so that it cannot be measured or compared.
     pub(super) is_opaque: bool,
-    /// Whether a layer has a `Disk` type.
+    /// Whether a layer has a `Disk` type, or the loaded code uses its disk.
     pub has_disk: bool,
     /// Returns the text of an encoded indication, or `None` if it cannot be decoded.
     pub describe_indication: fn(&[u8]) -> Option<String>,
@@ -177,6 +177,7 @@ impl RegistryEntry {
         let links = LinkGuarantee::ALL.into_iter().find(|it| it.name() == declared.links);
         self.required_links = links.expect("the declared links should be a guarantee");
         self.marks = declared.marks;
+        self.has_disk = declared.has_disk;
         self.metrics.retain(|it| !declared.has_own_outputs || it.name != metrics::DELIVERIES.name);
         self.declared_message_kinds = declared.message_kinds;
         self.operations = declared.operations.unwrap_or(self.operations);
@@ -191,6 +192,7 @@ impl RegistryEntry {
             }
         }
         self.metrics = union(&self.metrics, &later.metrics, |it| it.name);
+        self.has_disk |= later.has_disk;
         self.marks = static_union(self.marks, later.marks, |it| it.name);
         let kinds = self.declared_message_kinds.zip(later.declared_message_kinds);
         self.declared_message_kinds = kinds.map(|(own, later)| static_union(own, later, |it| it));

@@ -37,7 +37,6 @@ pub const LINKS: &[MarkInfo] = &[
         "a message was from or for an earlier incarnation, so its sequence number is stale",
     ),
     mark("fifo_above_window", "a message arrived too far out of order and was dropped"),
-    mark("fifo_buffer_full", "too many messages are waiting for a recovered peer to respond"),
     mark("tcp_retransmitted", "TCP retransmitted a segment"),
     mark(
         "tcp_out_of_order",
@@ -86,14 +85,13 @@ const FAULTS: &[MarkInfo] = &[
 
 /// The marks at which a link has given up on a message or discarded it, so that it may break its
 /// guarantee.
-pub const LINK_FAILURES: [&str; 12] = [
+pub const LINK_FAILURES: [&str; 11] = [
     "link_message_too_large",
     "link_retries_exhausted",
     "link_backlog_full",
     "link_stale_incarnation",
     "link_redelivered",
     "fifo_other_stream",
-    "fifo_buffer_full",
     "tcp_reset",
     "tcp_refused",
     "tcp_timed_out",

@@ -33,7 +33,6 @@ impl Reached {
     pub(super) fn new(search: &Search<'_>, scenario: &Scenario, run: &Run) -> Reached {
         let base = search.scenario;
         let counters = &run.metrics.counters;
-        let network = &scenario.network;
         let is_own = |it: &FaultReport| it.number.index() < base.faults.len();
         let fired = run.faults.iter().filter(|it| it.fired > 0 && !is_own(it));
         let listed = fired.filter_map(|report| match scenario.faults.get(report.number.index()) {
@@ -58,13 +57,12 @@ impl Reached {
             }),
             None => report.delays_messages.then_some(FaultFamily::TargetedDelays),
         });
-        let has_other_latencies = network.latency != base.network.latency;
         let is_walk = scenario.interleaving.as_ref().is_some_and(|it| it.walk.is_some());
         let mut entries = scenario.workload.iter().zip(&base.workload);
         let is_resized = entries.any(|(entry, original)| entry.schedule != original.schedule);
         let others = [
             (FaultFamily::Workloads, is_resized || is_walk && run.interleaving.omits_requests),
-            (FaultFamily::Delays, (has_other_latencies || is_walk) && counters.messages > 0),
+            (FaultFamily::Delays, is_walk && counters.messages > 0),
             (FaultFamily::Restarts, is_walk && counters.recoveries > 0),
             (FaultFamily::Losses, counters.lost + counters.duplicated > 0),
         ];

@@ -133,12 +133,7 @@ impl Driver<'_> {
             {
                 break;
             }
-            let runs = self.plan.runs();
-            self.result.known_failures.push(KnownFailure::replay(
-                runs.loader,
-                runs.scenario,
-                saved,
-            ));
+            self.result.known_failures.push(KnownFailure::replay(self.plan.runs(), saved));
         }
         if self.result.remaining_failures() > 0 && !self.plan.keeps_going {
             return;

@@ -14,9 +14,10 @@ use crate::chaos::perturbation::WorkloadSize;
 use crate::chaos::walk::workload_sizes;
 use crate::failed_run::failure_message;
 use crate::runner::Checks;
+use crate::stated_model::exceeds_stated_model;
 use crate::steps::run_without_explanations;
 use crate::trial::is_goal;
-use crate::{SavedFailure, ScenarioLoader};
+use crate::{SavedFailure, ScenarioLoader, Search};
 
 /// The result of running a scenario that an earlier search saved.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -52,6 +53,9 @@ pub enum KnownStatus {
     /// The run does not decide the assertion.
     #[display("is inconclusive now: its run does not decide the assertion")]
     Inconclusive,
+    /// Its faults exceed the `fault_model` that the scenario states, so it does not count.
+    #[display("is skipped: its faults exceed the scenario's `fault_model`")]
+    Skipped,
     /// The file does not fit the current scenario.
     #[display("cannot be replayed: it does not fit the edited scenario")]
     Incompatible,
@@ -68,6 +72,12 @@ impl KnownStatus {
     #[must_use]
     pub const fn is_failure(self) -> bool {
         matches!(self, KnownStatus::Fails | KnownStatus::Panics)
+    }
+
+    /// Returns whether a search can pass with this result.
+    #[must_use]
+    pub const fn is_resolved(self) -> bool {
+        matches!(self, KnownStatus::Passes | KnownStatus::Skipped)
     }
 }
 
@@ -106,15 +116,12 @@ pub enum Deviation {
 }
 
 impl KnownFailure {
-    /// Runs the faults and the workload of a saved failure against the `current` scenario, which may
-    /// contain a fix.
+    /// Runs the faults and the workload of a saved failure against the scenario of a search, which
+    /// may contain a fix.
     #[must_use]
     #[doc(hidden)]
-    pub fn replay(
-        loader: ScenarioLoader<'_>,
-        current: &Scenario,
-        saved: &SavedFailure,
-    ) -> KnownFailure {
+    pub fn replay(search: Search<'_>, saved: &SavedFailure) -> KnownFailure {
+        let Search { loader, scenario: current, .. } = search;
         let file = saved.file.clone();
         let model_change = saved.text.as_deref().and_then(model_change);
         let (mut scenario, replacement) = match load(loader, current, saved) {
@@ -134,7 +141,11 @@ impl KnownFailure {
             scenario.environment.stop.at = scenario.stop.at.saturating_add(extension);
             run = run_without_explanations(&scenario, false);
         }
-        let status = status(&run);
+        let status = match status(&run) {
+            KnownStatus::Passes => KnownStatus::Passes,
+            _ if exceeds_stated_model(search, &scenario, &run) => KnownStatus::Skipped,
+            status => status,
+        };
         let deviation = match status {
             KnownStatus::Passes => replacement.or_else(|| deviation(&scenario, &run)),
             KnownStatus::Fails if exceeds_tolerance(&scenario, &run) => {
@@ -144,7 +155,8 @@ impl KnownFailure {
         };
         let message =
             if status.is_failure() { failure_message(&run, |it| !is_goal(it)) } else { None };
-        let model_change = if status.is_failure() { None } else { model_change };
+        let is_explained = status.is_failure() || status == KnownStatus::Skipped;
+        let model_change = if is_explained { None } else { model_change };
         KnownFailure { file, status, message: message.map(str::to_owned), deviation, model_change }
     }
 

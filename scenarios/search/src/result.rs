@@ -256,7 +256,7 @@ impl SearchResult {
 
     fn inconclusive_reason(&self) -> Option<InconclusiveReason> {
         let report = &self.report;
-        let unchecked = self.known_failures.iter().filter(|it| it.status != KnownStatus::Passes);
+        let unchecked = self.known_failures.iter().filter(|it| !it.status.is_resolved());
         // A random fault can leave nothing to check, for example by crashing the only sender.
         let excused_runs = if self.varied == Varied::Seed { 0 } else { report.unexercised_runs };
         Some(if let Some(gap) = &self.gap {

@@ -10,7 +10,7 @@ use frontend::plan::Location;
 use frontend::search_report::{CommandLine, Detail, SearchArguments};
 use run::Verdict;
 use run::storage::OutputPath;
-use search::{Failure, KnownStatus, Minimized, SearchResult};
+use search::{Failure, Minimized, SearchResult};
 use serde::{Deserialize, Serialize};
 
 use crate::output::ci::{Annotation, TestCase};
@@ -155,7 +155,7 @@ impl ScenarioResult {
                 failure.failure.property, failure.runs, self.search.report.runs, failure.reproduce
             ),
         });
-        let known = self.search.known_failures.iter().filter(|it| it.status != KnownStatus::Passes);
+        let known = self.search.known_failures.iter().filter(|it| !it.status.is_resolved());
         let mut others =
             Vec::from_iter(known.map(|it| format!("the known failure {} {}", it.file, it.status)));
         if self.verdict != Exit::Success && self.failures.is_empty() {

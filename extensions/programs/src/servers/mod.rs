@@ -242,6 +242,7 @@ impl ProtocolSpec for ServersSettings {
         });
         (!self.marks.0.is_empty()).then(|| Declarations {
             has_own_outputs: false,
+            has_disk: true,
             links: "FairLoss",
             message_kinds: None,
             marks: Vec::from_iter(Self::MARKS.iter().copied().chain(own)).leak(),

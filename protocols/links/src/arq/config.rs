@@ -4,8 +4,9 @@ use kernel::time::SimDuration;
 
 use super::{CongestionControl, Rto};
 
-/// The default maximum length of the backlog, in messages.
-pub const DEFAULT_MAX_BACKLOG: u32 = 65_536;
+/// The default maximum length of the backlog, which is no limit. A link that drops a message breaks
+/// its guarantee, whereas the memory limit of a run or a host ends it without a wrong result.
+pub const DEFAULT_MAX_BACKLOG: u32 = u32::MAX;
 
 /// The retransmission settings of a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]

@@ -14,30 +14,18 @@ use core::marker::PhantomData;
 use kernel::prelude::*;
 
 use super::port::{ConnectionId, SocketEvent, SocketRequest, Sockets};
-use crate::arq::{BACKLOG_FULL, DEFAULT_MAX_BACKLOG};
-
-/// The number of messages after which the link checks whether the send buffer has room.
-const FLUSH_INTERVAL: u32 = 1024;
 
 /// One endpoint of a link that opens a connection to each receiver on demand.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct TcpLink<M> {
     incarnation: u32,
     next_number: u32,
-    outgoing: BTreeMap<NodeId, Outgoing>,
+    outgoing: BTreeMap<NodeId, ConnectionId>,
     /// The receiver of each outgoing connection.
     receivers: BTreeMap<ConnectionId, NodeId>,
     /// The latest connection from each sender, which may have ended.
     incoming: BTreeMap<NodeId, ConnectionId>,
     marker: PhantomData<fn() -> M>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Outgoing {
-    connection: ConnectionId,
-    /// The number of messages since the send buffer last had room. It bounds the memory that a
-    /// crashed receiver uses.
-    backlog: u32,
 }
 
 impl<M> Default for TcpLink<M> {
@@ -75,7 +63,7 @@ impl<M: Payload> Protocol for TcpLink<M> {
 
 impl<M: Payload> TcpLink<M> {
     fn send(&mut self, to: NodeId, msg: M, fx: &mut impl Effects<Self>) {
-        let outgoing = self.outgoing.entry(to).or_insert_with(|| {
+        let connection = *self.outgoing.entry(to).or_insert_with(|| {
             let connection = ConnectionId {
                 client: fx.me(),
                 incarnation: self.incarnation,
@@ -84,25 +72,14 @@ impl<M: Payload> TcpLink<M> {
             self.next_number = self.next_number.wrapping_add(1);
             self.receivers.insert(connection, to);
             fx.request(SocketRequest::Connect { connection, to });
-            Outgoing { connection, backlog: 0 }
+            connection
         });
-        if outgoing.backlog >= DEFAULT_MAX_BACKLOG {
-            return fx.mark(BACKLOG_FULL);
-        }
-        outgoing.backlog += 1;
-        fx.request(SocketRequest::Write {
-            connection: outgoing.connection,
-            padding: 0,
-            msg: Some(msg),
-        });
-        if outgoing.backlog == FLUSH_INTERVAL {
-            fx.request(SocketRequest::Flush(outgoing.connection));
-        }
+        fx.request(SocketRequest::Write { connection, padding: 0, msg: Some(msg) });
     }
 
     fn on_socket_event(&mut self, event: SocketEvent<M>, fx: &mut impl Effects<Self>) {
         match event {
-            SocketEvent::Connected(_) => (),
+            SocketEvent::Connected(_) | SocketEvent::Writable(_) => (),
             // A sender uses only its newest connection. It cannot close an older one if it has
             // restarted.
             SocketEvent::Accepted(connection) => {
@@ -115,12 +92,6 @@ impl<M: Payload> TcpLink<M> {
             SocketEvent::Received { connection, from, msg } => {
                 fx.indicate(Arrival { from, msg });
                 fx.request(SocketRequest::Read(connection));
-            }
-            SocketEvent::Writable(connection) => {
-                let receiver = self.receivers.get(&connection);
-                if let Some(outgoing) = receiver.and_then(|to| self.outgoing.get_mut(to)) {
-                    outgoing.backlog = 0;
-                }
             }
             SocketEvent::Idle(connection) => fx.request(SocketRequest::Close(connection)),
             SocketEvent::Closed { connection, .. } => {

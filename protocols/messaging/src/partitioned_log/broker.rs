@@ -410,22 +410,20 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         positions: &[PartitionOffset],
         fx: &mut impl Effects<Self>,
     ) {
-        // Ignore a poll from an earlier incarnation, because such a poll does not show that the
-        // current incarnation is alive.
         let group_number = self.settings.groups.group_of(member);
         let group = self.group(group_number);
-        if group.is_stale_incarnation(member, incarnation) {
+        let Some(current) = group.incarnation_of(member) else {
+            return self.on_join(member, incarnation, fx);
+        };
+        // The poll of another incarnation does not show that the member is alive.
+        if incarnation != current {
+            if incarnation > current && group.add_successor(member, incarnation) {
+                self.rebalance(group_number, fx);
+            }
             return;
         }
         fx.arm(SessionTimer(member), self.settings.session_timeout);
         let group = self.group(group_number);
-        let is_known = group.members().any(|it| it == member);
-        if group.join(member, incarnation) {
-            if is_known {
-                fx.mark("member_replaced");
-            }
-            return self.rebalance(group_number, fx);
-        }
         if generation != group.generation() {
             return self.send_assignment(group_number, member, fx);
         }
@@ -503,7 +501,17 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
     /// member exceeds the maximum poll interval.
     fn on_leave(&mut self, member: NodeId, fx: &mut impl Effects<Self>) {
         let group_number = self.settings.groups.group_of(member);
-        self.group(group_number).leave(member);
+        match self.group(group_number).leave(member) {
+            Some(successor) => self.on_join(member, successor, fx),
+            None => self.rebalance(group_number, fx),
+        }
+    }
+
+    /// Adds a member, starts its session and rebalances its group.
+    fn on_join(&mut self, member: NodeId, incarnation: u32, fx: &mut impl Effects<Self>) {
+        let group_number = self.settings.groups.group_of(member);
+        fx.arm(SessionTimer(member), self.settings.session_timeout);
+        self.group(group_number).join(member, incarnation);
         self.rebalance(group_number, fx);
     }
 

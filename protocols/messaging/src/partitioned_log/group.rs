@@ -107,6 +107,9 @@ pub(super) struct GroupState {
     generation: Generation,
     /// Current members, each with its incarnation and the generation in which it joined.
     members: BTreeMap<NodeId, (u32, Generation)>,
+    /// The restarted members that wait for their old sessions to expire, each with its new
+    /// incarnation. A broker cannot know that the old process has ended.
+    successors: BTreeMap<NodeId, u32>,
     /// Owner of each partition.
     owners: BTreeMap<u32, PartitionOwner>,
 }
@@ -126,6 +129,7 @@ impl GroupState {
             rebalance,
             generation: Generation { incarnation, number: 0, rewinds: 0 },
             members: BTreeMap::new(),
+            successors: BTreeMap::new(),
             owners: BTreeMap::new(),
         }
     }
@@ -138,10 +142,21 @@ impl GroupState {
         self.members.keys().copied()
     }
 
-    /// Returns `true` if a later incarnation of `node` has joined the group.
-    pub(super) fn is_stale_incarnation(&self, node: NodeId, incarnation: u32) -> bool {
-        let member_incarnation = self.members.get(&node);
-        member_incarnation.is_some_and(|(member_incarnation, _)| *member_incarnation > incarnation)
+    /// Returns the incarnation in which `node` is a member.
+    pub(super) fn incarnation_of(&self, node: NodeId) -> Option<u32> {
+        self.members.get(&node).map(|(incarnation, _)| *incarnation)
+    }
+
+    /// Records that a later incarnation of a member wants to join. Returns whether that starts a new
+    /// generation, in which all members wait.
+    pub(super) fn add_successor(&mut self, node: NodeId, incarnation: u32) -> bool {
+        let stops_group = self.successors.is_empty() && self.rebalance == RebalanceProtocol::Eager;
+        let latest = self.successors.entry(node).or_default();
+        *latest = incarnation.max(*latest);
+        if stops_group {
+            self.bump_generation();
+        }
+        stops_group
     }
 
     /// Returns whether `node` has been a member ever since `generation`.
@@ -151,21 +166,18 @@ impl GroupState {
             .is_some_and(|(_, joined)| (*joined..=self.generation).contains(&generation))
     }
 
-    /// Adds a member. If the node or its incarnation is new, starts a new generation and returns
-    /// `true`.
-    pub(super) fn join(&mut self, node: NodeId, incarnation: u32) -> bool {
-        let is_new = self.members.get(&node).is_none_or(|(known, _)| *known != incarnation);
-        if is_new {
-            self.bump_generation();
-            self.members.insert(node, (incarnation, self.generation));
-        }
-        is_new
+    /// Adds a member and starts a new generation.
+    pub(super) fn join(&mut self, node: NodeId, incarnation: u32) {
+        self.bump_generation();
+        self.members.insert(node, (incarnation, self.generation));
     }
 
-    /// Removes a member and starts a new generation.
-    pub(super) fn leave(&mut self, node: NodeId) {
+    /// Removes a member and starts a new generation. Returns the incarnation that waits to replace
+    /// it, if there is one.
+    pub(super) fn leave(&mut self, node: NodeId) -> Option<u32> {
         self.members.remove(&node);
         self.bump_generation();
+        self.successors.remove(&node)
     }
 
     /// Starts a new generation.
@@ -183,6 +195,10 @@ impl GroupState {
     /// Assigns `partitions` to the members, according to the rebalance protocol.
     pub(super) fn assign_partitions(&mut self, partitions: Range<u32>) {
         if self.rebalance == RebalanceProtocol::Eager {
+            // An eager rebalance completes only when every member has rejoined or expired.
+            if !self.successors.is_empty() {
+                return self.owners.clear();
+            }
             let members: Vec<NodeId> = self.members().collect();
             let round_robin = partitions.zip(members.into_iter().cycle());
             let owner = |(partition, node)| (partition, PartitionOwner { node, next_owner: None });

@@ -30,8 +30,6 @@ type ClusterLink<N> = Link<Partitioned<Either<N, ClusterMessage>>, FairLoss>;
 #[derive(Clone, Debug, macros::Settings)]
 #[settings(context = has_replicas: bool = false)]
 #[marks(
-    member_replaced = "a restarted consumer caused an immediate rebalance; Kafka would wait for \
-        its old session to expire, or not rebalance for a static member",
     rebalanced = "a consumer group rebalanced its partitions",
     commit_rejected = "an offset commit was rejected because the partition has been reassigned",
     poll_overdue = "a consumer did not poll within `poll_max` and left its group",

@@ -41,7 +41,6 @@ impl ProtocolSpec for QuorumLogSettings {
         fault_model: FaultModel::CrashRecovery,
         // A message that a producer sent before its restart can arrive after a newer one.
         not_guaranteed: &["key_order"],
-        limit_marks: &["member_replaced"],
         warning_marks: &["poll_overdue", "offset_reset_to_latest", "offset_missing"],
         warning_settings: &[
             ("poll_overdue", "poll_max"),

@@ -367,8 +367,8 @@ declare_keywords! {
         /// Receivers that the senders cannot reach
         to: NodeSet = fault_targets(),
     }
-    // At least one of `loss` and `delay` is set.
-    /// The network loses or delays more messages for a while, but no node is faulty
+    // At least one of `loss`, `duplicate` and `delay` is set.
+    /// The network loses, duplicates or delays messages for a while, but no node is faulty
     Degrade("Degrade(from: 0, to: [1, 2], delay: \"300ms\", at: \"1ms\", for: \"2s\")", ONGOING) {
         /// Senders of the affected channels
         from: NodeSet = fault_targets(); or NodeSet::All,
@@ -377,6 +377,8 @@ declare_keywords! {
         /// Probability that a packet is lost, in addition to the loss of `network`. Assumed links
         /// allow no loss.
         loss: Probability = probability(); or Probability::NEVER,
+        /// Probability that a message arrives twice. Assumed links allow no duplicates.
+        duplicate: Probability = probability(); or Probability::NEVER,
         /// Distribution of the delay that is added to each message, even beyond the bound of
         /// partial synchrony
         delay: Option<Delay> = optional(delay_distribution()),
@@ -414,7 +416,7 @@ impl FaultKind {
                 traits.delays_timers = true;
                 traits.has_no_steps = true;
             }
-            FaultKind::Degrade { loss, .. } => traits.delays_receipt = loss.is_never(),
+            FaultKind::Degrade { .. } => traits.delays_receipt = !self.loses_or_duplicates(),
             FaultKind::Omission { .. } => traits.makes_node_faulty = true,
             FaultKind::Byzantine { .. } => {
                 traits.makes_node_faulty = true;
@@ -444,6 +446,12 @@ impl FaultKind {
             FaultKind::Crash { .. } => {}
         }
         traits
+    }
+
+    /// Returns whether this is a `Degrade` that assumed links do not allow.
+    pub fn loses_or_duplicates(&self) -> bool {
+        matches!(self, FaultKind::Degrade { loss, duplicate, .. }
+            if !loss.is_never() || !duplicate.is_never())
     }
 
     /// Returns the start and end rules.
@@ -495,7 +503,7 @@ impl FaultKind {
             FaultKind::Pause { .. } | FaultKind::Slow { .. } | FaultKind::BrownOut { .. } => {
                 FaultFamily::Pauses
             }
-            FaultKind::Degrade { loss, .. } if loss.is_never() => FaultFamily::Delays,
+            FaultKind::Degrade { .. } if !self.loses_or_duplicates() => FaultFamily::Delays,
             FaultKind::Degrade { .. } | FaultKind::Omission { .. } => FaultFamily::Losses,
             FaultKind::Skew { .. } | FaultKind::Drift { .. } | FaultKind::Step { .. } => {
                 FaultFamily::Clocks
@@ -817,11 +825,13 @@ fn check_fields(f: &mut Fields<'_>, kind: &FaultKind, is_valid: bool) {
             let help = "set `send` or `receive` to a probability greater than zero";
             f.report(diagnostic.help(help, Vec::new()));
         }
-        FaultKind::Degrade { loss, delay: None, .. } if is_valid && loss.is_never() => {
+        FaultKind::Degrade { delay: None, .. } if is_valid && !kind.loses_or_duplicates() => {
             let diagnostic =
                 Diagnostic::error(Code::S103, f.span(), "this `Degrade` has no effect");
             let help = "add `loss: 0.3` or `delay: \"200ms\"`";
-            f.report(diagnostic.label("no loss and no delay").help(help, Vec::new()));
+            f.report(
+                diagnostic.label("no loss, no duplicates and no delay").help(help, Vec::new()),
+            );
         }
         FaultKind::Byzantine { behavior, .. } if is_valid && behavior.is_empty() => {
             let title = "`Byzantine` requires at least one behavior";

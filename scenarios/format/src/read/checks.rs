@@ -223,19 +223,28 @@ fn check_reachability(f: &mut Fields<'_>, scenario: &Scenario) {
     }
 }
 
-/// Reports faults that make the network lose messages, which contradicts assumed links.
+/// Reports faults that make the network lose or duplicate messages, which contradicts assumed links.
 pub(super) fn check_lossy_faults(f: &Fields<'_>, links: LinkSpec, faults: &[FaultSpec]) {
     if links.is_assumed() {
         for fault in faults.iter() {
-            if matches!(&fault.kind, FaultKind::Degrade { loss, .. } if !loss.is_never()) {
-                let title =
-                    format!("{} is incompatible with a fault that loses messages", links_brief(f));
+            if let FaultKind::Degrade { loss, .. } = &fault.kind
+                && fault.kind.loses_or_duplicates()
+            {
+                let verb = if loss.is_never() { "duplicate" } else { "lose" };
+                let title = format!(
+                    "{} is incompatible with a fault that {verb}s messages",
+                    links_brief(f)
+                );
                 let help = format!(
                     "write `links: {}` to simulate the link layer",
                     links.guarantee().name()
                 );
                 let diagnostic = Diagnostic::error(Code::S121, fault.span, title);
-                f.report(diagnostic.label("assumed links lose no message").help(help, Vec::new()));
+                f.report(
+                    diagnostic
+                        .label(format!("assumed links {verb} no message"))
+                        .help(help, Vec::new()),
+                );
             }
         }
     }

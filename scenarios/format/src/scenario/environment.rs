@@ -7,7 +7,7 @@ use kernel::time::SimDuration;
 use crate::expect::Assertion;
 use crate::faults::chaos::ChaosSettings;
 use crate::faults::upgrade::SettingChanges;
-use crate::faults::{FaultDefinition, FaultSpec};
+use crate::faults::{FaultDefinition, FaultKind, FaultSpec};
 use crate::network::links::AssumedGuarantee;
 use crate::network::{NetworkSpec, Timing};
 use crate::protocol::resolved::ResolvedSettings;
@@ -129,6 +129,15 @@ impl Environment {
         channel.loss = Loss::NEVER;
         channel.duplicate = Probability::NEVER;
         channel.corrupt = Probability::NEVER;
+        self.faults.retain_mut(|fault| {
+            let FaultKind::Degrade { loss, duplicate, delay, .. } = &mut fault.definition.kind
+            else {
+                return true;
+            };
+            *loss = Probability::NEVER;
+            *duplicate = Probability::NEVER;
+            delay.is_some()
+        });
     }
 
     /// Estimates the number of distinct payloads of a workload entry. Returns `None` if only a run can

@@ -5,6 +5,7 @@ use kernel::protocol_spec::{FaultAssumptions, FaultFamily, FaultModel, FaultTole
 use links::LinkConfig;
 use registry::{LinkGuarantee, NodeKind};
 
+use crate::faults::FaultSpec;
 use crate::scenario::{Scenario, StatedFaultModel};
 use crate::syntax::choices::options;
 use crate::syntax::fields::Fields;
@@ -51,19 +52,19 @@ impl Scenario {
     fn declared_fault_model(&self) -> FaultModel {
         let entry = &self.protocol.entry;
         let has_tolerance = || self.protocol.spec.fault_assumptions(self.nodes).tolerance.is_some();
+        let restarts_for_upgrade =
+            |it: &FaultSpec| it.kind.is_upgrade() && !it.is_initial_upgrade();
         match entry.info.fault_model {
             FaultModel::CrashStop
                 if entry.required_links == LinkGuarantee::Authenticated && has_tolerance() =>
             {
                 FaultModel::Byzantine
             }
-            // Interpreted code makes no claim, and an upgrade shows that it is meant to restart.
+            // Interpreted code makes no claim, but a disk or an upgrade shows that it is meant to
+            // restart.
             FaultModel::CrashStop
                 if self.protocol.nodes == NodeKind::Interpreted
-                    && self
-                        .faults
-                        .iter()
-                        .any(|it| it.kind.is_upgrade() && !it.is_initial_upgrade()) =>
+                    && (entry.has_disk || self.faults.iter().any(restarts_for_upgrade)) =>
             {
                 FaultModel::CrashRecovery
             }
@@ -74,7 +75,8 @@ impl Scenario {
     /// Returns whether the protocol or its links declare stable storage. The `Disk` type of
     /// third-party code is its adapter's.
     pub fn declares_disk(&self) -> bool {
-        self.protocol.nodes == NodeKind::Native && self.protocol.entry.has_disk
+        matches!(self.protocol.nodes, NodeKind::Native | NodeKind::Interpreted)
+            && self.protocol.entry.has_disk
             || matches!(self.links.layer(), Some(LinkConfig::Logged(_)))
     }
 
@@ -90,20 +92,28 @@ impl Scenario {
                 assumptions = assumptions.exclude(family, reason);
             }
         }
-        let Some(StatedFaultModel { model, max_faulty }) = self.stated_fault_model else {
-            return assumptions;
+        if let Some(stated) = self.stated_fault_model {
+            assumptions.include(match stated.model {
+                FaultModel::CrashStop => FaultFamily::Crashes,
+                FaultModel::CrashRecovery => FaultFamily::Restarts,
+                FaultModel::Byzantine => FaultFamily::Byzantine,
+            });
+        }
+        let is_interpreted = self.protocol.nodes == NodeKind::Interpreted;
+        // The tolerance of interpreted code is a default for crashes.
+        let has_byzantine_bound = || {
+            assumptions.tolerance.is_some()
+                && !is_interpreted
+                && self.declared_fault_model() == FaultModel::Byzantine
         };
-        assumptions.include(match model {
-            FaultModel::CrashStop => FaultFamily::Crashes,
-            FaultModel::CrashRecovery => FaultFamily::Restarts,
-            FaultModel::Byzantine => FaultFamily::Byzantine,
-        });
-        let has_byzantine_bound =
-            assumptions.tolerance.is_some() && self.declared_fault_model() == FaultModel::Byzantine;
-        let (max_faulty, rule) = match max_faulty {
+        let (max_faulty, rule) = match self.stated_fault_model.and_then(|it| it.max_faulty) {
             Some(max_faulty) => (max_faulty, "the scenario's `fault_model`"),
-            None if model == FaultModel::Byzantine && !has_byzantine_bound => {
-                ((self.nodes - 1) / 3, "n > 3f")
+            None if self.fault_model() == FaultModel::Byzantine && !has_byzantine_bound() => {
+                // The first class, such as the servers, must keep its quorum whichever nodes fail.
+                let first_class =
+                    if is_interpreted { self.protocol.roles.groups.first() } else { None };
+                let members = first_class.map_or(self.nodes, |(_, nodes)| nodes.end - nodes.start);
+                (members.saturating_sub(1) / 3, "n > 3f")
             }
             None => return assumptions,
         };

@@ -1,6 +1,7 @@
 //! The merged history of a distributed run, and its outcome.
 
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use engine::sim::{
     FaultCount, FaultRepair, PropertyVerdict, RealTimeMetrics, SimOutcome, StopReason,
@@ -8,6 +9,7 @@ use engine::sim::{
 use engine::trace::Trace;
 use format::{Scenario, Timing};
 use kernel::id::NodeId;
+use kernel::property::CrashKind;
 use kernel::property::{CheckResult, Delayer, Moment, RunEnd};
 use kernel::time::{SimDuration, SimTime};
 use registry::engine_builder::{EncodedObservation, MonitorConfig, RecordedObservation};
@@ -112,6 +114,8 @@ impl DistributedRun {
             faults: self.fault_counts(),
             verdicts: self.check(scenario, &monitors, &self.history, &end),
             crashed_nodes: crashed_at_end(&self.history),
+            faulty_nodes: faulty_at_end(&self.history),
+            permanent_cuts: Vec::new(),
             version_changes: self.version_changes(),
             version_contacts: None,
             outages: Vec::new(),
@@ -251,4 +255,21 @@ fn crashed_at_end(observed: &[RecordedObservation]) -> BTreeMap<NodeId, Moment> 
         }
     }
     down
+}
+
+/// Returns the nodes that are not correct after the last observation.
+fn faulty_at_end(observed: &[RecordedObservation]) -> BTreeSet<NodeId> {
+    let mut stopped = BTreeSet::new();
+    let mut misbehaving = BTreeSet::new();
+    for it in observed {
+        match it.observation {
+            EncodedObservation::Crashed(node, CrashKind::Permanent) => stopped.insert(node),
+            EncodedObservation::Recovered(node) => stopped.remove(&node),
+            EncodedObservation::Byzantine(node) | EncodedObservation::Omitted(node) => {
+                misbehaving.insert(node)
+            }
+            _ => continue,
+        };
+    }
+    &stopped | &misbehaving
 }

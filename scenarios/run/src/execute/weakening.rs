@@ -128,7 +128,12 @@ impl Weakening {
             setup.faults.iter_mut().filter(|it| class(it.number) == Some(FaultClass::Crash));
         match self {
             Weakening::Remove(FaultClass::Duplication) => {
-                channels(setup).for_each(|it| it.duplicate = Probability::NEVER)
+                channels(setup).for_each(|it| it.duplicate = Probability::NEVER);
+                for fault in &mut setup.faults {
+                    if let FaultEffect::Degrade(degradation) = &mut fault.effect {
+                        degradation.duplicate = Probability::NEVER;
+                    }
+                }
             }
             Weakening::Remove(FaultClass::Corruption) => setup.network.checksum = true,
             Weakening::Remove(FaultClass::Restart) => {

@@ -4,13 +4,14 @@ mod assertions;
 mod bound;
 mod breakdown;
 mod fault_notes;
+mod fault_tolerance;
 mod latency;
 mod obligations;
 mod result;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use engine::sim::{MarkCount, Outage, SimOutcome, StopReason};
+use engine::sim::{MarkCount, StopReason};
 use engine::trace::{FaultNumber, Trace};
 use format::Scenario;
 use kernel::id::{NodeId, VersionId};
@@ -19,7 +20,7 @@ use kernel::protocol_spec::FaultTolerance;
 use kernel::time::{SimDuration, SimTime};
 
 use super::execute::{Execution, Extent, ProtocolPanic, TimeSeries, Variation};
-use super::plan::{self, FaultReport};
+use super::plan::FaultReport;
 use crate::explanation::Explanation;
 use crate::metrics::Metrics;
 use crate::steps::RepeatedStep;
@@ -71,9 +72,11 @@ pub struct Run {
     /// violation.
     #[doc(hidden)]
     pub too_many_faulty: Option<TooManyFaulty>,
-    /// The nodes that count toward the protocol's fault tolerance. Empty if the protocol declares
-    /// none.
+    /// The nodes that have stopped permanently, omitted a message or acted Byzantine.
     pub faulty_nodes: BTreeSet<NodeId>,
+    /// The faulty nodes, and those that permanent partitions separate from the rest.
+    #[doc(hidden)]
+    pub unavailable_nodes: BTreeSet<NodeId>,
     /// The numbers of the crashes that exceeded the fault tolerance while another node was faulty
     /// or still recovering.
     #[doc(hidden)]
@@ -214,10 +217,11 @@ pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
     let later_error = panicked.take_if(|_| !assertions.is_empty()).map(|it| it.message);
 
     let tolerance = scenario.fault_assumptions().tolerance;
-    let faulty_nodes = tolerance.map(|_| plan::faulty_nodes(scenario, &outcome));
-    let faulty_nodes = faulty_nodes.unwrap_or_default();
-    let (most_recovering, excess_crashes) =
-        tolerance.map(|it| count_outages(it, &outcome, &faulty_nodes)).unwrap_or_default();
+    let unavailable_nodes = match tolerance {
+        Some(_) => fault_tolerance::unavailable_nodes(scenario, &outcome),
+        // Finding the isolated nodes takes quadratic time.
+        None => outcome.faulty_nodes.clone(),
+    };
     let verdict = match &panicked {
         Some(it) if it.is_hosting_error => Verdict::Inconclusive,
         Some(_) => Verdict::Panicked,
@@ -238,9 +242,12 @@ pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
         has_stalled_links: outcome.has_stalled_links,
         faults: fault_notes::fault_reports(scenario, &outcome),
         too_many_faulty: tolerance
-            .and_then(|it| too_many_faulty(scenario, it, &faulty_nodes, most_recovering)),
-        excess_crashes,
-        faulty_nodes,
+            .and_then(|it| fault_tolerance::too_many_faulty(scenario, it, &outcome)),
+        excess_crashes: tolerance
+            .map(|it| fault_tolerance::excess_crashes(it, &outcome, &unavailable_nodes))
+            .unwrap_or_default(),
+        faulty_nodes: outcome.faulty_nodes,
+        unavailable_nodes,
         metrics: time_series.total(),
         time_series,
         marks: outcome.marks,
@@ -265,46 +272,4 @@ pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
         run.object(Objection::UnsatisfiedPart);
     }
     run
-}
-
-/// Returns the largest number of nodes that were faulty at the same time, including those that had
-/// not recovered yet. Also returns the crashes without which that number would have stayed within
-/// the tolerance.
-fn count_outages(
-    tolerance: FaultTolerance,
-    outcome: &SimOutcome,
-    faulty: &BTreeSet<NodeId>,
-) -> (usize, Vec<FaultNumber>) {
-    let mut most = 0;
-    let mut excess = Vec::new();
-    let mut open = Vec::<&Outage>::new();
-    let misbehaving = faulty.iter().filter(|it| !outcome.crashed_nodes.contains_key(it));
-    for outage in &outcome.outages {
-        open.retain(|it| it.end.is_none_or(|end| end > outage.start));
-        open.push(outage);
-        let count = |ignored: &[FaultNumber]| {
-            let nodes = open.iter().filter(|it| !ignored.contains(&it.fault)).map(|it| &it.node);
-            BTreeSet::from_iter(nodes.chain(misbehaving.clone())).len()
-        };
-        most = most.max(count(&[]));
-        if count(&excess) > tolerance.max_faulty as usize {
-            excess.push(outage.fault);
-        }
-    }
-    (most, excess)
-}
-
-/// Checks whether more nodes were faulty than the protocol tolerates. Scenarios that expect a
-/// violation are exempt.
-fn too_many_faulty(
-    scenario: &Scenario,
-    tolerance: FaultTolerance,
-    faulty: &BTreeSet<NodeId>,
-    most_concurrent: usize,
-) -> Option<TooManyFaulty> {
-    let has_essential_node_failed = faulty.iter().any(|node| !tolerance.may_fail(*node));
-    let faulty = u32::try_from(faulty.len().max(most_concurrent)).unwrap_or(u32::MAX);
-    let is_exceeded = (faulty > tolerance.max_faulty || has_essential_node_failed)
-        && scenario.expect_violation.is_empty();
-    is_exceeded.then_some(TooManyFaulty { faulty, tolerance })
 }

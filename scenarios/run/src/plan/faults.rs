@@ -174,10 +174,11 @@ impl<'a> FaultPlanner<'a> {
                     }
                 }
             }
-            FaultKind::Degrade { from, to, loss, delay } => {
+            FaultKind::Degrade { from, to, loss, duplicate, delay } => {
                 let degradation = sim::Degradation {
                     to: bit_set(to),
                     loss: *loss,
+                    duplicate: *duplicate,
                     delay: delay.as_ref().map(sampler),
                     is_temporary: self.fault.end != FaultDuration::Forever
                         && self
@@ -556,13 +557,16 @@ impl FaultWording {
                 action = format!("corruption of a file at `{path}`")
             }
             FaultKind::Eavesdrop { .. } => action = "eavesdropper".to_owned(),
-            FaultKind::Degrade { to, loss, delay, .. } => {
+            FaultKind::Degrade { to, loss, duplicate, delay, .. } => {
                 let delay = delay.as_ref().map(|delay| match delay {
                     Delay::Fixed(delay) => format!("a delay of {delay}"),
                     _ => "a random delay".to_owned(),
                 });
                 let loss = (!loss.is_never()).then(|| format!("loss with probability {loss}"));
-                action = delay.into_iter().chain(loss).collect::<Vec<_>>().join(" and ");
+                let duplication = (!duplicate.is_never())
+                    .then(|| format!("duplication with probability {duplicate}"));
+                action =
+                    Vec::from_iter([delay, loss, duplication].into_iter().flatten()).join(" and ");
                 match to {
                     NodeSet::All => {}
                     NodeSet::One(node) => action += &format!(" toward {}", NodeId(*node).named()),

@@ -305,8 +305,7 @@ fn exclusion_of_delays(scenario: &Scenario) -> Option<String> {
 }
 
 /// The marks at which a link differs from real ones or from its guarantee.
-const LINK_LIMITS: [&str; 4] =
-    ["link_backlog_full", "tcp_congestion", "tcp_timed_out", "tcp_window_limited"];
+const LINK_LIMITS: [&str; 3] = ["tcp_congestion", "tcp_timed_out", "tcp_window_limited"];
 
 fn model_limits(scenario: &Scenario, run: &Run) -> impl Iterator<Item = Note> {
     let entry = &scenario.protocol.entry;

@@ -2,7 +2,9 @@
 
 mod baseline;
 mod byzantine;
+mod fault_budget;
 pub(crate) mod generate;
+mod network;
 pub(crate) mod perturbation;
 mod rounds;
 mod storm;
@@ -16,10 +18,11 @@ use std::sync::Arc;
 
 use engine::sim::FaultDuration;
 use format::{
-    Assertion, AssertionKind, AssumedGuarantee, ChaosSettings, FaultFamily, LinkSpec, Scenario,
+    Assertion, AssertionKind, AssumedGuarantee, ChaosSettings, FaultFamily, FaultKind, LinkSpec,
+    Scenario,
 };
 use kernel::id::NodeId;
-use kernel::protocol_spec::{FaultModel, FaultTolerance};
+use kernel::protocol_spec::FaultModel;
 use kernel::time::SimDuration;
 use registry::LinkGuarantee;
 use run::report::{Note, NoteCounts};
@@ -27,6 +30,7 @@ use run::{CheckSelection, Replications, Run, RunOptions, evaluate_into, percenti
 
 use crate::policy::Policy;
 use baseline::{Activity, Baseline};
+use fault_budget::FaultBudget;
 use perturbation::{Perturbation, WorkloadSize};
 use timed_faults::TimedFaults;
 use upgrades::Upgrades;
@@ -54,14 +58,7 @@ pub struct Chaos {
     pub(super) families: Vec<FaultFamily>,
     skipped_families: Vec<(FaultFamily, &'static str)>,
     pub(super) nodes: u32,
-    /// Maximum number of faulty nodes.
-    pub(super) max_faulty: u32,
-    /// The nodes that the scenario's own faults make faulty. They count toward the protocol's fault
-    /// tolerance, so this is empty if the tolerance is overridden or already exceeded.
-    pub(super) already_faulty: Vec<u32>,
-    /// Whether the user overrode the protocol's fault tolerance. If so, faulty nodes may also lose
-    /// their disks or be isolated permanently.
-    pub(super) overrides_tolerance: bool,
+    pub(super) budget: FaultBudget,
     /// Whether the scenario's own faults already exceed the protocol's fault tolerance. If so, runs
     /// that exceed the tolerance are not discarded.
     baseline_exceeds_tolerance: bool,
@@ -69,8 +66,6 @@ pub struct Chaos {
     baseline_crashes: u64,
     /// The notes of the run without random faults.
     baseline_notes: NoteCounts,
-    /// The inclusive range of nodes that may be faulty.
-    pub(super) faulty_range: (u32, u32),
     /// Whether the nodes are programs, whose faults must all end by the horizon.
     has_processes: bool,
     /// The time by which all faults except crashes start. It is the duration of the baseline run, but
@@ -88,7 +83,7 @@ pub struct Chaos {
     /// The event limit that stops runaway executions. It is a large multiple of the number of
     /// events in the baseline run.
     event_limit: u64,
-    /// The upper bound on message latency after the global stabilization time.
+    /// The longest latency that is common in the scenario's network.
     pub(super) latency_bound: SimDuration,
     /// The largest number of writes in any profiled run.
     pub(super) writes: u64,
@@ -161,19 +156,15 @@ impl Chaos {
         let mut profile = Baseline::default();
         let options = RunOptions { record_all: true, record_types: true, ..RunOptions::default() };
         let baseline = evaluate_into(scenario, options, &mut profile);
-        let is_authenticated = scenario.links.is_authenticated();
+        let expects_attackers = scenario.links.is_authenticated()
+            || scenario.stated_fault_model.is_some_and(|it| it.model == FaultModel::Byzantine);
         // A protocol guarantees nothing under message loss if its links are weaker than it
         // requires.
         let may_lose = !matches!(scenario.links, LinkSpec::Weaker(_));
         let tolerance = scenario.fault_assumptions().tolerance;
         let nodes = scenario.faultable_nodes();
-        let declared_max_faulty =
-            tolerance.map_or(nodes.saturating_sub(1), |tolerance| tolerance.max_faulty);
-        let max_faulty = faulty.map_or(declared_max_faulty, |faulty| faulty.min(nodes));
-        let tolerance = if faulty.is_none() { tolerance } else { None };
+        let budget = FaultBudget::new(scenario, &baseline, faulty);
         let is_single_node = nodes < 2;
-        // An explicit `faulty` enables faults outside the protocol's fault model.
-        let overrides_tolerance = faulty.is_some();
         let model = scenario.fault_model();
         let loses_messages_at_restart = scenario.links.is_tcp()
             && scenario.protocol.entry.required_links != LinkGuarantee::FairLoss;
@@ -185,7 +176,7 @@ impl Chaos {
             FaultFamily::Crashes | FaultFamily::Byzantine if faulty == Some(0) => {
                 Some("`faulty` is 0")
             }
-            FaultFamily::Crashes | FaultFamily::Byzantine if max_faulty == 0 => Some(
+            FaultFamily::Crashes | FaultFamily::Byzantine if budget.max_faulty == 0 => Some(
                 "the protocol does not tolerate faulty nodes (`--faulty 1` injects them anyway)",
             ),
             FaultFamily::Partitions
@@ -205,7 +196,8 @@ impl Chaos {
             {
                 Some("this search can neither resize the workload nor take random walks")
             }
-            _ if overrides_tolerance => None,
+            // An explicit `faulty` enables faults outside the protocol's fault model.
+            _ if budget.is_overridden => None,
             _ if !settings.is_explicit
                 && scenario.fault_assumptions().exclusion_reason(family).is_some() =>
             {
@@ -233,7 +225,9 @@ impl Chaos {
                 "the links are weaker than the protocol requires (`--faulty 1` injects them \
                  anyway)",
             ),
-            FaultFamily::Byzantine if !is_authenticated => Some("the links are not authenticated"),
+            FaultFamily::Byzantine if !expects_attackers => Some(
+                "the links are not authenticated (a scenario can state `fault_model: Byzantine`)",
+            ),
             FaultFamily::Byzantine
                 if tolerance.is_none()
                     || model != FaultModel::Byzantine && !settings.is_explicit =>
@@ -280,10 +274,6 @@ impl Chaos {
         let max_latency = max_latency.map_or(SimDuration::ZERO, |it| {
             it.upper_bound().min(percentile(&it, 98).saturating_mul(2))
         });
-        let mut already_faulty: Vec<u32> = baseline.faulty_nodes.iter().map(|it| it.0).collect();
-        if overrides_tolerance || already_faulty.len() > max_faulty as usize {
-            already_faulty.clear();
-        }
         let mut chaos = Chaos {
             settings: settings.clone(),
             baseline_crashes: crash_count(&baseline),
@@ -300,12 +290,8 @@ impl Chaos {
             families: enabled,
             skipped_families,
             nodes,
-            max_faulty,
-            already_faulty,
-            overrides_tolerance,
+            budget,
             baseline_exceeds_tolerance: baseline.too_many_faulty.is_some(),
-            faulty_range: tolerance
-                .map_or(FaultTolerance::ANY_NODE, |tolerance| tolerance.faultable_nodes),
             has_processes,
             horizon,
             extended_horizon,
@@ -415,9 +401,8 @@ impl Chaos {
         self.writes > 0
     }
 
-    /// Removes the random crashes that made more nodes faulty than the protocol tolerates, because
-    /// others had not recovered yet. Returns whether `scenario` has changed, so that its `run` must
-    /// be repeated.
+    /// Removes random faults that made more nodes faulty than the protocol tolerates. Returns whether
+    /// `scenario` has changed, so that its `run` must be repeated.
     pub(super) fn remove_excess_faults(
         &self,
         base: &Scenario,
@@ -427,9 +412,7 @@ impl Chaos {
         // The run can have several upgrades in place of one.
         let upgrades = |it: &Scenario| it.faults.iter().filter(|it| it.kind.is_upgrade()).count();
         let first = base.faults.len() + upgrades(scenario) - upgrades(base);
-        let excess = run.excess_crashes.iter().map(|it| it.index());
-        let excess =
-            BTreeSet::from_iter(excess.filter(|it| *it >= first && !self.overrides_tolerance));
+        let excess = self.budget.excess_faults(scenario, first, run);
         excess.iter().rev().for_each(|it| drop(scenario.environment.faults.remove(*it)));
         if !excess.is_empty() {
             for (index, fault) in scenario.environment.faults.iter_mut().enumerate().skip(first) {
@@ -447,11 +430,14 @@ impl Chaos {
 
     /// Returns whether the run counts as a test of the protocol.
     ///
-    /// A run does not count if the scenario's faults and the injected faults together exceed the
-    /// protocol's fault tolerance. This can happen if a fault of the scenario hits other nodes than
-    /// in the baseline run.
+    /// A run does not count if the restarts of its walk exceed the protocol's fault tolerance. Unlike
+    /// faults, they cannot be removed.
     pub(super) fn is_within_fault_model(&self, run: &Run) -> bool {
-        self.overrides_tolerance || self.baseline_exceeds_tolerance || run.too_many_faulty.is_none()
+        self.budget.is_overridden
+            || self.baseline_exceeds_tolerance
+            || run.too_many_faulty.is_none()
+            || run.excess_crashes.is_empty()
+            || !self.has_added_crash(run)
     }
 
     /// Turns `scenario`, a copy of `base` or an earlier run of it, into the run with a
@@ -470,7 +456,7 @@ impl Chaos {
         // A fault can start just before the horizon, and deadlines only run after it has ended.
         let durations = perturbation.faults.iter().filter_map(|it| match it.end {
             FaultDuration::For(duration) => Some(duration),
-            _ => None,
+            _ => longest_delay(&it.kind),
         });
         let overhang =
             if base.expect.iter().any(|it| matches!(it.kind, AssertionKind::Eventually { .. })) {
@@ -483,6 +469,14 @@ impl Chaos {
         let is_valid = perturbation.is_always_valid(base);
         perturbation.apply(base, scenario);
         is_valid
+    }
+}
+
+/// Returns the longest delay that a fault adds to a message.
+fn longest_delay(fault: &FaultKind) -> Option<SimDuration> {
+    match fault {
+        FaultKind::Degrade { delay: Some(delay), .. } => Some(delay.sampler().ok()?.upper_bound()),
+        _ => None,
     }
 }
 

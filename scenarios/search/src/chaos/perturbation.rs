@@ -2,10 +2,9 @@
 
 use engine::sim::{Interleaving, RandomWalk};
 use format::{
-    AssumedGuarantee, ChannelChanges, Delay, DelayedMessage, FaultDefinition, FaultKind, FaultSpec,
-    LinkSpec, NodeSet, Probability, RequestSchedule, Scenario, Timing, WorkloadEntry,
+    AssumedGuarantee, DelayedMessage, FaultDefinition, FaultKind, FaultSpec, LinkSpec, NodeSet,
+    RequestSchedule, Scenario, WorkloadEntry,
 };
-use kernel::time::SimDuration;
 
 /// The changes that one run of a search makes to the base scenario.
 #[derive(Debug, Default)]
@@ -15,14 +14,8 @@ pub(crate) struct Perturbation {
     /// The replacements for the scenario's own upgrades, each with its position among the faults.
     /// Several can replace one.
     pub(crate) upgrades: Vec<(usize, FaultDefinition)>,
-    /// The replacement for `network.late`, unless it is empty.
+    /// Additional entries of `network.late`.
     pub(crate) late: Vec<DelayedMessage>,
-    /// The replacement for `network.latency`.
-    pub(crate) latency: Option<Delay>,
-    /// The replacement for `network.duplicate`.
-    pub(crate) duplicate: Option<Probability>,
-    /// The global stabilization time, and the bound on latencies after it.
-    pub(crate) stabilization: Option<(SimDuration, SimDuration)>,
     /// The walk that replaces the timing of the run.
     pub(crate) walk: Option<RandomWalk>,
     /// The guarantee that replaces the link layer.
@@ -90,7 +83,7 @@ impl Perturbation {
         }
     }
 
-    /// Replaces the faults, network, timing and workload of `scenario` with those of `base` plus
+    /// Replaces the faults, network and workload of `scenario` with those of `base` plus
     /// the changes.
     pub(crate) fn apply(self, base: &Scenario, scenario: &mut Scenario) {
         let span = scenario.spans.protocol.expect("a scenario should have a protocol");
@@ -103,24 +96,12 @@ impl Perturbation {
                 Some(Interleaving { walk, ends_run, ..Interleaving::default() });
             scenario.environment.stop.at = base.stop.at;
         }
-        scenario.environment.timing = match self.stabilization {
-            Some((gst, bound)) => Timing::PartiallySynchronous { gst, bound },
-            None => base.timing.clone(),
-        };
         let network = &mut scenario.environment.network;
         network.clone_from(&base.network);
-        let changes = ChannelChanges {
-            latency: self.latency,
-            duplicate: self.duplicate,
-            ..ChannelChanges::default()
+        let is_own = |added: &DelayedMessage| {
+            base.network.delayed_messages.iter().any(|it| it.message == added.message)
         };
-        network.default_channel = changes.apply_to(&network.default_channel);
-        if !self.late.is_empty() {
-            network.delayed_messages = self.late;
-        }
-        if let Some(guarantee) = self.links_guarantee {
-            scenario.environment.assume_links(guarantee);
-        }
+        network.delayed_messages.extend(self.late.into_iter().filter(|it| !is_own(it)));
         let faults = &mut scenario.environment.faults;
         faults.clear();
         for (position, fault) in base.faults.iter().enumerate() {
@@ -134,5 +115,8 @@ impl Perturbation {
         }
         let added = (faults.len()..).zip(self.faults);
         faults.extend(added.map(|(index, definition)| FaultSpec { index, definition, span }));
+        if let Some(guarantee) = self.links_guarantee {
+            scenario.environment.assume_links(guarantee);
+        }
     }
 }

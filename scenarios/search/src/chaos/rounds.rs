@@ -4,7 +4,7 @@
 //! Such runs expose bugs that need several view changes, or a message that is several rounds late.
 
 use format::{
-    Delay, FaultDefinition, FaultFamily, FaultKind, NodeSet, Offset, Probability, TriggerEvent,
+    FaultDefinition, FaultFamily, FaultKind, NodeSet, Offset, Probability, TriggerEvent,
     TriggerSpec,
 };
 use kernel::time::SimDuration;
@@ -13,6 +13,7 @@ use rand_chacha::ChaCha8Rng;
 
 use super::Chaos;
 use super::generate::{crash, isolate, round_duration};
+use super::network::Degradation;
 use super::perturbation::Perturbation;
 use crate::sampling::{Stream, log_uniform, one_of};
 
@@ -20,8 +21,6 @@ use crate::sampling::{Stream, log_uniform, one_of};
 const ROUNDS_MAX: u64 = 32;
 /// Maximum number of nodes whose outgoing links are cut in one round.
 const SENDERS_MAX: u32 = 7;
-/// The number of samples of a latency distribution with a tail.
-const LATENCY_SAMPLES: u64 = 32;
 
 /// A part of a run. Each run enables a random subset, as in swarm testing (Groce et al. 2012).
 #[derive(Clone, Copy, PartialEq)]
@@ -110,26 +109,15 @@ impl Chaos {
             Probability::ratio(*one_of(rng, &[5, 15, 30, 50]), 100)
                 .expect("the ratio should be below 1")
         };
+        let faults = &mut perturbation.faults;
         if enabled.contains(&Component::LatencyTail) {
-            perturbation.latency = Some(self.latency_tail(rng));
-            perturbation.stabilization = Some((self.horizon, self.latency_bound));
+            faults.push(self.delay_some(rng));
         }
         if enabled.contains(&Component::Duplication) {
-            perturbation.duplicate = Some(rate(rng));
+            faults.push(self.degrade_all(Degradation::Duplication(rate(rng))));
         }
-        let faults = &mut perturbation.faults;
         if enabled.contains(&Component::Loss) {
-            let loss = FaultKind::Degrade {
-                from: NodeSet::All,
-                to: NodeSet::All,
-                loss: rate(rng),
-                delay: None,
-            };
-            faults.push(
-                FaultDefinition::new(loss)
-                    .starting(TriggerSpec::At(SimDuration::ZERO))
-                    .until(self.horizon),
-            );
+            faults.push(self.degrade_all(Degradation::Loss(rate(rng))));
         }
         let restarts_per_8_rounds = *one_of(rng, &[2, 4, 8, 24]);
         let restarts_within_steps = rng.random_ratio(1, 2);
@@ -197,22 +185,6 @@ impl Chaos {
             start += length.as_nanos();
         }
         perturbation
-    }
-
-    /// Returns a latency distribution in which most messages are on time, and the others are late
-    /// by a log-uniform time.
-    fn latency_tail(&self, rng: &mut ChaCha8Rng) -> Delay {
-        let latency = self.latency_bound.as_nanos();
-        let late = *one_of(rng, &[2, 4, 8, 16]);
-        let longest = log_uniform(rng, latency.saturating_mul(4), self.horizon.as_nanos());
-        let sample = |index| {
-            if index < late {
-                log_uniform(rng, latency, longest)
-            } else {
-                rng.random_range(1..=latency)
-            }
-        };
-        Delay::Empirical((0..LATENCY_SAMPLES).map(sample).map(round_duration).collect())
     }
 
     /// Returns the cuts of one round: none, the isolation of the victim, random groups, or random

@@ -10,6 +10,7 @@ use registry::marks;
 
 use super::Chaos;
 use super::generate::{crash, isolate, pause};
+use super::network::Degradation;
 use super::perturbation::Perturbation;
 use crate::sampling::{fault_probability, one_of};
 
@@ -49,13 +50,14 @@ impl Chaos {
             self.add_fault_series(&faults, rng, &mut perturbation);
         }
         if self.families.contains(&FaultFamily::Delays) && !rng.random_ratio(1, NO_DELAYS_ONE_IN) {
-            self.delay_all(rng, &mut perturbation);
+            perturbation.faults.push(self.delay_all(rng));
         }
         if self.is_fair_loss
             && self.families.contains(&FaultFamily::Losses)
             && rng.random_ratio(1, DUPLICATES_ONE_IN)
         {
-            perturbation.duplicate = Some(fault_probability(rng));
+            let duplication = Degradation::Duplication(fault_probability(rng));
+            perturbation.faults.push(self.degrade_all(duplication));
         }
         if self.families.contains(&FaultFamily::TargetedDelays)
             && rng.random_ratio(1, LATE_MESSAGE_ONE_IN)

@@ -4,8 +4,8 @@
 use std::ops::Range;
 
 use format::{
-    Delay, DelayedMessage, FaultDefinition, FaultDuration, FaultKind, NodeSet, Probability,
-    RequestInterval, RequestSchedule, Scenario, Skew, TriggerEvent, TriggerSpec, WorkloadEntry,
+    Delay, DelayedMessage, FaultDefinition, FaultDuration, FaultKind, NodeSet, RequestInterval,
+    RequestSchedule, Scenario, Skew, TriggerEvent, TriggerSpec, WorkloadEntry,
 };
 use kernel::time::SimDuration;
 use rand::RngExt;
@@ -14,6 +14,7 @@ use run::percentile;
 
 use super::Chaos;
 use super::generate::round_duration;
+use super::network::Degradation;
 use super::perturbation::Perturbation;
 
 /// The time that the last request of an entry without `until` is assumed to take.
@@ -54,8 +55,6 @@ impl Chaos {
         mut perturbation: Perturbation,
         rng: &mut ChaCha8Rng,
     ) -> Perturbation {
-        // Neither of these settings of the network can end.
-        perturbation.duplicate = None;
         let delays = perturbation.late.drain(..).map(|it| self.as_degradation(&it));
         perturbation.faults.extend(delays);
         perturbation.faults.retain_mut(|it| self.confine_fault(it, rng));
@@ -64,12 +63,8 @@ impl Chaos {
 
     /// Returns a delay of the channel of a message, for a moment after one of its sender's sends.
     fn as_degradation(&self, late: &DelayedMessage) -> FaultDefinition {
-        let kind = FaultKind::Degrade {
-            from: NodeSet::One(late.message.from),
-            to: NodeSet::One(late.message.to),
-            loss: Probability::NEVER,
-            delay: Some(Delay::Fixed(late.extra_delay)),
-        };
+        let kind = Degradation::Delay(Delay::Fixed(late.extra_delay))
+            .between(NodeSet::One(late.message.from), NodeSet::One(late.message.to));
         let trigger = TriggerSpec::When(TriggerEvent::AfterSends(late.message.number - 1));
         FaultDefinition::new(kind).starting(trigger).lasting(self.latency_bound)
     }

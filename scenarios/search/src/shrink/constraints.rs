@@ -7,7 +7,6 @@ use std::collections::BTreeSet;
 
 use format::{Environment, Scenario};
 use kernel::protocol_spec::FaultModel;
-use kernel::time::SimDuration;
 use run::Run;
 
 use crate::failure::Failure;
@@ -26,36 +25,19 @@ pub(super) struct Constraints {
     pub(super) policy: Policy,
     /// Whether the original run exceeded the protocol's fault tolerance.
     allows_too_many_faulty: bool,
-    /// The number of nodes that each faulty node requires, if the original run had that many and
-    /// its fault tolerance is a claim that does not shrink with the cluster. No protocol tolerates
-    /// more faulty nodes than that.
+    /// The number of nodes that each faulty node requires, if the original run had that many and the
+    /// scenario states a tolerance, which does not shrink with the cluster.
     nodes_per_faulty: usize,
     /// Whether the property is guaranteed only in fault-free runs, and the original run was one.
     requires_fault_free_run: bool,
     /// The marks of the original run. A new warning mark, such as an expired timeout, indicates a
     /// different cause.
     marks: BTreeSet<&'static str>,
-    /// Set if the failure is an obligation that was never met.
-    stall: Option<Stall>,
+    /// The property, if the failure is an obligation that was never met. A correct protocol can
+    /// miss the same deadline, so a candidate must stall as well.
+    stalled_property: Option<String>,
     /// The original scenario, if it has upgrades.
     upgrade_plan: Option<Scenario>,
-}
-
-/// A liveness violation in which an obligation is never met.
-///
-/// A slow network can make a correct protocol miss the same deadline, so a candidate must stall as
-/// well.
-struct Stall {
-    property: String,
-    /// The maximum latency of the original network. If the run ends early, a late response looks
-    /// like a missing one.
-    latency_max: SimDuration,
-}
-
-impl Stall {
-    fn is_reproduced(&self, candidate: &Scenario, run: &Run) -> bool {
-        latency_max(candidate) <= self.latency_max && !is_late(run, &self.property)
-    }
 }
 
 impl Constraints {
@@ -73,19 +55,14 @@ impl Constraints {
             requests_min: 0,
             policy: Policy::of(scenario),
             allows_too_many_faulty: run.too_many_faulty.is_some(),
-            nodes_per_faulty: Some(match scenario.fault_model() {
-                FaultModel::Byzantine => 3,
-                _ if scenario.stated_fault_model.is_some_and(|it| it.max_faulty.is_some()) => 2,
-                _ => 0,
-            })
-            .filter(|it| it * run.faulty_nodes.len() < scenario.nodes as usize)
-            .unwrap_or_default(),
+            nodes_per_faulty: (scenario.stated_fault_model.filter(|it| it.max_faulty.is_some()))
+                .map(|it| if it.model == FaultModel::Byzantine { 3 } else { 2 })
+                .filter(|it| it * run.faulty_nodes.len() < scenario.nodes as usize)
+                .unwrap_or_default(),
             requires_fault_free_run: is_fault_free_only && is_fault_free(run),
             marks: run.marks.keys().copied().collect(),
-            stall: (failure.is_liveness() && !is_late(run, &failure.property)).then(|| Stall {
-                property: failure.property.clone(),
-                latency_max: latency_max(scenario),
-            }),
+            stalled_property: (failure.is_liveness() && !is_late(run, &failure.property))
+                .then(|| failure.property.clone()),
             upgrade_plan: (scenario.faults.iter().any(|it| it.kind.is_upgrade()))
                 .then(|| scenario.clone()),
         }
@@ -107,7 +84,7 @@ impl Constraints {
             && (!self.requires_fault_free_run || is_fault_free(run))
             && run.metrics.counters.requests >= self.requests_min
             && !run.marks.keys().any(is_new_warning)
-            && self.stall.as_ref().is_none_or(|stall| stall.is_reproduced(candidate, run))
+            && self.stalled_property.as_ref().is_none_or(|it| !is_late(run, it))
     }
 }
 
@@ -116,11 +93,6 @@ fn is_late(run: &Run, property: &str) -> bool {
     let results = run.assertions.iter().filter(|result| result.subject == property);
     let mut violations = results.filter_map(|result| result.violation.as_ref());
     violations.any(|violation| violation.is_late())
-}
-
-fn latency_max(scenario: &Scenario) -> SimDuration {
-    let sampler = scenario.network.latency.sampler();
-    sampler.map_or(SimDuration::MAX, |sampler| sampler.max())
 }
 
 fn is_fault_free(run: &Run) -> bool {

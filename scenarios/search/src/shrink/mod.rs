@@ -11,6 +11,7 @@ mod pin;
 mod requests;
 mod reseed;
 mod steps;
+mod undisturbed;
 mod walks;
 
 use std::collections::BTreeSet;
@@ -31,6 +32,7 @@ use crate::fault_class::{fails_for_same_reason, remaining_needs};
 use crate::policy::Policy;
 use crate::steps::{run_without_explanations, with_taken_steps};
 use constraints::Constraints;
+use undisturbed::UndisturbedRun;
 
 pub use minimized::{MinimizedScenario, ShrinkObstacle};
 pub use steps::as_interleavings;
@@ -116,6 +118,7 @@ pub(crate) fn shrink_run(
         known,
         tested: BTreeSet::new(),
         constraints: Constraints::new(scenario, first, failure),
+        undisturbed: UndisturbedRun::of(scenario, failure, options.duration),
         runs: 1,
         runs_max,
         work: 0,
@@ -190,6 +193,8 @@ struct Shrinker<'s> {
     /// The hash of each tested candidate. Hashes save memory, because scenarios can be large.
     tested: BTreeSet<u64>,
     constraints: Constraints,
+    /// Set if the original scenario passes without its faults.
+    undisturbed: Option<UndisturbedRun>,
     runs: u64,
     runs_max: u64,
     /// The estimated cost of the runs so far, and its limit.
@@ -406,17 +411,25 @@ impl Shrinker<'_> {
     }
 
     /// Returns whether a run has the failure, and still needs its classes of fault.
-    fn is_reproduced(&self, scenario: &Scenario, run: &Run) -> bool {
+    fn is_reproduced(&mut self, scenario: &Scenario, run: &Run) -> bool {
         !self.failure.is_late_in(run)
             && self.constraints.allow(scenario, run)
             && fails_for_same_reason(scenario, run, &self.failure)
+            && self.passes_undisturbed(scenario)
+    }
+
+    /// Returns whether a candidate passes without its faults, or the original did not either.
+    fn passes_undisturbed(&mut self, scenario: &Scenario) -> bool {
+        self.undisturbed.as_mut().is_none_or(|it| it.passes(scenario))
     }
 
     /// Like [`Shrinker::is_reproduced`], for a candidate with the same steps as the current
     /// scenario. It is the same failure even if it needs fewer classes of fault, because the others
     /// only affected the timing.
     fn accepts_as_equivalent(&mut self, scenario: &Scenario, run: &Run) -> bool {
-        let is_accepted = self.failure.occurs_in(run) && self.constraints.allow(scenario, run);
+        let is_accepted = self.failure.occurs_in(run)
+            && self.constraints.allow(scenario, run)
+            && self.passes_undisturbed(scenario);
         if is_accepted {
             self.failure.needs = remaining_needs(scenario, run, &self.failure);
             self.is_stopped |= self.known.contains(&self.failure);

@@ -462,6 +462,10 @@ pub struct SimOutcome {
     pub last_repair: Option<FaultRepair>,
     /// Nodes that crashed and did not recover, each with its crash event.
     pub crashed_nodes: BTreeMap<NodeId, Moment>,
+    /// The nodes that are not correct, as the checkers define it, and will not start again.
+    pub faulty_nodes: BTreeSet<NodeId>,
+    /// The links that faults have cut permanently.
+    pub permanent_cuts: Vec<super::NetworkPartition>,
     /// The upgrades of single nodes, in the order of their restarts.
     pub version_changes: Vec<VersionChange>,
     /// The pairs of different versions that have sent and received a message. In real time, they

@@ -113,8 +113,8 @@ pub struct SendQueues {
     pub unacknowledged: u64,
     /// The number of messages that wait for their first transmission.
     pub waiting: u64,
-    /// Whether a queue is at least half full. The other half is for the messages that the protocol
-    /// sends without a request.
+    /// Whether a queue is long, or at least half full. The other half is for the messages that the
+    /// protocol sends without a request.
     pub is_congested: bool,
 }
 
@@ -122,11 +122,12 @@ impl SendQueues {
     /// Returns the state of one queue that holds at most `capacity` waiting messages.
     #[must_use]
     pub const fn one(waiting: usize, capacity: u64) -> SendQueues {
+        const LONG_QUEUE: u64 = 32_768;
         let waiting = waiting as u64;
         SendQueues {
             unacknowledged: 0,
             waiting,
-            is_congested: waiting > 0 && waiting >= capacity / 2,
+            is_congested: waiting >= LONG_QUEUE || waiting > 0 && waiting >= capacity / 2,
         }
     }
 

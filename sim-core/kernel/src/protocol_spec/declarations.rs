@@ -20,4 +20,6 @@ pub struct Declarations {
     pub operations: Option<&'static Choices>,
     /// Whether the protocol adds outputs to those of its port, so that not all are deliveries.
     pub has_own_outputs: bool,
+    /// Whether the protocol uses stable storage.
+    pub has_disk: bool,
 }

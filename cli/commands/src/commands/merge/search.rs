@@ -12,7 +12,7 @@ use frontend::exit::Exit;
 use frontend::minimize::{failure_path, failures_dir, write_failure};
 use frontend::search_report::{Detail, wrap_note};
 use run::storage::OutputPath;
-use search::{Gap, KnownStatus, SearchResult};
+use search::{Gap, SearchResult};
 use sweep::ShardError;
 
 use super::MergeArgs;
@@ -146,7 +146,7 @@ fn parse(files: &[(String, Vec<u8>)], args: &MergeArgs) -> Result<Vec<SearchResu
             .iter()
             .map(|it| {
                 let known = it.search.known_failures.iter();
-                it.failures.len() + known.filter(|it| it.status != KnownStatus::Passes).count()
+                it.failures.len() + known.filter(|it| !it.status.is_resolved()).count()
             })
             .sum();
         (shard.shard, Reverse(failures), shard.completed_shards.is_empty(), shard.to_json())

@@ -283,11 +283,6 @@ impl ScenarioSkeleton<'_> {
         let guaranteed = properties.filter(|info| self.entry.guarantees(info.name));
         let assertion = |info: kernel::property::PropertyInfo| match info.kind {
             PropertyKind::Safety => format!("always {}", info.name),
-            // Quiescence waits for the slowest channel. After long delays, the only bound on its
-            // retransmission timeout is the maximum of RFC 6298.
-            PropertyKind::Liveness if has_retransmission && info.name == Quiescence::INFO.name => {
-                format!("eventually {} within 60s", info.name)
-            }
             // Failure detectors need several timeouts.
             PropertyKind::Liveness if self.workload.is_empty() => {
                 format!("eventually {} within 10s", info.name)

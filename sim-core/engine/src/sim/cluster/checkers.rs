@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use kernel::id::NodeId;
 use kernel::invariant::{Invariant, NodeLayer};
 use kernel::port::Port;
+use kernel::property::Delayer;
 use kernel::property::{
     CheckResult, Measurement, Moment, Observation, Property, RunEnd, Violation,
 };
@@ -45,6 +46,9 @@ pub trait Checkers {
 
     /// Reports that the system has become active or inactive. Returns whether a checker needs that.
     fn observe_activity(&mut self, moment: Moment, is_active: bool) -> bool;
+
+    /// Reports a message that its Byzantine sender delays until `until`.
+    fn observe_byzantine_delay(&mut self, moment: Moment, until: SimTime, cause: Delayer);
 
     /// Returns the metrics as if the run ended now.
     fn measure(&self, end: &RunEnd) -> Vec<Measurement>;
@@ -380,6 +384,17 @@ impl<P: Port> Checkers for TypedCheckers<P> {
             }
         }
         is_needed
+    }
+
+    fn observe_byzantine_delay(&mut self, moment: Moment, until: SimTime, cause: Delayer) {
+        for entry in &mut self.entries {
+            if let Check::Property { property, .. } = &mut entry.check
+                && let Some(quiescence) = property.quiescence()
+            {
+                // No protocol can stop such a node, so its delay counts like a temporary fault.
+                quiescence.observe_trigger::<P>(moment, &Observation::Disrupted(until, cause));
+            }
+        }
     }
 
     fn measure(&self, end: &RunEnd) -> Vec<Measurement> {

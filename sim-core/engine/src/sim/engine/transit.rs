@@ -12,6 +12,7 @@
 
 use kernel::id::NodeId;
 use kernel::port::Group;
+use kernel::property::Delayer;
 use kernel::receivers::Receivers;
 use kernel::time::{SimDuration, SimTime};
 
@@ -24,6 +25,14 @@ use crate::sim::net::model::{ChannelModel, DelayedMessages, Loss, NetworkModel};
 use crate::sim::schedule::ScheduledEvent;
 use crate::sim::value::ValueRef;
 use crate::trace::{DropReason, EventId, FaultNumber, StringId, TraceEventKind};
+
+/// The delay that faults add to one copy.
+#[derive(Clone, Copy, Default)]
+struct AddedDelay {
+    total: SimDuration,
+    /// The first temporary degradation that contributes.
+    temporary_fault: Option<FaultNumber>,
+}
 
 impl AnyEngine<'_> {
     /// Transmits each copy of a message through the full network and fault model. Returns the
@@ -149,23 +158,44 @@ impl AnyEngine<'_> {
             self.suspend_deadlines(event, departure.after(delay), Some(*number));
             scripted_fault = Some(*number);
         }
-        let (degraded_delay, temporary_fault) = self.degraded_delay(copy);
-        let extra_delay = self.byzantine_delay(copy).saturating_add(degraded_delay);
+        let added = self.added_delay(copy, false);
         if let Some(fault) = partition {
-            self.hold(copy, fault, [delay, extra_delay], temporary_fault.or(scripted_fault));
+            self.hold(copy, fault, [delay, added.total], added.temporary_fault.or(scripted_fault));
             return 1;
         }
-        let at = self.net.arrival_time(copy, [delay, extra_delay], self.scheduler.now());
-        if temporary_fault.is_some() {
-            self.suspend_deadlines(self.event_log.last_event(), at, temporary_fault);
-        }
+        let at = self.delayed_arrival(copy, delay, added);
         let copies = self.forward(copy, at);
-        let Some(delay) = self.net.sample_duplicate(model, copy) else {
-            return copies;
+        let fault = if self.net.sample_duplication(model, copy) {
+            Some(model.fault_numbers.duplicate)
+        } else {
+            self.processes.degradations(copy).and_then(|it| self.net.degraded_duplication(copy, it))
         };
-        self.record_duplicate(copy.to, copy.slot, model.fault_numbers.duplicate);
-        let at = self.net.arrival_time(copy, [delay, extra_delay], self.scheduler.now());
+        let Some(fault) = fault else { return copies };
+        self.record_duplicate(copy.to, copy.slot, fault);
+        let added = self.added_delay(copy, true);
+        let at = self.delayed_arrival(copy, self.net.sample_duplicate_delay(model, copy), added);
         copies + self.forward(Transit { transfer: None, ..copy }, at)
+    }
+
+    /// Returns the time at which a copy arrives, and excuses what faults have added to its `delay`.
+    #[inline]
+    fn delayed_arrival(&mut self, copy: Transit, delay: SimDuration, added: AddedDelay) -> SimTime {
+        let at = self.net.arrival_time(copy, [delay, added.total], self.scheduler.now());
+        // Until its end, the fault has suspended the deadlines anyway.
+        if added.temporary_fault.is_some_and(|it| self.faults.ends_before(it, at)) {
+            self.suspend_deadlines(self.event_log.last_event(), at, added.temporary_fault);
+        }
+        self.report_byzantine_delay(copy.from, at);
+        at
+    }
+
+    /// Reports that a copy arrives at `at`, if its sender delays its own messages.
+    #[inline]
+    pub(super) fn report_byzantine_delay(&mut self, sender: NodeId, at: SimTime) {
+        if let Some((_, fault)) = self.processes.send_delay(sender) {
+            let now = self.position();
+            self.checkers().observe_byzantine_delay(now, at, Delayer::Fault(fault.0));
+        }
     }
 
     /// Returns the scripted additional delay of a copy.
@@ -175,38 +205,36 @@ impl AnyEngine<'_> {
         self.net.scripted_delay(&extra_delay.copies, copy, message)
     }
 
-    /// Returns the delay that faults add to a copy, and the first temporary one among them.
-    /// Records their effects.
+    /// Returns the delay that faults add to a copy or to its duplicate. Records their effects on the
+    /// former.
     #[inline]
-    fn degraded_delay(&mut self, copy: Transit) -> (SimDuration, Option<FaultNumber>) {
-        let mut total = SimDuration::ZERO;
-        let mut temporary_fault = None;
+    fn added_delay(&mut self, copy: Transit, is_duplicate: bool) -> AddedDelay {
+        let mut added = AddedDelay::default();
         let mut position = 0;
         while let Some(active) =
             self.processes.degradations(copy).and_then(|mut all| all.nth(position))
         {
             position += 1;
-            let delay = self.net.degraded_delay(copy, &active);
+            let delay = self.net.degraded_delay(copy, &active, is_duplicate);
             if delay == SimDuration::ZERO {
                 continue;
             }
-            total = total.saturating_add(delay);
+            added.total = added.total.saturating_add(delay);
             if active.degradation.is_temporary {
-                temporary_fault.get_or_insert(active.fault);
+                added.temporary_fault.get_or_insert(active.fault);
             }
-            self.record_delayed_copy(active.fault, copy);
+            if !is_duplicate {
+                self.record_delayed_copy(active.fault, copy);
+            }
         }
-        (total, temporary_fault)
-    }
-
-    /// Returns the delay that a Byzantine sender adds to a copy.
-    fn byzantine_delay(&mut self, copy: Transit) -> SimDuration {
-        let Some((delay, fault)) = self.processes.send_delay(copy.from) else {
-            return SimDuration::ZERO;
-        };
-        let event = self.record_delayed_copy(fault, copy);
-        self.report_byzantine(copy.from, event);
-        delay
+        if let Some((delay, fault)) = self.processes.send_delay(copy.from) {
+            added.total = added.total.saturating_add(delay);
+            if !is_duplicate {
+                let event = self.record_delayed_copy(fault, copy);
+                self.report_byzantine(copy.from, event);
+            }
+        }
+        added
     }
 
     /// Records that a fault delays a copy. Returns the event that sent the copy.

@@ -1,5 +1,5 @@
-//! Faults that add loss or delay to the channels from a node. Unlike an omission, they do not make
-//! the node faulty.
+//! Faults that add loss, duplication or delay to the channels from a node. Unlike an omission, they
+//! do not make the node faulty.
 
 use kernel::random::{Probability, Sampler};
 use kernel::time::SimDuration;
@@ -9,14 +9,16 @@ use super::{NetworkState, SECOND_DRAW};
 use crate::sim::node_set::NodeBitSet;
 use crate::trace::FaultNumber;
 
-/// Additional loss and delay on the channels from one node. The effects of overlapping faults are
-/// independent and add up.
+/// Additional loss, duplication and delay on the channels from one node. The effects of overlapping
+/// faults are independent and add up, but a copy has at most one duplicate.
 #[derive(Clone, Debug)]
 pub struct Degradation {
     /// The receivers of the affected channels.
     pub to: NodeBitSet,
     /// The probability that a packet is lost.
     pub loss: Probability,
+    /// The probability that a message arrives twice.
+    pub duplicate: Probability,
     /// The distribution of the additional delay.
     pub delay: Option<Sampler>,
     /// Whether the fault ends and does not recur forever. Deadlines are then suspended until its
@@ -49,17 +51,33 @@ impl NetworkState {
         Some(losing.fault)
     }
 
-    /// Samples the delay that one fault adds to a copy.
+    /// Returns the first of the `active` faults that duplicates a copy, if any.
+    pub(crate) fn degraded_duplication<'a>(
+        &self,
+        copy: Transit,
+        active: impl Iterator<Item = ActiveDegradation<'a>>,
+    ) -> Option<FaultNumber> {
+        let mut candidates = active.filter(|it| !it.degradation.duplicate.is_never());
+        let duplicating = candidates.find(|it| {
+            let draws = self.keys.duplicate.get().at(u64::from(copy.from.0), it.ordinal);
+            draws.chance(copy.to.0, it.degradation.duplicate)
+        })?;
+        Some(duplicating.fault)
+    }
+
+    /// Samples the delay that one fault adds to a copy, or to its duplicate.
     #[inline]
     pub(crate) fn degraded_delay(
         &self,
         copy: Transit,
         active: &ActiveDegradation<'_>,
+        is_duplicate: bool,
     ) -> SimDuration {
         let Some(delay) = &active.degradation.delay else {
             return SimDuration::ZERO;
         };
-        let draws = self.delay_key.at(u64::from(copy.from.0) | SECOND_DRAW, active.ordinal);
+        let key = if is_duplicate { self.keys.duplicate.get() } else { self.delay_key };
+        let draws = key.at(u64::from(copy.from.0) | SECOND_DRAW, active.ordinal);
         delay.sample(draws, copy.to.0)
     }
 }

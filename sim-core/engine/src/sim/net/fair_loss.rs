@@ -52,22 +52,21 @@ impl NetworkState {
         self.path_delay(channel, copy, &self.delay_key, u64::from(copy.from.0))
     }
 
-    /// Samples whether a copy is duplicated. Returns the independent delay of the duplicate.
+    /// Samples whether its channel duplicates a copy.
     #[inline]
-    pub(crate) fn sample_duplicate(
+    pub(crate) fn sample_duplication(&self, channel: &ChannelModel, copy: Transit) -> bool {
+        let draws = || self.keys.duplicate.get().at(u64::from(copy.from.0), copy.ordinal);
+        !channel.duplicate.is_never() && draws().chance(copy.to.0, channel.duplicate)
+    }
+
+    /// Samples the propagation delay of a duplicate, which is independent of the original's.
+    pub(crate) fn sample_duplicate_delay(
         &self,
         channel: &ChannelModel,
         copy: Transit,
-    ) -> Option<SimDuration> {
-        if channel.duplicate.is_never() {
-            return None;
-        }
+    ) -> SimDuration {
         let key = self.keys.duplicate.get();
-        let sender = u64::from(copy.from.0);
-        if !key.at(sender, copy.ordinal).chance(copy.to.0, channel.duplicate) {
-            return None;
-        }
-        Some(self.path_delay(channel, copy, &key, sender | SECOND_DRAW))
+        self.path_delay(channel, copy, &key, u64::from(copy.from.0) | SECOND_DRAW)
     }
 
     /// Samples whether some fragment of a copy is corrupted.

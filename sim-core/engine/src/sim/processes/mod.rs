@@ -237,6 +237,11 @@ impl Processes {
         self.down.get(&node).map(|down| down.fault)
     }
 
+    /// Returns the nodes that have crashed or are absent.
+    pub(crate) fn down_nodes(&self) -> impl Iterator<Item = NodeId> {
+        self.down.keys().copied()
+    }
+
     /// Returns the nodes that are down because of a crash, each with its crash event.
     pub(crate) fn crashed_nodes(&self) -> BTreeMap<NodeId, Moment> {
         let crashed = |(_, down): &(&NodeId, &DownState)| down.reason == DownReason::Crashed;
