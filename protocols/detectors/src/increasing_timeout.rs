@@ -115,6 +115,8 @@ impl ProtocolSpec for EventuallyPerfectDetectorSettings {
         messages: MessageComplexity::Approximate("2*n*(n-1) per period"),
         source: "CGR 2.7",
         layers: &["EventuallyPerfectDetector"],
+        // Each false suspicion lengthens the period, and a detection takes up to two periods.
+        template: Template { deadline: "30s", ..Template::DEFAULT },
         ..ProtocolInfo::DEFAULT
     };
     type Port = Detector<EventuallyAccurate>;

@@ -257,3 +257,122 @@ fn corruption_is_as_likely_as_loss_at_any_size() {
         assert!(received("loss").abs_diff(received("corrupt")) < 60, "{size}");
     }
 }
+
+/// Returns the time that a message takes although a partition of 10 ms drops its first copy.
+fn latency_after(disturbance: &str, earlier_requests: &str, at: u64) -> f64 {
+    let fields = format!(
+        r#"nodes: 2, protocol: BestEffortMulticast, network: (latency: Uniform(1ms, 50ms)),
+        workload: [{earlier_requests}, (at: {at}ms, node: 0, do: Multicast("last"))],
+        faults: [{disturbance}, Isolate(1, at: {}ms, for: 10ms)], stop: (at: 100s)"#,
+        at - 5
+    );
+    milliseconds(&fields, &format!("max(delivery_latency) after {at}ms"))
+}
+
+fn a_disturbance_that_has_ended_postpones_no_retransmission(cases: u64) {
+    for seed in 0..cases {
+        let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+        let length = rng.random_range(300..3_000);
+        let (disturbance, end) = if rng.random_ratio(1, 2) {
+            let until = rng.random_range(100..20_000);
+            let fault = format!("Degrade(delay: {length}ms, until: {until}ms)");
+            (fault, until + 2 * length + until.max(1_000))
+        } else {
+            let node = rng.random_range(0..2);
+            let period = length + rng.random_range(1..200);
+            let fault =
+                format!("Pause({node}, at: 2ms, for: {length}ms, every: {period}ms, count: 2)");
+            (fault, 2 * period + 100)
+        };
+        let requests = format!(
+            r#"(at: 1ms, every: {}ms, count: {}, until: {}ms, node: 0, do: Multicast("m"))"#,
+            pick(rng, &[1, 50, 400]),
+            rng.random_range(1..30),
+            end / 3,
+        );
+        let at = end + pick(rng, &[10, 2_000, 28_000]);
+        let latency = latency_after(&disturbance, &requests, at);
+        assert!(latency < 700.0, "{latency} ms at {at} ms after {disturbance} with {requests}");
+    }
+}
+
+in_both_tiers!(a_disturbance_that_has_ended_postpones_no_retransmission, 100, 3_000);
+
+#[test]
+fn a_slow_path_keeps_its_timeout() {
+    for (latency, interval) in [(150, 30_000), (300, 1_000), (1_000, 100), (1_000, 10_000)] {
+        let retransmissions = |count: u64| {
+            let run = simulate(&format!(
+                r#"nodes: 2, protocol: BestEffortMulticast, network: (latency: {latency}ms),
+                workload: [(every: {interval}ms, count: {count}, node: 0, do: Multicast("m"))]"#
+            ));
+            run.marks.get("link_retransmitted").map_or(0, |it| it.count)
+        };
+        assert_eq!(retransmissions(200), retransmissions(100), "{latency} ms, every {interval} ms");
+    }
+}
+
+fn a_link_drops_no_message_of_a_burst(links: &[&str]) {
+    for links in links {
+        let fields = format!(
+            r#"nodes: 2, protocol: BestEffortMulticast, links: {links},
+            workload: [(at: 1ms, every: 1ns, count: 70000, node: 0, do: Multicast("m"))],
+            expect: ["deliveries == 140000"]"#
+        );
+        assert_eq!(simulate(&fields).verdict, Verdict::Pass, "{links}");
+    }
+}
+
+in_both_tiers!(a_link_drops_no_message_of_a_burst, &["Reliable"], &["Fifo", "Logged", "Tcp"]);
+
+#[test]
+fn a_restarted_consumer_waits_for_its_old_session() {
+    for session in [3_000.0, 9_000.0] {
+        let fields = format!(
+            r#"nodes: 3, protocol: PartitionedLog(consumers: 1, session: {session}ms),
+            workload: [(every: 100ms, count: 30, node: 2, do: Publish("m"))],
+            faults: [Crash(1, at: 1s, for: 10ms)]"#
+        );
+        let latency = milliseconds(&fields, "max(end_to_end_latency)");
+        assert!((0.6 * session..1.1 * session).contains(&latency), "{latency} ms: {fields}");
+    }
+}
+
+#[test]
+fn a_byzantine_delay_is_no_activity() {
+    let rng = &mut ChaCha8Rng::seed_from_u64(0);
+    for _ in 0..40 {
+        let fields = format!(
+            r#"nodes: 4, network: (latency: 50ms), protocol: {}, links: {},
+            workload: [(at: 0s, node: 0, do: Multicast("m"))],
+            faults: [Byzantine({}, behavior: [Delay(by: {}ms)]), Isolate(3, at: 0s, for: 10ms)],
+            expect: ["eventually quiescent within 1s"]"#,
+            pick(rng, &["AuthenticatedEcho", "Bracha", "SignedEcho"]),
+            pick(rng, &["Authenticated", "Assumed(Authenticated)"]),
+            rng.random_range(0..4),
+            rng.random_range(100..5_000),
+        );
+        assert_eq!(simulate(&fields).verdict, Verdict::Pass, "{fields}");
+    }
+}
+
+#[test]
+fn a_degradation_duplicates_messages_until_it_ends() {
+    let run = simulate(
+        r#"nodes: 2, protocol: FairLossLink, faults: [Degrade(duplicate: 0.25, until: 1s)],
+        workload: [(every: 1ms, count: 2000, node: 0, do: Send(1, "m"))],
+        expect: ["duplicated after 1s == 0", "duplicated > 200", "duplicated < 300"]"#,
+    );
+    assert_eq!(run.verdict, Verdict::Pass);
+}
+
+#[test]
+fn assumed_links_reject_a_forgery_in_an_interleaving() {
+    let run = simulate(
+        r#"nodes: 3, protocol: AuthenticatedLink, links: Assumed(Authenticated),
+        workload: [(at: 0s, node: 2, do: Send(1, "m"))],
+        faults: [Byzantine(2, behavior: [Forge(sender: 0)])],
+        interleaving: (steps: ["request 2"])"#,
+    );
+    assert_eq!(run.metrics.counters.forgeries_rejected, 1);
+}

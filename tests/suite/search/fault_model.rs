@@ -200,3 +200,48 @@ fn recovering_nodes_count_as_faulty() {
     };
     assert_eq!([faulty("30ms"), faulty("40ms")], [Some(2), None]);
 }
+
+/// Returns the scenarios of the first runs of a default search.
+fn searched(text: &str, count: u64) -> Vec<Scenario> {
+    let sources = Sources::new();
+    let scenario = parse(builtin_registry(), text);
+    let chaos = default_chaos(&scenario);
+    let loader = scenario_loader(&sources, builtin_registry().entries());
+    let search = Search { loader, scenario: &scenario, chaos: Some(&chaos) };
+    (1..=count).filter_map(|seed| search.scenario(seed)).collect()
+}
+
+#[test]
+fn any_faulty_node_of_the_scenario_uses_up_the_budget() {
+    for fault in [
+        r#"Crash(Marked("leader_elected"), at: 1s)"#,
+        r#"Isolate(Marked("leader_elected"), at: 1s)"#,
+        "Leave(2, at: 1s)",
+        "Partition([[0, 1], [2]], at: 1s)",
+        "OneWay(from: 2, to: All, at: 1s)",
+        "Degrade(from: 2, loss: 1, at: 1s)",
+    ] {
+        let text =
+            format!(r#"(name: "s", nodes: 3, protocol: Raft, faults: [{fault}], stop: (at: 2s))"#);
+        for scenario in searched(&text, 60) {
+            let run = evaluate(&scenario, RunOptions::default());
+            assert!(run.unavailable_nodes.len() <= 1, "{}", scenario.text());
+        }
+    }
+}
+
+#[test]
+fn a_search_keeps_the_network_of_the_scenario() {
+    let text = r#"(name: "s", nodes: 3, protocol: PushGossip, stop: (at: 2s),
+        network: (latency: Uniform(1ms, 2s), late: [(from: 0, to: 1, by: 5ms)]),
+        timing: PartiallySynchronous(gst: 1s, bound: 10ms),
+        workload: [(at: 1ms, node: 0, do: Multicast("a"))])"#;
+    let base = parse(builtin_registry(), text);
+    for scenario in searched(text, 200) {
+        assert_eq!(scenario.timing, base.timing);
+        assert_eq!(scenario.network.default_channel, base.network.default_channel);
+        assert_eq!(scenario.network.delayed_messages[0], base.network.delayed_messages[0]);
+        let degradations = scenario.faults.iter().filter(|it| it.kind.name() == "Degrade");
+        assert!(degradations.into_iter().all(|it| it.fixed_end().is_some()));
+    }
+}

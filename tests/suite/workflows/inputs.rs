@@ -55,6 +55,9 @@ pub enum Edit {
     Outage,
     Bound,
     Upgrade,
+    /// Any kind of fault that the protocol tolerates.
+    Fault,
+    Timing,
 }
 
 /// The edits that are combined in pairs.
@@ -187,6 +190,13 @@ impl Input {
                     format!("Upgrade(node: {node}, set: {{{changes}}}, at: {at}ms, for: 40ms)"),
                 )
             }
+            Edit::Fault => append("faults", self.any_fault(node, rng)?),
+            Edit::Timing => {
+                let bound = rng.random_range(5..20);
+                let timing = format!("PartiallySynchronous(gst: {at}00ms, bound: {bound}ms)");
+                let slow = set(&["network", "latency"], "Uniform(1ms, 2s)".to_owned())?;
+                edit(&slow, None, &["timing"], &Change::Set(timing))
+            }
             Edit::Bound => {
                 let mut latencies =
                     self.entry.metrics.iter().filter(|it| it.unit == MetricUnit::Time);
@@ -194,6 +204,29 @@ impl Input {
                 append("expect", format!("\"mean({}) <= 30s\"", latency.name))
             }
         }
+    }
+
+    /// Returns a fault of `node`, or of the node that last emitted one of the protocol's marks.
+    fn any_fault(&self, node: u32, rng: &mut ChaCha8Rng) -> Option<String> {
+        let target = match self.entry.marks.choose(rng) {
+            Some(mark) if rng.random_ratio(1, 3) => format!("Marked(\"{}\")", mark.name),
+            _ => node.to_string(),
+        };
+        let at = [2, 30, 1_000].choose(rng)?;
+        let faults = [
+            format!("Crash({target}, at: {at}ms)"),
+            format!("Crash({target}, at: {at}ms, for: 300ms)"),
+            format!("Leave({target}, at: {at}ms)"),
+            format!("Pause({target}, at: {at}ms, for: 300ms)"),
+            format!("Slow({target}, processing: 2ms, at: {at}ms, for: 1s)"),
+            format!("Omission({node}, send: 1)"),
+            format!("FailingDisk({node}, p: 1)"),
+            format!("Byzantine({node}, behavior: [Silent()])"),
+            format!("Byzantine({node}, behavior: [Delay(by: 300ms)])"),
+            // An isolated node stays correct, so it must miss the same work in every run.
+            format!("Isolate({node}, at: 0s)"),
+        ];
+        faults.choose(rng).cloned()
     }
 
     /// Returns a timeout with a value that the protocol declares to keep its guarantees. Unlike
@@ -232,6 +265,12 @@ impl Input {
             Edit::Crash => allows_faults && !scenario.faults.last().is_some_and(is_fatal),
             // A client that crashes does not retransmit what the outage has dropped.
             Edit::Outage => allows_faults && !scenario.faults.iter().any(is_fatal),
+            Edit::Fault => {
+                let has_effect = !report["notes"].to_string().contains("never_fired");
+                let is_tolerated = allows_faults && report["verdict"] == "pass";
+                is_tolerated && has_effect && !scenario.faults.iter().any(is_fatal)
+            }
+            Edit::Timing => allows_faults && is_asynchronous,
             // A client that restarts forgets its requests.
             Edit::Upgrade => allows_faults && !scenario.faults.iter().any(is_fatal),
             Edit::MoreNodes | Edit::SecondSender | Edit::MoreRequests | Edit::Bound => true,
@@ -251,7 +290,11 @@ fn has_short_timeout(scenario: &Scenario) -> bool {
 /// have nothing to check, and is rightly inconclusive.
 fn crashes_only_client(scenario: &Scenario, fault: &FaultSpec) -> bool {
     let node = match &fault.kind {
-        FaultKind::Crash { node, .. } => node,
+        FaultKind::Crash { node, .. }
+        | FaultKind::Leave { node }
+        | FaultKind::Omission { node, .. }
+        | FaultKind::FailingDisk { node, .. }
+        | FaultKind::Byzantine { node, .. } => node,
         FaultKind::Upgrade { node, .. } if !fault.is_initial_upgrade() => &node.0[0],
         _ => return false,
     };
@@ -287,6 +330,23 @@ fn generate(tier: Tier) -> Vec<Input> {
         if tier == Tier::Slow || template.origin == README {
             inputs.push(template);
         }
+    }
+    inputs
+}
+
+/// Returns the templates with one fault of any kind or with a `timing`. Their deadlines are 10 s,
+/// unless the protocol's own timeouts need a longer one.
+pub fn with_fault_or_timing(tier: Tier) -> Vec<Input> {
+    let (templates, faults) = match tier {
+        Tier::Regular => (Vec::from(["Raft", "Bracha", "QuorumRegister"].map(template)), 3),
+        Tier::Slow => (templates(tier), 6),
+    };
+    let mut inputs = Vec::new();
+    for mut template in templates {
+        template.text = template.text.replace("within 1s", "within 10s");
+        let rng = &mut ChaCha8Rng::seed_from_u64(kernel::canonical::digest(template.origin).hash);
+        let edits = std::iter::repeat_n(Edit::Fault, faults).chain([Edit::Timing]);
+        inputs.extend(edits.filter_map(|it| template.edited(it, rng)));
     }
     inputs
 }

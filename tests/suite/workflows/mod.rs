@@ -20,9 +20,11 @@ mod programs_recover;
 mod project;
 mod runs_replay;
 mod saved_failures_are_tests;
+mod searches_respect_the_file;
 mod searches_stop;
 mod settled_runs_are_complete;
 mod templates_show_their_growth;
+mod tutorials_pass;
 mod udp_agrees;
 mod upgrades_are_restarts;
 

@@ -26,6 +26,23 @@ fn finds_and_fixes(
     Ok(Outcome::Held)
 }
 
+/// Runs each minimized scenario with the `fix`. Unlike the original run, it has none of the file's
+/// assumptions about timing.
+fn minimized_scenarios_pass(project: &mut Project, fix: &[&str]) -> Result<(), String> {
+    let files = std::fs::read_dir(project.path("mine.failures")).map_err(|it| it.to_string())?;
+    for path in files.flatten().map(|it| it.path().display().to_string()) {
+        if !path.ends_with(".original.ron") {
+            let document = project.json(&[&["run", &path], fix].concat())?;
+            let verdict = &document["runs"][0]["verdict"];
+            // A fix can prevent the events that the assertion checks.
+            if verdict != "pass" && verdict != "inconclusive" {
+                return Err(format!("{path} should pass with the fix: {}", project.read(&path)));
+            }
+        }
+    }
+    Ok(())
+}
+
 fn has_failed(known: &Value) -> bool {
     known["status"] == "fails" || known["status"] == "panics"
 }
@@ -51,7 +68,13 @@ fn holds_for_planted_bugs(tier: Tier) {
     let inputs = planted_bugs(tier);
     assert!(!inputs.is_empty());
     let seeds = if tier == Tier::Regular { "--seeds=100" } else { "--seeds=2000" };
-    check_inputs(&inputs, |input, project| finds_and_fixes(input, project, &[seeds]));
+    check_inputs(&inputs, |input, project| {
+        let outcome = finds_and_fixes(input, project, &[seeds])?;
+        if let Outcome::Held = outcome {
+            minimized_scenarios_pass(project, &["--set=protocol.bug=None"])?;
+        }
+        Ok(outcome)
+    });
 }
 
 in_both_tiers!(holds_for_planted_bugs, super::Tier::Regular, super::Tier::Slow);
@@ -113,6 +136,54 @@ fn holds_for_edited_messages((seeds, mutants): (u64, usize)) {
 
 #[cfg(unix)]
 in_both_tiers!(holds_for_edited_messages, (1, 1), (5, 4));
+
+#[cfg(unix)]
+#[test]
+fn shrinking_keeps_the_nodes_of_a_fixed_quorum() -> Result<(), String> {
+    const CODE: &str = "
+from stormglass import Node, operation
+
+class Store(Node):
+    quorum = 3
+    retries = False
+
+    @operation
+    def write(self, request):
+        self.request, self.acks = request, set()
+        self.transmit()
+
+    def transmit(self):
+        if len(self.acks) < self.quorum:
+            self.send(self.nodes, 'store')
+            if self.retries:
+                self.after(0.1, self.transmit)
+
+    def on_store(self, sender):
+        self.send(sender, 'ack')
+
+    def on_ack(self, sender):
+        if sender not in self.acks:
+            self.acks.add(sender)
+            if len(self.acks) == self.quorum:
+                self.reply(self.request, 'ok')
+";
+    if !super::prerequisites::has_python() {
+        return Ok(());
+    }
+    for (seed, nodes) in [3, 5, 5, 5, 7, 7].into_iter().enumerate() {
+        let mut project = Project::new();
+        project.write("node.py", CODE);
+        let text = format!(
+            r#"(name: "mine", nodes: {nodes}, protocol: Python("node.py", quorum: {}),
+            workload: [(at: 1ms, node: 0, do: Write)], expect: ["eventually termination within 2s"])"#,
+            nodes / 2 + 1
+        );
+        project.write(FILE, &text);
+        project.json(&["check", FILE, &format!("--seed={seed}")])?;
+        minimized_scenarios_pass(&mut project, &["--set=protocol.retries=true"])?;
+    }
+    Ok(())
+}
 
 #[test]
 fn a_failure_beyond_the_fault_tolerance_has_a_warning() -> Result<(), String> {

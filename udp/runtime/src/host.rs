@@ -7,9 +7,9 @@
 //!
 //! All queues are bounded:
 //!
-//! * Up to [`REQUESTS_MAX`] requests are queued for the loop, which takes none while a link's
-//!   backlog is half full. Beyond that, [`NodeHandle::request`] blocks.
-//! * If the protocol's own messages overflow a link, the node stops with
+//! * Up to [`REQUESTS_MAX`] requests are queued for the loop, which takes none while a link has
+//!   a long backlog. Beyond that, [`NodeHandle::request`] blocks.
+//! * If a link rejects one of the protocol's messages, the node stops with
 //!   [`HostError::MessageRejected`].
 //! * Up to [`Host::indications_max`] indications are queued for the application. On overflow, the
 //!   node stops with [`HostError::IndicationQueueFull`], because protocols tolerate crashes but not

@@ -1,9 +1,9 @@
 //! Keeps a delay that has ended from postponing retransmissions.
 //!
 //! The estimate of RFC 6298 changes only with new samples, so one long round trip can set a timeout
-//! of seconds for as long as the link is idle. A timeout is therefore longer than [`SHORT_TIMEOUT`]
-//! only to the extent that the slow round trips have lasted. A slow path keeps its estimate, and a
-//! brief delay is soon forgotten.
+//! of seconds for as long as the link is idle. A sender therefore waits longer than
+//! [`SHORT_TIMEOUT`] without any ack only to the extent that the slow round trips have lasted. A slow
+//! path keeps its estimate, a queue keeps it while its acks arrive, and a brief delay is forgotten.
 
 use kernel::time::{LocalTime, SimDuration};
 
@@ -38,12 +38,17 @@ impl SlowPeriod {
         })
     }
 
-    /// Returns the longest timeout that the period justifies at `now`.
-    pub(super) fn timeout_limit(&self, now: LocalTime) -> SimDuration {
-        let length = self.last_sample_at.since(self.first_sample_at).min(AGE_MAX);
+    /// Returns the longest time without an ack that the period justifies at `now`.
+    pub(super) fn silence_limit(&self, now: LocalTime) -> SimDuration {
+        // One pause delays all messages in flight, so only later transmissions are new evidence.
+        let length = self.last_sample_at.since(self.first_sample_at);
+        let length = length.saturating_sub(self.last_sample).min(AGE_MAX);
         let remaining = length.saturating_sub(now.since(self.last_sample_at));
-        // The factor lets the limit outpace a queue that grows.
-        let limit = SHORT_TIMEOUT.saturating_add(remaining.saturating_mul(2));
-        limit.min(self.last_sample.saturating_mul(TIMEOUT_FACTOR))
+        SHORT_TIMEOUT.saturating_add(remaining).min(self.timeout_limit())
+    }
+
+    /// Returns the timeout that the last sample alone would give.
+    pub(super) fn timeout_limit(&self) -> SimDuration {
+        self.last_sample.saturating_mul(TIMEOUT_FACTOR)
     }
 }

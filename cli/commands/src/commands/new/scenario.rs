@@ -276,17 +276,14 @@ impl ScenarioSkeleton<'_> {
                 | LinkGuarantee::Authenticated
         );
         let mut deadline = self.entry.info.template.deadline;
-        // Under heavy loss, the links need many timeouts, and so a longer deadline.
-        if has_retransmission && deadline == Template::DEFAULT.deadline {
+        // Failure detectors need several timeouts, and so do links under heavy loss.
+        let waits_for_timeouts = has_retransmission || self.workload.is_empty();
+        if waits_for_timeouts && deadline == Template::DEFAULT.deadline {
             deadline = Template::LONG_DEADLINE.deadline;
         }
         let guaranteed = properties.filter(|info| self.entry.guarantees(info.name));
         let assertion = |info: kernel::property::PropertyInfo| match info.kind {
             PropertyKind::Safety => format!("always {}", info.name),
-            // Failure detectors need several timeouts.
-            PropertyKind::Liveness if self.workload.is_empty() => {
-                format!("eventually {} within 10s", info.name)
-            }
             PropertyKind::Liveness => format!("eventually {} within {deadline}", info.name),
         };
         guaranteed.map(assertion).collect()

@@ -74,11 +74,7 @@ impl AnyEngine<'_> {
         if let Some(fault) = self.processes.send_omission(from, to, ordinal) {
             return Err(DropReason::NotSent(fault));
         }
-        if network.authenticated
-            && let Some((_, fault)) = self.processes.forged_sender(from)
-        {
-            return Err(DropReason::ForgeryRejected(fault));
-        }
+        self.check_authentic(network, from)?;
         if !self.net.has_rates() {
             return self.depart(network, copy);
         }
@@ -87,6 +83,15 @@ impl AnyEngine<'_> {
             return Ok(1);
         }
         self.depart(network, copy)
+    }
+
+    /// Fails if the network authenticates senders, and `from` poses as another node.
+    #[inline]
+    fn check_authentic(&self, network: &NetworkModel, from: NodeId) -> Result<(), DropReason> {
+        match network.authenticated.then(|| self.processes.forged_sender(from)).flatten() {
+            Some((_, fault)) => Err(DropReason::ForgeryRejected(fault)),
+            None => Ok(()),
+        }
     }
 
     /// Returns a copy with the headers that it has in queues.
@@ -397,7 +402,9 @@ impl AnyEngine<'_> {
     ) -> u32 {
         let mut arrivals = 0;
         for to in receivers.iter() {
-            match self.net.model().check_sendable(from, to, size.into()) {
+            let network = self.net.model();
+            let sendable = network.check_sendable(from, to, size.into());
+            match sendable.and_then(|()| self.check_authentic(network, from)) {
                 Err(reason) if to != from => self.drop_copy(to, slot, reason),
                 _ => arrivals += self.schedule_local_arrival(to, self.scheduler.now(), slot),
             }
