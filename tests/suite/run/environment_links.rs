@@ -326,11 +326,13 @@ fn a_spurious_timeout_does_not_end_slow_start() {
 fn a_long_round_trip_is_learned() {
     for latency in [101, 150, 400, 3_000] {
         for every in [30, 700, 9_000] {
+            // On a slow path, the first two round trips may have been pauses.
+            let third_request = if 2 * latency > 500 { 3 * every } else { 0 };
+            let learned_at = third_request.max(4 * latency + 200);
             assert_passes(&format!(
                 r#"nodes: 2, protocol: BestEffortMulticast, network: (latency: {latency}ms),
                 workload: [(every: {every}ms, until: 30s, {MULTICAST})],
-                expect: ["count(link_retransmitted) after {}ms == 0"]"#,
-                4 * latency + 200
+                expect: ["count(link_retransmitted) after {learned_at}ms == 0"]"#
             ));
         }
     }

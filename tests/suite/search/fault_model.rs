@@ -233,7 +233,7 @@ fn any_faulty_node_of_the_scenario_uses_up_the_budget() {
 #[test]
 fn a_search_keeps_the_network_of_the_scenario() {
     let text = r#"(name: "s", nodes: 3, protocol: PushGossip, stop: (at: 2s),
-        network: (latency: Uniform(1ms, 2s), late: [(from: 0, to: 1, by: 5ms)]),
+        network: (latency: Uniform(1ms, 2s), late: ["0->1 Data #1 by 5ms"]),
         timing: PartiallySynchronous(gst: 1s, bound: 10ms),
         workload: [(at: 1ms, node: 0, do: Multicast("a"))])"#;
     let base = parse(builtin_registry(), text);

@@ -26,21 +26,32 @@ fn finds_and_fixes(
     Ok(Outcome::Held)
 }
 
-/// Runs each minimized scenario with the `fix`. Unlike the original run, it has none of the file's
-/// assumptions about timing.
-fn minimized_scenarios_pass(project: &mut Project, fix: &[&str]) -> Result<(), String> {
+/// Runs each minimized scenario after a `fix` of its text. Unlike the original run, it has none of
+/// the file's assumptions about timing.
+fn minimized_scenarios_pass(
+    project: &mut Project,
+    fix: impl Fn(&str) -> String,
+) -> Result<(), String> {
     let files = std::fs::read_dir(project.path("mine.failures")).map_err(|it| it.to_string())?;
-    for path in files.flatten().map(|it| it.path().display().to_string()) {
+    for path in Vec::from_iter(files.flatten().map(|it| it.path().display().to_string())) {
         if !path.ends_with(".original.ron") {
-            let document = project.json(&[&["run", &path], fix].concat())?;
+            let fixed = fix(&project.read(&path));
+            project.write("mine.failures/fixed.txt", &fixed);
+            let document = project.json(&["run", "--allow-programs", "mine.failures/fixed.txt"])?;
             let verdict = &document["runs"][0]["verdict"];
             // A fix can prevent the events that the assertion checks.
             if verdict != "pass" && verdict != "inconclusive" {
-                return Err(format!("{path} should pass with the fix: {}", project.read(&path)));
+                return Err(format!("{path} should pass with the fix: {fixed}"));
             }
         }
     }
     Ok(())
+}
+
+/// Removes the setting that the option `--set=protocol.bug=NAME` has added to a scenario.
+fn without_bug(text: &str, option: &str) -> String {
+    let setting = option.replace("--set=protocol.bug=", "bug: ");
+    text.replace(&format!("{setting},"), "").replace(&setting, "")
 }
 
 fn has_failed(known: &Value) -> bool {
@@ -71,7 +82,8 @@ fn holds_for_planted_bugs(tier: Tier) {
     check_inputs(&inputs, |input, project| {
         let outcome = finds_and_fixes(input, project, &[seeds])?;
         if let Outcome::Held = outcome {
-            minimized_scenarios_pass(project, &["--set=protocol.bug=None"])?;
+            let bug = input.bug.as_deref().expect("the input should have a bug");
+            minimized_scenarios_pass(project, |it| without_bug(it, bug))?;
         }
         Ok(outcome)
     });
@@ -180,7 +192,9 @@ class Store(Node):
         );
         project.write(FILE, &text);
         project.json(&["check", FILE, &format!("--seed={seed}")])?;
-        minimized_scenarios_pass(&mut project, &["--set=protocol.retries=true"])?;
+        minimized_scenarios_pass(&mut project, |it| {
+            it.replace("quorum:", "retries: true, quorum:")
+        })?;
     }
     Ok(())
 }

@@ -23,8 +23,9 @@ fn documented_words() -> BTreeSet<String> {
     for path in tutorials.map(|it| it.path()).chain([root.join("README.md")]) {
         let text = fs::read_to_string(path).expect("the page should be readable");
         let lines = text.lines().filter(|it| it.contains("stormglass ") || it.contains(".ron"));
-        let is_separator = |it: char| !it.is_alphanumeric() && it != '-';
-        words.extend(lines.flat_map(|it| it.split(is_separator)).map(str::to_owned));
+        let is_separator = |it: char| !it.is_alphanumeric() && !['-', '.'].contains(&it);
+        let names = lines.flat_map(|it| it.split(is_separator));
+        words.extend(names.map(|it| it.trim_end_matches(".ron").to_owned()));
     }
     words
 }
@@ -59,8 +60,9 @@ fn correct_systems_pass(options: &[&str]) {
         if !words.contains(name) || name == EXERCISE {
             continue;
         }
+        let path = file.to_str().expect("the path should be text");
         for variant in correct_variants(file) {
-            let mut arguments = [&["check", name], options].concat();
+            let mut arguments = [&["check", path, "--output=."], options].concat();
             arguments.extend(variant.iter().flat_map(|it| ["--variant", it]));
             let (has_passed, report) = Project::new().execute(&arguments);
             assert!(has_passed, "stormglass {}\n{report}", arguments.join(" "));

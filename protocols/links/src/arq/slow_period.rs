@@ -22,6 +22,8 @@ pub(super) struct SlowPeriod {
     first_sample_at: LocalTime,
     last_sample_at: LocalTime,
     last_sample: SimDuration,
+    /// Whether the last round trip began before the previous one ended.
+    overlaps: bool,
 }
 
 impl SlowPeriod {
@@ -35,14 +37,17 @@ impl SlowPeriod {
             first_sample_at: previous.map_or(now, |it| it.first_sample_at),
             last_sample_at: now,
             last_sample: rtt,
+            overlaps: previous.is_some_and(|it| now.since(it.last_sample_at) < rtt),
         })
     }
 
     /// Returns the longest time without an ack that the period justifies at `now`.
     pub(super) fn silence_limit(&self, now: LocalTime) -> SimDuration {
-        // One pause delays all messages in flight, so only later transmissions are new evidence.
+        // A round trip that overlaps no other may be a second pause. One pause cannot explain
+        // overlapping round trips that end at different times.
+        let pause = if self.overlaps { SimDuration::ZERO } else { self.last_sample };
         let length = self.last_sample_at.since(self.first_sample_at);
-        let length = length.saturating_sub(self.last_sample).min(AGE_MAX);
+        let length = length.saturating_sub(pause).min(AGE_MAX);
         let remaining = length.saturating_sub(now.since(self.last_sample_at));
         SHORT_TIMEOUT.saturating_add(remaining).min(self.timeout_limit())
     }

@@ -106,9 +106,12 @@ impl Scenario {
                 && !is_interpreted
                 && self.declared_fault_model() == FaultModel::Byzantine
         };
+        // A Rust protocol that claims the Byzantine model has declared its own tolerance.
+        let is_byzantine = self.fault_model() == FaultModel::Byzantine
+            && (is_interpreted || self.stated_fault_model.is_some());
         let (max_faulty, rule) = match self.stated_fault_model.and_then(|it| it.max_faulty) {
             Some(max_faulty) => (max_faulty, "the scenario's `fault_model`"),
-            None if self.fault_model() == FaultModel::Byzantine && !has_byzantine_bound() => {
+            None if is_byzantine && !has_byzantine_bound() => {
                 // The first class, such as the servers, must keep its quorum whichever nodes fail.
                 let first_class =
                     if is_interpreted { self.protocol.roles.groups.first() } else { None };

@@ -11,6 +11,7 @@ use kernel::time::{SimDuration, SimTime};
 use serde::{Deserialize, Serialize};
 
 use super::gauges::GaugeStats;
+use super::partition::NetworkPartition;
 use super::samples::Samples;
 use crate::trace::{FaultNumber, Trace};
 
@@ -465,7 +466,7 @@ pub struct SimOutcome {
     /// The nodes that are not correct, as the checkers define it, and will not start again.
     pub faulty_nodes: BTreeSet<NodeId>,
     /// The links that faults have cut permanently.
-    pub permanent_cuts: Vec<super::NetworkPartition>,
+    pub permanent_cuts: Vec<NetworkPartition>,
     /// The upgrades of single nodes, in the order of their restarts.
     pub version_changes: Vec<VersionChange>,
     /// The pairs of different versions that have sent and received a message. In real time, they

@@ -7,10 +7,10 @@ use kernel::id::{NodeId, VersionId};
 use kernel::random::{Probability, Sampler};
 use kernel::time::{SimDuration, SimTime};
 
-use super::partition::NetworkPartition;
 use super::schedule::{FaultDuration, Schedule, Trigger};
 use crate::sim::net::degradation::Degradation;
 use crate::sim::node_set::NodeBitSet;
+use crate::sim::partition::NetworkPartition;
 use crate::trace::FaultNumber;
 
 /// A fault to inject. Several faults can share a number, for example when one scenario fault

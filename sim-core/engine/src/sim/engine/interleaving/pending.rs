@@ -131,6 +131,11 @@ impl Pending {
         self.is_workload_truncated || events.any(PendingEvent::is_request)
     }
 
+    /// Returns a value that changes whenever an event is added or removed.
+    pub(super) const fn version(&self) -> (u64, usize) {
+        (self.added, self.events.len())
+    }
+
     /// Returns the number of events that have a weight. They are the oldest ones.
     pub(super) fn weighed(&self) -> usize {
         self.events.partition_point(|it| it.weight.is_some())
