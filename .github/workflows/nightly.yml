@@ -29,6 +29,7 @@ jobs:
           - { name: Playground, script: release playground }
           - { name: Course, script: release course }
           - { name: Correct servers, script: release correct }
+          - { name: MongoDB and Patroni, script: release clusters }
           - { name: Shipped binaries, script: package }
     steps:
       - uses: actions/checkout@v5

@@ -11,6 +11,7 @@ pub mod interrupt;
 pub mod minimize;
 pub mod observer;
 pub mod overrides;
+mod pace;
 pub mod plan;
 pub mod progress;
 pub mod run_report;

@@ -12,7 +12,8 @@ use super::budget::{Budget, shrink_deadline};
 use super::minimize::save_unshrunk;
 use crate::console::Console;
 use crate::interrupt;
-use crate::progress::Progress as ProgressBar;
+use crate::pace::Pace;
+use crate::progress::{Progress as ProgressBar, print_progress};
 use crate::search_report::format_failed;
 
 /// A function that shows a minimized failure, and returns the file in which it saved it.
@@ -24,6 +25,8 @@ pub struct SearchObserver<'o> {
     scenario: &'o Scenario,
     seeds: u64,
     budget: Option<Budget>,
+    /// The pace of a search of programs that has no `budget`.
+    pace: Option<Pace>,
     on_found: Option<&'o OnFound<'o>>,
     /// The directory for a failed run during its minimization.
     dir: Option<&'o OutputPath>,
@@ -57,13 +60,20 @@ impl Drop for Stage {
 }
 
 impl<'o> SearchObserver<'o> {
-    /// Returns an observer that shows the progress of `plan`, unless `out` is quiet.
-    pub fn new(out: Console, plan: &'o SearchPlan<'_>, budget: Option<Budget>) -> Self {
+    /// Returns an observer that shows the progress of `plan`, unless `out` is quiet. `is_default` is
+    /// whether the user has chosen no number of runs.
+    pub fn new(
+        out: Console,
+        plan: &'o SearchPlan<'_>,
+        budget: Option<Budget>,
+        is_default: bool,
+    ) -> Self {
         SearchObserver {
             out,
             scenario: plan.runs().scenario,
             seeds: plan.seeds.count(),
             budget,
+            pace: Pace::of(plan, is_default).filter(|_| budget.is_none()),
             on_found: None,
             dir: None,
             unshrunk: Mutex::default(),
@@ -116,7 +126,10 @@ impl Observer for SearchObserver<'_> {
         }
         let is_over = match activity {
             Activity::Starting => self.budget.is_some_and(|it| it.cancels_runs(false)),
-            Activity::Searching => self.budget.is_some_and(|it| it.cancels_runs(true)),
+            Activity::Searching => {
+                self.budget.is_some_and(|it| it.cancels_runs(true))
+                    || self.pace.as_ref().is_some_and(Pace::is_too_slow)
+            }
             Activity::Shrinking => {
                 matches!(*self.stage(), Stage::Shrinking(_, Some(end)) if Instant::now() > end)
             }
@@ -126,7 +139,15 @@ impl Observer for SearchObserver<'_> {
 
     fn progress(&self, progress: Progress<'_>) {
         let mut stage = self.stage();
+        if let (Progress::Searched(done), Some(pace)) = (progress, &self.pace) {
+            pace.set_done(done);
+        }
         match progress {
+            Progress::Repeated => {
+                if let Some(forecast) = self.pace.as_ref().and_then(Pace::forecast) {
+                    print_progress(self.out, format!("{}: {forecast}", self.scenario.name));
+                }
+            }
             Progress::Searched(done) if !matches!(*stage, Stage::Searching(_)) => {
                 *stage = Stage::Searching(self.search_bar(done));
             }

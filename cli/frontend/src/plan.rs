@@ -16,6 +16,7 @@ use crate::error::Error;
 use crate::exit::Exit;
 use crate::files::{self, ScenarioFile};
 use crate::overrides::OverrideArgs;
+use crate::overrides::Seed;
 use crate::shell::program_name;
 
 /// A scenario or a variant that is about to run.
@@ -80,8 +81,10 @@ impl PlannedRun {
         sources: &'s Sources,
         registry: &'s Registry,
         faults: &RandomFaults,
+        seed: Option<Seed>,
     ) -> Result<SearchPlan<'s>, Error> {
         let mut plan = SearchPlan::new(self.loader(sources, registry), &self.scenario);
+        plan.seed = seed.map(|it| it.value);
         if !faults.is_none() {
             require_reproducible(&self.scenario)?;
         } else if !self.scenario.protocol.nodes.is_reproducible() {
@@ -90,7 +93,9 @@ impl PlannedRun {
         plan.jobs = cpu_count();
         plan.with_faults(faults).map_err(|error| {
             let exit = match error {
-                PlanError::Hosting(_) | PlanError::Contradictory => Exit::Usage,
+                PlanError::Hosting(_) | PlanError::NoTime { .. } | PlanError::Contradictory => {
+                    Exit::Usage
+                }
                 PlanError::NoFaults(_) => Exit::NothingToRun,
             };
             Error::new(exit, format_args!("{}: {error}", self.scenario.name))

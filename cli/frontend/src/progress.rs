@@ -128,6 +128,13 @@ impl Progress {
     }
 }
 
+/// Prints a line whose content depends on the speed of the host, unless `out` is quiet.
+pub fn print_progress(out: Console, line: String) {
+    if !out.is_quiet() && std::env::var_os(NO_LINES).is_none() {
+        print_line(line);
+    }
+}
+
 fn print_line(line: String) {
     Console::new(ColorChoice::Never, false).eprintln(line);
 }

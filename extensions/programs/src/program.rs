@@ -266,8 +266,9 @@ impl<M: StateMachine<Message = Message>> Program<M> {
                 OUTPUT_MAX >> 20
             )),
             StepEnd::TimedOut => resume_unwind(Box::new(HostingError::new(self.report(format!(
-                "was busy for more than {} (`busy_timeout`); {}",
+                "was busy for more than {} (`busy_timeout`){}; {}",
                 self.settings.busy_timeout,
+                String::from_iter(step.busy_thread.iter().map(|it| format!(" in {it}"))),
                 match self.settings.mode {
                     Mode::Library =>
                         "look for an endless loop, and check that the program implements `Library` \

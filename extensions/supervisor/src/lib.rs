@@ -19,6 +19,7 @@ mod machine;
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
 mod unsupported;
 
+use std::cell::Cell;
 use std::process::ExitStatus;
 use std::time::Duration;
 
@@ -35,6 +36,16 @@ pub const START_OF_RUN: u64 = 1_735_689_600_000_000_000;
 
 /// The file on a machine whose writes become [`Step::assertions`].
 pub const ASSERTIONS: &str = "/dev/antithesis/sdk.jsonl";
+
+thread_local! {
+    static SYSTEM_CALLS: Cell<u64> = const { Cell::new(0) };
+}
+
+/// Returns the number of system calls that the supervisors of the calling thread have intercepted.
+#[must_use]
+pub fn system_calls() -> u64 {
+    SYSTEM_CALLS.get()
+}
 
 /// The options of one supervised program.
 #[derive(Clone, Copy, Debug)]
@@ -80,6 +91,8 @@ pub struct Step {
     /// The name of the system call in which the step timed out, or of an unsupported one that may
     /// have caused the exit.
     pub unsupported_call: Option<String>,
+    /// The name and the address of the thread that kept computing until the step timed out.
+    pub busy_thread: Option<String>,
 }
 
 /// A process that a signal such as `SIGSEGV` has ended, although no other process sent it.

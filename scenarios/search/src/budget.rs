@@ -11,6 +11,12 @@ const MICROSECOND: u64 = 1_000;
 const MILLISECOND: u64 = 1_000 * MICROSECOND;
 const SECOND: u64 = 1_000 * MILLISECOND;
 
+/// Minimum number of runs of a default search of programs.
+pub const PROGRAM_RUNS_MIN: u64 = 50;
+
+/// Maximum number of runs of a default search.
+const RUNS_MAX: u64 = 200_000;
+
 /// The budget of one kind of nodes and the costs of its work, in nanoseconds of a typical core.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Costs {
@@ -20,10 +26,14 @@ pub(super) struct Costs {
     /// The cost of starting one node.
     node: u64,
     event: u64,
+    /// The cost of one intercepted system call, with the computation since the previous one.
+    pub(super) system_call: u64,
     /// The cost of one second of virtual time.
     second: u64,
     /// Maximum number of runs from which the mean cost is estimated.
     pub(super) samples: u64,
+    /// Minimum number of runs.
+    pub(super) runs_min: u64,
 }
 
 impl Costs {
@@ -32,8 +42,10 @@ impl Costs {
         trial: 40 * MICROSECOND,
         node: 20 * MICROSECOND,
         event: 800,
+        system_call: 0,
         second: 0,
         samples: 40,
+        runs_min: 10,
     };
     pub(super) const HOSTED: Costs =
         Costs { node: 100 * MICROSECOND, event: 2 * MICROSECOND, ..Costs::NATIVE };
@@ -42,20 +54,30 @@ impl Costs {
         trial: 0,
         node: 200 * MICROSECOND,
         event: 15 * MICROSECOND,
-        second: 0,
         samples: 16,
+        ..Costs::NATIVE
     };
     pub(super) const PROGRAM: Costs = Costs {
         budget: 60 * SECOND,
         trial: 0,
         node: 20 * MILLISECOND,
         event: 50 * MICROSECOND,
+        system_call: 40 * MICROSECOND,
         second: 0,
         samples: 1,
+        runs_min: PROGRAM_RUNS_MIN,
     };
-    pub(super) const REAL_TIME: Costs = Costs { second: SECOND, ..Costs::PROGRAM };
+    pub(super) const REAL_TIME: Costs = Costs { second: SECOND, runs_min: 10, ..Costs::PROGRAM };
     pub(super) const BLACK_BOX: Costs =
         Costs { budget: 120 * SECOND, node: 300 * MILLISECOND, ..Costs::PROGRAM };
+
+    /// Returns the number of runs that use up the budget, with two significant digits, if `runs`
+    /// runs have cost `work`.
+    pub(super) fn affordable_runs(self, runs: u64, work: u64) -> u64 {
+        let count = (self.budget * runs / work.max(1)).clamp(self.runs_min, RUNS_MAX);
+        let unit = 10_u64.pow(count.ilog10() - 1);
+        count / unit * unit
+    }
 
     /// Returns the estimated cost of one simulation.
     pub(super) fn of_run(self, scenario: &Scenario, events: u64, duration: SimDuration) -> u64 {

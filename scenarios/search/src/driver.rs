@@ -11,7 +11,7 @@ use super::execute::run_each;
 use super::shrink::shrink_run;
 use super::{
     FailedRun, Failure, FailureGroup, Gap, KnownFailure, Minimized, MinimizedScenario, SearchPlan,
-    SearchResult, ShrinkOptions, Trial,
+    SearchResult, SearchVerdict, ShrinkOptions, Trial,
 };
 
 /// Maximum number of distinct failures that are minimized per scenario.
@@ -65,6 +65,8 @@ pub enum Stop {
 /// A step of a search.
 #[derive(Clone, Copy, Debug)]
 pub enum Progress<'p> {
+    /// Run 1 of a search of programs has been executed again, and took all the time so far.
+    Repeated,
     /// This many seeds have been tried.
     Searched(u64),
     /// The minimization of a failure starts.
@@ -81,12 +83,15 @@ pub fn search(plan: &SearchPlan<'_>, observer: &dyn Observer) -> SearchResult {
         control: &Control { observer, is_interrupted: AtomicBool::new(false) },
         result: SearchResult::new(plan),
         position: 0,
+        first_trial: None,
         shrunk: BTreeMap::new(),
     };
     driver.drive();
     driver.result.divergence = driver.locate_divergence();
     if driver.control.is_interrupted() {
         driver.result.gap = Some(Gap::Interrupted);
+    } else if driver.has_ended_before_faults() {
+        driver.result.gap = Some(Gap::OutOfTime);
     }
     driver.result
 }
@@ -115,6 +120,8 @@ struct Driver<'d> {
     result: SearchResult,
     /// The number of seeds that have been tried.
     position: u64,
+    /// The result of the first seed, if the check for nondeterminism has provided it.
+    first_trial: Option<Trial>,
     /// For a run and one of its failures, the minimized scenario, or `None` if the run could not be
     /// repeated.
     shrunk: BTreeMap<(u64, Failure), Option<MinimizedScenario>>,
@@ -151,12 +158,18 @@ impl Driver<'_> {
     }
 
     /// Executes the first run twice. Returns its number and its failure if the executions differ.
-    fn find_nondeterminism(&self) -> Option<(u64, Trial)> {
+    fn find_nondeterminism(&mut self) -> Option<(u64, Trial)> {
         let runs = self.plan.runs();
         if !runs.scenario.protocol.nodes.is_reproducible() || self.plan.seeds.count() == 0 {
             return None;
         }
         let number = self.plan.seeds.seed(0);
+        if number == 1
+            && let Some(first) = self.plan.first_run()
+            && first.seed == self.plan.seed_of(1)
+        {
+            return self.repeat_first_run(first.fingerprint?).map(|it| (number, it));
+        }
         let mut scenario = self.plan.scenario_of(number)?;
         scenario.trace = TraceLevel::Off;
         let options = RunOptions {
@@ -169,6 +182,41 @@ impl Driver<'_> {
             .then(|| (number, Trial::nondeterministic(&scenario, &run)))
     }
 
+    /// Executes run 1 again. Returns its failure if it has another fingerprint now, and otherwise
+    /// keeps its result.
+    fn repeat_first_run(&mut self, fingerprint: u64) -> Option<Trial> {
+        let plan = self.plan;
+        let mut repetition = None;
+        run_each(
+            &plan.options,
+            1,
+            &|_| plan.task(1),
+            1,
+            &|| ControlFlow::Continue(()),
+            &mut |it| {
+                repetition = it;
+                ControlFlow::Continue(())
+            },
+        );
+        let trial = repetition?;
+        if trial.fingerprint != fingerprint && self.control.poll(Activity::Starting).is_continue() {
+            return Some(Trial { failures: vec![Failure::nondeterminism()], ..trial });
+        }
+        self.control.observer.progress(Progress::Repeated);
+        self.first_trial = Some(trial);
+        None
+    }
+
+    /// Returns whether the time was over before any run had random faults.
+    fn has_ended_before_faults(&self) -> bool {
+        let report = &self.result.report;
+        self.plan.runs().chaos.is_some()
+            && self.position < self.plan.seeds.count()
+            && report.runs > 0
+            && report.runs == report.fault_free_runs
+            && self.result.verdict() == SearchVerdict::Pass
+    }
+
     /// Returns the first events that differ between two executions of a nondeterministic run.
     fn locate_divergence(&self) -> Option<[Option<String>; 2]> {
         let groups = self.result.failures();
@@ -179,7 +227,7 @@ impl Driver<'_> {
 
     /// Adds runs until the seeds end, the observer stops them, or the search has its first failure.
     fn run_seeds(&mut self) {
-        let Driver { plan, control, result, position, .. } = self;
+        let Driver { plan, control, result, position, first_trial, .. } = self;
         let report = &mut result.report;
         let runs = plan.runs();
         let had_failure = report.failed_runs > 0;
@@ -188,12 +236,12 @@ impl Driver<'_> {
             let has_result = has_result.load(Ordering::Relaxed);
             control.poll(if has_result { Activity::Searching } else { Activity::Starting })
         };
-        let start = *position;
+        let start = *position + u64::from(first_trial.is_some());
         let total = plan.seeds.count();
         let task = |index| plan.task(plan.seeds.seed(start + index));
         // Programs that run in real time must not compete for the CPUs.
         let jobs = if runs.scenario.protocol.nodes.is_reproducible() { plan.jobs } else { 1 };
-        run_each(&plan.options, total - start, &task, jobs, &poll, &mut |trial| {
+        let mut add = |trial: Option<Trial>| {
             let number = plan.seeds.seed(*position);
             *position += 1;
             match trial {
@@ -212,7 +260,10 @@ impl Driver<'_> {
                 return ControlFlow::Break(());
             }
             poll()
-        });
+        };
+        if first_trial.take().is_none_or(|it| add(Some(it)).is_continue()) {
+            run_each(&plan.options, total - start, &task, jobs, &poll, &mut add);
+        }
     }
 
     /// Minimizes each failure that has no minimized scenario yet. A failure that turns out to need

@@ -1,24 +1,23 @@
 //! The description of a search, which each front end builds from its own options.
 
 use std::ops::ControlFlow;
+use std::sync::OnceLock;
 
 use format::{
     Assertion, AssertionClass, ChaosSettings, Delay, FaultFamily, RequestInterval, RequestSchedule,
     Scenario, TriggerSpec,
 };
 use kernel::time::SimDuration;
-use run::{RunOptions, Settlement};
+use run::{RunOptions, Settlement, evaluate};
 use serde::{Deserialize, Serialize};
 
 use super::execute::{Task, run_each};
+use super::first_run::FirstRun;
 use super::policy::Policy;
 use super::runner::{RUNS_PER_COMBINATION, RunKind, is_checked_under_faults};
 use super::seeds::RUNS_PER_SEARCH_SEED;
 use super::{Chaos, ScenarioLoader, Search, SearchSeeds, ShrinkOptions};
 
-/// The bounds on the default number of runs.
-const RUNS_MIN: u64 = 10;
-const RUNS_MAX: u64 = 200_000;
 /// The factor of the cost of a failed run, which is repeated to find the faults that it needs.
 const FAILURE_FACTOR: u64 = 3;
 
@@ -31,12 +30,15 @@ pub struct SearchPlan<'p> {
     pub(super) settled: Option<Scenario>,
     /// The generator for that scenario, whose faults start before its work is done.
     settled_chaos: Option<Chaos>,
+    /// The first execution of run 1, if the nodes are programs and there has been one.
+    first_run: OnceLock<FirstRun>,
     /// The assertions that only a run without random faults can check.
     pub(super) fault_free_assertions: Vec<&'p Assertion>,
     /// The numbers of the runs. Default: 1 to 1,000. [`SearchPlan::default_seeds`] fits them to the
     /// scenario.
     pub seeds: SearchSeeds,
-    /// The seed that selects another set of runs. Without it, the seed of a run is its number.
+    /// The seed that selects another set of runs. Without it, the seed of a run is its number. Set
+    /// it before the faults.
     pub seed: Option<u64>,
     /// Whether the search continues after a failure, whether new or saved. Default: false.
     pub keeps_going: bool,
@@ -91,6 +93,7 @@ impl RandomFaults {
             families: self.families.as_ref().unwrap_or(&own.families).clone(),
             max_faulty: self.max_faulty.or(own.max_faulty),
             is_explicit: self.families.is_some() || own.is_explicit,
+            after: own.after,
         }
     }
 }
@@ -101,6 +104,16 @@ pub enum PlanError {
     /// The run without random faults cannot be simulated. Holds the reason.
     #[error("{0}")]
     Hosting(String),
+    /// The scenario's `chaos.after` is not before the time at which random faults end.
+    #[error(
+        "`chaos.after` is {after}, which leaves no time for faults: they end with the workload, at {end}"
+    )]
+    NoTime {
+        /// The earliest start of a random fault.
+        after: SimDuration,
+        /// The latest start.
+        end: SimDuration,
+    },
     /// The selection has no random faults, but options for them.
     #[error("a search without random faults can vary neither the faulty nodes nor the settings")]
     Contradictory,
@@ -140,6 +153,7 @@ impl<'p> SearchPlan<'p> {
             chaos: None,
             settled: None,
             settled_chaos: None,
+            first_run: OnceLock::new(),
             fault_free_assertions: Vec::new(),
             seeds: SearchSeeds::default(),
             seed: None,
@@ -168,9 +182,16 @@ impl<'p> SearchPlan<'p> {
             return Ok(self);
         }
         let settings = faults.settings(scenario);
-        let mut chaos = Chaos::new(scenario, &settings);
+        let first = self.first_scenario();
+        let mut chaos = Chaos::new(first.as_ref().unwrap_or(scenario), &settings);
+        if first.is_some() {
+            self.first_run = chaos.first_run.into();
+        }
         if let Some(message) = chaos.hosting_error.take() {
             return Err(PlanError::Hosting(message));
+        }
+        if settings.after >= chaos.horizon {
+            return Err(PlanError::NoTime { after: settings.after, end: chaos.horizon });
         }
         if chaos.is_empty() && settings.is_explicit {
             let skipped = chaos.skipped_families().iter();
@@ -198,6 +219,9 @@ impl<'p> SearchPlan<'p> {
     pub fn default_seeds(&self) -> SearchSeeds {
         let scenario = self.runs().scenario;
         let costs = Policy::of(scenario).costs;
+        if let Some(first) = self.first_run() {
+            return SearchSeeds::unsharded(1, costs.affordable_runs(1, first.cost));
+        }
         let mut work = 0_u64;
         let mut runs = 0;
         let mut failed_runs = 0;
@@ -226,11 +250,22 @@ impl<'p> SearchPlan<'p> {
         });
         // Further runs would mostly repeat the same expensive failure.
         if has_runaway && 2 * failed_runs > runs {
-            return SearchSeeds::unsharded(1, RUNS_MIN.max(runs));
+            return SearchSeeds::unsharded(1, costs.runs_min.max(runs));
         }
-        let count = (costs.budget * runs / work.max(1)).clamp(RUNS_MIN, RUNS_MAX);
-        let unit = 10_u64.pow(count.ilog10() - 1);
-        SearchSeeds::unsharded(1, (count / unit * unit).max(runs))
+        SearchSeeds::unsharded(1, costs.affordable_runs(runs, work).max(runs))
+    }
+
+    /// Returns the scenario of run 1, if the nodes are programs.
+    fn first_scenario(&self) -> Option<Scenario> {
+        let scenario = Policy::of(self.scenario).has_processes.then_some(self.scenario)?;
+        scenario.edited(|it| it.seed = self.seed_of(1)).ok()
+    }
+
+    /// Returns the first execution of run 1, if the nodes are programs.
+    pub(super) fn first_run(&self) -> Option<FirstRun> {
+        let scenario = self.first_scenario()?;
+        let execute = || evaluate(&scenario, RunOptions::default());
+        Some(*self.first_run.get_or_init(|| FirstRun::measure(&scenario, execute).0))
     }
 
     /// Returns the source of the runs that have the random faults and take the full time.
@@ -306,7 +341,8 @@ fn settlement(scenario: &Scenario, faults: &RandomFaults) -> Option<Settlement> 
     checked.environment.expect.retain(|it| it.is_enabled() && is_checked(it));
     // With another seed, an early end could violate a bound such as `count(delivered) >= 3`.
     let has_metric = checked.expect.iter().any(|it| it.kind.class() == AssertionClass::Metric);
-    if has_metric || Policy::of(scenario).has_processes {
+    let has_late_faults = !faults.is_none() && scenario.chaos.after > SimDuration::ZERO;
+    if has_metric || has_late_faults || Policy::of(scenario).has_processes {
         return None;
     }
     Settlement::of(&checked).filter(|it| end_of_random_inputs(scenario) <= it.end_of_work)

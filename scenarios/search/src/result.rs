@@ -95,6 +95,8 @@ pub struct Minimized {
 pub enum Gap {
     /// The user has canceled the search.
     Interrupted,
+    /// The time was over before any run with random faults.
+    OutOfTime,
     /// Some shards have no complete result.
     MissingShards {
         /// The number of such shards.
@@ -108,6 +110,7 @@ impl fmt::Display for Gap {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Gap::Interrupted => f.write_str("the search was interrupted"),
+            Gap::OutOfTime => f.write_str("the time was over before any run with random faults"),
             Gap::MissingShards { missing, total } => {
                 let verb = if *missing == 1 { "is" } else { "are" };
                 let total = pluralize((*total).into(), "shard");

@@ -245,3 +245,42 @@ fn a_search_keeps_the_network_of_the_scenario() {
         assert!(degradations.into_iter().all(|it| it.fixed_end().is_some()));
     }
 }
+
+#[test]
+fn no_random_fault_starts_before_after() {
+    for (protocol, operation) in [
+        ("Raft", r#"Append("a")"#),
+        ("Bracha", r#"Multicast("a")"#),
+        ("EagerMulticast", r#"Multicast("a")"#),
+        ("QuorumRegister", r#"Write("a")"#),
+    ] {
+        let text = format!(
+            r#"(name: "s", nodes: 4, protocol: {protocol}, chaos: (after: 700ms), stop: (at: 2s),
+            workload: [(every: 200ms, until: 1500ms, node: 0, do: {operation})])"#
+        );
+        let scenarios = searched(&text, 150);
+        assert_eq!(scenarios.len(), 150, "{text}");
+        assert!(scenarios.iter().filter(|it| !it.faults.is_empty()).count() > 100, "{text}");
+        for scenario in scenarios {
+            let mut starts = scenario.faults.iter().map(|it| it.earliest_start().as_nanos());
+            assert!(starts.all(|it| it >= 700_000_000), "{}", scenario.text());
+            assert!(scenario.interleaving.is_none(), "{}", scenario.text());
+            assert!(scenario.network.delayed_messages.is_empty(), "{}", scenario.text());
+        }
+    }
+}
+
+#[test]
+fn attackers_use_every_behavior() {
+    let text = r#"(name: "s", nodes: 4, protocol: Bracha,
+        workload: [(at: 1ms, node: 0, do: Multicast("a"))])"#;
+    let texts = Vec::from_iter(searched(text, 600).iter().map(Scenario::text));
+    let count = |words: &[&str]| {
+        texts.iter().filter(|text| words.iter().all(|it| text.contains(it))).count()
+    };
+    for behavior in ["Silent", "Equivocate", "Mutate", "Replay", "Delay(by", "Flood"] {
+        assert!(count(&[behavior]) > 0, "{behavior}");
+    }
+    assert!(count(&["Equivocate", "Flood"]) > 0);
+    assert!(count(&["Twins"]) > 300);
+}

@@ -14,7 +14,7 @@ use crate::golden::files;
 /// The scenario in which the guide's reader searches for a bug.
 const EXERCISE: &str = "volatile-deduplication";
 
-/// Returns the words of the README and the tutorials.
+/// Returns the file names, and the words of the commands, in the README and the tutorials.
 fn documented_words() -> BTreeSet<String> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let pages = fs::read_dir(root.join("docs")).expect("the guide should exist").flatten();
@@ -22,10 +22,12 @@ fn documented_words() -> BTreeSet<String> {
     let mut words = BTreeSet::new();
     for path in tutorials.map(|it| it.path()).chain([root.join("README.md")]) {
         let text = fs::read_to_string(path).expect("the page should be readable");
-        let lines = text.lines().filter(|it| it.contains("stormglass ") || it.contains(".ron"));
-        let is_separator = |it: char| !it.is_alphanumeric() && !['-', '.'].contains(&it);
-        let names = lines.flat_map(|it| it.split(is_separator));
-        words.extend(names.map(|it| it.trim_end_matches(".ron").to_owned()));
+        for line in text.lines() {
+            let is_separator = |it: char| !it.is_alphanumeric() && !['-', '.'].contains(&it);
+            let is_name = |it: &&str| line.contains("stormglass ") || it.ends_with(".ron");
+            let names = line.split(is_separator).filter(is_name);
+            words.extend(names.map(|it| it.trim_end_matches(".ron").to_owned()));
+        }
     }
     words
 }

@@ -271,8 +271,8 @@ impl Check {
         budget: Option<Budget>,
     ) -> Result<(), Error> {
         let out = Console::plain();
-        let mut plan = planned.search_plan(sources, &self.registry, &self.faults)?;
-        plan.seed = self.overrides.seed.map(|seed| seed.value);
+        let mut plan =
+            planned.search_plan(sources, &self.registry, &self.faults, self.overrides.seed)?;
         plan.seeds = match &self.seeds {
             _ if budget.is_some() || self.only_run.is_some() => SearchSeeds::unsharded(1, u64::MAX),
             Some(seeds) => seeds.clone(),
@@ -301,7 +301,8 @@ impl Check {
                 None
             })
         };
-        let result = search(&plan, &SearchObserver::new(out, &plan, budget).on_found(&on_found));
+        let observer = SearchObserver::new(out, &plan, budget, self.seeds.is_none());
+        let result = search(&plan, &observer.on_found(&on_found));
         let (_, errors) = found.into_inner().unwrap_or_else(PoisonError::into_inner);
         report.text += &result.render(&CheckMethods);
         report.text += &format_nondeterminism(&result, &planned.scenario);

@@ -43,6 +43,7 @@ impl Observer for Page<'_> {
     fn progress(&self, progress: Progress<'_>) {
         (self.send)(&match progress {
             Progress::Searched(done) => Reply::Progress("Searching", done, Some(self.runs)),
+            Progress::Repeated => return,
             Progress::Shrinking(..) => Reply::Progress("Minimizing", 0, None),
             Progress::Shrunk(done) => Reply::Progress("Minimizing", done, None),
         });

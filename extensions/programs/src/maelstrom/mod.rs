@@ -138,7 +138,8 @@ impl ProtocolSpec for MaelstromSettings {
     }
 
     fn hosting(&self) -> Hosting {
-        Hosting::external(self.program.describe())
+        let hosting = Hosting::external(self.program.describe());
+        Hosting { system_calls: Some(supervisor::system_calls), ..hosting }
     }
 
     fn grant(&mut self, permit: Permit) {

@@ -554,8 +554,9 @@ impl Host {
                 format!("hung in the system call `{call}`, which cannot block in a simulation")
             }
             (StepEnd::TimedOut, None) => format!(
-                "hung in a loop, or needs more than {limit} of CPU time per virtual second \
-                 (`busy_timeout`)"
+                "hung in a loop{}, or needs more than {limit} of CPU time per virtual second \
+                 (`busy_timeout`)",
+                String::from_iter(step.busy_thread.iter().map(|it| format!(" ({it})")))
             ),
             (StepEnd::TooMuchOutput, _) => {
                 format!("wrote more than {} MiB of output for one event", OUTPUT_MAX >> 20)

@@ -280,7 +280,7 @@ impl ProtocolSpec for ServersSettings {
         let groups = self.servers.0.iter().map(|(_, group)| group);
         let commands = groups.flat_map(|group| group.setup.iter().chain([&group.command]));
         let words = commands.chain([&self.client]).flat_map(|command| command.split_whitespace());
-        Hosting::external(ExternalProgram {
+        let hosting = Hosting::external(ExternalProgram {
             path: SHELL.to_owned(),
             arguments: words.map(|word| word.replace("/scenario/", "./")).collect(),
             directory: self.directory.clone(),
@@ -288,7 +288,8 @@ impl ProtocolSpec for ServersSettings {
             code_hash: None,
             interpreter: None,
             interpreter_limit: None,
-        })
+        });
+        Hosting { system_calls: Some(supervisor::system_calls), ..hosting }
     }
 
     fn grant(&mut self, permit: Permit) {

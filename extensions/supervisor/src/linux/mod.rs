@@ -4,12 +4,14 @@
 
 mod affinity;
 mod contention;
+mod cpuid;
 mod durations;
 mod filter;
 mod futex;
 mod io;
 mod machine;
 mod outcome;
+mod polling;
 mod process_status;
 mod processes;
 mod schedule;
@@ -35,7 +37,7 @@ use std::time::Duration;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 
-use crate::{Clocks, Crash, Options, Step, StepEnd};
+use crate::{Clocks, Crash, Options, SYSTEM_CALLS, Step, StepEnd};
 use affinity::{PinnedThread, pin_thread};
 pub use machine::{Image, Machine};
 use schedule::Schedule;
@@ -118,6 +120,8 @@ pub struct Supervisor {
     rejections: Rejections,
     /// The system call in which the watchdog last found the running thread.
     blocking_call: Option<String>,
+    /// The place at which the watchdog last found a thread that had run for a long time.
+    busy_thread: Option<String>,
     watchdog: Option<Watchdog>,
     /// Also makes this type `!Send`, because only the thread that started a program can trace it.
     _pinned: Rc<PinnedThread>,
@@ -204,6 +208,7 @@ impl Supervisor {
             sync_delay: 0,
             syncs: 0,
             blocking_call: None,
+            busy_thread: None,
             watchdog: None,
             _pinned: pinned,
         };
@@ -243,6 +248,7 @@ impl Supervisor {
             assertions: std::mem::take(&mut self.assertions),
             syncs: std::mem::take(&mut self.syncs),
             crashes: std::mem::take(&mut self.crashes),
+            busy_thread: self.busy_thread.take().filter(|_| end == StepEnd::TimedOut),
             unsupported_call: match end {
                 StepEnd::TimedOut => self.blocking_call.take(),
                 StepEnd::Exited(status) if !status.success() => self.fatal_rejection(),
@@ -387,6 +393,7 @@ impl Supervisor {
         {
             let continues = match stop.into_raw() >> 16 {
                 libc::PTRACE_EVENT_SECCOMP => {
+                    SYSTEM_CALLS.set(SYSTEM_CALLS.get() + 1);
                     *thread.registers = thread.id.registers();
                     !self.preempt(&mut thread) && self.on_system_call(&mut thread)
                 }
@@ -405,10 +412,12 @@ impl Supervisor {
                 }
                 _ if matches!(thread.state, State::Spinning) => false,
                 _ => {
-                    signal = stop
-                        .stopped_signal()
-                        .filter(|it| *it != libc::SIGSEGV || !self.emulate_rdtsc(thread.id))
-                        .unwrap_or(0);
+                    signal = stop.stopped_signal().unwrap_or(0);
+                    if signal == libc::SIGSEGV
+                        && (cpuid::emulate(thread.id) || self.emulate_rdtsc(thread.id))
+                    {
+                        signal = 0;
+                    }
                     true
                 }
             };
@@ -456,9 +465,10 @@ impl Supervisor {
             clocks.wall_offset.store(self.wall_offset, Relaxed);
         }
         self.watchdog.iter().for_each(|it| it.resume(thread.id, thread.process.id));
+        let mut busy = None;
         let stop = loop {
             if may_spin && self.has_threads(thread.process.id) {
-                let Err(pending) = spin::find_cycle(thread) else {
+                let Err(pending) = spin::find_loop(thread, busy) else {
                     thread.state = State::Spinning;
                     break Some(ExitStatus::default());
                 };
@@ -471,6 +481,10 @@ impl Supervisor {
             }
             let call = thread.id.registers().orig_rax.try_into().ok();
             self.blocking_call = call.and_then(filter::name).map(str::to_owned);
+            busy = self.watchdog.as_ref().map(Watchdog::running_time);
+            if busy >= Some(spin::NEW_LOOP_TIME) {
+                self.busy_thread = Some(spin::describe_place(thread));
+            }
             may_spin = true;
         };
         self.watchdog.iter().for_each(Watchdog::suspend);

@@ -8,7 +8,7 @@ use std::rc::Rc;
 use super::sys::vdso::{self, Vdso};
 use super::sys::{self, PidFd, Tid};
 use super::thread::{Process, State, Thread};
-use super::{Supervisor, signals};
+use super::{Supervisor, cpuid, signals};
 
 impl Supervisor {
     /// Returns whether a process has a thread other than the running one.
@@ -143,13 +143,14 @@ impl Supervisor {
         }
     }
 
-    /// Prepares a new program: replaces its vDSO and seeds its `AT_RANDOM` bytes.
+    /// Prepares a new program: traps `cpuid`, replaces its vDSO and seeds its `AT_RANDOM` bytes.
     pub(super) fn on_exec(&mut self, thread: &mut Thread) {
         self.threads.retain(|it| it.process.id != thread.id);
         self.resume_vfork_parent(thread.id);
         self.wake_changed_futexes();
         let name = std::fs::read(format!("/proc/{}/comm", thread.id.0)).unwrap_or_default();
         thread.process.name.replace(String::from_utf8_lossy(name.trim_ascii_end()).into_owned());
+        thread.before_start(cpuid::trap);
         // Without a vDSO, every clock read is a system call.
         let vdso = thread
             .before_start(map_vdso)

@@ -29,6 +29,8 @@ struct Progress {
     busy: (u64, Duration),
     /// The running thread, and the number of checks since it was resumed.
     running: Option<(Tid, u32)>,
+    /// The CPU time of those checks, apart from the first.
+    running_time: Duration,
     /// The thread that ran last. The supervisor may be executing a call in it.
     latest: Option<Tid>,
     processes: BTreeSet<i32>,
@@ -105,6 +107,9 @@ impl Watchdog {
                     progress.is_in_step = false;
                     group.kill_group();
                 }
+                if progress.running.is_some_and(|(_, checks)| checks > 0) {
+                    progress.running_time += used;
+                }
                 if let Some((thread, checks)) = &mut progress.running {
                     *checks += 1;
                     // Looking for a cycle is slow, so a long computation is interrupted less and
@@ -131,8 +136,14 @@ impl Watchdog {
     pub fn resume(&self, thread: Tid, process: Tid) {
         let mut progress = lock(&self.progress);
         progress.running = Some((thread, 0));
+        progress.running_time = Duration::ZERO;
         progress.latest = Some(thread);
         progress.processes.insert(process.0);
+    }
+
+    /// Returns the CPU time for which the running thread has run at least.
+    pub fn running_time(&self) -> Duration {
+        lock(&self.progress).running_time
     }
 
     pub fn suspend(&self) {

@@ -1,5 +1,6 @@
 //! The field `chaos`, which configures the random faults that a search injects.
 
+use kernel::time::SimDuration;
 use serde::ser::SerializeStruct;
 use serde::{Serialize, Serializer};
 
@@ -7,7 +8,7 @@ use crate::syntax::choices::options;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
 use crate::syntax::forms::{list, structure};
-use crate::syntax::scalars::integer;
+use crate::syntax::scalars::{integer, time};
 use crate::syntax::serialize::{Literal, OptionalFields};
 
 pub use kernel::protocol_spec::FaultFamily;
@@ -24,12 +25,19 @@ pub struct ChaosSettings {
     /// The maximum number of faulty nodes. `None` uses the number that the protocol claims to
     /// tolerate.
     pub max_faulty: Option<u32>,
+    /// The time before which no random fault starts.
+    pub after: SimDuration,
 }
 
 /// All families within the protocol's fault model.
 impl Default for ChaosSettings {
     fn default() -> ChaosSettings {
-        ChaosSettings { is_explicit: false, families: FAMILIES.values.to_vec(), max_faulty: None }
+        ChaosSettings {
+            is_explicit: false,
+            families: FAMILIES.values.to_vec(),
+            max_faulty: None,
+            after: SimDuration::ZERO,
+        }
     }
 }
 
@@ -74,6 +82,8 @@ fn parse_settings(f: &mut Fields<'_>) -> ChaosSettings {
     let doc =
         "Maximum number of faulty nodes. Default: the number that the protocol claims to tolerate.";
     let max_faulty = f.optional("faulty", integer(0..=u32::MAX), doc);
+    let doc = "Time before which no random fault starts, for example until a cluster has formed";
+    let after = f.optional("after", time(), doc).unwrap_or_default();
     let mut families = FAMILIES.values.to_vec();
     families
         .retain(|family| (only.is_empty() || only.contains(family)) && !except.contains(family));
@@ -83,7 +93,7 @@ fn parse_settings(f: &mut Fields<'_>) -> ChaosSettings {
         let diagnostic = diagnostic.label("all fault families are excluded");
         f.report(diagnostic.help("`check --chaos none` varies only the seed", Vec::new()));
     }
-    ChaosSettings { is_explicit: !only.is_empty(), families, max_faulty }
+    ChaosSettings { is_explicit: !only.is_empty(), families, max_faulty, after }
 }
 
 impl Serialize for ChaosSettings {
@@ -96,6 +106,7 @@ impl Serialize for ChaosSettings {
             out.serialize_field(if self.is_explicit { "only" } else { "except" }, &listed)?;
         }
         out.optional("faulty", self.max_faulty)?;
+        out.optional("after", (self.after > SimDuration::ZERO).then_some(self.after))?;
         out.end()
     }
 }

@@ -6,6 +6,7 @@ mod fault_budget;
 pub(crate) mod generate;
 mod network;
 pub(crate) mod perturbation;
+mod postpone;
 mod rounds;
 mod storm;
 mod timed_faults;
@@ -28,6 +29,7 @@ use registry::LinkGuarantee;
 use run::report::{Note, NoteCounts};
 use run::{CheckSelection, Replications, Run, RunOptions, evaluate_into, percentile};
 
+use crate::first_run::FirstRun;
 use crate::policy::Policy;
 use baseline::{Activity, Baseline};
 use fault_budget::FaultBudget;
@@ -99,6 +101,8 @@ pub struct Chaos {
     /// run.
     pub(super) kinds: Vec<(&'static str, u64)>,
     pub(super) marks: Vec<(&'static str, u64)>,
+    /// The protocol's message kinds, without those of its links.
+    pub(super) own_kinds: Vec<&'static str>,
     /// The protocol's message kinds that no profiled run sent.
     pub(super) unseen_kinds: Vec<&'static str>,
     /// The timer durations of the baseline run.
@@ -109,6 +113,8 @@ pub struct Chaos {
     pub(super) timed_faults: Option<TimedFaults>,
     /// The scenario's own upgrades.
     upgrades: Upgrades,
+    /// The facts about the baseline run.
+    pub(super) first_run: FirstRun,
     /// The reason why the baseline run could not be simulated, if there is one.
     pub hosting_error: Option<String>,
 }
@@ -125,7 +131,7 @@ impl Chaos {
         max_faulty: Option<u32>,
     ) -> Chaos {
         let settings =
-            ChaosSettings { is_explicit: false, families: families.to_vec(), max_faulty };
+            ChaosSettings { families: families.to_vec(), max_faulty, ..ChaosSettings::default() };
         Chaos::new(scenario, &settings)
     }
 
@@ -155,7 +161,8 @@ impl Chaos {
         let faulty = settings.max_faulty;
         let mut profile = Baseline::default();
         let options = RunOptions { record_all: true, record_types: true, ..RunOptions::default() };
-        let baseline = evaluate_into(scenario, options, &mut profile);
+        let (first_run, baseline) =
+            FirstRun::measure(scenario, || evaluate_into(scenario, options, &mut profile));
         let expects_attackers = scenario.links.is_authenticated()
             || scenario.stated_fault_model.is_some_and(|it| it.model == FaultModel::Byzantine);
         // A protocol guarantees nothing under message loss if its links are weaker than it
@@ -172,6 +179,9 @@ impl Chaos {
         let skip_reason = |family: FaultFamily| match family {
             FaultFamily::TargetedDelays | FaultFamily::Byzantine if is_black_box => {
                 Some("the protocol's messages are opaque")
+            }
+            FaultFamily::TargetedDelays if settings.after > SimDuration::ZERO => {
+                Some("they select messages by their numbers, and not by `after`")
             }
             FaultFamily::Crashes | FaultFamily::Byzantine if faulty == Some(0) => {
                 Some("`faulty` is 0")
@@ -274,6 +284,7 @@ impl Chaos {
         let max_latency = max_latency.map_or(SimDuration::ZERO, |it| {
             it.upper_bound().min(percentile(&it, 98).saturating_mul(2))
         });
+        let own_kinds = scenario.protocol.entry.own_message_kinds().unwrap_or_default();
         let mut chaos = Chaos {
             settings: settings.clone(),
             baseline_crashes: crash_count(&baseline),
@@ -310,11 +321,14 @@ impl Chaos {
             is_fair_loss: !scenario.links.is_assumed(),
             kinds: Vec::new(),
             marks: Vec::new(),
-            unseen_kinds: scenario.protocol.entry.own_message_kinds().unwrap_or_default(),
+            unseen_kinds: own_kinds.clone(),
+            own_kinds,
             timers,
             payloads: workload_payloads(scenario),
-            timed_faults: is_black_box.then(|| TimedFaults::new(scenario, &baseline)),
+            timed_faults: is_black_box
+                .then(|| TimedFaults::new(scenario, &baseline, settings.after)),
             upgrades: Upgrades::new(scenario, horizon),
+            first_run,
             hosting_error: baseline.hosting_error().map(str::to_owned),
         };
         chaos.learn(scenario, &baseline);

@@ -19,11 +19,11 @@ use std::ops::ControlFlow;
 
 use engine::sim::{StepAction, StopReason};
 use engine::trace::Trace;
-use format::{Environment, ReductionLimits, Scenario, StopConditions, TraceLevel};
+use format::{Environment, FaultKind, ReductionLimits, Scenario, StopConditions, TraceLevel};
 use kernel::canonical::digest;
 use kernel::property::Moment;
 use kernel::time::SimDuration;
-use run::Run;
+use run::{FaultClass, Run};
 
 use crate::chaos::walk::is_safety;
 use crate::failed_run::{FailedRun, operations};
@@ -235,7 +235,30 @@ impl Shrinker<'_> {
             current = smaller;
             self.reduce(&mut current);
         }
+        if self.constraints.policy.uses_only_timed_faults {
+            self.replace_crashes_by_kills(&mut current);
+        }
         self.without_seed(&current).unwrap_or(current)
+    }
+
+    /// Replaces each power loss by a kill, if the failure needs no lost write. `kill -9` then
+    /// reproduces it.
+    fn replace_crashes_by_kills(&mut self, current: &mut Scenario) {
+        for index in 0..current.faults.len() {
+            let FaultKind::Crash { node, .. } = current.faults[index].kind.clone() else {
+                continue;
+            };
+            let mut candidate = current.environment.clone();
+            candidate.faults[index].definition.kind = FaultKind::Kill { node };
+            let Some(killed) = self.test(current, candidate) else { continue };
+            *current = killed;
+            // The caller removes the classes that no longer occur.
+            let needs = &mut self.failure.needs;
+            if needs.contains(&FaultClass::PowerLoss) && !needs.contains(&FaultClass::Kill) {
+                needs.push(FaultClass::Kill);
+                needs.sort();
+            }
+        }
     }
 
     /// Converts the run to an interleaving with few steps, unless its faults describe it better.

@@ -11,6 +11,9 @@ pub struct Hosting {
     pub interposer: Option<&'static dyn Interposer>,
     /// The program that each node runs in a separate process.
     pub program: Option<ExternalProgram>,
+    /// Returns the number of system calls that such programs have made for the calling thread. A
+    /// search estimates the cost of a run from it.
+    pub system_calls: Option<fn() -> u64>,
     /// The optional settings that the scenario states with the values that the code has anyway.
     pub redundant_settings: Vec<&'static str>,
 }
@@ -19,13 +22,23 @@ impl Hosting {
     /// Runs the handlers with an [interposer](Hosting::interposer).
     #[must_use]
     pub const fn interposed(interposer: &'static dyn Interposer) -> Hosting {
-        Hosting { interposer: Some(interposer), program: None, redundant_settings: Vec::new() }
+        Hosting {
+            interposer: Some(interposer),
+            program: None,
+            system_calls: None,
+            redundant_settings: Vec::new(),
+        }
     }
 
     /// Runs each node as a separate process.
     #[must_use]
     pub const fn external(program: ExternalProgram) -> Hosting {
-        Hosting { interposer: None, program: Some(program), redundant_settings: Vec::new() }
+        Hosting {
+            interposer: None,
+            program: Some(program),
+            system_calls: None,
+            redundant_settings: Vec::new(),
+        }
     }
 }
 

@@ -157,8 +157,9 @@ struct ScenarioCheck<'c> {
 impl ScenarioCheck<'_> {
     fn plan(&self) -> Result<SearchPlan<'_>, Error> {
         let args = self.args;
-        let mut plan = self.planned_run.search_plan(self.sources, self.registry, &args.faults())?;
-        plan.seed = args.overriding.seed.map(|seed| seed.value);
+        let seed = args.overriding.seed;
+        let mut plan =
+            self.planned_run.search_plan(self.sources, self.registry, &args.faults(), seed)?;
         plan.keeps_going = args.keeps_going();
         plan.seeds = match &args.seeds {
             Some(seeds) => seeds.clone(),
@@ -239,7 +240,7 @@ impl ScenarioCheck<'_> {
             plan.options.profile = Some(profile);
             search(
                 &plan,
-                &SearchObserver::new(out, &plan, budget)
+                &SearchObserver::new(out, &plan, budget, self.args.seeds.is_none())
                     .on_found(&on_found)
                     .showing_runs(&dirs.output),
             )

@@ -232,6 +232,13 @@ pub fn nonblocking(pipe: impl Into<OwnedFd>) -> File {
     file
 }
 
+/// Returns the host's result of the instruction `cpuid`.
+#[allow(unused_unsafe, reason = "the function is safe only in recent versions of Rust")]
+pub fn cpuid(leaf: u32, subleaf: u32) -> std::arch::x86_64::CpuidResult {
+    // SAFETY: Every x86-64 processor has the instruction.
+    unsafe { std::arch::x86_64::__cpuid_count(leaf, subleaf) }
+}
+
 /// Returns the CPUs on which the calling thread may run, starting with the current one.
 pub fn allowed_cpus() -> Vec<usize> {
     // SAFETY: The set consists of integers, the call writes at most its size, and all indices are
