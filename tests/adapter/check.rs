@@ -67,7 +67,7 @@ fn expected_failure_is_not_saved() {
     assert_eq!(report.failures, [Failure::new("events <= 3", FailureKind::Metric)]);
     assert_eq!(report.searches[0].report.first_failing_run, Some(1));
     assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1);
-    check(&directory).budget(Duration::ZERO).only_run(3).assert_passes();
+    check(&directory).budget(Duration::ZERO).only_run(1).assert_passes();
 }
 
 #[test]

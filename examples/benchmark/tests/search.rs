@@ -4,7 +4,7 @@
 
 use std::time::Instant;
 
-use benchmark::{Abd, Chord, Epaxos, FloodSet, Synod, Vr, Zyzzyva};
+use benchmark::{Abd, Chord, Epaxos, FloodSet, PrimaryBackup, Synod, Vr, Zyzzyva};
 use stormglass::testing::Check;
 
 /// The number of runs per search. They take a few CPU-seconds.
@@ -78,6 +78,14 @@ fn epaxos_shrinks_to_few_steps() {
         let minimized = &report.searches[0].minimized[0];
         assert!((1..=50).contains(&minimized.steps), "{}", minimized.scenario);
     }
+}
+
+/// Only a patient walk lets two failovers complete.
+#[test]
+fn finds_the_lost_write() {
+    let check = || Check::new::<PrimaryBackup>("scenarios/primary-backup.ron");
+    check().set("protocol.bug", "KeepsOldStore").assert_fails();
+    check().assert_passes();
 }
 
 #[test]

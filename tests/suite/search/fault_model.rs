@@ -256,6 +256,7 @@ fn no_random_fault_starts_before_after() {
     ] {
         let text = format!(
             r#"(name: "s", nodes: 4, protocol: {protocol}, chaos: (after: 700ms), stop: (at: 2s),
+            expect: ["eventually quiescent within 9s"],
             workload: [(every: 200ms, until: 1500ms, node: 0, do: {operation})])"#
         );
         let scenarios = searched(&text, 150);
@@ -272,7 +273,7 @@ fn no_random_fault_starts_before_after() {
 
 #[test]
 fn attackers_use_every_behavior() {
-    let text = r#"(name: "s", nodes: 4, protocol: Bracha,
+    let text = r#"(name: "s", nodes: 4, protocol: Bracha, expect: ["always consistency"],
         workload: [(at: 1ms, node: 0, do: Multicast("a"))])"#;
     let texts = Vec::from_iter(searched(text, 600).iter().map(Scenario::text));
     let count = |words: &[&str]| {

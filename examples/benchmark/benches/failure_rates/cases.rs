@@ -9,7 +9,7 @@ const CONSENSUS_VARIANTS: &str = "counts-voter-twice counts-old-votes forgets-vo
     skips-read-index paxos-votes-in-memory ignores-votes forgets-prepared majority-of-received";
 
 /// Each scenario of this crate, with the values of its setting `bug`.
-const PLANTED_BUGS: [(&str, &str); 6] = [
+const PLANTED_BUGS: [(&str, &str); 7] = [
     (
         "vr",
         "StaleClientTable VotesWhileRecovering LongestLog CountsOldVote TransferTruncates \
@@ -20,6 +20,7 @@ const PLANTED_BUGS: [(&str, &str); 6] = [
         "NoTieBreak NoWriteBack ReusesIds BackgroundRepair AcksBeforeSync ReusesTimestamp \
          CountsResponses",
     ),
+    ("primary-backup", "KeepsOldStore"),
     ("chord", "JoinsWithOne"),
     ("zyzzyva", "FastOnThree"),
     ("epaxos", "OneBallot"),

@@ -17,13 +17,14 @@ mod processes;
 mod schedule;
 mod signals;
 mod spin;
+mod stepping;
 mod sys;
 mod system_calls;
 mod thread;
 mod time;
 mod watchdog;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
 use std::io::{Error, PipeReader, Read, Result, Write, pipe};
 use std::os::unix::fs::MetadataExt;
@@ -40,6 +41,7 @@ use rand_chacha::rand_core::SeedableRng;
 use crate::{Clocks, Crash, Options, SYSTEM_CALLS, Step, StepEnd};
 use affinity::{PinnedThread, pin_thread};
 pub use machine::{Image, Machine};
+use polling::PollingLoop;
 use schedule::Schedule;
 use sys::Tid;
 use system_calls::{Rejections, SPIN_PAUSE};
@@ -122,6 +124,8 @@ pub struct Supervisor {
     blocking_call: Option<String>,
     /// The place at which the watchdog last found a thread that had run for a long time.
     busy_thread: Option<String>,
+    /// The latest loop in which a thread has polled and counted, by the ID of that thread.
+    polling_loops: BTreeMap<i32, Option<PollingLoop>>,
     watchdog: Option<Watchdog>,
     /// Also makes this type `!Send`, because only the thread that started a program can trace it.
     _pinned: Rc<PinnedThread>,
@@ -209,6 +213,7 @@ impl Supervisor {
             syncs: 0,
             blocking_call: None,
             busy_thread: None,
+            polling_loops: BTreeMap::new(),
             watchdog: None,
             _pinned: pinned,
         };
@@ -468,7 +473,8 @@ impl Supervisor {
         let mut busy = None;
         let stop = loop {
             if may_spin && self.has_threads(thread.process.id) {
-                let Err(pending) = spin::find_loop(thread, busy) else {
+                let known = self.polling_loops.entry(thread.id.0).or_default();
+                let Err(pending) = spin::find_loop(thread, known, busy) else {
                     thread.state = State::Spinning;
                     break Some(ExitStatus::default());
                 };

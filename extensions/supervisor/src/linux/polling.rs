@@ -11,7 +11,7 @@
 use std::ffi::c_int;
 use std::sync::atomic::Ordering::Relaxed;
 
-use super::spin::{ITERATIONS, ThreadState, read_state, single_step};
+use super::stepping::{ITERATIONS, ThreadState, read_state, single_step};
 use super::thread::Thread;
 
 /// Maximum number of instructions in a cycle.

@@ -71,6 +71,7 @@ impl Supervisor {
 
     fn on_exit(&mut self, thread: &Thread, status: ExitStatus) {
         self.turn += 1;
+        self.polling_loops.remove(&thread.id.0);
         if thread.id == thread.process.id
             && let Some(signal) = status.signal()
         {

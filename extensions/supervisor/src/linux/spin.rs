@@ -6,18 +6,14 @@
 //! interruption. [`polling`](super::polling) handles the loops that count.
 
 use std::ffi::c_int;
-use std::os::unix::process::ExitStatusExt;
 use std::time::Duration;
 
 use super::polling::PollingLoop;
-use super::sys;
-use super::thread::{SYSCALL, Thread};
+use super::stepping::{ITERATIONS, read_state, single_step};
+use super::thread::Thread;
 
 /// Maximum number of instructions in a cycle.
 const PERIOD_MAX: usize = 1_000;
-/// The number of equal iterations that make a cycle. A counter in memory changes the parity flag
-/// within this many.
-pub const ITERATIONS: usize = 4;
 
 /// The CPU time without a system call after which a loop may be one that polls and counts. A thread
 /// that was only descheduled has used less.
@@ -27,10 +23,14 @@ pub const NEW_LOOP_TIME: Duration = Duration::from_millis(200);
 /// Single-steps a thread to the canonical point of a loop that only another thread can end. Without
 /// such a loop, returns the signal to deliver, or 0.
 ///
-/// `busy` is the CPU time for which the thread has run, or `None` if it was suspended in a loop.
-pub fn find_loop(thread: &mut Thread, busy: Option<Duration>) -> Result<(), c_int> {
+/// `known` is the thread's latest polling loop. `busy` is the CPU time for which the thread has run, or `None` if it was suspended in a loop.
+pub fn find_loop(
+    thread: &Thread,
+    known: &mut Option<PollingLoop>,
+    busy: Option<Duration>,
+) -> Result<(), c_int> {
     let mut result = Err(0);
-    if let Some(known) = &thread.polling_loop
+    if let Some(known) = known
         && busy.is_none_or(|it| it >= KNOWN_LOOP_TIME)
     {
         result = known.follow(thread);
@@ -41,7 +41,7 @@ pub fn find_loop(thread: &mut Thread, busy: Option<Duration>) -> Result<(), c_in
     if result == Err(0) && busy.is_some_and(|it| it >= NEW_LOOP_TIME) {
         let found = PollingLoop::find(thread)?;
         result = found.follow(thread);
-        thread.polling_loop = Some(found);
+        *known = Some(found);
     }
     result
 }
@@ -90,42 +90,4 @@ fn find_cycle(thread: &Thread) -> Result<(), c_int> {
         states.push(state);
         single_step(thread)?;
     }
-}
-
-pub fn single_step(thread: &Thread) -> Result<(), c_int> {
-    loop {
-        thread.id.single_step();
-        match sys::wait(thread.process.group).and_then(|(_, status)| status.stopped_signal()) {
-            Some(libc::SIGTRAP) => return Ok(()),
-            Some(libc::SIGSTOP) => (),
-            // The instruction faults again when the thread continues.
-            Some(libc::SIGSEGV) | None => return Err(0),
-            Some(signal) => return Err(signal),
-        }
-    }
-}
-
-/// The registers of a thread.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-pub struct ThreadState {
-    pub address: u64,
-    low: [u64; 7],
-    pub stack_pointer: u64,
-    high: [u64; 8],
-    flags: u64,
-    vectors: [u32; 64],
-}
-
-/// Returns the registers, or `None` if the thread is in a system call or about to make one.
-pub fn read_state(thread: &Thread) -> Option<ThreadState> {
-    const STATUS_FLAGS: u64 = 0x8d5;
-    let it = thread.id.registers();
-    (it.orig_rax.cast_signed() < 0 && thread.id.read(it.rip, 2) != SYSCALL).then(|| ThreadState {
-        address: it.rip,
-        low: [it.rax, it.rbx, it.rcx, it.rdx, it.rsi, it.rdi, it.rbp],
-        stack_pointer: it.rsp,
-        high: [it.r8, it.r9, it.r10, it.r11, it.r12, it.r13, it.r14, it.r15],
-        flags: it.eflags & STATUS_FLAGS,
-        vectors: thread.id.vector_registers(),
-    })
 }

@@ -7,7 +7,6 @@ use std::rc::Rc;
 
 use libc::user_regs_struct;
 
-use super::polling::PollingLoop;
 use super::sys::vdso::Vdso;
 use super::sys::{self, Descriptor, PidFd, Tid};
 
@@ -53,8 +52,6 @@ pub struct Thread {
     pub is_signaled: bool,
     /// The wait of the current call, if an earlier attempt would have blocked.
     pub contention: Option<Contention>,
-    /// The latest loop in which the thread has polled and counted.
-    pub polling_loop: Option<PollingLoop>,
 }
 
 /// A wait for another process, which lasts for several attempts of a call.
@@ -135,7 +132,6 @@ impl Thread {
             transferred: 0,
             is_signaled: false,
             contention: None,
-            polling_loop: None,
         }
     }
 

@@ -130,8 +130,12 @@ impl Chaos {
         families: &[FaultFamily],
         max_faulty: Option<u32>,
     ) -> Chaos {
-        let settings =
-            ChaosSettings { families: families.to_vec(), max_faulty, ..ChaosSettings::default() };
+        let settings = ChaosSettings {
+            families: families.to_vec(),
+            max_faulty,
+            is_explicit: false,
+            after: scenario.chaos.after,
+        };
         Chaos::new(scenario, &settings)
     }
 
