@@ -36,11 +36,13 @@ impl SearchArguments {
 
     /// Returns the command that repeats a run of the search.
     pub fn reproduce(&self, result: &SearchResult, run: u64) -> String {
+        let is_nondeterministic = result.verdict() == SearchVerdict::Nondeterministic;
+        let twice = if is_nondeterministic { " --check-determinism" } else { "" };
         if result.varied != Varied::Seed || result.settled_at.is_some() {
-            return self.check(result.seed, &["--run", &run.to_string()]);
+            return self.check(result.seed, &["--run", &run.to_string()]) + twice;
         }
         let scenario = shell_join(&self.scenario);
-        format!("{} run {scenario} --seed {}", program_name(), result.seed_of(run))
+        format!("{} run {scenario} --seed {}{twice}", program_name(), result.seed_of(run))
     }
 }
 

@@ -84,7 +84,7 @@ fn epaxos_shrinks_to_few_steps() {
 #[test]
 fn finds_the_lost_write() {
     let check = || Check::new::<PrimaryBackup>("scenarios/primary-backup.ron");
-    check().set("protocol.bug", "KeepsOldStore").assert_fails();
+    check().set("protocol.bug", "KeepsOldStore").seeds(4 * RUNS).assert_fails();
     check().assert_passes();
 }
 

@@ -23,7 +23,8 @@ pub const NEW_LOOP_TIME: Duration = Duration::from_millis(200);
 /// Single-steps a thread to the canonical point of a loop that only another thread can end. Without
 /// such a loop, returns the signal to deliver, or 0.
 ///
-/// `known` is the thread's latest polling loop. `busy` is the CPU time for which the thread has run, or `None` if it was suspended in a loop.
+/// `known` is the thread's latest polling loop. `busy` is the CPU time for which the thread has run,
+/// or `None` if it was suspended in a loop.
 pub fn find_loop(
     thread: &Thread,
     known: &mut Option<PollingLoop>,

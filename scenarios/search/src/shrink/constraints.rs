@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use format::{Environment, Scenario};
 use kernel::protocol_spec::FaultModel;
+use kernel::time::SimDuration;
 use run::Run;
 
 use crate::failure::Failure;
@@ -36,6 +37,12 @@ pub(super) struct Constraints {
     /// The property, if the failure is an obligation that was never met. A correct protocol can
     /// miss the same deadline, so a candidate must stall as well.
     stalled_property: Option<String>,
+    /// The scenario's `chaos.after`, and the number of its own faults that can start earlier. A
+    /// further early fault could reach a defect of the startup instead.
+    after: SimDuration,
+    early_faults: usize,
+    /// Whether enough nodes were available for progress, and the failure is a lack of it.
+    requires_available_nodes: bool,
     /// The original scenario, if it has upgrades.
     upgrade_plan: Option<Scenario>,
 }
@@ -49,8 +56,13 @@ impl Constraints {
         let is_timed = protocol.entry.property(&failure.property).is_some_and(|it| it.is_timed);
         let relies_on_timing =
             is_fault_free_only || is_timed || scenario.timing_assumption().is_some();
+        let after = scenario.chaos.after;
         Constraints {
-            allows_interleaving: !relies_on_timing || scenario.interleaving.is_some(),
+            allows_interleaving: !relies_on_timing && after == SimDuration::ZERO
+                || scenario.interleaving.is_some(),
+            after,
+            early_faults: count_faults_before(scenario, after),
+            requires_available_nodes: failure.is_liveness() && has_available_nodes(scenario, run),
             allows_skipped_steps: !run.interleaving.skipped.is_empty(),
             requests_min: 0,
             policy: Policy::of(scenario),
@@ -82,6 +94,8 @@ impl Constraints {
         (self.allows_too_many_faulty || run.too_many_faulty.is_none())
             && self.nodes_per_faulty * run.faulty_nodes.len() < candidate.nodes as usize
             && (!self.requires_fault_free_run || is_fault_free(run))
+            && count_faults_before(candidate, self.after) <= self.early_faults
+            && (!self.requires_available_nodes || has_available_nodes(candidate, run))
             && run.metrics.counters.requests >= self.requests_min
             && !run.marks.keys().any(is_new_warning)
             && self.stalled_property.as_ref().is_none_or(|it| !is_late(run, it))
@@ -93,6 +107,16 @@ fn is_late(run: &Run, property: &str) -> bool {
     let results = run.assertions.iter().filter(|result| result.subject == property);
     let mut violations = results.filter_map(|result| result.violation.as_ref());
     violations.any(|violation| violation.is_late())
+}
+
+fn count_faults_before(scenario: &Scenario, time: SimDuration) -> usize {
+    scenario.faults.iter().filter(|it| it.earliest_start() < time).count()
+}
+
+/// Returns whether the protocol tolerates the nodes that are faulty or cut off permanently.
+fn has_available_nodes(scenario: &Scenario, run: &Run) -> bool {
+    let tolerance = scenario.fault_assumptions().tolerance;
+    tolerance.is_none_or(|it| run.unavailable_nodes.len() <= it.max_faulty as usize)
 }
 
 fn is_fault_free(run: &Run) -> bool {

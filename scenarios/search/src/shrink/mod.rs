@@ -156,6 +156,12 @@ pub(crate) fn shrink_run(
     show_implicated_settings(&mut current);
     let mut failure = shrinker.failure.clone();
     if Policy::of(scenario).uses_only_timed_faults {
+        if failure.needs.contains(&FaultClass::PowerLoss)
+            && !failure.needs.contains(&FaultClass::Kill)
+        {
+            failure.needs.push(FaultClass::Kill);
+            failure.needs.sort();
+        }
         failure.needs.retain(|class| class.occurs_in(&current));
     }
     // One operation can be a precondition of another.
@@ -250,13 +256,8 @@ impl Shrinker<'_> {
             };
             let mut candidate = current.environment.clone();
             candidate.faults[index].definition.kind = FaultKind::Kill { node };
-            let Some(killed) = self.test(current, candidate) else { continue };
-            *current = killed;
-            // The caller removes the classes that no longer occur.
-            let needs = &mut self.failure.needs;
-            if needs.contains(&FaultClass::PowerLoss) && !needs.contains(&FaultClass::Kill) {
-                needs.push(FaultClass::Kill);
-                needs.sort();
+            if let Some(killed) = self.test(current, candidate) {
+                *current = killed;
             }
         }
     }

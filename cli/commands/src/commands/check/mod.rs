@@ -204,9 +204,17 @@ impl ScenarioCheck<'_> {
         };
         result.search.name = self.planned_run.scenario.name.clone();
         let plan = || run::interruptible(interrupt::is_requested, || self.plan());
-        let plan = (!interrupt::is_requested()).then(plan);
+        let has_started = !interrupt::is_requested();
+        let plan = has_started.then(plan);
         match plan.filter(|_| !interrupt::is_requested()) {
-            None => result.search.gap = Some(Gap::Interrupted),
+            None => {
+                result.search.gap = Some(Gap::Interrupted);
+                if has_started {
+                    out.print(
+                        result.render(out, Detail { has_named_files: true, is_verbose: false }),
+                    );
+                }
+            }
             Some(Ok(plan)) => self.search(out, plan, budget, &mut result),
             Some(Err(error)) => {
                 result.error = Some(error.message.clone());
