@@ -15,6 +15,7 @@ use frontend::exit::Exit;
 use frontend::shell::program_name;
 use kernel::property::{PropertyKind, Quiescence};
 use kernel::protocol_spec::Template;
+use kernel::time::SimDuration;
 use registry::{LibraryFile, LinkGuarantee, Registry, RegistryEntry};
 use run::storage::{OutputPath, Unfinished};
 use run::{AssertionResult, AssertionStatus, Run, RunOptions, Verdict, evaluate};
@@ -380,7 +381,15 @@ impl ScenarioSkeleton<'_> {
         }
         text.push_str(&format!("    expect: [\n{expect}    ],\n"));
         if self.never_quiescent {
-            text.push_str(&field("stop: (at: \"15s\"),", "the protocol never becomes idle"));
+            // The properties of a failure detector must stay true after their deadlines.
+            let mut end = SimDuration::from_secs(15);
+            if let Ok(deadline) = self.entry.info.template.deadline.parse::<SimDuration>()
+                && self.workload.is_empty()
+            {
+                end = end.max(deadline.saturating_add(SimDuration::from_secs(5)));
+            }
+            let stop = format!("stop: (at: \"{end}\"),");
+            text.push_str(&field(&stop, "the protocol never becomes idle"));
         }
         text.push_str(")\n");
         text
