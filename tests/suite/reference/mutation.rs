@@ -49,6 +49,7 @@ pub fn is_possible(observations: &[RecordedObservation]) -> bool {
             Requested(node, _) | Indicated(node, _) | AlternativeRequest(node) => {
                 !down.contains_key(&node)
             }
+            EncodedObservation::Inventing(node) => byzantine.contains(&node),
             Byzantine(node) => !down.contains_key(&node) && byzantine.insert(node),
             Omitted(node) => !down.contains_key(&node) && omitting.insert(node),
             Absent(node) => {

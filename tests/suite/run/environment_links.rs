@@ -171,6 +171,29 @@ fn a_permanent_cut_keeps_no_system_active(cases: u64) {
 
 in_both_tiers!(a_permanent_cut_keeps_no_system_active, 40, 2_000);
 
+#[test]
+fn a_trigger_on_acks_does_not_wait_for_a_stalled_link() {
+    let run = simulate(&format!(
+        r#"nodes: 3, protocol: BestEffortMulticast, workload: [(at: 1ms, {MULTICAST})],
+        faults: [Omission(2, send: 1), Crash(1, when: AfterRecv("Ack", 3))]"#
+    ));
+    assert!(run.metrics.events < 100, "{} events", run.metrics.events);
+}
+
+#[test]
+fn the_retries_of_a_mute_node_are_no_activity() {
+    for (fault, verdict) in
+        [("Omission(1, send: 1)", Verdict::Pass), ("Isolate(1, at: 0s)", Verdict::Fail)]
+    {
+        let run = simulate(&format!(
+            r#"nodes: 3, protocol: Paxos, faults: [{fault}], stop: (at: 20s),
+            workload: [(at: 1ms, node: 1, do: Propose("a"))],
+            expect: ["eventually quiescent within 10s"]"#
+        ));
+        assert_eq!(run.verdict, verdict, "{fault}");
+    }
+}
+
 /// Returns what the protocol has done in a run.
 fn behavior(run: Run) -> impl Debug + PartialEq {
     let counters = run.metrics.counters;

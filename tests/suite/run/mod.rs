@@ -1,5 +1,6 @@
 //! A single run of a scenario: its plan, its report and the explanation of a failure.
 
+mod attacks;
 mod default_end;
 mod defaults;
 mod edits;

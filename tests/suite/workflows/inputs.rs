@@ -249,9 +249,10 @@ impl Input {
         if notes.any(|it| it["kind"] == "outside_model" || it["kind"] == "too_many_faulty") {
             return false;
         }
-        // The Python template has no timers, and keeps its guarantees under faults.
+        // The Python template has no timers, and keeps its guarantees under faults. Without its
+        // sender, it has nothing to check.
         if self.python.is_some() {
-            return true;
+            return edit != Edit::Fault || report["verdict"] == "pass";
         }
         let scenario = parse(builtin_registry(), &self.text);
         let mut asserted = scenario.expect.iter().map(|it| it.kind.subject());

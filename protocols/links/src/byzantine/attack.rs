@@ -23,6 +23,7 @@ use kernel::env::Env;
 use kernel::prelude::*;
 
 use super::behavior::ByzantineBehavior;
+use super::invention::Invention;
 use super::mutation::{flip_bit, replace_string};
 use crate::AnyMessage;
 
@@ -39,11 +40,13 @@ pub(super) struct Attack {
     /// The most recent messages that this process either sent or received from another process. A
     /// message is kept only if a `Replay` behavior applies to it.
     history: VecDeque<Transmit<AnyMessage>>,
+    /// It exists if a behavior flips bits, until the driver knows that requests can be invented.
+    invention: Option<Invention>,
 }
 
 impl Attack {
-    pub(super) const fn new(behaviors: Vec<ByzantineBehavior>) -> Attack {
-        Attack { behaviors, history: VecDeque::new() }
+    pub(super) fn new(behaviors: Vec<ByzantineBehavior>) -> Attack {
+        Attack { invention: Invention::of(&behaviors), behaviors, history: VecDeque::new() }
     }
 
     /// Applies the enabled behaviors to a send. Returns the marks of the behaviors that fired, and
@@ -56,6 +59,9 @@ impl Attack {
         let active = env.host.adversary.active;
         let honest = self.is_replayable(&transmit.msg).then(|| transmit.clone());
         let to = transmit.to;
+        if let Some(invention) = &mut self.invention {
+            invention.record_send(&transmit, env);
+        }
         let mut marks = Vec::new();
         let mut sends = vec![transmit];
         for (index, behavior) in self.behaviors.iter().enumerate() {
@@ -73,7 +79,13 @@ impl Attack {
             if fired {
                 env.host.adversary.fired |= 1 << index;
                 marks.extend(behavior.mark());
+                if let Some(invention) = &mut self.invention {
+                    invention.record_behavior(behavior, &self.behaviors[index + 1..]);
+                }
             }
+        }
+        if self.invention.take_if(|it| it.is_possible()).is_some() {
+            env.host.adversary.starts_inventing = true;
         }
         if let Some(honest) = honest {
             self.record(honest);

@@ -7,6 +7,7 @@
 
 mod attack;
 mod behavior;
+mod invention;
 mod layer;
 mod mutation;
 

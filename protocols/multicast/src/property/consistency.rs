@@ -28,9 +28,8 @@ use crate::port::Deliver;
 /// processes have delivered different payloads from a Byzantine sender.
 ///
 /// The checker counts one multicast per `Multicast` request, even if the sender is Byzantine. A
-/// Byzantine sender may replace the requested payloads. If it starts additional multicasts, their
-/// payloads exceed the limit and are reported as equivocation. The k-th requests of two twins are one
-/// multicast.
+/// Byzantine sender may replace the requested payloads. The k-th requests of two twins are one
+/// multicast. A sender that [invents](Observation::Inventing) multicasts has no limit.
 ///
 /// When a process stops being correct, its earlier deliveries are discarded.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -66,6 +65,7 @@ impl<P: Payload> Property<Port<P>> for Consistency<P> {
             Observation::AlternativeRequest(node) => {
                 self.origins.entry(node).or_default().multicast_count -= 1
             }
+            Observation::Inventing(node) => self.origins.entry(node).or_default().invents = true,
             Observation::Byzantine(node)
             | Observation::Omitted(node)
             | Observation::Crashed(node, _)
@@ -83,7 +83,8 @@ impl<P: Payload> Property<Port<P>> for Consistency<P> {
             {
                 self.deliveries += 1;
                 let record = self.origins.entry(*origin).or_default();
-                if !record.delivered.contains_key(payload)
+                if !record.invents
+                    && !record.delivered.contains_key(payload)
                     && record.delivered.len() >= record.multicast_count.max(1)
                 {
                     return Err(record.violation(moment, node, *origin, payload));
@@ -115,13 +116,14 @@ impl<P: Payload> Property<Port<P>> for Consistency<P> {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct OriginRecord<P> {
     multicast_count: usize,
+    invents: bool,
     /// The processes that delivered each payload, stored as one bit per process.
     delivered: BTreeMap<P, DeliveryCounts>,
 }
 
 impl<P> Default for OriginRecord<P> {
     fn default() -> Self {
-        OriginRecord { multicast_count: 0, delivered: BTreeMap::new() }
+        OriginRecord { multicast_count: 0, invents: false, delivered: BTreeMap::new() }
     }
 }
 

@@ -20,7 +20,8 @@ use crate::port::Deliver;
 /// Deliveries by Byzantine processes are ignored. A Byzantine sender may replace the payload of
 /// each requested multicast, and may use the same payload twice. A repeated payload from such a
 /// sender is therefore a duplicate only if the receiver has delivered more messages from that
-/// sender, in total, than the sender was requested to multicast.
+/// sender, in total, than the sender was requested to multicast. A sender that
+/// [invents](Observation::Inventing) multicasts has no such limit.
 ///
 /// At the instant of its recovery, a process may repeat each of its earlier deliveries once.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -30,11 +31,17 @@ pub(super) struct NoDuplication<P> {
     /// The Byzantine senders with a payload that some process delivered more often than it was
     /// requested.
     repeating_senders: BTreeSet<NodeId>,
+    inventing_senders: BTreeSet<NodeId>,
 }
 
 impl<P: Payload> NoDuplication<P> {
     pub(super) const fn new(table: MessageTable<P>) -> Self {
-        NoDuplication { table, deliveries: 0, repeating_senders: BTreeSet::new() }
+        NoDuplication {
+            table,
+            deliveries: 0,
+            repeating_senders: BTreeSet::new(),
+            inventing_senders: BTreeSet::new(),
+        }
     }
 
     /// Returns a payload from the Byzantine `sender` that `node` has delivered too often. Returns
@@ -59,6 +66,9 @@ impl<P: Payload> Property<Port<P>> for NoDuplication<P> {
         moment: Moment,
         observation: &Observation<'_, Port<P>>,
     ) -> Result<(), Violation> {
+        if let Observation::Inventing(node) = observation {
+            self.inventing_senders.insert(*node);
+        }
         let delivery = self.table.observe(moment, observation);
         let (Some((record, times)), Observation::Indicated(node, Deliver { origin, payload })) =
             (delivery, observation)
@@ -66,6 +76,9 @@ impl<P: Payload> Property<Port<P>> for NoDuplication<P> {
             return Ok(());
         };
         self.deliveries += 1;
+        if self.inventing_senders.contains(origin) {
+            return Ok(());
+        }
         let mut payload = payload;
         let mut times = times;
         let mut limit = record.max_deliveries();

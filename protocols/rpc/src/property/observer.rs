@@ -117,6 +117,7 @@ impl Observer {
             | Observation::Recovered(_)
             | Observation::WindowStart(_)
             | Observation::AlternativeRequest(_)
+            | Observation::Inventing(_)
             | Observation::Healed => return None,
         })
     }

@@ -46,6 +46,9 @@ pub struct Adversary {
     pub fired: u64,
     /// Whether the handler's request went to the node's second twin, set by the Byzantine layer.
     pub is_alternative_request: bool,
+    /// Whether the handler has made the node [inventing](crate::property::Observation::Inventing),
+    /// set by the Byzantine layer.
+    pub starts_inventing: bool,
     /// The key for the adversary's random choices. If it is `None`, the adversary draws from
     /// [`Env::choices`](crate::env::Env::choices), like the honest code.
     pub key: Option<DrawKey>,

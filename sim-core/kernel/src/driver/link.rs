@@ -104,6 +104,9 @@ pub trait LinkState {
     /// Returns whether a retransmission can emit this mark, at any node. `arrives` is whether the
     /// retransmission reaches its destination.
     fn marks_retransmissions_with(&self, mark: &str, arrives: bool) -> bool;
+
+    /// Returns whether some node can receive a frame of this kind while the link is stalled.
+    fn is_received_while_stalled(&self, kind: &str) -> bool;
 }
 
 /// The outgoing messages that the links of a node hold.

@@ -23,6 +23,7 @@ impl<'a, P: Port> Observation<'a, P> {
             Observation::Recovered(node) => Observation::Recovered(node),
             Observation::Byzantine(node) => Observation::Byzantine(node),
             Observation::AlternativeRequest(node) => Observation::AlternativeRequest(node),
+            Observation::Inventing(node) => Observation::Inventing(node),
             Observation::Omitted(node) => Observation::Omitted(node),
             Observation::Disrupted(until, fault) => Observation::Disrupted(until, fault),
             Observation::Healed => Observation::Healed,

@@ -73,6 +73,7 @@ impl FailurePattern {
             | Observation::Disrupted(..)
             | Observation::WindowStart(_)
             | Observation::AlternativeRequest(_)
+            | Observation::Inventing(_)
             | Observation::Healed => {
                 return false;
             }

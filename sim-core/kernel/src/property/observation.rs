@@ -26,6 +26,9 @@ pub enum Observation<'a, P: Port> {
     /// The latest request to a Byzantine node went to its second twin. It is an alternative to the
     /// previous request, which went to the first, and not a further one.
     AlternativeRequest(NodeId),
+    /// A Byzantine node has both flipped bits and repeated messages. One message can then arrive
+    /// under two IDs, so the node may have started more operations than were requested.
+    Inventing(NodeId),
     /// For the first time, the node failed to send or receive a message because of an omission
     /// fault (Cachin, Guerraoui and Rodrigues, §2.2.3). The node is no longer correct. It still
     /// follows its algorithm, so properties about all processes continue to apply to it.
@@ -61,6 +64,7 @@ impl<P: Port> Observation<'_, P> {
             | Observation::Recovered(node)
             | Observation::Byzantine(node)
             | Observation::AlternativeRequest(node)
+            | Observation::Inventing(node)
             | Observation::Omitted(node) => Some(node),
             Observation::Disrupted(..) | Observation::Healed | Observation::WindowStart(_) => None,
         }

@@ -46,6 +46,18 @@ impl AnyEngine<'_> {
             && self.are_all_links_stalled()
     }
 
+    /// Returns whether all remaining work is futile, or belongs to faulty nodes that no other node
+    /// will ever hear again.
+    #[cold]
+    pub(super) fn is_silent_except_for_mute_nodes(&self) -> bool {
+        let is_silent = |node| !self.timers.has_protocol_timer(node) && self.is_stalled(node);
+        self.net.has_only_futile_copies()
+            && self.processes.pending_inputs() == 0
+            && !self.processes.has_unfinished_writes()
+            && self.timers.armed_nodes().any(|node| self.faults.never_sends(node))
+            && self.timers.armed_nodes().all(|it| self.faults.never_sends(it) || is_silent(it))
+    }
+
     /// Calls `dispatch` for an event. If that event is futile, so is everything that it causes.
     #[inline(always)]
     pub(super) fn tracking_futility(

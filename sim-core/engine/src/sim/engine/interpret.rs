@@ -351,5 +351,8 @@ impl AnyEngine<'_> {
         if fired.is_alternative_request {
             self.observe(self.event_log.last_event(), ErasedObservation::AlternativeRequest(node));
         }
+        if fired.starts_inventing {
+            self.observe(self.event_log.last_event(), ErasedObservation::Inventing(node));
+        }
     }
 }

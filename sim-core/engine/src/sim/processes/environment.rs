@@ -17,6 +17,8 @@ pub(crate) struct FiredFaults {
     pub(crate) byzantine: Vec<FaultNumber>,
     /// Whether the second of two twins handled the request.
     pub(crate) is_alternative_request: bool,
+    /// Whether the node has become able to invent requests.
+    pub(crate) starts_inventing: bool,
 }
 
 impl Processes {
@@ -40,6 +42,7 @@ impl Processes {
             active: state.active_behaviors,
             fired: 0,
             is_alternative_request: false,
+            starts_inventing: false,
             key,
             choice_count: state.adversary_choices,
             forged_sender: state.forged_senders.last().map(|(sender, _)| *sender),
@@ -83,7 +86,8 @@ impl Processes {
             .filter(|(bit, _)| adversary.fired >> bit & 1 == 1)
             .map(|(_, fault)| *fault)
             .collect();
-        FiredFaults { timing, byzantine, is_alternative_request: adversary.is_alternative_request }
+        let Adversary { is_alternative_request, starts_inventing, .. } = adversary;
+        FiredFaults { timing, byzantine, is_alternative_request, starts_inventing }
     }
 
     /// Returns the fault of the first Byzantine behavior in a nonempty bitmask.
