@@ -52,6 +52,7 @@ use std::any::{Any, TypeId};
 use std::borrow::Cow;
 use std::rc::Rc;
 
+use super::canonical::StableHasher;
 use super::id::NodeId;
 use super::property::{PropertyInfo, PropertyKind};
 use super::protocol::Protocol;
@@ -88,6 +89,8 @@ pub struct Invariant {
     pub info: PropertyInfo,
     layer: TypeId,
     predicate: Predicate,
+    /// Hashes the part of a layer that the predicate reads, if it is declared.
+    inputs: Option<Rc<InputHasher>>,
 }
 
 /// The result of checking an invariant. The error is a short description of the violation.
@@ -95,7 +98,9 @@ pub type InvariantResult = Result<(), String>;
 
 type GlobalPredicate = dyn Fn(&[NodeLayer<'_>]) -> InvariantResult;
 type BinaryPredicate = dyn Fn(&dyn Any, &dyn Any) -> InvariantResult;
-type Projection = dyn Fn(&dyn Any) -> Option<Box<dyn Any>>;
+/// Stores a value in the slot, and reuses its allocation.
+type Projection = dyn Fn(&dyn Any, &mut Box<dyn Any>);
+type InputHasher = dyn Fn(&LayerRef<'_>, &mut StableHasher);
 
 /// The type-erased predicate of an invariant.
 #[derive(Clone)]
@@ -148,6 +153,13 @@ impl<'a> LayerRef<'a> {
     /// Creates a reference to the layer `P`.
     pub fn of<P: Protocol>(state: &'a P, disk: &'a P::Disk) -> LayerRef<'a> {
         LayerRef { type_id: TypeId::of::<P>(), state, described: state, disk }
+    }
+
+    /// Returns the type of the layer.
+    #[must_use]
+    #[doc(hidden)] // For the engine.
+    pub const fn layer_type(&self) -> TypeId {
+        self.type_id
     }
 
     /// Returns the layer's state, without its stable storage.
@@ -238,9 +250,36 @@ impl Invariant {
         project: impl Fn(&P) -> V + 'static,
         rule: impl Fn(&V, &P) -> InvariantResult + 'static,
     ) -> Invariant {
-        let project =
-            move |state: &dyn Any| Some(Box::new(project(state.downcast_ref()?)) as Box<dyn Any>);
+        let project = move |state: &dyn Any, slot: &mut Box<dyn Any>| {
+            let Some(value) = state.downcast_ref().map(&project) else { return };
+            match slot.downcast_mut() {
+                Some(previous) => *previous = value,
+                None => *slot = Box::new(value),
+            }
+        };
         Invariant::new::<P>(name, description, Predicate::Step(Rc::new(project), erase_type(rule)))
+    }
+
+    /// Declares the inputs of a global or pairwise invariant. It is then evaluated only after an event
+    /// that changes the numbers that `inputs` returns for the event's node. They must cover every
+    /// field that the rule reads. A debug build panics if a skipped evaluation would have failed.
+    ///
+    /// # Panics
+    /// Panics if the invariant is about another layer than `P`.
+    #[must_use]
+    pub fn reading<P: Protocol, const N: usize>(
+        mut self,
+        inputs: impl Fn(&P, &P::Disk) -> [u64; N] + 'static,
+    ) -> Invariant {
+        assert!(self.layer == TypeId::of::<P>(), "`{}` is about another layer", self.info.name);
+        self.inputs = Some(Rc::new(move |layer, hasher| {
+            if let (Some(state), Some(disk)) =
+                (layer.state.downcast_ref(), layer.disk.downcast_ref())
+            {
+                inputs(state, disk).into_iter().for_each(|it| hasher.write_word(it));
+            }
+        }));
+        self
     }
 
     fn new<P: Protocol>(
@@ -252,43 +291,74 @@ impl Invariant {
             info: PropertyInfo::new(name, PropertyKind::Safety, description),
             layer: TypeId::of::<P>(),
             predicate,
+            inputs: None,
         }
     }
 
     /// Returns whether this is a step invariant.
+    #[inline]
     #[doc(hidden)] // For the engine.
     pub const fn is_step(&self) -> bool {
         matches!(self.predicate, Predicate::Step(..))
     }
 
-    /// Returns the values that a step invariant needs from the layers of a node before an event.
+    /// Stores the values that a step invariant needs from the layers of a node before an event.
+    #[inline]
     #[doc(hidden)] // For the engine.
-    pub fn project(&self, layers: &[NodeLayer<'_>]) -> Vec<Box<dyn Any>> {
-        match &self.predicate {
-            Predicate::Step(project, _) => {
-                layers.iter().filter_map(|it| project(it.layer.state)).collect()
+    pub fn project(&self, layers: &[NodeLayer<'_>], values: &mut Vec<Box<dyn Any>>) {
+        let Predicate::Step(project, _) = &self.predicate else { return };
+        let mut count = 0;
+        for entry in layers.iter().filter(|it| self.applies_to(it.layer)) {
+            if count == values.len() {
+                values.push(Box::new(()));
             }
-            _ => Vec::new(),
+            project(entry.layer.state, &mut values[count]);
+            count += 1;
         }
+        values.truncate(count);
     }
 
-    /// Checks the invariant after an event on `node`. Global and pairwise invariants are checked
-    /// against `all_layers`. A step invariant compares `before`, which comes from
-    /// [`Invariant::project`], with `after`, the layers of `node`.
-    ///
-    /// If a node runs the layer more than once, each instance is checked separately. Returns `None`
-    /// if this is a step invariant and there is no previous state to compare.
+    /// Returns the hash of the [inputs](Invariant::reading) in the layers of a node.
+    #[inline]
     #[doc(hidden)] // For the engine.
-    pub fn check(
+    pub fn hash_inputs(&self, layers: &[NodeLayer<'_>]) -> Option<u64> {
+        let inputs = self.inputs.as_ref()?;
+        let mut hasher = StableHasher::default();
+        for entry in layers.iter().filter(|it| self.applies_to(it.layer)) {
+            hasher.write_word(entry.is_up.into());
+            inputs(&entry.layer, &mut hasher);
+        }
+        Some(hasher.finish())
+    }
+
+    /// Checks a step invariant. `before` comes from [`Invariant::project`], and `after` has the layers
+    /// of the same node after its event. Returns `None` if there is no previous state to compare.
+    #[inline]
+    #[doc(hidden)] // For the engine.
+    pub fn check_step(
         &self,
-        all_layers: &[NodeLayer<'_>],
-        (node, before, after): (NodeId, &[Box<dyn Any>], &[NodeLayer<'_>]),
+        before: &[Box<dyn Any>],
+        after: &[NodeLayer<'_>],
     ) -> Option<InvariantResult> {
+        let (Predicate::Step(_, rule), [_, ..]) = (&self.predicate, before) else { return None };
+        let after = after.iter().filter(|it| self.applies_to(it.layer));
+        for (value, entry) in before.iter().zip(after) {
+            if let Err(message) = rule(&**value, entry.layer.state) {
+                return Some(Err(format!("{}: {message}", entry.node.named())));
+            }
+        }
+        Some(Ok(()))
+    }
+
+    /// Checks a global or pairwise invariant after an event on `node`. If a node runs the layer more
+    /// than once, each instance is checked separately.
+    #[doc(hidden)] // For the engine.
+    pub fn check_state(&self, all_layers: &[NodeLayer<'_>], node: NodeId) -> InvariantResult {
         match &self.predicate {
             Predicate::Global(rule) => {
                 let mut remaining = self.matching_layers(all_layers);
                 if remaining.is_sorted_by(|left, next| left.node < next.node) {
-                    return Some(rule(&remaining));
+                    return rule(&remaining);
                 }
                 loop {
                     // Check the first instance on each node, then the second, and so on.
@@ -302,7 +372,7 @@ impl Invariant {
                     }
                     let outcome = rule(&first);
                     if outcome.is_err() || others.is_empty() {
-                        return Some(outcome);
+                        return outcome;
                     }
                     remaining = Cow::Owned(others);
                 }
@@ -316,29 +386,23 @@ impl Invariant {
                     earlier.take_while(|it| it.node == layers[index].node).count()
                 };
                 let changed = (0..layers.len()).filter(|index| layers[*index].node == node);
+                let has_repeats = !layers.is_sorted_by(|left, next| left.node < next.node);
                 for (left, right) in
                     changed.flat_map(|left| (0..layers.len()).map(move |it| (left, it)))
                 {
                     let a = &layers[left.min(right)];
                     let b = &layers[left.max(right)];
-                    if a.node == b.node || !a.is_up || !b.is_up || instance(left) != instance(right)
-                    {
+                    let is_other_instance = has_repeats && instance(left) != instance(right);
+                    if a.node == b.node || !a.is_up || !b.is_up || is_other_instance {
                         continue;
                     }
                     if let Err(message) = rule(a.layer.state, b.layer.state) {
-                        return Some(Err(format!("{} and {}: {message}", a.node, b.node)));
+                        return Err(format!("{} and {}: {message}", a.node, b.node));
                     }
                 }
-                Some(Ok(()))
+                Ok(())
             }
-            Predicate::Step(..) if before.is_empty() => None,
-            Predicate::Step(_, rule) => {
-                let after = self.matching_layers(after);
-                let pairs = before.iter().zip(after.iter());
-                let mut outcome = pairs.map(|(a, b)| rule(&**a, b.layer.state));
-                let result = outcome.find(Result::is_err).unwrap_or(Ok(()));
-                Some(result.map_err(|message| format!("{}: {message}", node.named())))
-            }
+            Predicate::Step(..) => Ok(()),
         }
     }
 
@@ -352,10 +416,15 @@ impl Invariant {
         }
     }
 
+    /// Returns the type of the layers that this invariant applies to.
+    #[doc(hidden)] // For the engine.
+    pub const fn layer(&self) -> TypeId {
+        self.layer
+    }
+
     /// Returns whether this invariant applies to `layer`.
     #[inline]
-    #[doc(hidden)] // For the engine.
-    pub fn applies_to(&self, layer: LayerRef<'_>) -> bool {
+    fn applies_to(&self, layer: LayerRef<'_>) -> bool {
         layer.type_id == self.layer
     }
 }

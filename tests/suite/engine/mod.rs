@@ -4,6 +4,7 @@ mod bandwidth;
 mod conformance;
 mod draws;
 mod event_loop;
+mod invariants;
 pub mod live;
 mod network_model;
 mod playback;

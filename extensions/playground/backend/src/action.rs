@@ -151,6 +151,10 @@ impl TraceSink for SendCounter {
         values.clone_into(&mut self.values);
     }
 
+    fn counts_sends(&self) -> bool {
+        true
+    }
+
     fn count_send(&mut self, send: CountedSend) {
         let sends = self.sends.entry(send.node).or_default();
         *sends += 1;

@@ -19,7 +19,8 @@ pub(super) fn invariants<C: Payload, Q: AtLeast<FairLoss>>() -> Vec<Invariant> {
             "election_safety",
             "At most one leader is elected in each term.",
             election_safety,
-        ),
+        )
+        .reading(|it: &Raft<C, Q>, _| [it.current_term(), it.is_leader().into()]),
         Invariant::step::<Raft<C, Q>, _>(
             "leader_append_only",
             "A leader never overwrites or deletes entries in its log.",
@@ -31,22 +32,31 @@ pub(super) fn invariants<C: Payload, Q: AtLeast<FairLoss>>() -> Vec<Invariant> {
             "If two logs contain an entry with the same index and term, they are identical up to \
              that index.",
             |a, b| log_matching(&a.persistent.log, &b.persistent.log),
-        ),
+        )
+        .reading(|it: &Raft<C, Q>, _| [it.persistent.log.summary()]),
         Invariant::pairwise::<Raft<C, Q>>(
             "leader_completeness",
             "A committed entry is present in the log of every leader of a later term.",
             leader_completeness,
-        ),
+        )
+        .reading(|it: &Raft<C, Q>, _| {
+            [it.current_term(), it.is_leader().into(), it.commit_index, it.persistent.log.summary()]
+        }),
         Invariant::pairwise::<Raft<C, Q>>(
             "state_machine_safety",
             "No two servers commit different entries at the same index.",
             state_machine_safety,
-        ),
+        )
+        .reading(|it: &Raft<C, Q>, _| [it.commit_index, it.persistent.log.summary()]),
         Invariant::global::<Raft<C, Q>>(
             "committed_by_majority",
             "Every committed entry is persisted on a majority of servers.",
             committed_by_majority,
-        ),
+        )
+        .reading(|it: &Raft<C, Q>, disk| {
+            let log = it.persistent.log.summary();
+            [it.current_term(), it.is_leader().into(), it.commit_index, log, disk.log.summary()]
+        }),
         Invariant::step::<Raft<C, Q>, _>(
             "commit_index_monotonic",
             "A server's commit index never decreases.",

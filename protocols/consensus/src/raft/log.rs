@@ -4,7 +4,7 @@
 use alloc::vec::Vec;
 use core::fmt;
 
-use kernel::canonical::digest;
+use kernel::canonical::{StableHasher, digest};
 use kernel::prelude::*;
 use macros::payload;
 use serde::{Deserialize, Serialize};
@@ -153,6 +153,17 @@ impl<C> RaftLog<C> {
                 count => self.checksums.get(count - 1).copied(),
             };
         Some(up_to(last)?.wrapping_sub(up_to(after)?))
+    }
+
+    /// Returns a hash of the log, in constant time. The position of a snapshot stands for its contents.
+    #[inline]
+    pub(super) fn summary(&self) -> u64 {
+        let LogPosition { term, index } = self.last_included();
+        let mut hasher = StableHasher::resume(self.checksums.last().copied().unwrap_or(0));
+        hasher.write_word(term);
+        hasher.write_word(index);
+        hasher.write_word(self.snapshot.members.len() as u64);
+        hasher.finish()
     }
 
     /// Returns the members of the latest configuration, whether or not it is committed (thesis

@@ -13,7 +13,7 @@ use kernel::prelude::*;
 use super::behavior::ByzantineBehavior;
 use crate::AnyMessage;
 
-/// What an attack that flips bits has done so far.
+/// The history of an attack that flips bits.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Invention {
     has_flipped: bool,

@@ -74,6 +74,10 @@ impl TraceSink for Baseline {
         values.clone_into(&mut self.values);
     }
 
+    fn counts_sends(&self) -> bool {
+        true
+    }
+
     fn count_send(&mut self, send: CountedSend) {
         self.nodes.entry(send.node).or_default().count_send(send);
     }

@@ -84,6 +84,10 @@ impl LinkMessage {
     }
 }
 
+/// One word in each cache line that an input will need. Reading them early overlaps the cache
+/// misses of a large cluster.
+pub type NeededWords<'a> = [&'a u64; 2];
+
 /// The link at the bottom of a node. The engine inspects it to recognize futile retransmissions.
 pub trait LinkState {
     /// Returns whether the link's timer serves only to retransmit, without a limit, to peers that

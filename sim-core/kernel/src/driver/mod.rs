@@ -8,5 +8,5 @@ mod state;
 
 pub use adversary::{Adversary, Twin};
 pub use host::{FileCorruption, HostEnv, Kills, ReadCounts};
-pub use link::{LinkEvent, LinkLog, LinkMessage, LinkReports, LinkState, SendQueues};
+pub use link::{LinkEvent, LinkLog, LinkMessage, LinkReports, LinkState, NeededWords, SendQueues};
 pub use state::StatePart;

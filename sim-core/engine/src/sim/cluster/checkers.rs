@@ -3,12 +3,10 @@
 //! This code is compiled once per port, so it uses loops where iterator adapters would generate
 //! many more functions.
 
-use std::any::Any;
 use std::hash::Hasher;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use kernel::id::NodeId;
 use kernel::invariant::{Invariant, NodeLayer};
 use kernel::port::Port;
 use kernel::property::Delayer;
@@ -17,6 +15,7 @@ use kernel::property::{
 };
 use kernel::time::{SimDuration, SimTime};
 
+use super::monitor::{Inspection, Monitor};
 use crate::sim::outcome::PropertyVerdict;
 
 /// The checkers and the metric collectors of a run, in the order in which they were added.
@@ -83,6 +82,8 @@ pub(in crate::sim) struct TypedCheckers<P: Port> {
     entries: Vec<CheckerEntry<P>>,
     /// Index of the first entry that collects metrics instead of checking a property.
     first_metric_index: usize,
+    /// The indexes of the entries with invariants.
+    monitors: Vec<usize>,
     /// Copies of the property checkers, saved by an exploration.
     saved: Vec<Vec<Box<dyn Property<P>>>>,
     activity: Activity,
@@ -105,16 +106,16 @@ struct CheckerEntry<P: Port> {
     check: Check<P>,
     /// Whether the property has a time limit.
     has_limit: bool,
-    /// The values that a step invariant extracted before the current event.
-    before: Vec<Box<dyn Any>>,
     violation: Option<(Moment, Violation)>,
 }
 
 enum Check<P: Port> {
     /// A property of the port, and a copy of its initial state for resets.
-    Property { property: Box<dyn Property<P>>, initial: Box<dyn Property<P>> },
-    /// A state invariant, and the number of times that it was evaluated.
-    Invariant { invariant: Invariant, evaluations: u64 },
+    Property {
+        property: Box<dyn Property<P>>,
+        initial: Box<dyn Property<P>>,
+    },
+    Invariant(Monitor),
 }
 
 impl<P: Port> Clone for Check<P> {
@@ -123,8 +124,8 @@ impl<P: Port> Clone for Check<P> {
             Check::Property { property, initial } => {
                 Check::Property { property: property.fork(), initial: initial.fork() }
             }
-            Check::Invariant { invariant, evaluations } => {
-                Check::Invariant { invariant: invariant.clone(), evaluations: *evaluations }
+            Check::Invariant(monitor) => {
+                Check::Invariant(Monitor::new(monitor.invariant.clone(), monitor.states))
             }
         }
     }
@@ -135,6 +136,7 @@ impl<P: Port> TypedCheckers<P> {
         TypedCheckers {
             entries: Vec::new(),
             first_metric_index: usize::MAX,
+            monitors: Vec::new(),
             saved: Vec::new(),
             activity: Activity(None),
         }
@@ -150,13 +152,9 @@ impl<P: Port> TypedCheckers<P> {
         self.add(Check::Property { property, initial }, within > SimDuration::ZERO);
     }
 
-    /// Checks the invariant `name`. Returns `false` if `known` has no such invariant.
-    pub fn watch_invariant(&mut self, known: Vec<Invariant>, name: &str) -> bool {
-        let Some(invariant) = known.into_iter().find(|it| it.info.name == name) else {
-            return false;
-        };
-        self.add(Check::Invariant { invariant, evaluations: 0 }, false);
-        true
+    pub(super) fn watch_invariant(&mut self, invariant: Invariant) {
+        self.monitors.push(self.entries.len());
+        self.add(Check::Invariant(Monitor::new(invariant, 0)), false);
     }
 
     /// Marks the most recently added property as a metric collector, which can be read during the
@@ -166,7 +164,7 @@ impl<P: Port> TypedCheckers<P> {
     }
 
     fn add(&mut self, check: Check<P>, has_limit: bool) {
-        self.entries.push(CheckerEntry { check, has_limit, before: Vec::new(), violation: None });
+        self.entries.push(CheckerEntry { check, has_limit, violation: None });
     }
 
     fn fork(&self) -> Self {
@@ -175,13 +173,13 @@ impl<P: Port> TypedCheckers<P> {
             entries.push(CheckerEntry {
                 check: entry.check.clone(),
                 has_limit: entry.has_limit,
-                before: Vec::new(),
                 violation: entry.violation.clone(),
             });
         }
         TypedCheckers {
             entries,
             first_metric_index: self.first_metric_index,
+            monitors: self.monitors.clone(),
             saved: Vec::new(),
             activity: Activity(None),
         }
@@ -191,7 +189,7 @@ impl<P: Port> TypedCheckers<P> {
         for entry in &mut self.entries {
             match &mut entry.check {
                 Check::Property { property, initial } => *property = initial.fork(),
-                Check::Invariant { evaluations, .. } => *evaluations = 0,
+                Check::Invariant(monitor) => monitor.states = 0,
             }
             entry.violation = None;
         }
@@ -219,9 +217,9 @@ impl<P: Port> TypedCheckers<P> {
     }
 
     /// Returns whether any invariant that matches `filter` has not been violated yet.
-    pub(super) fn has_unviolated_invariant(&self, filter: fn(&Invariant) -> bool) -> bool {
+    fn has_unviolated_invariant(&self, filter: fn(&Invariant) -> bool) -> bool {
         self.entries.iter().any(|entry| match &entry.check {
-            Check::Invariant { invariant, .. } => entry.violation.is_none() && filter(invariant),
+            Check::Invariant(monitor) => entry.violation.is_none() && filter(&monitor.invariant),
             Check::Property { .. } => false,
         })
     }
@@ -229,43 +227,32 @@ impl<P: Port> TypedCheckers<P> {
     /// Saves the values that the step invariants need from the layers of a node that is about to
     /// handle an event.
     pub(super) fn begin_step(&mut self, layers: &[NodeLayer<'_>]) {
-        for entry in &mut self.entries {
-            if let (Check::Invariant { invariant, .. }, None) = (&entry.check, &entry.violation) {
-                entry.before = invariant.project(layers);
+        for index in &self.monitors {
+            let entry = &mut self.entries[*index];
+            if let (Check::Invariant(monitor), None) = (&mut entry.check, &entry.violation) {
+                monitor.begin_step(layers);
             }
         }
     }
 
-    /// Checks the invariants after an event at `node`. `all_layers` holds the layers of all nodes.
-    /// `after` holds the layers of `node` if it has just handled an event, and is empty otherwise.
-    pub(super) fn check_invariants(
-        &mut self,
-        moment: Moment,
-        node: NodeId,
-        [mut all_layers, mut after]: [Vec<NodeLayer<'_>>; 2],
-    ) {
-        // Usually all invariants apply to the same layer. Filtering the layers once here avoids a
-        // search for each invariant.
-        let is_checked = |item: &NodeLayer<'_>| {
-            self.entries.iter().any(|entry| match &entry.check {
-                Check::Invariant { invariant, .. } => invariant.applies_to(item.layer),
-                Check::Property { .. } => false,
-            })
-        };
-        for layers in [&mut all_layers, &mut after] {
-            layers.retain(is_checked);
+    /// See [`Monitor::forget_inputs`].
+    pub(super) fn forget_inputs(&mut self) {
+        for index in &self.monitors {
+            if let Check::Invariant(monitor) = &mut self.entries[*index].check {
+                monitor.forget_inputs();
+            }
         }
-        for (index, entry) in self.entries.iter_mut().enumerate() {
+    }
+
+    pub(super) fn check_invariants(&mut self, moment: Moment, inspection: &Inspection<'_, '_>) {
+        for index in &self.monitors {
             self.activity.set(index + 1);
-            let before = if after.is_empty() { &[][..] } else { &entry.before };
-            if let (Check::Invariant { invariant, evaluations }, None) =
-                (&mut entry.check, &entry.violation)
-                && let Some(result) = invariant.check(&all_layers, (node, before, &after))
+            let entry = &mut self.entries[*index];
+            if let (Check::Invariant(monitor), None) = (&mut entry.check, &entry.violation)
+                && let Err(message) = monitor.check(inspection)
             {
-                *evaluations += 1;
-                if let Err(message) = result {
-                    entry.violation = Some((moment, Violation::new(moment, &[node], message)));
-                }
+                let violation = Violation::new(moment, &[inspection.node], message);
+                entry.violation = Some((moment, violation));
             }
         }
         self.activity.set(0);
@@ -277,7 +264,7 @@ impl<P: Port> TypedCheckers<P> {
         let is_match = |entry: &CheckerEntry<P>| {
             matches!(
                 &entry.check,
-                Check::Invariant { invariant, .. } if is_violated(invariant)
+                Check::Invariant(monitor) if is_violated(&monitor.invariant)
             )
         };
         self.entries.iter().position(is_match).map(checker_id)
@@ -295,8 +282,8 @@ impl<P: Port> CheckerEntry<P> {
             (None, Check::Property { property, .. }) => {
                 PropertyVerdict::from_property(&mut **property, end)
             }
-            (None, Check::Invariant { evaluations, .. }) => {
-                PropertyVerdict::at_end(CheckResult::held(*evaluations, "state"))
+            (None, Check::Invariant(monitor)) => {
+                PropertyVerdict::at_end(CheckResult::held(monitor.states, "state"))
             }
         };
         PropertyVerdict { is_open: self.has_limit && awaits_deadline(&verdict), ..verdict }
@@ -440,7 +427,7 @@ impl<P: Port> Checkers for TypedCheckers<P> {
                     *property = copies.next().expect("each property should have a copy").fork()
                 }
                 // The explorer evaluates invariants on saved processes.
-                Check::Invariant { evaluations, .. } => *evaluations = 1,
+                Check::Invariant(monitor) => monitor.states = 1,
             }
         }
     }

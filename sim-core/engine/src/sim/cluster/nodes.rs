@@ -1,5 +1,6 @@
 //! The programs and the disks of the nodes.
 
+use std::any::TypeId;
 use std::fmt::Write;
 use std::hash::{Hash, Hasher};
 use std::rc::Rc;
@@ -154,10 +155,13 @@ impl<P: Protocol> Process<P> {
     pub(super) fn collect_layers<'a>(
         &'a self,
         (node, is_up): (NodeId, bool),
+        types: &[TypeId],
         layers: &mut Vec<NodeLayer<'a>>,
     ) {
         self.program.visit_layers(&self.disk, &mut |layer| {
-            layers.push(NodeLayer { node, is_up, layer });
+            if types.contains(&layer.layer_type()) {
+                layers.push(NodeLayer { node, is_up, layer });
+            }
         });
     }
 }
@@ -169,6 +173,8 @@ impl<'p, P: Node> TypedNodes<'p, P> {
 
     /// Builds the nodes. Stops early if their estimated size exceeds `memory` bytes.
     pub(super) fn build_all(&mut self, nodes: u32, memory: u64) {
+        // A search builds the same nodes for each run.
+        let is_known_to_fit = self.processes.len() == nodes as usize;
         self.processes.clear();
         self.processes.reserve_exact(nodes as usize);
         let mut estimator = SizeEstimator::default();
@@ -179,7 +185,8 @@ impl<'p, P: Node> TypedNodes<'p, P> {
                 choices: 0,
                 sends: 0,
             });
-            let is_sampled = estimator.sample(index, || self.state_bytes(NodeId(id)));
+            let is_sampled =
+                !is_known_to_fit && estimator.sample(index, || self.state_bytes(NodeId(id)));
             if is_sampled && estimator.estimate(index + 1) > memory {
                 return;
             }
@@ -248,7 +255,9 @@ impl<P: Node> Nodes for TypedNodes<'_, P> {
 
     fn layers(&self, node: NodeId) -> Vec<NodeLayer<'_>> {
         let mut layers = Vec::new();
-        self.processes[node.index()].collect_layers((node, true), &mut layers);
+        let Process { program, disk, .. } = &self.processes[node.index()];
+        program
+            .visit_layers(disk, &mut |layer| layers.push(NodeLayer { node, is_up: true, layer }));
         layers
     }
 
