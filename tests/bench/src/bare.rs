@@ -91,6 +91,7 @@ pub fn run<Q: PriorityQueue>(load: Load) -> Sample {
             let build = || (Q::default(), vec![false; nodes as usize]);
             measure(build, |(queue, seen)| eager(queue, seen))
         }
+        Load::Acked { nodes, runs } => crate::acked::bare::run::<Q>(nodes, runs),
         Load::Gossip { nodes } => {
             let build = || (Q::default(), vec![false; nodes as usize]);
             measure(build, |(queue, seen)| gossip(queue, seen))

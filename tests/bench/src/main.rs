@@ -5,6 +5,7 @@
 //! Compare ratios, not absolute values: background load affects all measurements of a round about
 //! equally.
 
+mod acked;
 mod bare;
 mod calls;
 #[cfg(feature = "peers")]
@@ -30,7 +31,7 @@ use report::Results;
 use subject::Subject;
 use workload::{ALL, Load, Workload};
 
-/// Runs six workloads on Stormglass, a bare event loop and other simulators.
+/// Runs seven workloads on Stormglass, a bare event loop and other simulators.
 #[derive(Parser)]
 struct Arguments {
     /// Number of rounds. The tables show medians.

@@ -53,6 +53,7 @@ pub fn run(load: Load, check_properties: bool) -> Sample {
                 finish(&mut sim)
             })
         }
+        Load::Acked { nodes, runs } => crate::acked::stormglass::run(nodes, runs, check_properties),
         Load::Gossip { nodes } => {
             let program = |_| PushGossip::<u32>::new(Fanout::Fixed(3));
             let build = || Sim::new(setup(nodes, ms(1, 10)), program);
@@ -124,9 +125,9 @@ fn with_leader(nodes: u32, commands: u32) -> Setup {
 }
 
 /// Attaches a checker for each property that the protocol's port guarantees.
-fn attach_checkers<P, G>(sim: &mut Sim<'_, P>, nodes: u32)
+pub fn attach_checkers<P, T: Payload, G>(sim: &mut Sim<'_, P>, nodes: u32)
 where
-    P: Node<Offers = MulticastPort<u32, G>>,
+    P: Node<Offers = MulticastPort<T, G>>,
     G: Guarantees,
 {
     for property in G::GUARANTEED {
@@ -152,7 +153,7 @@ pub fn setup(nodes: u32, latency: Delay) -> Setup {
     setup
 }
 
-fn finish<P: Node>(sim: &mut Sim<'_, P>) -> RunStats {
+pub fn finish<P: Node>(sim: &mut Sim<'_, P>) -> RunStats {
     let outcome = sim.run();
     RunStats {
         deliveries: outcome.counters.received,

@@ -85,18 +85,19 @@ impl Subject {
             Load::Eager { nodes } => (nodes as u64 * nodes as u64 / 1_000_000, 1, nodes / 1_000),
             Load::Gossip { nodes } => (3, 1, nodes / 1_000),
             // Only the subjects that name these workloads below implement them.
-            Load::Log { .. } | Load::Calls { .. } => (u64::MAX, 0, 0),
+            Load::Log { .. } | Load::Calls { .. } | Load::Acked { .. } => (u64::MAX, 0, 0),
         };
+        let is_acked = matches!(load, Load::Acked { .. });
         match self {
             Subject::BareWheel | Subject::BareQueue => !matches!(load, Load::Calls { .. }),
             Subject::Stormglass => pending < 10,
             // Only the multicast and gossip workloads run with property checkers.
             Subject::Watched => {
-                matches!(load, Load::Eager { nodes: ..10_000 } | Load::Gossip { .. })
+                is_acked || matches!(load, Load::Eager { nodes: ..10_000 } | Load::Gossip { .. })
             }
             Subject::BareHeap => deliveries < 20 || matches!(load, Load::Log { .. }),
             #[cfg(feature = "peers")]
-            Subject::Simcore => deliveries < 20,
+            Subject::Simcore => deliveries < 20 || is_acked,
             #[cfg(feature = "peers")]
             Subject::Anysystem => deliveries < 3 && nodes < 100,
             #[cfg(feature = "peers")]
@@ -114,7 +115,10 @@ impl Subject {
             Subject::BareQueue => bare::run::<EventQueue>(load),
             Subject::BareHeap => bare::run::<Heap>(load),
             #[cfg(feature = "peers")]
-            Subject::Simcore => peers::simcore::run(load),
+            Subject::Simcore => match load {
+                Load::Acked { nodes, runs } => crate::acked::simcore::run(nodes, runs),
+                _ => peers::simcore::run(load),
+            },
             #[cfg(feature = "peers")]
             Subject::Anysystem => peers::anysystem::run(load),
             #[cfg(feature = "peers")]

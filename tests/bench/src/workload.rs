@@ -12,6 +12,9 @@ pub enum Load {
     Hold { nodes: u32, in_flight: u32, deliveries: u64 },
     /// One eager reliable multicast: N(N-1) messages, uniform delay of 1 to 10 ms.
     Eager { nodes: u32 },
+    /// The same over the default links, with a uniform delay of 1 to 5 ms, in several runs. Each
+    /// message is acknowledged. See [`crate::acked`].
+    Acked { nodes: u32, runs: u64 },
     /// One rumor spread by infect-and-die gossip with fanout 3 and a uniform delay of 1 to 10 ms.
     Gossip { nodes: u32 },
     /// A leader replicates one command per millisecond, and every follower acknowledges it: 2(N-1)
@@ -29,6 +32,7 @@ impl Load {
             Load::Calls { .. } => crate::calls::CLIENTS + 1,
             Load::Hold { nodes, .. }
             | Load::Eager { nodes }
+            | Load::Acked { nodes, .. }
             | Load::Gossip { nodes }
             | Load::Log { nodes, .. } => nodes,
         }
@@ -51,7 +55,7 @@ const fn hold(in_flight: u32, deliveries: u64) -> Load {
     Load::Hold { nodes: 1_000, in_flight, deliveries }
 }
 
-pub const ALL: [Workload; 11] = [
+pub const ALL: [Workload; 14] = [
     Workload {
         name: "W1",
         description: "ping-pong, N = 2",
@@ -117,5 +121,23 @@ pub const ALL: [Workload; 11] = [
         description: "request-response with partitions, N = 5",
         load: Load::Calls { seconds: 300 },
         quick: Some(Load::Calls { seconds: 30 }),
+    },
+    Workload {
+        name: "W7-5",
+        description: "eager multicast over the default links, N = 5",
+        load: Load::Acked { nodes: 5, runs: 20_000 },
+        quick: Some(Load::Acked { nodes: 5, runs: 5_000 }),
+    },
+    Workload {
+        name: "W7-64",
+        description: "eager multicast over the default links, N = 64",
+        load: Load::Acked { nodes: 64, runs: 200 },
+        quick: Some(Load::Acked { nodes: 64, runs: 50 }),
+    },
+    Workload {
+        name: "W7-1024",
+        description: "eager multicast over the default links, N = 1,024",
+        load: Load::Acked { nodes: 1_024, runs: 1 },
+        quick: None,
     },
 ];

@@ -27,7 +27,9 @@ impl Node {
         let nodes = self.load.nodes();
         let mut send = |to: u32| ctx.send(msg.clone(), self.names[to as usize].clone());
         match self.load {
-            Load::Log { .. } | Load::Calls { .. } => unreachable!("unsupported workload"),
+            Load::Log { .. } | Load::Calls { .. } | Load::Acked { .. } => {
+                unreachable!("unsupported workload")
+            }
             Load::PingPong { .. } => send(1 - self.me),
             Load::Hold { .. } => send(self.random.other(self.me, nodes)),
             Load::Eager { .. } => (0..nodes).filter(|to| *to != self.me).for_each(send),
@@ -65,7 +67,9 @@ pub fn run(load: Load) -> Sample {
     let build = || {
         let mut system = System::new(1);
         match load {
-            Load::Log { .. } | Load::Calls { .. } => unreachable!("unsupported workload"),
+            Load::Log { .. } | Load::Calls { .. } | Load::Acked { .. } => {
+                unreachable!("unsupported workload")
+            }
             Load::PingPong { .. } => system.network().set_delay(0.001),
             Load::Hold { .. } => system.network().set_delays(0.001, 0.009),
             Load::Eager { .. } | Load::Gossip { .. } => {
@@ -91,7 +95,9 @@ pub fn run(load: Load) -> Sample {
     measure(build, |(mut system, names)| {
         let message = || Message::new("Data", "7");
         let (starts, deliveries) = match load {
-            Load::Log { .. } | Load::Calls { .. } => unreachable!("unsupported workload"),
+            Load::Log { .. } | Load::Calls { .. } | Load::Acked { .. } => {
+                unreachable!("unsupported workload")
+            }
             Load::PingPong { deliveries } => (1, deliveries),
             Load::Hold { in_flight, deliveries, .. } => (in_flight as usize, deliveries),
             Load::Eager { .. } | Load::Gossip { .. } => (1, u64::MAX),

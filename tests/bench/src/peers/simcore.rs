@@ -45,7 +45,9 @@ impl Node {
         let nodes = self.load.nodes();
         let random = &mut world.random;
         match self.load {
-            Load::Log { .. } | Load::Calls { .. } => unreachable!("unsupported workload"),
+            Load::Log { .. } | Load::Calls { .. } | Load::Acked { .. } => {
+                unreachable!("unsupported workload")
+            }
             Load::PingPong { .. } => {
                 let to = world.ids[1 - self.me as usize];
                 self.context.emit(Message(n.wrapping_add(1)), to, 0.001);
@@ -111,7 +113,9 @@ pub fn run(load: Load) -> Sample {
     };
     measure(build, |(mut sim, world, nodes)| {
         match load {
-            Load::Log { .. } | Load::Calls { .. } => unreachable!("unsupported workload"),
+            Load::Log { .. } | Load::Calls { .. } | Load::Acked { .. } => {
+                unreachable!("unsupported workload")
+            }
             Load::PingPong { deliveries } => {
                 nodes[0].borrow_mut().begin();
                 sim.steps(deliveries);
