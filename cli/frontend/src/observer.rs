@@ -73,7 +73,7 @@ impl<'o> SearchObserver<'o> {
             scenario: plan.runs().scenario,
             seeds: plan.seeds.count(),
             budget,
-            pace: Pace::of(plan, is_default).filter(|_| budget.is_none()),
+            pace: if budget.is_none() { Pace::of(plan, is_default) } else { None },
             on_found: None,
             dir: None,
             unshrunk: Mutex::default(),

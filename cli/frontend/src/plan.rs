@@ -399,6 +399,7 @@ pub fn register_overrides(sources: &mut Sources, args: &OverrideArgs) -> Overrid
         measures: Vec::new(),
         expects: args.expect.iter().map(|text| add("--expect", text)).collect(),
         no_expect_violation: args.no_expect_violation,
+        is_sweep_point: false,
     }
 }
 

@@ -31,6 +31,9 @@ from .node import Node
 _SCALARS = frozenset({type(None), bool, int, float, complex, str, bytes, range})
 _BRACKETS: dict[type, str] = {list: "[", tuple: "(", set: "{", frozenset: "f{", dict: "d{"}
 _SHOWN_DEPTH_MAX = 12
+_CONSTANTS_MAX = 100_000
+# The texts of immutable values by `id`. An entry keeps its value alive, so that no other gets the same `id`.
+_constant_texts: dict[int, tuple[str, Any]] = {}
 
 
 def identity(root: Any, constants: dict[int, int]) -> str:
@@ -110,6 +113,24 @@ def _operands(suspended: Any, frame: FrameType) -> list[Any]:
 
 def fields(value: Any, enclosing: tuple[int, ...] = ()) -> str:
     """Formats a value like Rust's `{:#?}`, with one item per line. It calls no method of the user's classes."""
+    # An explanation formats a state before and after each of many steps, and most of its items stay.
+    if known := _constant_texts.get(id(value)):
+        return known[0]
+    text = _format(value, enclosing)
+    if len(enclosing) < _SHOWN_DEPTH_MAX - 1 and _is_constant(value, depth=2):
+        if len(_constant_texts) >= _CONSTANTS_MAX:
+            _constant_texts.clear()
+        _constant_texts[id(value)] = (text, value)
+    return text
+
+
+def _is_constant(value: Any, depth: int) -> bool:
+    if isinstance(value, tuple):
+        return depth > 0 and all(_is_constant(item, depth - 1) for item in value)
+    return type(value) in _SCALARS
+
+
+def _format(value: Any, enclosing: tuple[int, ...]) -> str:
     if isinstance(value, str):
         return json.dumps(value, ensure_ascii=False)
     if isinstance(value, Enum):
@@ -121,13 +142,15 @@ def fields(value: Any, enclosing: tuple[int, ...] = ()) -> str:
     if id(value) in enclosing or len(enclosing) > _SHOWN_DEPTH_MAX:
         return "..."
 
+    inner = (*enclosing, id(value))
+
     def show(item: Any) -> str:
-        return fields(item, (*enclosing, id(value)))
+        return fields(item, inner)
 
     if isinstance(value, (dict, Instances)):
         brackets, items = ("{", "}"), [f"{show(key)}: {show(item)}" for key, item in value.items()]
     elif isinstance(value, (set, frozenset)):
-        brackets, items = ("{", "}"), sorted(map(show, value), key=lambda text: (len(text), text))
+        brackets, items = ("{", "}"), sorted(sorted(map(show, value)), key=len)
     elif isinstance(value, (list, deque)):
         brackets, items = ("[", "]"), list(map(show, value))
     elif isinstance(value, tuple) and not hasattr(value, "_fields"):
@@ -143,8 +166,8 @@ def fields(value: Any, enclosing: tuple[int, ...] = ()) -> str:
         if not shown:
             return type(value).__name__
         brackets, items = (f"{type(value).__name__} {{", "}"), [f"{k}: {show(v)}" for k, v in shown.items()]
-    lines = "".join(f"\n{item},".replace("\n", "\n    ") for item in items)
-    return f"{brackets[0]}{lines}\n{brackets[1]}" if items else "".join(brackets)
+    lines = ",\n".join(items).replace("\n", "\n    ")
+    return f"{brackets[0]}\n    {lines},\n{brackets[1]}" if items else "".join(brackets)
 
 
 def as_value(value: Any, enclosing: tuple[int, ...] = ()) -> Any:

@@ -2,7 +2,7 @@
 //!
 //! The work of a run is estimated from its events, and never measured, so that a search has the
 //! same runs on every machine. The costs are fitted to the templates of all protocols. A fast core
-//! takes about half of the estimate, and a slow one half as much again.
+//! takes about two thirds of the estimate, and a slow one twice as much.
 
 use format::Scenario;
 use kernel::time::SimDuration;
@@ -39,9 +39,9 @@ pub(super) struct Costs {
 impl Costs {
     pub(super) const NATIVE: Costs = Costs {
         budget: 10 * SECOND,
-        trial: 40 * MICROSECOND,
-        node: 20 * MICROSECOND,
-        event: 800,
+        trial: 25 * MICROSECOND,
+        node: 8 * MICROSECOND,
+        event: 550,
         system_call: 0,
         second: 0,
         samples: 40,

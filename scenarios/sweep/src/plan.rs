@@ -262,7 +262,7 @@ fn point_bytes(sweep: &Sweep) -> usize {
 }
 
 fn with_axis_overrides(overrides: &Overrides, settings: &[AxisOverride]) -> Overrides {
-    let mut point_overrides = overrides.clone();
+    let mut point_overrides = Overrides { is_sweep_point: true, ..overrides.clone() };
     for AxisOverride { source, is_field } in settings {
         let sets = if *is_field { &mut point_overrides.sets } else { &mut point_overrides.params };
         sets.push(*source);

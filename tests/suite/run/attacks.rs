@@ -16,7 +16,7 @@ const BEHAVIORS: [&str; 8] = [
     "Twins()",
     "Equivocate(to: [1, 2, 3])",
     "Equivocate(to: [2, 3])",
-    r#"Equivocate(values: ("a", "b"), to: [2, 3])"#,
+    r#"Equivocate(values: ["a", "b"], to: [2, 3])"#,
     "Silent(to: [1])",
 ];
 

@@ -90,7 +90,6 @@ fn common_bugs_shrink_to_near_minimal_size() {
 #[ignore = "slow: thousands of runs"]
 fn rare_bugs_shrink_to_near_minimal_size() {
     assert_near_minimal(&[
-        ("most-common-index", "most-common-index"),
         ("stale-response", "stale-response"),
         ("counts-voter-twice", "counts-voter-twice"),
         ("counts-old-votes", "counts-old-votes"),
@@ -101,6 +100,9 @@ fn rare_bugs_shrink_to_near_minimal_size() {
         ("vote-in-memory", "vote-in-memory"),
         ("skips-first-entry-check", "skips-first-entry-check"),
     ]);
+    // The hand-minimized scenario has two nodes, which fail without any disturbance, whereas the
+    // four of the search do not. They need an election and one acknowledged entry.
+    assert!(minimized_message_count("most-common-index", "committed_by_majority") <= 6);
     // The search reaches this violation with a delayed rejection, and the hand-minimized scenario
     // with a duplicated one, which needs nine messages. No removal leads from one to the other.
     assert!(minimized_message_count("stale-rejection", "match_index_monotonic") <= 12);

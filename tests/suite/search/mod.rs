@@ -361,6 +361,19 @@ fn shrinking_metric_failure_keeps_workload() {
     assert_eq!(minimized.workload[0].to_string(), original.workload[0].to_string());
 }
 
+#[test]
+fn a_large_cluster_shrinks_in_few_runs() {
+    let original = scenario(
+        r#"(name: "s", nodes: 600, protocol: BestEffortMulticast,
+        workload: [(at: 1ms, node: 0, do: Multicast("m"))], faults: [Crash(0, when: AfterSends(1))],
+        expect: ["eventually agreement within 1s"])"#,
+    );
+    let failures = Failure::from_run(&run(&original, RunOptions::default()));
+    let minimized = shrink(&original, &failures[0], ShrinkOptions::default(), &never_cancel);
+    assert_eq!(scenario(&minimized.text()).nodes, 3);
+    assert!(minimized.runs < 300, "{} runs", minimized.runs);
+}
+
 /// Fault families that do not apply to a scenario are reported, not silently skipped.
 #[test]
 fn inapplicable_faults_are_reported() {

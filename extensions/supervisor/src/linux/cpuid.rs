@@ -28,7 +28,8 @@ pub fn emulate(thread: Tid) -> bool {
     if thread.read(registers.rip, CPUID.len()) != CPUID {
         return false;
     }
-    let (leaf, subleaf) = (registers.rax as u32, registers.rcx as u32);
+    let leaf = registers.rax as u32;
+    let subleaf = registers.rcx as u32;
     let mut result = sys::cpuid(leaf, subleaf);
     match (leaf, subleaf) {
         (1, _) => {

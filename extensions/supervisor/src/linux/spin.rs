@@ -60,8 +60,10 @@ pub fn describe_place(thread: &Thread) -> String {
         let (start, end) = fields.first()?.split_once('-')?;
         let [start, end, offset] =
             [start, end, fields.get(2)?].map(|it| u64::from_str_radix(it, 16));
-        let distance =
-            address.checked_sub(start.ok()?).filter(|_| end.is_ok_and(|it| address < it))?;
+        if address >= end.ok()? {
+            return None;
+        }
+        let distance = address.checked_sub(start.ok()?)?;
         let file = fields.get(5)?.rsplit('/').next()?;
         Some(format!("{file}+{:#x}", offset.ok()? + distance))
     });

@@ -1,6 +1,7 @@
 //! Linearizability (Herlihy and Wing 1990), for any object with a sequential specification.
 
 mod check;
+mod frontier;
 mod history;
 mod online;
 mod search;

@@ -39,6 +39,7 @@ use kernel::canonical::{Digest, digest};
 use kernel::time::LocalTime;
 
 use super::SequentialSpec;
+use super::frontier::{Frontier, Linearized, Orders};
 use super::history::History;
 
 /// The maximum number of pending-operation sets to memoize per configuration. If a set is not
@@ -127,6 +128,7 @@ type Used = Rc<[u32]>;
 /// A depth-first search for the linearizations of one history.
 pub(super) struct Search<'a, S: SequentialSpec> {
     history: &'a History<'a, S>,
+    orders: Orders,
     states: StateInterner<S>,
     /// The search stack, with one level per completed operation in the current partial
     /// linearization.
@@ -165,15 +167,7 @@ enum SearchMode {
 /// completed operations.
 struct Level {
     linearized: Rc<Linearized>,
-    /// The minimal operations among the remaining completed ones, sorted by hint. Reads come first
-    /// if hints are equal or missing.
-    minimal: Vec<usize>,
-    /// The earliest response time among the minimal operations. The operation with that response
-    /// must precede all operations that were invoked after this time.
-    horizon: u64,
-    /// The earliest hint of a minimal operation. Pending operations with earlier hints are tried
-    /// first.
-    earliest_hint: u64,
+    frontier: Frontier,
     /// The stack of configurations that are being explored.
     expansions: Vec<Expansion>,
     /// A queue of configurations with more pending operations, which are explored afterward.
@@ -218,6 +212,7 @@ impl<'a, S: SequentialSpec> Search<'a, S> {
     pub(super) fn new(history: &'a History<'a, S>) -> Self {
         Search {
             history,
+            orders: Orders::new(history),
             states: StateInterner::new(),
             stack: Vec::new(),
             seen: BTreeMap::new(),
@@ -312,9 +307,6 @@ impl<'a, S: SequentialSpec> Search<'a, S> {
         let Some(level) = self.stack.last_mut() else {
             return true;
         };
-        if level.minimal.is_empty() {
-            level.minimal = Level::new(self.history, level.linearized.clone()).minimal;
-        }
         let next = level.next(self.history, self.mode, &mut self.pruned);
         let Some((configuration, next)) = next else {
             match level.deferred.pop_front() {
@@ -401,14 +393,17 @@ impl<'a, S: SequentialSpec> Search<'a, S> {
         }
         let count = self.history.returned.len();
         if linearized.missing(count).next().is_some() {
-            let mut level = Level::new(self.history, linearized);
+            let root = Frontier::default();
+            let previous = self.stack.last().map_or(&root, |it| &it.frontier);
+            let frontier = previous.advanced(self.history, &self.orders, &linearized);
+            let mut level = Level::new(linearized, frontier);
             if self.mode != SearchMode::Relaxed {
-                self.furthest = self.furthest.max(level.horizon);
+                self.furthest = self.furthest.max(level.frontier.horizon);
             }
             level.expand(self.history, self.mode, configuration);
             self.stack.push(level);
             if let Some(level) = self.stack.iter_mut().nth_back(LEVELS_CACHED) {
-                level.minimal = Vec::new();
+                level.frontier.shrink();
                 level.expansions.shrink_to_fit();
             }
         } else {
@@ -444,30 +439,8 @@ fn dominates(fewer: &[u32], more: &[u32]) -> bool {
 }
 
 impl Level {
-    fn new<S: SequentialSpec>(history: &History<'_, S>, linearized: Rc<Linearized>) -> Self {
-        let mut minimal = Vec::new();
-        let mut horizon = u64::MAX;
-        let mut earliest_hint = u64::MAX;
-        for index in linearized.missing(history.returned.len()) {
-            let returned = &history.returned[index];
-            if returned.operation.invoked_at > horizon {
-                break;
-            }
-            horizon = horizon.min(returned.ended);
-            earliest_hint = earliest_hint.min(returned.operation.hint);
-            let is_read = S::is_read_only(&returned.operation.request);
-            let hint = returned.operation.hint;
-            minimal.push((hint, !is_read, returned.ended, index));
-        }
-        minimal.sort();
-        Level {
-            linearized,
-            horizon,
-            earliest_hint,
-            minimal: minimal.into_iter().map(|(.., index)| index).collect(),
-            expansions: Vec::new(),
-            deferred: VecDeque::new(),
-        }
+    const fn new(linearized: Rc<Linearized>, frontier: Frontier) -> Self {
+        Level { linearized, frontier, expansions: Vec::new(), deferred: VecDeque::new() }
     }
 
     /// Schedules the configuration to be explored next.
@@ -484,7 +457,7 @@ impl Level {
             }
             let used = if is_relaxed { 0 } else { configuration.used[*group] };
             let begun = history.pending[*group].invoked_at(used);
-            begun.is_some_and(|begun| begun <= self.horizon)
+            begun.is_some_and(|begun| begun <= self.frontier.horizon)
         };
         self.expansions.push(Expansion {
             has_due: !is_relaxed,
@@ -508,11 +481,13 @@ impl Level {
         };
         while let Some(expansion) = self.expansions.last_mut() {
             let configuration = &mut expansion.configuration;
-            if expansion.has_due && configuration.now < self.earliest_hint {
+            if expansion.has_due && configuration.now < self.frontier.earliest_hint {
                 let hint =
                     |group: &usize| (history.pending[*group].hint(configuration.now), *group);
                 let next = expansion.pending.iter().map(hint).min();
-                if let Some((hint, group)) = next.filter(|(hint, _)| *hint < self.earliest_hint) {
+                if let Some((hint, group)) =
+                    next.filter(|(hint, _)| *hint < self.frontier.earliest_hint)
+                {
                     configuration.now = hint;
                     let due = configuration.clone();
                     configuration.deviations += 1;
@@ -523,9 +498,9 @@ impl Level {
                 }
                 expansion.has_due = false;
             }
-            if let Some(operation) = self.minimal.get(expansion.tried) {
+            if let Some(operation) = self.frontier.get(expansion.tried, history, &self.linearized) {
                 expansion.tried += 1;
-                return Some((configuration.clone(), Next::Returned(*operation)));
+                return Some((configuration.clone(), Next::Returned(operation)));
             }
             if configuration.deviations >= max_deviations && !expansion.pending.is_empty() {
                 *pruned = true;
@@ -572,36 +547,5 @@ impl<S: SequentialSpec> StateInterner<S> {
         self.bytes += 128 + 12 * u64::from(size);
         self.states.push(state);
         number
-    }
-}
-
-/// A bit set of the completed operations in a partial linearization. The first `full` 64-bit words
-/// are all ones and are not stored.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-struct Linearized {
-    full: usize,
-    words: Vec<u64>,
-}
-
-impl Linearized {
-    /// Returns a copy of the set with the operation at `index` added.
-    fn with(&self, index: usize) -> Self {
-        let Linearized { mut full, mut words } = self.clone();
-        let word = index / 64 - full;
-        words.resize(words.len().max(word + 1), 0);
-        words[word] |= 1 << (index % 64);
-        let more = words.iter().take_while(|word| **word == u64::MAX).count();
-        words.drain(..more);
-        full += more;
-        Linearized { full, words }
-    }
-
-    /// Returns the indexes below `count` that are not in the set, in ascending order.
-    fn missing(&self, count: usize) -> impl Iterator<Item = usize> + '_ {
-        let is_missing = |index: &usize| {
-            let word = self.words.get(index / 64 - self.full);
-            word.is_none_or(|word| word >> (index % 64) & 1 == 0)
-        };
-        (self.full * 64..count).filter(is_missing)
     }
 }

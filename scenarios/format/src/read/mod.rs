@@ -208,6 +208,7 @@ fn read_once(
     selected_variant: Option<(&str, SourceSpan)>,
 ) -> ReadResult {
     let cx = Context::new(sources, file, false);
+    cx.is_sweep_point.set(overrides.is_sweep_point);
     let (scenario, variants) = match file_value(sources, file) {
         Ok(raw) => {
             let fields = top_level_fields(raw);

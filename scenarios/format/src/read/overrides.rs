@@ -34,6 +34,9 @@ pub struct Overrides {
     pub measures: Vec<SourceId>,
     /// Whether to ignore `expect_violation` (`--no-expect-violation`).
     pub no_expect_violation: bool,
+    /// Whether these overrides select one point of a sweep. The axes are then not expanded again,
+    /// and have no values.
+    pub is_sweep_point: bool,
 }
 
 /// Parses a sweep axis from the command line, such as `n=4,8,16..=64`. Brackets around the list and

@@ -76,7 +76,7 @@ pub struct SweepAxis {
     pub name: String,
     /// Whether `name` is a field path rather than a parameter.
     pub is_field: bool,
-    /// The values. The list is not empty and has no duplicates.
+    /// The values, which are distinct. Only the scenario of a single point has none.
     pub values: Vec<Value>,
     /// The source location of the axis.
     pub span: SourceSpan,
@@ -204,7 +204,12 @@ fn parse_axes(f: &mut Fields<'_>, shorthand: Option<Shorthand>) -> Vec<SweepAxis
             shorthand.is_some_and(|it| name.split(['.', '[']).next() == Some(it.field));
         let known = is_in_shorthand || can_vary(f.cx, &name, span);
         let is_field = f.cx.params.borrow().get(&name).is_none();
-        if let (Some(values), true) = (axis::parse_values(f.cx, raw, &name), known) {
+        let values = if f.cx.is_sweep_point.get() {
+            Some(Vec::new())
+        } else {
+            axis::parse_values(f.cx, raw, &name)
+        };
+        if let (Some(values), true) = (values, known) {
             let axis = SweepAxis { name, is_field, values, span };
             // An axis from the command line replaces one that sets the same field.
             match axes.iter_mut().find(|it| it.target() == axis.target()) {

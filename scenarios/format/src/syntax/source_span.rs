@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use kernel::protocol_spec::{ExternalProgram, Permit, Trust};
 
@@ -64,6 +64,18 @@ struct Source {
     trust: Trust,
     /// For a generated text, the line of the user's file for each offset at which an entry starts.
     original_lines: Option<BTreeMap<usize, usize>>,
+    /// The offset of each line break.
+    line_breaks: OnceLock<Vec<usize>>,
+}
+
+impl Source {
+    /// Returns the number of line breaks before an offset, and the offset of its line.
+    fn locate(&self, offset: usize) -> (usize, usize) {
+        let find = || self.text.match_indices('\n').map(|(at, _)| at).collect();
+        let breaks = self.line_breaks.get_or_init(find);
+        let before = &breaks[..breaks.partition_point(|at| *at < offset)];
+        (before.len(), before.last().map_or(0, |at| at + 1))
+    }
 }
 
 /// Converts CRLF to LF, so that results do not depend on a file's line endings.
@@ -95,7 +107,8 @@ impl Sources {
         let id = SourceId(u32::try_from(self.texts.len()).unwrap_or(u32::MAX));
         let name = name.into();
         let text = normalize_newlines(text.into());
-        self.texts.push(Arc::new(Source { name, text, trust, original_lines: None }));
+        let line_breaks = OnceLock::new();
+        self.texts.push(Arc::new(Source { name, text, trust, original_lines: None, line_breaks }));
         id
     }
 
@@ -103,7 +116,9 @@ impl Sources {
     pub(super) fn with_text(&self, id: SourceId, text: &str) -> Sources {
         let mut sources = self.clone();
         if let Some(source) = sources.texts.get_mut(id.0 as usize) {
-            text.clone_into(&mut Arc::make_mut(source).text);
+            let source = Arc::make_mut(source);
+            text.clone_into(&mut source.text);
+            source.line_breaks = OnceLock::new();
         }
         sources
     }
@@ -157,19 +172,23 @@ impl Sources {
     /// such as `--set`.
     #[must_use]
     pub fn line(&self, span: SourceSpan) -> Option<usize> {
-        if let Some(lines) = &self.texts.get(span.source.0 as usize)?.original_lines {
+        let source = self.texts.get(span.source.0 as usize)?;
+        if let Some(lines) = &source.original_lines {
             return lines.get(&span.start).copied();
         }
         let name = self.name(span.source);
         let is_option = name.starts_with('-') && name != "-";
-        (!is_option).then(|| self.position(span).0)
+        (!is_option).then(|| source.locate(span.start).0 + 1)
     }
 
     /// Returns the 1-based line and character column at which a span starts.
     #[must_use]
     pub fn position(&self, span: SourceSpan) -> (usize, usize) {
-        let before = self.text(span.source).get(..span.start).unwrap_or("");
-        let line = before.rfind('\n').map_or(0, |at| at + 1);
-        (before.matches('\n').count() + 1, before[line..].chars().count() + 1)
+        let source = self.texts.get(span.source.0 as usize);
+        let Some(source) = source.filter(|it| it.text.is_char_boundary(span.start)) else {
+            return (1, 1);
+        };
+        let (breaks, line_start) = source.locate(span.start);
+        (breaks + 1, source.text[line_start..span.start].chars().count() + 1)
     }
 }

@@ -377,6 +377,17 @@ impl Shrinker<'_> {
         if self.failure.is_metric() {
             return None;
         }
+        // One node at a time would take quadratic time in a large cluster.
+        let mut count = current.nodes / 2;
+        while count as usize > NODES_MAX {
+            let mut highest = (current.nodes - count..current.nodes).rev();
+            let smaller =
+                highest.try_fold(current.environment.clone(), |it, node| it.without_node(node));
+            if let Some(smaller) = smaller.and_then(|it| self.test(current, it)) {
+                return Some(smaller);
+            }
+            count /= 2;
+        }
         // Try only the nodes with the highest IDs. If none of them can be removed, the others
         // rarely can.
         let highest = (0..current.nodes).rev().take(NODES_MAX);

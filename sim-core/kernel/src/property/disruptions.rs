@@ -17,6 +17,11 @@ pub struct Disruptions {
 impl Disruptions {
     /// Adds a period and merges it with those that it overlaps.
     pub fn add(&mut self, start: SimTime, end: SimTime) {
+        // An interleaving extends the last period at each step.
+        if let Some(last) = self.periods.last_mut().filter(|it| (it.0..=it.1).contains(&start)) {
+            last.1 = last.1.max(end);
+            return;
+        }
         let first = self.periods.partition_point(|period| period.1 < start);
         let last = self.periods.partition_point(|period| period.0 <= end.max(start));
         let merged = self.periods[first..last]

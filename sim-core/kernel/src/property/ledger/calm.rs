@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::causes::Causes;
 use crate::id::NodeId;
 use crate::property::{Deadline, Delayer, Disruptions};
 use crate::time::{SimDuration, SimTime};
@@ -32,7 +33,7 @@ pub(super) struct Timeline {
     disruptions: Disruptions,
     /// The periods in which some process was suspended.
     suspensions: Disruptions,
-    by_cause: BTreeMap<Delayer, Disruptions>,
+    causes: Causes,
     /// The last period of a node that is down has no end.
     downtimes: BTreeMap<NodeId, Disruptions>,
 }
@@ -43,7 +44,7 @@ impl Timeline {
         if matches!(cause, Delayer::Suspension(_)) {
             self.suspensions.add(now, until);
         }
-        self.by_cause.entry(cause).or_default().add(now, until);
+        self.causes.add(now, until, cause);
     }
 
     pub(super) fn begin_downtime(&mut self, node: NodeId, now: SimTime) {
@@ -102,10 +103,11 @@ impl Timeline {
     ) -> Option<SimTime> {
         self.suspensions.latest(NEVER)?;
         let restarted = |start: SimTime, at: SimTime| {
-            let faults = self.by_cause.iter().filter(|it| !matches!(it.0, Delayer::Suspension(_)));
+            let periods = self.causes.overlapping(start, at);
+            let faults = periods.filter(|it| !matches!(it.cause, Delayer::Suspension(_)));
             let downtimes = nodes.iter().filter_map(|node| self.downtimes.get(&node));
-            let periods = faults.map(|(_, it)| it).chain(downtimes);
-            periods.map(|it| it.stable_since(at)).fold(start, SimTime::max)
+            let ends = faults.map(|it| it.end).chain(downtimes.map(|it| it.stable_since(at)));
+            ends.fold(start, SimTime::max)
         };
         let mut start = restarted(since, opened_at);
         // A suspension can itself cause a lapse, such as a false suspicion. It is taken as the cause
@@ -143,10 +145,10 @@ impl Timeline {
     /// Returns the reason why the calm period that starts at `start` did not start earlier.
     fn delayer_until(&self, start: SimTime, nodes: Participants) -> Option<Delayer> {
         let ends_then = |periods: &Disruptions| periods.stable_since(start) == start;
-        let fault = self.by_cause.iter().find(|(_, periods)| ends_then(periods));
+        let faults = self.causes.overlapping(start, start).filter(|it| it.end == start);
         let was_down = |node: &NodeId| self.downtimes.get(node).is_some_and(ends_then);
         let downtime = || nodes.iter().find(was_down).map(Delayer::Downtime);
-        fault.map(|(cause, _)| *cause).or_else(downtime)
+        faults.map(|it| it.cause).min().or_else(downtime)
     }
 
     /// Adds the reasons why the time from `start` to `end` was not calm.
@@ -157,11 +159,7 @@ impl Timeline {
         nodes: Participants,
         delayers: &mut BTreeSet<Delayer>,
     ) {
-        for (cause, periods) in &self.by_cause {
-            if periods.overlaps(start, end) {
-                delayers.insert(*cause);
-            }
-        }
+        delayers.extend(self.causes.overlapping(start, end).map(|it| it.cause));
         // A temporary crash is a downtime too, and has been named as a fault.
         if !self.disruptions.overlaps(start, end) {
             let was_down =

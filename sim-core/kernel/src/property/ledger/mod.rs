@@ -8,6 +8,7 @@
 //! row, using the deadlines of `calm.rs` and the failures of `waivers.rs`.
 
 mod calm;
+mod causes;
 mod judge;
 mod missed;
 mod report;
