@@ -25,6 +25,7 @@ mod prerequisites;
 #[cfg(unix)]
 mod received;
 mod searches;
+mod server_searches;
 mod servers;
 mod stored;
 mod sweep;

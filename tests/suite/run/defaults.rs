@@ -124,6 +124,20 @@ fn a_further_slowdown_never_makes_a_node_faster() {
     }
 }
 
+/// The sum of two uniform delays of up to 10 ms has a p95 of 16.8 ms, and twice one of them 19 ms.
+#[test]
+fn overlapping_slowdowns_are_independent() {
+    for kind in ["Slow(node: 1, processing", "SlowDisk(node: 1, latency"] {
+        let fault = format!("{kind}: Uniform(0ms, 10ms))");
+        let fields = format!(
+            r#"nodes: 2, protocol: BestEffortMulticast, links: Logged(rto: 1s), network: (latency: 0ms),
+            workload: [(every: 100ms, count: 2000, node: 0, do: Multicast("m"))], faults: [{fault}, {fault}]"#
+        );
+        let p95 = milliseconds(&fields, "p95(delivery_latency)");
+        assert!((16.3..17.4).contains(&p95), "{p95}ms: {fields}");
+    }
+}
+
 fn tcp_transfer(network: &str, kibibytes: u32) -> f64 {
     let fields = format!(
         r#"nodes: 2, protocol: BestEffortMulticast, links: Tcp, network: ({network}),

@@ -182,15 +182,20 @@ fn a_trigger_on_acks_does_not_wait_for_a_stalled_link() {
 
 #[test]
 fn the_retries_of_a_mute_node_are_no_activity() {
-    for (fault, verdict) in
-        [("Omission(1, send: 1)", Verdict::Pass), ("Isolate(1, at: 0s)", Verdict::Fail)]
-    {
+    for (fault, verdict) in [
+        ("Omission(1, send: 1)", Verdict::Pass),
+        ("Omission(1, send: 1), Slow(1, processing: 3s)", Verdict::Pass),
+        ("Isolate(1, at: 0s)", Verdict::Fail),
+    ] {
         let run = simulate(&format!(
             r#"nodes: 3, protocol: Paxos, faults: [{fault}], stop: (at: 20s),
             workload: [(at: 1ms, node: 1, do: Propose("a"))],
             expect: ["eventually quiescent within 10s"]"#
         ));
         assert_eq!(run.verdict, verdict, "{fault}");
+        if fault == "Omission(1, send: 1)" {
+            assert_eq!(run.assertions[0].detail, "idle at 1ms");
+        }
     }
 }
 

@@ -362,6 +362,18 @@ fn shrinking_metric_failure_keeps_workload() {
 }
 
 #[test]
+fn shrinking_keeps_the_nodes_that_a_stated_f_needs() {
+    let original = scenario(
+        r#"(name: "s", nodes: 9, protocol: AuthenticatedEcho(f: 2, quorum: 2),
+        workload: [(at: 1ms, node: 0, do: Multicast("a"))], expect: ["always consistency"],
+        faults: [Byzantine(0, behavior: [Equivocate(values: ["a", "b"], to: [1, 2])])])"#,
+    );
+    let failures = Failure::from_run(&run(&original, RunOptions::default()));
+    let minimized = shrink(&original, &failures[0], ShrinkOptions::default(), &never_cancel);
+    assert_eq!(scenario(&minimized.text()).nodes, 7);
+}
+
+#[test]
 fn a_large_cluster_shrinks_in_few_runs() {
     let original = scenario(
         r#"(name: "s", nodes: 600, protocol: BestEffortMulticast,

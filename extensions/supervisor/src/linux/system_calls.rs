@@ -104,7 +104,9 @@ impl Supervisor {
                 filter::contains(filter::POLLED, thread.call().0).then_some(Outcome::Execute)
             })
             .or_else(|| self.sync_mapping(thread))
-            .or_else(|| self.machine.as_ref()?.directory_call(thread, self.now))
+            .or_else(|| {
+                self.machine.as_ref()?.directory_call(thread, self.now, self.clock(CLOCK_REALTIME))
+            })
             .or_else(|| self.machine.as_ref()?.call(thread, self.now, self.clock(CLOCK_REALTIME)))
             .or_else(|| self.descriptor_call(thread))
             .unwrap_or(Outcome::Execute)

@@ -29,6 +29,9 @@ pub(super) struct Constraints {
     /// The number of nodes that each faulty node requires, if the original run had that many and the
     /// scenario states a tolerance, which does not shrink with the cluster.
     nodes_per_faulty: usize,
+    /// Whether the protocol's own bound on Byzantine nodes was below a third. A setting can fix it,
+    /// and its quorums then need as many nodes.
+    requires_byzantine_bound: bool,
     /// Whether the property is guaranteed only in fault-free runs, and the original run was one.
     requires_fault_free_run: bool,
     /// The marks of the original run. A new warning mark, such as an expired timeout, indicates a
@@ -71,6 +74,9 @@ impl Constraints {
                 .map(|it| if it.model == FaultModel::Byzantine { 3 } else { 2 })
                 .filter(|it| it * run.faulty_nodes.len() < scenario.nodes as usize)
                 .unwrap_or_default(),
+            requires_byzantine_bound: scenario.fault_model() == FaultModel::Byzantine
+                && scenario.stated_fault_model.is_none_or(|it| it.max_faulty.is_none())
+                && tolerates_under_a_third(scenario),
             requires_fault_free_run: is_fault_free_only && is_fault_free(run),
             marks: run.marks.keys().copied().collect(),
             stalled_property: (failure.is_liveness() && !is_late(run, &failure.property))
@@ -93,6 +99,7 @@ impl Constraints {
         };
         (self.allows_too_many_faulty || run.too_many_faulty.is_none())
             && self.nodes_per_faulty * run.faulty_nodes.len() < candidate.nodes as usize
+            && (!self.requires_byzantine_bound || tolerates_under_a_third(candidate))
             && (!self.requires_fault_free_run || is_fault_free(run))
             && count_faults_before(candidate, self.after) <= self.early_faults
             && (!self.requires_available_nodes || has_available_nodes(candidate, run))
@@ -117,6 +124,11 @@ fn count_faults_before(scenario: &Scenario, time: SimDuration) -> usize {
 fn has_available_nodes(scenario: &Scenario, run: &Run) -> bool {
     let tolerance = scenario.fault_assumptions().tolerance;
     tolerance.is_none_or(|it| run.unavailable_nodes.len() <= it.max_faulty as usize)
+}
+
+fn tolerates_under_a_third(scenario: &Scenario) -> bool {
+    let tolerance = scenario.fault_assumptions().tolerance;
+    tolerance.is_none_or(|it| it.max_faulty < scenario.nodes.div_ceil(3))
 }
 
 fn is_fault_free(run: &Run) -> bool {

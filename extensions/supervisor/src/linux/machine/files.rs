@@ -147,6 +147,9 @@ impl Machine {
             && status.st_size == 0
         {
             self.cache().truncate(file, wall);
+            if let Some(Ok(target @ Target { inode: None, .. })) = &target {
+                self.touch_directory(target, wall);
+            }
             if let Some(target) = target
                 && file.is_on_disk()
             {

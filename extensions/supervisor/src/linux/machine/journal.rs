@@ -154,7 +154,12 @@ impl Operation {
 
 impl Machine {
     /// Handles the calls that create, remove or rename a directory entry, except for `open`.
-    pub(in crate::linux) fn directory_call(&self, thread: &Thread, now: u64) -> Option<Outcome> {
+    pub(in crate::linux) fn directory_call(
+        &self,
+        thread: &Thread,
+        now: u64,
+        wall: u64,
+    ) -> Option<Outcome> {
         let (number, [first, second, third, fourth, fifth, _]) = thread.call();
         let cwd = AT_FDCWD as u64;
         let (change, source, target) = match number {
@@ -176,6 +181,9 @@ impl Machine {
         let is_plain = number != SYS_renameat2 || fifth as c_uint & !RENAME_NOREPLACE == 0;
         let before = source.and_then(|source| target.and_then(|it| Ok((source, it.save()?, it))));
         if thread.execute() == 0 {
+            if let Ok((source, _, target)) = &before {
+                source.iter().chain([target]).for_each(|it| self.touch_directory(it, wall));
+            }
             match before.ok() {
                 Some((source, replaced, target)) if is_plain => {
                     self.record(change, source, target, replaced, now)
@@ -211,6 +219,16 @@ impl Machine {
         let path = machine_path(root, &path_of(&entry.directory))?
             .join(path.file_name().unwrap_or_default());
         Ok(Target { path, inode: entry.metadata().ok().map(|it| it.ino()), entry })
+    }
+
+    /// Sets the modification time of the directory whose entry has changed. Python, for example,
+    /// looks for new modules only then.
+    pub(super) fn touch_directory(&self, target: &Target, wall: u64) {
+        if let Ok(directory) = target.entry.directory.metadata()
+            && let Some(id) = self.file_id(directory.dev(), directory.ino())
+        {
+            self.cache().modified.insert(id, wall);
+        }
     }
 
     /// Records that `open` has created a file.

@@ -8,6 +8,7 @@ use kernel::id::NodeId;
 
 use super::AnyEngine;
 use crate::sim::ids::node_id;
+use crate::sim::processes::busy::PendingInput;
 use crate::sim::processes::flags::NodeFlags;
 use crate::sim::schedule::ScheduledEvent;
 
@@ -50,11 +51,21 @@ impl AnyEngine<'_> {
     /// will ever hear again.
     #[cold]
     pub(super) fn is_silent_except_for_mute_nodes(&self) -> bool {
+        let mut inputs = 0;
+        let mut copies = self.net.in_flight.futile_copies();
+        for input in self.faults.mute_nodes().flat_map(|it| self.processes.waiting_inputs(it)) {
+            inputs += 1;
+            if let PendingInput::Event(
+                event @ (ScheduledEvent::Message(_) | ScheduledEvent::Unicast(_)),
+            ) = *input
+            {
+                copies += u64::from(!self.net.is_futile(event));
+            }
+        }
         let is_silent = |node| !self.timers.has_protocol_timer(node) && self.is_stalled(node);
-        self.net.has_only_futile_copies()
-            && self.processes.pending_inputs() == 0
-            && !self.processes.has_unfinished_writes()
-            && self.timers.armed_nodes().any(|node| self.faults.never_sends(node))
+        self.net.copies_in_flight() == copies
+            && self.processes.pending_inputs() == inputs
+            && self.faults.mute_nodes().next().is_some()
             && self.timers.armed_nodes().all(|it| self.faults.never_sends(it) || is_silent(it))
     }
 

@@ -28,7 +28,7 @@ impl<T> ActiveFaults<T> {
         self.0.is_empty()
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&T, FaultNumber)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&T, FaultNumber)> + Clone {
         self.0.iter().map(|(value, fault)| (value, *fault))
     }
 

@@ -8,6 +8,7 @@ use kernel::time::SimTime;
 
 use super::Processes;
 use super::flags::NodeFlags;
+use super::overlap::total_delay;
 use crate::sim::cluster::ErasedEffect;
 use crate::sim::ids::{EventCause, JobIndex, RequestSlot};
 use crate::sim::schedule::{ScheduledEvent, Scheduler};
@@ -70,12 +71,12 @@ impl Processes {
         now: SimTime,
     ) -> Option<SimTime> {
         let state = self.fault_state.get_mut(&node).filter(|state| !state.slowdowns.is_empty())?;
-        let mut at = now;
-        for (processing, ordinal) in state.slowdowns.values_mut() {
-            let draws = self.keys.processing.get().at(u64::from(node.0), u64::from(*ordinal));
-            at = at.after(processing.sample(draws, 0));
-            *ordinal += 1;
-        }
+        let key = self.keys.processing.get();
+        let delays = state.slowdowns.iter().map(|((processing, ordinal), _)| {
+            (processing, key.at(u64::from(node.0), u64::from(*ordinal)))
+        });
+        let at = now.after(total_delay(delays, 0));
+        state.slowdowns.values_mut().for_each(|(_, ordinal)| *ordinal += 1);
         state.work = Work::Handling(input, at.as_nanos());
         self.pending_inputs += 1;
         Some(at)
@@ -190,6 +191,15 @@ impl Processes {
         self.fault_state.values().any(|state| {
             state.backlog.iter().any(is_request)
                 || matches!(&state.work, Work::Handling(input, _) if is_request(input))
+        })
+    }
+
+    /// Returns the inputs that a busy node has yet to handle.
+    pub(crate) fn waiting_inputs(&self, node: NodeId) -> impl Iterator<Item = &PendingInput> {
+        self.fault_state.get(&node).into_iter().flat_map(|state| {
+            let current =
+                if let Work::Handling(input, _) = &state.work { Some(input) } else { None };
+            state.backlog.iter().chain(current)
         })
     }
 }

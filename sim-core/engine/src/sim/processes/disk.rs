@@ -17,6 +17,7 @@ use kernel::time::SimDuration;
 
 use super::Processes;
 use super::active_faults::ActiveFaults;
+use super::overlap::total_delay;
 use crate::sim::ids::WriteSlot;
 use crate::trace::FaultNumber;
 
@@ -36,8 +37,8 @@ pub(super) struct DiskFaults {
 impl DiskFaults {
     /// Samples the time that a write takes, if the disk is slow.
     pub(super) fn total_latency(&self, draws: Draws) -> Option<SimDuration> {
-        let latencies = self.latency.iter().map(|(latency, _)| latency.sample(draws, 1));
-        latencies.reduce(SimDuration::saturating_add)
+        let latencies = self.latency.iter().map(|(latency, _)| (latency, draws));
+        (!self.latency.is_empty()).then(|| total_delay(latencies, 1))
     }
 
     /// Returns the number of recent writes that a crash would lose.

@@ -7,6 +7,7 @@ pub(crate) mod disk;
 mod environment;
 mod fault_state;
 pub(crate) mod flags;
+mod overlap;
 
 use std::collections::BTreeMap;
 
