@@ -77,8 +77,12 @@ impl ProtocolSpec for RetryRpcSettings {
         // A paused client cannot end a call at its deadline.
         fault_free_only: &["deadline_respected"],
         metrics: &[Metric::gauge("queue", "calls that wait for a thread or a core at a server")],
-        // A lost message is retried only after a timeout, so the template needs a long deadline.
-        template: Template { parameters: "retries: 20", ..Template::LONG_DEADLINE },
+        // A lost message is retried only after a timeout, so the template needs a long deadline. A
+        // call takes effect only if its retries and its key outlast every delay.
+        template: Template {
+            parameters: r#"retries: 1000, idempotency: Keys(ttl: "24h")"#,
+            ..Template::LONG_DEADLINE
+        },
         ..ProtocolInfo::DEFAULT
     };
     type Port = Rpc<ExampleServices>;

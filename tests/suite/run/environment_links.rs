@@ -171,6 +171,34 @@ fn a_permanent_cut_keeps_no_system_active(cases: u64) {
 
 in_both_tiers!(a_permanent_cut_keeps_no_system_active, 40, 2_000);
 
+/// The pauses make the round trips slow, and the flood makes them overlap.
+#[test]
+fn a_fast_round_trip_ends_the_long_timeouts_of_earlier_messages() {
+    let pauses = [
+        ("[0, 2, 3]", 1),
+        ("[0, 2, 3]", 3),
+        ("[0, 1, 2]", 4),
+        ("[0, 2, 3]", 5),
+        ("[1, 2, 3]", 7),
+        ("All", 8),
+        ("[1, 2, 4]", 9),
+        ("[0, 1, 2, 3]", 10),
+        ("All", 11),
+        ("All", 12),
+    ];
+    let pauses = pauses.map(|(nodes, acks)| {
+        format!(r#"Pause({nodes}, when: AfterRecv("Ack", {acks}), for: 600ms)"#)
+    });
+    for seed in 0..100 {
+        assert_passes(&format!(
+            r#"seed: {seed}, nodes: 5, protocol: SignedEcho, network: (latency: Uniform(1ms, 5ms), loss: 0.1),
+            workload: [(every: 20ms, count: 7, {MULTICAST})], expect: ["eventually quiescent within 5s"],
+            faults: [{}, Byzantine(2, behavior: [Flood(copies: 5)])]"#,
+            pauses.join(", ")
+        ));
+    }
+}
+
 #[test]
 fn a_trigger_on_acks_does_not_wait_for_a_stalled_link() {
     let run = simulate(&format!(

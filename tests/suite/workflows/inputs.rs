@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use builtin::builtin_registry;
 use format::editor::{Change, edit, source_of};
-use format::{FaultKind, FaultSpec, Scenario};
+use format::{FaultDuration, FaultKind, FaultSpec, NodeSet, Scenario};
 use kernel::property::MetricUnit;
 use kernel::protocol_spec::FaultModel;
 use kernel::time::SimDuration;
@@ -258,7 +258,9 @@ impl Input {
         let mut asserted = scenario.expect.iter().map(|it| it.kind.subject());
         let allows_faults = !asserted.any(|it| self.entry.info.fault_free_only.contains(&it));
         let is_asynchronous = scenario.timing_assumption().is_none();
-        let is_fatal = |fault: &FaultSpec| crashes_only_client(&scenario, fault);
+        let is_fatal = |fault: &FaultSpec| {
+            crashes_only_client(&scenario, fault) || crashes_needed_node(&scenario, fault)
+        };
         match edit {
             Edit::Latency => is_asynchronous && !has_short_timeout(&scenario),
             // A detector is accurate only if the links are eventually timely, unlike lossy ones.
@@ -285,6 +287,14 @@ fn has_short_timeout(scenario: &Scenario) -> bool {
     let timeout = source_of(&scenario.resolved_text(), None, &["protocol", "timeout"]);
     let timeout = timeout.and_then(|it| it.trim_matches('"').parse::<SimDuration>().ok());
     timeout.is_some_and(|it| it <= latency.upper_bound().saturating_mul(2))
+}
+
+/// Returns whether a fault permanently crashes a node that must be correct. Its trigger may occur
+/// only in a search.
+fn crashes_needed_node(scenario: &Scenario, fault: &FaultSpec) -> bool {
+    let FaultKind::Crash { node: NodeSet::One(node), .. } = fault.kind else { return false };
+    let range = scenario.fault_assumptions().tolerance.map(|it| it.faultable_nodes);
+    fault.end == FaultDuration::Forever && range.is_some_and(|it| !(it.0..=it.1).contains(&node))
 }
 
 /// Returns whether a fault crashes the only node with some kind of request. The run may then

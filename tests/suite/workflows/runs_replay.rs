@@ -49,7 +49,7 @@ fn holds_for_closed_loops(runs: u64) {
     }
 }
 
-in_both_tiers!(holds_for_closed_loops, 30, 1_000);
+in_both_tiers!(holds_for_closed_loops, 40, 1_000);
 
 /// The links that a walk assumes must also lose nothing after the walk.
 #[test]

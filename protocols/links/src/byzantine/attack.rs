@@ -59,8 +59,10 @@ impl Attack {
         let active = env.host.adversary.active;
         let honest = self.is_replayable(&transmit.msg).then(|| transmit.clone());
         let to = transmit.to;
+        let mut kind = "";
         if let Some(invention) = &mut self.invention {
             invention.record_send(&transmit, env);
+            kind = digest(&transmit.msg).kind;
         }
         let mut marks = Vec::new();
         let mut sends = vec![transmit];
@@ -83,6 +85,9 @@ impl Attack {
                     invention.record_behavior(behavior, &self.behaviors[index + 1..]);
                 }
             }
+        }
+        if let Some(invention) = &mut self.invention {
+            invention.record_replacements(kind, &sends);
         }
         if self.invention.take_if(|it| it.is_possible()).is_some() {
             env.host.adversary.starts_inventing = true;

@@ -2,7 +2,7 @@
 //!
 //! A flipped bit can change the ID of a message. That is harmless while each receiver gets one
 //! version, because two quorums share a correct node. With a second version, a correct protocol can
-//! complete one request twice.
+//! complete one request twice. A flip can also create that version from a message of another kind.
 
 use alloc::collections::BTreeSet;
 
@@ -43,6 +43,11 @@ impl Invention {
         for receiver in send.to.receivers(env.me, &env.overlay) {
             self.has_repeated |= !self.sent.insert((hash, receiver));
         }
+    }
+
+    /// Records the messages that have replaced one of this kind.
+    pub(super) fn record_replacements(&mut self, kind: &str, sends: &[Transmit<AnyMessage>]) {
+        self.has_repeated |= sends.iter().any(|it| digest(&it.msg).kind != kind);
     }
 
     /// Records a behavior that has fired, and whose output passes through the `later` ones.

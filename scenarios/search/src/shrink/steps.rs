@@ -17,6 +17,7 @@ use run::Run;
 
 use super::requests::expand_workload;
 use super::{NODES_MAX, Shrinker};
+use crate::fault_class::remaining_needs;
 use crate::steps::{record, run_without_explanations, written};
 
 /// The stop time of a run that ends with its last step.
@@ -451,6 +452,11 @@ impl Shrinker<'_> {
             self.runs += 1;
             let run = run_without_explanations(&parsed, false);
             let is_exact = run.interleaving.skipped.is_empty() && self.failure.occurs_in(&run);
+            if is_exact {
+                // This run continues after its steps, so it can need fewer classes of fault. Every
+                // later reduction would otherwise be rejected.
+                self.failure.needs = remaining_needs(&parsed, &run, &self.failure);
+            }
             is_exact.then_some(parsed)
         })
     }
