@@ -36,8 +36,8 @@ COMMANDS = {
     "check of RetryRpc, per run": (["check", "RetryRpc.ron", "--seeds", "2000", "-j", "1"], 2000),
     "check of Raft, per run": (["check", "Raft.ron", "--seeds", "200", "-j", "1"], 200),
     "view, per event": (["view", "raft"], 3_249),
-    # Run 26 fails. Without a limit, the number of later runs would depend on Valgrind's scheduler.
-    "shrinking, per failure": (["check", "crash-the-sender", "--seeds", "26", "-j", "1"], 1),
+    # Run 28 fails. Without a limit, the number of later runs would depend on Valgrind's scheduler.
+    "shrinking, per failure": (["check", "crash-the-sender", "--seeds", "28", "-j", "1"], 1),
     "Python search, per run": (["check", HERE / "python/eager.ron", "--chaos", "none", "--seeds", "500", "-j", "1"], 500),
 }
 

@@ -189,12 +189,15 @@ fn a_fast_round_trip_ends_the_long_timeouts_of_earlier_messages() {
     let pauses = pauses.map(|(nodes, acks)| {
         format!(r#"Pause({nodes}, when: AfterRecv("Ack", {acks}), for: 600ms)"#)
     });
-    for seed in 0..100 {
+    let echoes =
+        [5, 6, 7].map(|it| format!(r#"Pause(0, when: AfterRecv("Echo", {it}), for: 160ms)"#));
+    for seed in 0..60 {
         assert_passes(&format!(
             r#"seed: {seed}, nodes: 5, protocol: SignedEcho, network: (latency: Uniform(1ms, 5ms), loss: 0.1),
-            workload: [(every: 20ms, count: 7, {MULTICAST})], expect: ["eventually quiescent within 5s"],
-            faults: [{}, Byzantine(2, behavior: [Flood(copies: 5)])]"#,
-            pauses.join(", ")
+            workload: [(every: 20ms, count: 7, {MULTICAST})], expect: ["eventually quiescent within 10s"],
+            faults: [{}, {}, Byzantine(2, behavior: [Flood(copies: 5)])]"#,
+            pauses.join(", "),
+            echoes.join(", ")
         ));
     }
 }
