@@ -75,6 +75,7 @@ pub fn install_handlers() {
     if thread::Builder::new().spawn(move || watch(&watched)).is_err() {
         return;
     }
+    #[cfg_attr(not(unix), expect(unused_mut, reason = "only Unix has a further signal"))]
     let mut handlers = vec![(SIGINT, &ctrl_c), (SIGTERM, &*TERMINATED)];
     #[cfg(unix)]
     if !udp::platform::ignores_hangup() {

@@ -3,14 +3,11 @@
 
 use std::io::{self, Write};
 use std::net::UdpSocket;
-#[cfg(unix)]
 use std::process::{Command, Stdio};
-#[cfg(unix)]
 use std::sync::LazyLock;
 
 /// A script that asks the kernel for the features that a supervisor needs. See ptrace(2),
 /// seccomp(2) and personality(2).
-#[cfg(unix)]
 const PTRACE_PROBE: &str = r#"
 import ctypes, os, platform, sys
 assert sys.platform == "linux" and platform.machine() == "x86_64"
@@ -29,7 +26,6 @@ assert os.wait()[1] == 0
 
 /// Returns the path of the interpreter that `python3` starts, or `None` if it does not run. A
 /// version manager's script can take longer than a test, so the path is looked up once.
-#[cfg(unix)]
 pub fn python_executable() -> Option<&'static str> {
     static PATH: LazyLock<Option<String>> =
         LazyLock::new(|| run_python("import sys; print(sys.executable)"));
@@ -37,14 +33,12 @@ pub fn python_executable() -> Option<&'static str> {
 }
 
 /// Returns whether `python3` runs. Otherwise, reports that the current test is skipped.
-#[cfg(unix)]
 pub fn has_python() -> bool {
     require("python", python_executable().is_some())
 }
 
 /// Returns whether `python3` runs and this host lets a process trace its children. Otherwise,
 /// reports that the current test is skipped.
-#[cfg(unix)]
 pub fn has_python_and_ptrace() -> bool {
     static HAS_PTRACE: LazyLock<bool> = LazyLock::new(|| run_python(PTRACE_PROBE).is_some());
     has_python() && require("ptrace", *HAS_PTRACE)
@@ -61,7 +55,6 @@ pub fn has_namespaces() -> bool {
 }
 
 /// Returns the standard output of a script, or `None` if it fails.
-#[cfg(unix)]
 fn run_python(script: &str) -> Option<String> {
     let mut python = Command::new("python3");
     let output = python.args(["-c", script]).stdin(Stdio::null()).output().ok()?;
