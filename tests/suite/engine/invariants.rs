@@ -1,4 +1,4 @@
-//! An invariant that declares what it reads is violated at the same event as one that does not.
+//! An invariant that declares its inputs is violated at the same event as one that does not.
 
 use engine::sim::{Fault, FaultDuration, FaultEffect, Setup, Sim, Trigger};
 use engine::trace::FaultNumber;

@@ -1,7 +1,7 @@
 //! Eager multicast over links that acknowledge, retransmit and filter duplicates.
 //!
-//! The bare loops and simcore run the same [`node`]. A delivery is a message of the protocol with its
-//! ack, and the time includes building the nodes.
+//! The bare loops and simcore run the same [`node`]. A delivery is a message of the protocol with
+//! its ack, and the time includes building the nodes.
 
 pub mod bare;
 mod node;

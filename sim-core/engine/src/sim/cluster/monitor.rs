@@ -32,7 +32,7 @@ impl Monitor {
         Monitor { invariant, states, before: Vec::new(), evaluated: Vec::new() }
     }
 
-    /// Saves what a step invariant needs from the layers of a node that is about to handle an event.
+    /// Saves the inputs of a step invariant, before a node handles an event.
     #[inline]
     pub(super) fn begin_step(&mut self, layers: &[NodeLayer<'_>]) {
         self.invariant.project(layers, &mut self.before);
