@@ -34,9 +34,9 @@ pub mod tcp;
 pub use any::{AnyLink, WireMessage, framed_message};
 pub use any_message::AnyMessage;
 pub use arq::{
-    CongestionControl, DEFAULT_MAX_BACKLOG, DeliveryRecord, Frame, MESSAGE_BYTES_MAX,
-    ReceiverState, RetransmissionConfig, Retransmit, Rto, Segment, TransmissionId, WINDOW_SIZE,
-    Watermark,
+    CongestionControl, DEFAULT_MAX_BACKLOG, DeliveryRecord, Frame, LONG_TIMEOUT, MESSAGE_BYTES_MAX,
+    ReceiverState, RetransmissionConfig, Retransmit, Rto, Segment, TIMEOUT_MAX, TransmissionId,
+    WINDOW_SIZE, Watermark,
 };
 pub use assumed::AssumedLink;
 pub use authenticated::{AuthenticFairLoss, Authenticator, MacTag, Sealed};

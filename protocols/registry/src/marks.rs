@@ -14,6 +14,7 @@ pub fn common() -> impl Iterator<Item = &'static MarkInfo> + Clone {
 /// The marks of the link and routing layers.
 pub const LINKS: &[MarkInfo] = &[
     mark("link_retransmitted", "a link retransmitted a message"),
+    mark("link_long_timeout", "slow round trips raised the timeout of a link above 500ms"),
     mark("link_duplicate_dropped", "a link received a duplicate of a delivered message"),
     mark(
         "link_retries_exhausted",

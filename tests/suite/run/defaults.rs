@@ -390,3 +390,20 @@ fn assumed_links_reject_a_forgery_in_an_interleaving() {
     );
     assert_eq!(run.metrics.counters.forgeries_rejected, 1);
 }
+
+#[test]
+fn a_forgery_of_any_size_reaches_an_unauthenticated_receiver() {
+    for seed in 0..24 {
+        let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+        let kib = pick(rng, &[1, 13, 14, 20, 100, 300]);
+        let network = pick(rng, &["", "loss: 0.2", "latency: 40ms", r#"bandwidth: "1Mbit/s""#]);
+        let protocol = pick(rng, &["ReliableLink", "FifoLink", "LoggedLink"]);
+        let fields = format!(
+            r#"seed: {seed}, nodes: 3, protocol: {protocol}, network: ({network}),
+            workload: [(at: 1ms, node: 2, size: "{kib}KiB", do: Send(1, "x"))],
+            faults: [Byzantine(2, behavior: [Forge(sender: 0)])],
+            expect: ["always authenticity"], stop: (at: 30s)"#
+        );
+        assert_eq!(simulate(&fields).verdict, Verdict::Fail, "{fields}");
+    }
+}

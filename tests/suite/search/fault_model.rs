@@ -285,3 +285,24 @@ fn attackers_use_every_behavior() {
     assert!(count(&["Equivocate", "Flood"]) > 0);
     assert!(count(&["Twins"]) > 300);
 }
+
+fn a_long_timeout_that_random_faults_caused_misses_no_deadline(runs: u64) {
+    let sources = Sources::new();
+    for (nodes, interval) in [(3, 50), (4, 20), (5, 10)] {
+        let text = format!(
+            r#"(name: "s", nodes: {nodes}, protocol: BestEffortMulticast,
+            network: (latency: Uniform(1ms, 5ms)), expect: ["eventually validity within 1s"],
+            workload: [(every: {interval}ms, count: 20, node: 0, do: Multicast("m"))])"#
+        );
+        let scenario = parse(builtin_registry(), &text);
+        let chaos = default_chaos(&scenario);
+        let loader = scenario_loader(&sources, builtin_registry().entries());
+        let search = Search { loader, scenario: &scenario, chaos: Some(&chaos) };
+        search.run(&SearchSeeds::unsharded(1, runs), 2, &never_cancel, &mut |trial| {
+            assert_eq!(trial.failures, [], "seed {} of {text}", trial.seed);
+            never_cancel()
+        });
+    }
+}
+
+in_both_tiers!(a_long_timeout_that_random_faults_caused_misses_no_deadline, 50, 15_000);

@@ -13,6 +13,10 @@ pub(super) const SHORT_TIMEOUT: SimDuration = SimDuration::from_millis(500);
 /// The time without a sample after which no evidence counts.
 const AGE_MAX: SimDuration = SimDuration::from_secs(20);
 
+/// The longest time for which slow round trips can postpone a retransmission, with its jitter.
+pub const TIMEOUT_MAX: SimDuration =
+    SimDuration::from_nanos(AGE_MAX.saturating_add(SHORT_TIMEOUT).as_nanos() / 10 * 11);
+
 /// The factor from a single sample to its timeout (RFC 6298, section 2.2).
 const TIMEOUT_FACTOR: u64 = 3;
 

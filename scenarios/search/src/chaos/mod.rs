@@ -30,6 +30,7 @@ use run::report::{Note, NoteCounts};
 use run::{CheckSelection, Replications, Run, RunOptions, evaluate_into, percentile};
 
 use crate::first_run::FirstRun;
+use crate::long_timeouts::has_long_timeouts;
 use crate::policy::Policy;
 use baseline::{Activity, Baseline};
 use fault_budget::FaultBudget;
@@ -64,6 +65,8 @@ pub struct Chaos {
     /// Whether the scenario's own faults already exceed the protocol's fault tolerance. If so, runs
     /// that exceed the tolerance are not discarded.
     baseline_exceeds_tolerance: bool,
+    /// Whether links have long timeouts even without random faults.
+    pub(super) baseline_has_long_timeouts: bool,
     /// The number of crashes in the run without random faults.
     baseline_crashes: u64,
     /// The notes of the run without random faults.
@@ -307,6 +310,7 @@ impl Chaos {
             nodes,
             budget,
             baseline_exceeds_tolerance: baseline.too_many_faulty.is_some(),
+            baseline_has_long_timeouts: has_long_timeouts(&baseline),
             has_processes,
             horizon,
             extended_horizon,

@@ -37,6 +37,8 @@ pub(super) struct Constraints {
     /// The marks of the original run. A new warning mark, such as an expired timeout, indicates a
     /// different cause.
     marks: BTreeSet<&'static str>,
+    /// Whether the failure is a missed deadline, which a link's long timeout could cause instead.
+    is_liveness: bool,
     /// The property, if the failure is an obligation that was never met. A correct protocol can
     /// miss the same deadline, so a candidate must stall as well.
     stalled_property: Option<String>,
@@ -79,6 +81,7 @@ impl Constraints {
                 && tolerates_under_a_third(scenario),
             requires_fault_free_run: is_fault_free_only && is_fault_free(run),
             marks: run.marks.keys().copied().collect(),
+            is_liveness: failure.is_liveness(),
             stalled_property: (failure.is_liveness() && !is_late(run, &failure.property))
                 .then(|| failure.property.clone()),
             upgrade_plan: (scenario.faults.iter().any(|it| it.kind.is_upgrade()))
@@ -95,7 +98,9 @@ impl Constraints {
     /// Returns whether the run of a candidate meets the constraints.
     pub(super) fn allow(&self, candidate: &Scenario, run: &Run) -> bool {
         let is_new_warning = |name: &&str| {
-            !self.marks.contains(*name) && candidate.protocol.entry.warning_mark(name).is_some()
+            let is_warning = candidate.protocol.entry.warning_mark(name).is_some();
+            !self.marks.contains(*name)
+                && (is_warning || self.is_liveness && *name == links::LONG_TIMEOUT)
         };
         (self.allows_too_many_faulty || run.too_many_faulty.is_none())
             && self.nodes_per_faulty * run.faulty_nodes.len() < candidate.nodes as usize
