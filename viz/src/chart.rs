@@ -57,6 +57,8 @@ pub struct Axis {
     pub ticks: Vec<f64>,
     /// The axis limits. If `None`, they are derived from the data.
     pub range: Option<(f64, f64)>,
+    /// Whether each series has its own labeled position, because all points have the same value.
+    pub is_by_series: bool,
 }
 
 /// The unit of an axis.

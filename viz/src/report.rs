@@ -100,7 +100,11 @@ pub fn render_html(
         if !section.caption.is_empty() {
             let _ = writeln!(out, "<figcaption>{}</figcaption>", escape(&section.caption));
         }
-        let _ = writeln!(out, "</figure>\n{}</section>", data_table(&section.chart.table()));
+        let _ = writeln!(
+            out,
+            "</figure>\n{}</section>",
+            data_table(&section.chart.table_in_display_units())
+        );
     }
     if !link_tables.is_empty() {
         let _ = writeln!(out, "<div id=\"runs\">\n{link_tables}</div>");

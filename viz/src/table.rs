@@ -1,7 +1,7 @@
 //! A chart's data as a table, for reports and for the CSV output of `plot`.
 
 use crate::chart::{Axis, Body, Chart, HeatMap, Point, Series, Unit};
-use crate::number::format_significant;
+use crate::number::{NumberFormat, format_significant};
 
 /// A header and rows of equal length. Numbers are in base units: nanoseconds, bytes or fractions.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,6 +21,33 @@ impl Chart {
             Body::HeatMap(heat_map) => heat_map_table(self, heat_map),
         }
     }
+
+    /// Like [`Chart::table`], with durations and sizes in the units that the axes display.
+    pub(crate) fn table_in_display_units(&self) -> Table {
+        let mut chart = self.clone();
+        match &mut chart.body {
+            Body::Series(all_series) => {
+                let mut xs = Vec::new();
+                let mut ys = Vec::new();
+                for Series { points, theory, .. } in all_series {
+                    for Point { x, y, low, high } in points {
+                        xs.push(x);
+                        ys.extend([y, low, high]);
+                    }
+                    for (x, y) in theory.iter_mut().flat_map(|it| &mut it.points) {
+                        xs.push(x);
+                        ys.push(y);
+                    }
+                }
+                convert_to_display_unit(&mut chart.x, xs);
+                convert_to_display_unit(&mut chart.y, ys);
+            }
+            Body::HeatMap(HeatMap { values, value, .. }) => {
+                convert_to_display_unit(value, values.iter_mut().flatten().flatten().collect());
+            }
+        }
+        chart.table()
+    }
 }
 
 impl Table {
@@ -35,6 +62,15 @@ impl Table {
         }
         let bytes = writer.into_inner().expect("writing to a Vec cannot fail");
         String::from_utf8(bytes).expect("all cells are valid UTF-8")
+    }
+}
+
+fn convert_to_display_unit(axis: &mut Axis, values: Vec<&mut f64>) {
+    if matches!(axis.unit, Unit::Nanoseconds | Unit::Bytes) {
+        let largest = values.iter().fold(0.0, |max: f64, it| max.max(it.abs()));
+        let format = NumberFormat::new(&axis.unit, largest);
+        values.into_iter().for_each(|it| *it = format.to_display_unit(*it));
+        axis.unit = Unit::Named(format.unit);
     }
 }
 

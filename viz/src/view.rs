@@ -24,6 +24,8 @@ use crate::Unit;
 pub struct ViewerRun<'a> {
     /// The contents of the run's `result.json`.
     pub result: Value,
+    /// The name of each node, if the scenario names them.
+    pub names: Vec<String>,
     /// The IDs of the events that concern only the links, in ascending order. May be empty.
     pub link_traffic: &'a [u64],
     /// The protocol's messages, which label the frames of the links that carry them. May be empty.
@@ -175,6 +177,9 @@ fn encode_run(run: &ViewerRun<'_>) -> Vec<u8> {
     }
     if let Some(edges) = &run.edges {
         metadata["edges"] = json!(edges);
+    }
+    if !run.names.is_empty() {
+        metadata["names"] = json!(run.names);
     }
     if !run.trace.roles.is_empty() {
         metadata["roles"] = json!(run.trace.roles);

@@ -72,6 +72,7 @@ fn embedded_run_contains_no_markup() {
         window: None,
         opens_at: None,
         result,
+        names: Vec::new(),
         link_traffic: &[],
         frame_contents: const { &std::collections::BTreeMap::new() },
         trace: &trace,

@@ -104,6 +104,17 @@ impl ScenarioFile {
     }
 }
 
+/// Returns whether a scenario file is part of an unpacked bundle.
+pub fn is_in_bundle(path: &Path) -> bool {
+    let holds_bundle = |dir: &Path| dir.join(MANIFEST_FILE).exists();
+    dunce::canonicalize(path).is_ok_and(|it| it.ancestors().any(holds_bundle))
+}
+
+/// Returns whether naming a file on the command line does not consent to its programs.
+pub fn needs_consent(path: &Path) -> bool {
+    path.is_file() && (path.extension().is_none_or(|it| it != "ron") || is_part_of_results(path))
+}
+
 /// Returns whether a different file on disk would be read in place of a built-in scenario.
 fn is_shadowed(file: &LibraryFile) -> bool {
     let path = Path::new(file.path);

@@ -323,6 +323,15 @@ pub fn require_reproducible(scenario: &Scenario) -> Result<(), Error> {
     }
 }
 
+/// Returns the option that a printed command needs to start the program of a saved run, whose
+/// scenario was read from `file`. No printed command extends the user's consent, so there is none if
+/// this command could not start the program, or if it came in a bundle.
+pub fn consent_flag(scenario: &Scenario, file: &Path) -> Option<&'static str> {
+    let protocol = &scenario.protocol;
+    let is_allowed = protocol.hosting.program.is_some() && protocol.permit().is_some();
+    (is_allowed && !files::is_in_bundle(file)).then_some("--allow-programs")
+}
+
 /// Returns the error for a scenario that needs a permit.
 pub fn consent_required(scenario: impl std::fmt::Display) -> Error {
     Error::usage(format!(
@@ -405,8 +414,21 @@ pub fn register_overrides(sources: &mut Sources, args: &OverrideArgs) -> Overrid
 
 /// Returns the arguments that reproduce this variant and its overrides.
 pub fn reproduce_arguments(planned: &PlannedRun, override_args: &OverrideArgs) -> Vec<String> {
+    selecting_arguments(planned, Some(planned.scenario.seed), override_args)
+}
+
+/// Returns the arguments that select the scenario of a planned run, with a seed.
+pub fn selecting_arguments(
+    planned: &PlannedRun,
+    seed: Option<u64>,
+    override_args: &OverrideArgs,
+) -> Vec<String> {
     let PlannedRun { scenario, file, variant, .. } = planned;
-    reproduce_arguments_for(file, variant.as_deref(), Some(scenario.seed), override_args)
+    let mut arguments = reproduce_arguments_for(file, variant.as_deref(), seed, override_args);
+    let file = Path::new(file);
+    let consent = consent_flag(scenario, file).filter(|_| files::needs_consent(file));
+    arguments.extend(consent.map(str::to_owned));
+    arguments
 }
 
 /// Returns the arguments that reproduce a file, variant and seed.

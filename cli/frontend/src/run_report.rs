@@ -28,6 +28,12 @@ impl RunName {
     pub fn command(&self, command: &str) -> String {
         format!("{} {command} {}", program_name(), self.0)
     }
+
+    /// Like [`RunName::command`], for a command that repeats the run. `consent` is its
+    /// [`consent_flag`](crate::plan::consent_flag).
+    pub fn repeating_command(&self, command: &str, consent: Option<&str>) -> String {
+        Vec::from_iter([self.command(command).as_str()].into_iter().chain(consent)).join(" ")
+    }
 }
 
 /// Runs a scenario without writing a run directory, and returns its report.
@@ -44,8 +50,10 @@ pub fn render(
     parts: Parts,
 ) -> String {
     let explain_command = name.map(|it| it.command("explain"));
+    let trace_command = name.map(|it| it.command("trace"));
     report.render(TextOptions {
         emphasize: &|emphasis, text| out.emphasize(emphasis, text),
+        trace_command: trace_command.as_deref(),
         explain_command: explain_command.as_deref(),
         wall_time,
         parts,

@@ -217,6 +217,63 @@ fn snapshot_locates_the_first_difference_in_a_long_trace() {
 }
 
 #[test]
+fn a_snapshot_mismatch_shows_the_first_differing_event_of_any_kind() {
+    let directory = project();
+    let long = "x".repeat(80);
+    for (fields, change, line) in [
+        (
+            "protocol: HeartbeatDetector(every: 1s)".to_owned(),
+            "protocol.every=900ms".to_owned(),
+            "set_timer",
+        ),
+        (
+            r#"protocol: BestEffortMulticast, workload: [(at: 0s, node: 0, do: Multicast("m"))]"#
+                .to_owned(),
+            "links=Logged".to_owned(),
+            "persist",
+        ),
+        (
+            format!(
+                r#"protocol: BestEffortMulticast, workload: [(at: 0s, node: 0, do: Multicast("{long}a"))]"#
+            ),
+            format!(r#"workload.0.do=Multicast("{long}b")"#),
+            "request",
+        ),
+    ] {
+        fs::write(directory.path().join("s.ron"), format!(r#"(name: "s", nodes: 3, {fields})"#))
+            .unwrap();
+        run(&directory, "run s.ron --update-snapshots");
+        let (output, _) = run(&directory, &format!("run s.ron --snapshot --set {change}"));
+        let new = output.lines().find(|it| it.starts_with("  new "));
+        assert!(new.is_some_and(|it| it.contains(line)), "{output}");
+    }
+}
+
+#[test]
+fn two_scenarios_with_one_name_have_their_own_snapshots() {
+    let directory = project();
+    fs::write(directory.path().join("push.ron"), SCENARIO.replace("cast\"", "push\"")).unwrap();
+    for flag in ["--update-snapshots", "--snapshot"] {
+        for scenario in ["push.ron", "push"] {
+            let (output, code) = run(&directory, &format!("run {scenario} {flag}"));
+            assert_eq!(code, Some(0), "{output}");
+        }
+    }
+    let plain = SCENARIO.replace("variants:", "// variants:");
+    for file in ["cast.ron", "push.ron"] {
+        fs::write(directory.path().join(file), &plain).unwrap();
+    }
+    let runs = stormglass::testing::runs(&stormglass::builtin_registry(), directory.path());
+    assert_eq!(Vec::from_iter(runs.iter().map(|it| it.title())), ["cast@cast", "push@cast"]);
+}
+
+#[test]
+fn the_viewer_refuses_to_compare_three_runs() {
+    let (output, code) = run(&project(), "view cast.ron cast.ron cast.ron");
+    assert!(code == Some(2) && output.contains("compares two runs"), "{output}");
+}
+
+#[test]
 fn each_seed_selects_other_reproducible_runs() {
     let search = |seed: &str| {
         let directory = project();

@@ -537,12 +537,13 @@ fn a_log_is_not_part_of_the_steps() {
     let project = Project::with_handler(
         r#"
 def handle(body):
-    print("handling a request", file=sys.stderr, flush=True)
+    print("\033[1;32mINFO\033[0m handling a request", file=sys.stderr, flush=True)
     return {"id": 1}"#,
     );
     project.write_scenario("", "");
-    let report = project.expect("run s.ron", 1, &["the violation", "trace --kinds log"]);
+    let report = project.expect("run s.ron", 1, &["the violation", "trace latest --kinds log"]);
     assert!(!report.contains("handling a request"), "{report}");
+    project.expect("trace latest --kinds log", 0, &[" INFO handling a request"]);
 }
 
 /// Each ID is a count from a file, which must be the node's own and survive its restarts.

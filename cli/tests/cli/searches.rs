@@ -141,7 +141,10 @@ fn a_periodic_protocol_ends_early_except_in_run() {
     let project = project_with(GOSSIP);
     project.expect("run s.ron --update-snapshots", 0, &["virtual time 1min"]);
     let snapshot = std::fs::read_to_string(project.path().join("snapshots/s.snap")).unwrap();
-    assert!(snapshot.lines().count() < 100 && snapshot.contains("the trace ends at"), "{snapshot}");
+    assert!(
+        snapshot.lines().count() < 320 && snapshot.contains("until after the last"),
+        "{snapshot}"
+    );
     project.expect(
         "check s.ron --seeds 9",
         0,

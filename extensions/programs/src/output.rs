@@ -78,8 +78,9 @@ impl Output {
         format!("{line} {}", next.filter(|_| line.ends_with(':')).map_or("", String::as_str))
     }
 
-    /// Keeps a logged line for reports, and returns a copy.
+    /// Keeps a logged line for reports, and returns it without its color codes.
     pub fn remember(&mut self, line: &str) -> String {
+        let line = &anstream::adapter::strip_str(line).to_string();
         if self.recent_log.len() == REPORTED_LINES {
             self.recent_log.pop_front();
         }

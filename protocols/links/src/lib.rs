@@ -31,7 +31,7 @@ mod storage;
 mod stubborn;
 pub mod tcp;
 
-pub use any::{AnyLink, WireMessage, framed_message};
+pub use any::{AnyLink, WireMessage, framed_message, is_acknowledgment};
 pub use any_message::AnyMessage;
 pub use arq::{
     CongestionControl, DEFAULT_MAX_BACKLOG, DeliveryRecord, Frame, LONG_TIMEOUT, MESSAGE_BYTES_MAX,

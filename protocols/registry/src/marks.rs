@@ -2,6 +2,7 @@
 
 use kernel::driver::Twin;
 use kernel::settings::MarkInfo;
+pub use links::{LONG_TIMEOUT, TIMEOUT_MAX};
 
 /// The mark of a restart at which writes that were not synced turn out to be lost or torn.
 pub const UNSYNCED_WRITES_LOST: &str = "unsynced_writes_lost";
@@ -14,7 +15,7 @@ pub fn common() -> impl Iterator<Item = &'static MarkInfo> + Clone {
 /// The marks of the link and routing layers.
 pub const LINKS: &[MarkInfo] = &[
     mark("link_retransmitted", "a link retransmitted a message"),
-    mark("link_long_timeout", "slow round trips raised the timeout of a link above 500ms"),
+    mark(LONG_TIMEOUT, "slow round trips raised the timeout of a link above 500ms"),
     mark("link_duplicate_dropped", "a link received a duplicate of a delivered message"),
     mark(
         "link_retries_exhausted",

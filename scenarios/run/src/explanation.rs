@@ -18,7 +18,10 @@ pub struct Explanation {
     pub total_steps: usize,
     /// The port's account of a violated bound, which replaces the steps. Indentation shows nesting.
     pub critical_path: Vec<String>,
-    /// Whether the long form is short enough to be the default.
+    /// The event that [`Explanation::critical_path`] is about.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub critical_event: Option<CitedEvent>,
+    /// Whether the long form has every step, and is the default.
     pub is_small: bool,
     /// The event in which the message arrives whose delay explains the failure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -27,12 +30,41 @@ pub struct Explanation {
     /// depends on, by the step that last changed them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stuck_state: Vec<NodeLine>,
+    /// The time of that state, in nanoseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stuck_at_ns: Option<u64>,
     /// The lines in the logs of programs that a rerun without the causes lacks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub new_log_lines: Vec<NodeLine>,
     /// The causes, and other facts that no single step shows.
     #[serde(serialize_with = "serialize_with_text")]
     pub notes: Vec<ExplanationNote>,
+}
+
+impl Explanation {
+    /// Returns the steps that a report shows by default.
+    #[must_use]
+    pub const fn default_excerpt(&self) -> &Excerpt {
+        if self.is_small { &self.long } else { &self.short }
+    }
+
+    /// Returns the heading of [`Explanation::stuck_state`].
+    #[must_use]
+    pub fn stuck_state_title(&self) -> String {
+        let Some(at_ns) = self.stuck_at_ns else { return "stuck state".to_owned() };
+        let is_deadline = |it: &Row| it.kind == RowKind::Deadline && it.at_ns == at_ns;
+        let moment = if self.short.rows.iter().any(is_deadline) { "deadline" } else { "end" };
+        format!("stuck state at the {moment} ({})", millis(SimTime::from_nanos(at_ns)))
+    }
+}
+
+/// An event of the trace.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CitedEvent {
+    /// The number of the event.
+    pub event: u64,
+    /// The virtual time in nanoseconds.
+    pub at_ns: u64,
 }
 
 /// A line of text about a node.
@@ -70,6 +102,12 @@ pub struct Row {
     pub text: String,
     /// The effects of the step in order, such as `outputs "x" from n4`.
     pub effects: Vec<String>,
+    /// The first events of each of those effects. A message that waits in its link has none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub effect_events: Vec<Vec<u64>>,
+    /// The first events in which the network drops a message of the step.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub drop_events: Vec<u64>,
     /// The fates of the step's messages, its changes of state, and the similar steps that are
     /// omitted.
     pub notes: Vec<String>,
@@ -120,7 +158,10 @@ pub enum ExplanationNote {
     )]
     IncidentalFaults { faults: Vec<CitedFault> },
     /// The failure occurs with only these faults, but also without one of them.
-    #[display("the failure occurs with only {}, but other faults cause it too", list(faults))]
+    #[display(
+        "the failure occurs with only {}; otherwise, other faults would cause it",
+        list(faults)
+    )]
     SufficientFaults { faults: Vec<CitedFault> },
     /// The budget of reruns ended before the list was minimal.
     #[display("the failure occurs with {}, and may not need all of them", list(faults))]
@@ -132,7 +173,7 @@ pub enum ExplanationNote {
     NotRepeatable,
     /// `model` is the name of the scenario's fault model.
     #[display(
-        "that crash is permanent; if the protocol need not tolerate such a crash, state \
+        "the failure needs a permanent crash; if the protocol need not tolerate one, state \
          `fault_model: {model}(faulty: 0)`"
     )]
     PermanentCrash { model: String },
@@ -160,7 +201,7 @@ pub enum ExplanationNote {
          more replicas)"
     )]
     DoublingDoesNotHelp { tried: usize, total: usize },
-    #[display("`stormglass trace --kinds log` prints the nodes' logs")]
+    #[display("the steps omit the nodes' logs")]
     LogsOmitted,
 }
 

@@ -5,16 +5,17 @@
 //! instead of by index. After the first [`FULL_LINES`] events, each event is reduced to a checksum
 //! of two characters, which is enough to locate the first difference in a trace of any length.
 //!
-//! If the run is still active at its default end, the trace ends at the last request, fault or
+//! If the run is still active at its default end, the checksums end at the last request, fault or
 //! output. The header still covers the whole run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{ControlFlow, Range};
 
 use engine::sim::StopReason;
 use engine::trace::{Trace, TraceEvent, TraceEventKind, TraceSink, format_fingerprint, text};
-use format::Scenario;
+use format::{Scenario, TraceLevel};
 use kernel::id::NodeId;
+use kernel::summary::summary;
 
 use crate::settle::{can_end_early, is_activity};
 use crate::{Run, RunOptions, evaluate_into, stable_fault_names};
@@ -28,12 +29,25 @@ const CHECKSUMS_PER_LINE: usize = 40;
 /// The digits of a checksum. Two digits hold 12 bits.
 const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
+/// The text in the header that marks [`Format::AllEvents`].
+const ALL_EVENTS: &str = "  all events";
+
+/// The events that a stored snapshot lists.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Format {
+    /// Those of the scenario's `trace`, as releases up to model version 14 stored them.
+    Traced,
+    /// All events, with a checksum of each value that is cut.
+    AllEvents,
+}
+
 /// The snapshot of a run. Its `Display` implementation prints the text to store.
 #[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
 #[display("{text}")]
 pub struct Snapshot {
     text: String,
     events: usize,
+    format: Format,
 }
 
 impl Snapshot {
@@ -41,6 +55,19 @@ impl Snapshot {
     /// only the header.
     #[must_use]
     pub fn of(scenario: &Scenario) -> Snapshot {
+        Snapshot::in_format(scenario, Format::AllEvents)
+    }
+
+    /// Like [`Snapshot::of`], in the format of the snapshot `stored`.
+    #[must_use]
+    pub fn comparable_with(scenario: &Scenario, stored: &str) -> Snapshot {
+        let has_all = stored.lines().take(HEADER_LINES).any(|it| it.contains(ALL_EVENTS));
+        Snapshot::in_format(scenario, if has_all { Format::AllEvents } else { Format::Traced })
+    }
+
+    fn in_format(scenario: &Scenario, format: Format) -> Snapshot {
+        // An unrecorded run has the same snapshot in both formats.
+        let format = if scenario.trace < TraceLevel::Messages { Format::Traced } else { format };
         let mut lines = Vec::new();
         // The checksum covers all earlier lines too. If two lines collide, the next line still
         // reveals the difference.
@@ -49,7 +76,7 @@ impl Snapshot {
         let mut row_times = Vec::new();
         let mut events = 0;
         let mut active_events = 0;
-        let run = for_each_line(scenario, |event, line| {
+        let run = for_each_line(scenario, format, |event, line| {
             checksum.update(line.as_bytes());
             if events < FULL_LINES {
                 lines.push(format!("{line}\n"));
@@ -65,11 +92,16 @@ impl Snapshot {
                 active_events = events;
             }
         });
-        let mut remark = "";
-        if run.stop_reason == StopReason::Time && can_end_early(scenario) && active_events < events
-        {
-            remark = "  (the trace ends at the last request, fault or output)";
-            events = active_events;
+        let (mut remark, kept_events) = match format {
+            Format::Traced => (String::new(), active_events),
+            Format::AllEvents => (ALL_EVENTS.to_owned(), active_events.max(FULL_LINES)),
+        };
+        if run.stop_reason == StopReason::Time && can_end_early(scenario) && kept_events < events {
+            remark += match format {
+                Format::Traced => "  (the trace ends at the last request, fault or output)",
+                Format::AllEvents => ", until after the last request, fault or output",
+            };
+            events = kept_events;
             lines.truncate(events);
             digits.truncate(events - lines.len());
         }
@@ -93,13 +125,32 @@ impl Snapshot {
             counters.indications,
             format_fingerprint(run.fingerprint),
         );
-        Snapshot { text, events }
+        Snapshot { text, events, format }
     }
 
     /// Returns the number of trace lines that the snapshot covers.
     #[must_use]
     pub const fn events(&self) -> usize {
         self.events
+    }
+
+    /// Runs the scenario of this snapshot again, and returns the trace lines whose indexes are in
+    /// `range`.
+    #[must_use]
+    pub fn trace_lines(&self, scenario: &Scenario, range: Range<usize>) -> Vec<String> {
+        let mut lines = Vec::new();
+        let mut index = 0;
+        for_each_line(scenario, self.format, |_, line| {
+            lines.extend(range.contains(&index).then(|| line.to_owned()));
+            index += 1;
+        });
+        lines
+    }
+
+    /// Returns whether the snapshot lists every kind of event.
+    #[must_use]
+    pub fn has_all_events(&self) -> bool {
+        self.format == Format::AllEvents
     }
 
     /// Returns the index of the first trace line that differs from the snapshot `stored`, or `None`
@@ -141,36 +192,43 @@ pub fn stored_line(stored: &str, index: usize) -> &str {
     }
 }
 
-/// Runs a scenario and returns the trace lines whose indexes are in `range`, formatted as in a
-/// snapshot.
-#[must_use]
-pub fn trace_lines(scenario: &Scenario, range: Range<usize>) -> Vec<String> {
-    let mut lines = Vec::new();
-    let mut index = 0;
-    for_each_line(scenario, |_, line| {
-        lines.extend(range.contains(&index).then(|| line.to_owned()));
-        index += 1;
-    });
-    lines
-}
-
 /// Runs a scenario, and passes each trace event and its text to `visit`.
-fn for_each_line(scenario: &Scenario, mut visit: impl FnMut(&TraceEvent, &str) + Send) -> Run {
+fn for_each_line(
+    scenario: &Scenario,
+    format: Format,
+    mut visit: impl FnMut(&TraceEvent, &str) + Send,
+) -> Run {
     let mut sink = LineSink {
         chunk: Trace { faults: stable_fault_names(scenario), ..Trace::default() },
+        format,
         sent: BTreeMap::new(),
         messages: Vec::new(),
         visit: &mut visit,
     };
-    let options = RunOptions { no_recording_limit: true, ..RunOptions::default() };
+    let has_all = format == Format::AllEvents;
+    let options = RunOptions {
+        no_recording_limit: true,
+        record_all: has_all,
+        record_types: has_all,
+        ..RunOptions::default()
+    };
     let mut scenario = scenario.clone();
     scenario.environment.stop.keep_running();
     evaluate_into(&scenario, options, &mut sink)
 }
 
+/// Cuts a long value. A checksum reveals a change in the part that is cut.
+fn shorten(value: &mut String) {
+    let short = summary(value);
+    if short != *value {
+        *value = format!("{short}[{:04x}]", crc32fast::hash(value.as_bytes()) & 0xffff);
+    }
+}
+
 struct LineSink<'a> {
     /// The faults of the run and the strings of the current chunk.
     chunk: Trace,
+    format: Format,
     /// Number of messages sent so far, by sender and receiver.
     sent: BTreeMap<(NodeId, NodeId), u32>,
     /// The sender of each message and its number on its channel, indexed by its number in the run.
@@ -198,6 +256,12 @@ impl LineSink<'_> {
 impl TraceSink for LineSink<'_> {
     fn write_chunk(&mut self, events: &[TraceEvent], strings: &[String]) -> ControlFlow<()> {
         strings.clone_into(&mut self.chunk.strings);
+        if self.format == Format::AllEvents {
+            let values = events.iter().filter(|it| !matches!(it.kind, TraceEventKind::Log(_)));
+            for id in BTreeSet::from_iter(values.filter_map(|it| it.kind.fields().text)) {
+                shorten(&mut self.chunk.strings[id.0 as usize]);
+            }
+        }
         for mut event in events.iter().copied() {
             let sender = self.renumber(&mut event);
             let line = text::line_with_sender(&self.chunk, &event, sender).to_string();

@@ -36,6 +36,7 @@ pub fn is_large(registry: &Registry, path: impl AsRef<Path>) -> bool {
 /// The checked run of a scenario or one of its variants.
 #[derive(Debug)]
 pub struct TestRun {
+    title: String,
     scenario: Scenario,
     run: Run,
 }
@@ -56,8 +57,24 @@ pub fn runs(registry: &Registry, path: impl AsRef<Path>) -> Vec<TestRun> {
     let mut files: Vec<_> =
         files.filter(|file| file.extension().is_some_and(|extension| extension == "ron")).collect();
     files.sort();
-    let runs = files.iter().flat_map(|file| run_file(registry, file));
-    runs.collect()
+    let mut runs = Vec::from_iter(files.iter().map(|file| (file, run_file(registry, file))));
+    let titles = Vec::from_iter(runs.iter().flat_map(|it| &it.1).map(|it| snapshot_key(&it.title)));
+    for (file, runs) in &mut runs {
+        let is_shared = |run: &TestRun| {
+            let key = snapshot_key(&run.title);
+            titles.iter().filter(|it| **it == key).count() > 1
+        };
+        if runs.iter().any(is_shared) {
+            let stem = file.file_stem().unwrap_or_default().to_string_lossy();
+            runs.iter_mut().for_each(|it| it.title = format!("{stem}@{}", it.title));
+        }
+    }
+    runs.into_iter().flat_map(|(_, runs)| runs).collect()
+}
+
+/// Returns a text that is equal for two titles whose snapshots could be one file.
+fn snapshot_key(title: &str) -> String {
+    title.replace('/', ".").to_lowercase()
 }
 
 fn run_file(registry: &Registry, path: &Path) -> Vec<TestRun> {
@@ -82,16 +99,16 @@ fn run_file(registry: &Registry, path: &Path) -> Vec<TestRun> {
         let report = || RunReport::new(&sources, &scenario, &run(&scenario, RunOptions::default()));
         let run = evaluate(&scenario, RunOptions::default());
         assert!(run.verdict == Verdict::Pass, "{}", report());
-        TestRun { scenario, run }
+        TestRun { title: scenario.name.clone(), scenario, run }
     })
     .collect()
 }
 
 impl TestRun {
-    /// Returns the snapshot name, which identifies the scenario and variant.
+    /// Returns the snapshot name, which identifies the scenario and variant. If two files of a directory have scenarios of one name, it is `FILE@NAME`.
     #[must_use]
     pub fn title(&self) -> &str {
-        &self.scenario.name
+        &self.title
     }
 
     /// Returns the scenario.

@@ -9,6 +9,7 @@ use run::{RunOptions, Verdict, evaluate};
 
 use super::execute::run_each;
 use super::shrink::shrink_run;
+use super::stated_model::doubted_model;
 use super::{
     FailedRun, Failure, FailureGroup, Gap, KnownFailure, Minimized, MinimizedScenario, SearchPlan,
     SearchResult, SearchVerdict, ShrinkOptions, Trial,
@@ -305,6 +306,7 @@ impl Driver<'_> {
                 messages: smallest.deliveries,
                 steps: smallest.steps(),
                 is_minimal: smallest.obstacle.is_none(),
+                doubted_model: doubted_model(self.plan.runs().scenario, &smallest.failure),
                 original: smallest.original_text(),
                 scenario: smallest.text(),
             });

@@ -4,13 +4,14 @@
 //! a while. If the scenario's own network is fast, that wait belongs to the random fault.
 
 use format::{Assertion, Scenario};
+use registry::marks::{LONG_TIMEOUT, TIMEOUT_MAX};
 use run::{AssertionStatus, CheckSelection, Replications, Run, RunOptions};
 
 use crate::failure::Failure;
 
 /// Returns whether slow round trips raised the timeout of a link.
 pub(super) fn has_long_timeouts(run: &Run) -> bool {
-    run.marks.contains_key(links::LONG_TIMEOUT)
+    run.marks.contains_key(LONG_TIMEOUT)
 }
 
 /// Returns whether `failure` is a missed deadline that is met once the links have had the time to
@@ -25,7 +26,7 @@ pub(super) fn is_due_to_long_timeouts(
     }
     let mut patient = scenario.clone();
     patient.environment.stop.events = event_limit;
-    patient.environment.stop.at = scenario.stop.at.saturating_add(links::TIMEOUT_MAX);
+    patient.environment.stop.at = scenario.stop.at.saturating_add(TIMEOUT_MAX);
     patient.environment.expect.iter_mut().for_each(extend_deadline);
     let selection = CheckSelection::only([failure.property.as_str()]);
     let run = Replications::checking(patient, selection).run_with(&RunOptions::default());
@@ -35,6 +36,6 @@ pub(super) fn is_due_to_long_timeouts(
 
 fn extend_deadline(assertion: &mut Assertion) {
     if let Some(deadline) = assertion.deadline() {
-        assertion.extend_deadline(deadline.saturating_add(links::TIMEOUT_MAX));
+        assertion.extend_deadline(deadline.saturating_add(TIMEOUT_MAX));
     }
 }

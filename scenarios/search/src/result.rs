@@ -82,6 +82,10 @@ pub struct Minimized {
     pub steps: usize,
     /// Whether shrinking ran to completion.
     pub is_minimal: bool,
+    /// The name of the scenario's fault model, if the failure may only show that it is too broad:
+    /// progress stops after a permanent crash that the search added.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub doubted_model: Option<String>,
     /// The scenario, in RON.
     pub scenario: String,
     /// The run that failed in RON, if that is the regression test.

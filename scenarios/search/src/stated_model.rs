@@ -1,13 +1,13 @@
-//! Decides whether a saved failure lies outside the `fault_model` that its scenario states.
+//! Compares a failure with the `fault_model` that its scenario states.
 
 use std::collections::BTreeSet;
 
 use format::{DiskAfterCrash, FaultFamily, FaultKind, Scenario};
 use kernel::protocol_spec::FaultModel;
-use run::Run;
+use run::{FaultClass, Run};
 
-use crate::Search;
 use crate::steps::run_without_explanations;
+use crate::{Failure, Search};
 
 /// A failure of a node that some fault models exclude.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -58,4 +58,18 @@ fn node_failures(scenario: &Scenario, run: &Run) -> BTreeSet<NodeFailure> {
     });
     let restart = (run.metrics.counters.recoveries > 0).then_some(NodeFailure::Restart);
     failures.chain(restart).collect()
+}
+
+/// Returns the name of the fault model if `failure` is a lack of progress after a permanent crash, and
+/// `base` neither has such a crash nor limits their number. A built-in protocol has its own limit.
+pub(crate) fn doubted_model(base: &Scenario, failure: &Failure) -> Option<String> {
+    let mut families = base.faults.iter().map(|it| it.kind.family(it.end));
+    let has_own_crash = families.any(|it| it == Some(FaultFamily::Crashes));
+    let is_unlimited = !base.protocol.entry.is_builtin
+        && base.stated_fault_model.is_none_or(|it| it.max_faulty.is_none());
+    (is_unlimited
+        && !has_own_crash
+        && failure.is_liveness()
+        && failure.needs.contains(&FaultClass::Crash))
+    .then(|| format!("{:?}", base.fault_model()))
 }

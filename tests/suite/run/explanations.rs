@@ -341,7 +341,7 @@ fn a_fault_that_another_can_replace_is_not_called_necessary() {
         expect: ["eventually validity within 3s"]"#,
     )
     .join("\n");
-    assert!(text.contains("other faults cause it too") && !text.contains("needs"), "{text}");
+    assert!(text.contains("other faults would cause it") && !text.contains("needs"), "{text}");
 }
 
 #[test]
@@ -482,4 +482,48 @@ fn the_late_message_is_the_one_that_a_fault_delayed() {
             (delay + 2, Some("n2"), r#"gets "question" from n0"#)
         );
     }
+}
+
+#[test]
+fn a_run_of_up_to_80_steps_is_shown_whole() {
+    for (nodes, count) in [(3, 5), (3, 14), (5, 15), (4, 19), (4, 21), (6, 30)] {
+        let report = report(&format!(
+            r#"nodes: {nodes}, protocol: BestEffortMulticast, links: Assumed(Reliable),
+            workload: [(every: 10ms, count: {count}, node: 0, do: Multicast("m")), (at: 1s, node: 1, do: Multicast("last"))],
+            faults: [Crash(1, when: AfterSends(1))], expect: ["eventually agreement within 1s"]"#
+        ));
+        let explanation = report.explanation.expect("the run should fail");
+        let shown = explanation.default_excerpt().shown_steps;
+        assert_eq!(
+            shown == explanation.total_steps,
+            explanation.total_steps <= 80,
+            "{nodes}, {count}"
+        );
+    }
+}
+
+#[test]
+fn no_message_is_late_unless_a_fault_delayed_it() {
+    let late = (0..40).filter_map(|seed| {
+        let report = report(&format!(
+            r#"seed: {seed}, nodes: 3, protocol: BestEffortMulticast, network: (latency: Uniform(1ms, 50ms)),
+            workload: [(every: 5ms, count: 5, node: All, do: Multicast("m"))], expect: ["always fifo_order"]"#
+        ));
+        Some(report.explanation?.late_event)
+    });
+    let late = Vec::from_iter(late);
+    assert!(late.len() > 30 && late.iter().all(Option::is_none), "{late:?}");
+}
+
+#[test]
+fn a_stale_read_cites_its_write_while_another_call_is_open() {
+    let report = report(
+        r#"nodes: 3, protocol: QuorumRegister(read: 1, write: 2, write_back: false),
+        workload: [(at: 0s, node: 0, do: Write("a")), (at: 20ms, node: 2, do: Write("b")), (at: 30ms, node: 1, do: Read)],
+        faults: [Isolate(1, at: 0s), Isolate(2, at: 15ms)], expect: ["always linearizability"]"#,
+    );
+    let rows = report.explanation.expect("the run should fail").short.rows;
+    let conflict =
+        rows.iter().find(|it| it.label.as_deref() == Some("the violation conflicts with this"));
+    assert_eq!(conflict.and_then(|it| it.node.as_deref()), Some("n0"), "{rows:#?}");
 }

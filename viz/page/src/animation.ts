@@ -71,22 +71,38 @@ export class RunAnimation {
 
   /** Pauses, and picks the nearest node or message. */
   private pickAt({ offsetX, offsetY, clientX: x, clientY: y }: MouseEvent): void {
-    const { run, event, time } = this;
     const distance = ({ point }: Target) => Math.hypot(point[0] - offsetX, point[1] - offsetY);
     const [nearest] = this.targets
       .filter((it) => distance(it) < PICK_RADIUS)
       .sort((a, b) => distance(a) - distance(b));
     this.pause();
-    if (!nearest) return;
-    const send = nearest.kind === "message" ? nearest.index : NONE;
-    this.host.pick?.({
-      run,
-      event,
-      time,
-      send,
-      node: send === NONE ? nearest.index : run.node[send],
-      anchor: { x, y },
-    });
+    if (nearest) this.pick(nearest, { x, y });
+  }
+
+  private pick({ kind, index }: Target, anchor: Picked["anchor"]): void {
+    const { run, event, time } = this;
+    const send = kind === "message" ? index : NONE;
+    const node = send === NONE ? index : run.node[send];
+    this.host.pick?.({ run, event, time, send, node, anchor });
+  }
+
+  /** Covers each labeled node with a button, so that the keyboard reaches it. The buttons outlast an edit, and keep the focus. */
+  private placeNodeButtons(): void {
+    const container = byId("node-buttons");
+    const hasButtons = this.host.pick !== undefined && this.run.nodes <= LABELED_NODES_MAX;
+    const nodes = this.targets.filter((it) => hasButtons && it.kind === "node");
+    if (container.children.length !== nodes.length)
+      container.replaceChildren(...nodes.map(() => el("button", { type: "button" })));
+    for (const target of nodes) {
+      const button = container.children[target.index] as HTMLElement;
+      button.ariaLabel = `Actions on ${this.run.nameOf(target.index)}`;
+      [button.style.left, button.style.top] = target.point.map((it) => `${it}px`);
+      button.onclick = ({ detail }) => {
+        const { right: x, top: y } = button.getBoundingClientRect();
+        this.pause();
+        this.pick(target, { x, y, isKeyboard: detail === 0 });
+      };
+    }
   }
 
   private jump(time: number): void {
@@ -124,6 +140,7 @@ export class RunAnimation {
     );
     drawBands(this.surface("bands"), timeline);
     this.draw();
+    this.placeNodeButtons();
   }
 
   /** The period that can be played. */

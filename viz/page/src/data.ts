@@ -37,6 +37,8 @@ export interface Result {
   notes: RunNote[];
   metrics: Record<string, unknown>;
   fingerprint: string;
+  /** The processes and the network of a real run. Missing or null for a simulation. */
+  udp?: { deployment: string } | null;
   /** The command that reproduces the run. Empty if there is none. */
   reproduce: string;
 }
@@ -93,12 +95,18 @@ export interface Explanation {
   /** Index into `properties`, or null for a panic. */
   assertion: number | null;
   short: { rows: ExplanationRow[] };
+  long: { rows: ExplanationRow[] };
+  /** Whether the report shows the long form. */
+  is_small: boolean;
+  /** The event that the critical path is about. */
+  critical_event?: { event: number; at_ns: number };
   /** The account of a violated bound, which replaces the rows. Indentation shows nesting. */
   critical_path: string[];
   /** The ID of the event in which the message arrives whose delay explains the failure. */
   late_event?: number;
   /** The differences between the initial and the final states of the stuck nodes. */
   stuck_state?: NodeLine[];
+  stuck_at_ns?: number;
   /** The lines in the logs of programs that a rerun without the causes lacks. */
   new_log_lines?: NodeLine[];
   /** The causes, and other facts that no single step shows. */
@@ -127,6 +135,12 @@ export interface ExplanationRow {
   event: number | null;
   node: string | null;
   text: string;
+  effects: string[];
+  /** The IDs of the events of each effect, and of the drops of the step's messages. */
+  effect_events?: number[][];
+  drop_events?: number[];
+  /** The fates of the step's messages, and its changes of state. */
+  notes: string[];
   /** The role of the step in the failure, such as `the wait starts here`. */
   label: string | null;
 }
@@ -160,6 +174,8 @@ export interface Metadata {
   edges?: [number, number][];
   /** The role of each node, such as `broker`. Missing if all nodes have the same role. */
   roles?: string[];
+  /** The name of each node, such as `api`. Missing if the nodes have only numbers. */
+  names?: string[];
   metrics?: MetricSeries[];
   /** The IDs of the events that concern only the links, such as acknowledgments. Empty if they are unknown. */
   link_traffic: number[];

@@ -27,7 +27,7 @@ const DROP_REASONS: Record<string, string> = {
 
 /** Formats a count as `12,345`. The browser's locale formatting takes longer than rendering an entire small trace. */
 export function formatCount(number: number): string {
-  return String(number).replace(/\B(?=(\d{3})+$)/g, ",");
+  return String(number).replace(/\d+/, (whole) => whole.replace(/\B(?=(\d{3})+$)/g, ","));
 }
 
 /** Returns a node name such as `n3`, or "all" for `NONE`. */
@@ -87,8 +87,8 @@ function formatNodes(nodes: number[]): string {
 
 /** Describes an event. */
 export function describe(run: Run, event: number): Description {
-  const subject = nodeName(run.node[event]);
-  const peer = run.peer[event] === run.node[event] ? "itself" : nodeName(run.peer[event]);
+  const subject = run.nameOf(run.node[event]);
+  const peer = run.peer[event] === run.node[event] ? "itself" : run.nameOf(run.peer[event]);
   const fault = faultId(run, event);
   const message = [run.msg[event] > 0 && `#${run.msg[event]}`, fault].filter(Boolean).join(", ");
   const nodeEvent = (action: string, details = "", payload = run.textOf(event)): Description => ({
@@ -140,21 +140,12 @@ export function describe(run: Run, event: number): Description {
       return messageEvent("is held by the network");
     case "skip":
       return nodeEvent("is down and skips request");
-    case "crash": {
-      const follows =
-        run.node[event - 1] === run.node[event] &&
-        run.at[event - 1] === run.at[event] &&
-        ["send", "output", "persist"].includes(run.kindOf(event - 1));
-      return nodeEvent(
-        follows ? "crashes before its next action" : "crashes",
-        run.faultOf(event),
-        "",
-      );
-    }
+    case "crash":
+      return nodeEvent("crashes", run.faultOf(event), "");
     case "recover":
       return nodeEvent("restarts", run.faultOf(event), "");
     case "absent":
-      return nodeEvent("is no longer a member", run.faultOf(event), "");
+      return nodeEvent(describeAbsence(run, event), run.faultOf(event), "");
     case "join":
       return nodeEvent("joins", run.faultOf(event), "");
     case "upgrade":
@@ -208,10 +199,17 @@ export function describe(run: Run, event: number): Description {
   }
 }
 
+/** A node that is absent from the start has never been a member. */
+function describeAbsence(run: Run, event: number): string {
+  if (run.at[event] > 0) return "is no longer a member";
+  const joins = (run.intervalFrom(event)?.to ?? run.count) < run.count;
+  return joins ? "has not joined yet" : "is not a member";
+}
+
 /** Describes a multicast. */
 export function describeMulticast(run: Run, events: number[]): Description {
   const names = events.map((event) =>
-    run.peer[event] === run.node[event] ? "itself" : nodeName(run.peer[event]),
+    run.peer[event] === run.node[event] ? "itself" : run.nameOf(run.peer[event]),
   );
   const listed = names.length > 8 ? [...names.slice(0, 6), `${names.length - 6} more`] : names;
   const numbers = `#${run.msg[events[0]]} – #${run.msg[events[events.length - 1]]}`;

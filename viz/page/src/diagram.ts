@@ -6,19 +6,12 @@ import { ARROWS_MAX, positionOf, draw, isRowHighlighted } from "./draw.ts";
 import type { Failure } from "./failure.ts";
 import type { Lanes } from "./lanes.ts";
 import type { Highlights } from "./highlight.ts";
-import { type Rows, eventsOf, rowAt } from "./rows.ts";
+import { renderDescription, renderWrapped, stateAfter, wrappedRows } from "./row_text.ts";
+import { type Rows, eventsOf, rowAt, stretch } from "./rows.ts";
 import { NONE, type Run } from "./run.ts";
 import type { Palette, Scene } from "./scene.ts";
-import { type Picked, timelineOf } from "./timeline.ts";
-import {
-  describeMulticast,
-  formatDuration,
-  formatCount,
-  formatMs,
-  nodeName,
-  describeAsText,
-  describe,
-} from "./describe.ts";
+import type { Picked } from "./timeline.ts";
+import { formatDuration, formatCount, formatMs, nodeName, describeAsText } from "./describe.ts";
 
 /** Maximum element height that browsers support, in pixels. */
 const HEIGHT_MAX = 16_000_000;
@@ -29,8 +22,12 @@ const HIT_RADIUS = 6;
 
 /** Padding above the first row. */
 const PADDING_TOP = 8;
-/** Description widths, in pixels, below which annotations are abbreviated and node summaries are omitted. */
-const [NARROW, SUMMARY_WIDTH_MIN] = [480, 300];
+/** The description width below which node summaries are omitted, in pixels. */
+const SUMMARY_WIDTH_MIN = 300;
+/** The height of a line of wrapped text, unless the rows are lower, in pixels. */
+const WRAPPED_LINE_MAX = 18;
+/** The maximum lane width beside the steps of a report, whose text is long, in pixels. */
+const REPORT_LANE_MAX = 56;
 /** Width of the timestamp column, followed by the minimum and maximum lane width. */
 const TIME_COLUMN_WIDTH = 80;
 const [LANE_MIN, LANE_MAX] = [24, 96];
@@ -57,6 +54,8 @@ export interface DiagramContent {
   failure: Failure | null;
   /** The event at which this run diverges from the other run. */
   divergence: number;
+  /** Whether the other run has a diverging event, and this one has none in its place. */
+  lacksDivergence: boolean;
 }
 
 /** Callbacks for user actions in the diagram. */
@@ -64,6 +63,7 @@ export interface Actions {
   select(event: number): void;
   expand(row: number): void;
   pickNode(node: number, anchor: Picked["anchor"]): void;
+  showAllLanes(): void;
   pickEvent(event: number, anchor: Picked["anchor"]): void;
   moved(): void;
   /** Called when the user scrolls the diagram. */
@@ -78,7 +78,10 @@ export class Diagram {
   private readonly names: HTMLElement;
   private readonly canvas: HTMLCanvasElement;
   private readonly arrows = new WeakMap<Run, Arrows>();
+  /** The contents, whose rows have been stretched for their text at the width `fittedWidth`. */
   private content: DiagramContent | null = null;
+  private evenRows: Rows | null = null;
+  private fittedWidth = 0;
   /** Padding below the last row, in pixels. */
   private paddingBottom = 40;
   palette = readPalette();
@@ -148,10 +151,34 @@ export class Diagram {
         ? null
         : this.top(anchor) - this.offset();
     this.content = content;
-    this.resizeSpacer();
+    this.evenRows = content.rows;
+    this.fitRows();
     if (before !== null) this.jump(this.top(anchor) - before);
     this.renderHeaders();
     this.render();
+  }
+
+  /** Makes the rows that must not be cut as high as their text is. */
+  private fitRows(): void {
+    const content = { ...(this.content as DiagramContent), rows: this.evenRows as Rows };
+    const { line, lanes } = content;
+    const textLine = Math.min(line, WRAPPED_LINE_MAX);
+    this.lines.style.setProperty("--text-line", `${textLine}px`);
+    this.lines.style.setProperty("--text-margin", `${(line - textLine) / 2}px`);
+    const wrapped = line < DESCRIPTION_HEIGHT_MIN ? [] : [...wrappedRows(content)];
+    const texts = wrapped.map((row) => renderWrapped(content, row));
+    for (const text of texts)
+      text.style.left = `${TIME_COLUMN_WIDTH + lanes.node.length * this.lane()}px`;
+    this.lines.replaceChildren(
+      ...texts.map((text) => positioned(el("div", { class: "line" }, text), 0, 0, line)),
+    );
+    const extra = wrapped.map((row, index): [number, number] => [
+      row,
+      Math.max(0, texts[index].offsetHeight / line - 1),
+    ]);
+    this.content = { ...content, rows: stretch(content.rows, new Map(extra)) };
+    this.fittedWidth = this.scroll.clientWidth;
+    this.resizeSpacer();
   }
 
   /** Scrolls an event into the viewport, with a margin. */
@@ -282,14 +309,15 @@ export class Diagram {
 
   /** Returns the lane width, in pixels. */
   private lane(): number {
-    const { lanes, line } = this.content as DiagramContent;
+    const { lanes, line, failure } = this.content as DiagramContent;
     const room =
       this.scroll.clientWidth -
       TIME_COLUMN_WIDTH -
       (line < DESCRIPTION_HEIGHT_MIN
         ? 24
         : Math.max(DESCRIPTION_WIDTH_MIN, this.scroll.clientWidth * 0.55));
-    const maxWidth = line < DESCRIPTION_HEIGHT_MIN ? 3 * LANE_MAX : LANE_MAX;
+    const besideText = failure?.reported.lines.size ? REPORT_LANE_MAX : LANE_MAX;
+    const maxWidth = line < DESCRIPTION_HEIGHT_MIN ? 3 * LANE_MAX : besideText;
     return Math.max(LANE_MIN, Math.min(maxWidth, Math.floor(room / lanes.node.length)));
   }
 
@@ -313,6 +341,7 @@ export class Diagram {
 
   private render(): void {
     if (!this.content) return;
+    if (this.fittedWidth !== this.scroll.clientWidth) this.fitRows();
     const scene = this.scene();
     const { lanes, height } = scene;
     const width = TIME_COLUMN_WIDTH + lanes.node.length * scene.lane;
@@ -359,7 +388,15 @@ export class Diagram {
     const head = (node: number, index: number) => {
       const label =
         node === NONE
-          ? el("span", { title: `${lanes.others} other nodes share this lane` }, `+${lanes.others}`)
+          ? el(
+              "button",
+              {
+                type: "button",
+                title: `${lanes.others} other nodes share this lane. Click to show more lanes.`,
+                on: { click: this.actions.showAllLanes },
+              },
+              `+${lanes.others}`,
+            )
           : el(
               "button",
               { type: "button", on: { click: (click) => pick(node, click as MouseEvent) } },
@@ -378,9 +415,10 @@ export class Diagram {
   /** Renders the timestamps and descriptions beside the lanes. */
   private renderDescriptions(scene: Scene, first: number, last: number, width: number): void {
     const { run, rows, highlights, selected, line, offset } = scene;
-    const { failure, divergence } = this.content as DiagramContent;
+    const content = this.content as DiagramContent;
+    const { failure } = content;
     const room = this.scroll.clientWidth - width;
-    const isNarrow = room < NARROW;
+    const wrapped = wrappedRows(content);
     const all: HTMLElement[] = line < DESCRIPTION_HEIGHT_MIN ? this.times(scene, first, last) : [];
     let before = NaN;
     const states = new Map<number, string>();
@@ -394,7 +432,7 @@ export class Diagram {
       const position = { "aria-posinset": row + 1, "aria-setsize": rows.event.length };
       all.push(...idleLabel(rows.idle[row], top, width, line));
       if (event === NONE) {
-        const label = `${formatCount(rows.collapsed[row])} more events`;
+        const label = `${formatCount(rows.collapsed[row])} more event${rows.collapsed[row] === 1 ? "" : "s"}`;
         const more = el(
           "div",
           {
@@ -410,12 +448,6 @@ export class Diagram {
         continue;
       }
       const events = eventsOf(rows, row);
-      const {
-        subject,
-        action,
-        payload,
-        details: more,
-      } = events.length > 1 ? describeMulticast(run, events) : describe(run, event);
       const dim = !isRowHighlighted(highlights, rows, row);
       const isSelected = events.includes(selected);
       const time = el(
@@ -424,33 +456,12 @@ export class Diagram {
         formatMs(run.at[event]),
       );
       before = run.at[event];
-      const text = el("span", {}, el("b", {}, subject), action);
-      if (payload) text.append(" ", el("code", {}, payload));
-      if (more) text.append(" ", el("small", {}, more));
-      text.title = text.textContent;
-      const description = el("span", { class: "description" }, text);
       // A node's summary appears in its first row on screen, and whenever it has changed since.
-      const summary =
-        run.metadata.summaries && run.node[event] !== NONE && room >= SUMMARY_WIDTH_MIN
-          ? timelineOf(run).summary(run.node[event], event)
-          : undefined;
-      const state = [summary?.phase, summary?.detail].filter(Boolean).join(", ");
-      if (state && state !== states.get(run.node[event]) && !run.isAtDownNode(event))
-        description.append(
-          el(
-            "span",
-            { class: "state", title: `State of ${nodeName(run.node[event])} after this step` },
-            state,
-          ),
-        );
+      const state = room >= SUMMARY_WIDTH_MIN ? stateAfter(run, event) : "";
+      const description = wrapped.has(row)
+        ? renderWrapped(content, row)
+        : renderDescription(content, row, state === states.get(run.node[event]) ? "" : state);
       states.set(run.node[event], state);
-      for (const { event: labeled, label, brief = label } of failure?.steps ?? []) {
-        if (events.includes(labeled)) description.append(el("mark", { title: label }, brief));
-      }
-      if (events.includes(divergence))
-        description.append(
-          el("mark", { class: "divergence" }, isNarrow ? "diverges" : "the runs diverge here"),
-        );
       description.style.left = `${width}px`;
       const classes = ["line", run.kindOf(event), dim && "dim", isSelected && "selected"]
         .filter(Boolean)
@@ -482,6 +493,8 @@ export class Diagram {
       // Without a deadline, the end of the run is what violates a liveness property.
       const isViolatedHere = failure?.assertion?.kind === "eventually" && !failure.deadline;
       const violationMark = isViolatedHere ? [" ", el("mark", {}, "✘ violated")] : [];
+      if (content.lacksDivergence)
+        violationMark.unshift(" ", el("mark", { class: "divergence" }, "no matching event"));
       all.push(
         positioned(
           el("div", { class: "idle" }, text, ...violationMark),
@@ -619,8 +632,6 @@ function readPalette(): Palette {
     unsure: of("unsure"),
     shade: of("shade"),
     wash: of("wash"),
-    known: of("known"),
-    wrong: of("bad-wash"),
     groups: ["a", "b", "c", "d"].map((side) => of(`side-${side}`)),
   };
 }

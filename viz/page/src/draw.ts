@@ -89,8 +89,9 @@ export function draw(
   // Draw highlighted items last, so that they are on top.
   for (const highlights of scene.highlights === null ? [true] : [false, true]) {
     for (const end of ends) {
-      if ((isHighlighted(end) && isHighlighted(run.cause[end])) === highlights)
-        drawArrow(ctx, scene, end, highlights);
+      const start = run.cause[end];
+      const isKeyArrow = isHighlighted(end) && (isHighlighted(start) || rows.visible[start] === 0);
+      if (isKeyArrow === highlights) drawArrow(ctx, scene, end, highlights);
     }
   }
   if (scene.highlights !== null) drawLocalSteps(ctx, scene, first, last);

@@ -1,8 +1,8 @@
 // The failure that the viewer shows: a violated assertion or a panic, with its labeled steps and its deadline.
 
 import type { AssertionResult, Explanation, Result } from "./data.ts";
-import { nodeName } from "./describe.ts";
 import { stepStart } from "./history.ts";
+import { type ReportedEvents, locateRows, reportRows } from "./report.ts";
 import { NONE, type Run } from "./run.ts";
 
 /** A step that has a role in a failure. */
@@ -31,6 +31,8 @@ export interface Failure {
   assertion: AssertionResult | null;
   /** The evidence. A report has it for only one failure. */
   explanation: Explanation | null;
+  /** The steps of the explanation. */
+  reported: ReportedEvents;
   /** The labeled steps, in order of time. */
   steps: LabeledStep[];
   deadline: Deadline | null;
@@ -53,14 +55,17 @@ export function failureOf(run: Run, index: number): Failure | null {
   const exists = index === NONE ? result.panic !== null : assertion?.verdict === "violated";
   if (!exists) return null;
   const explanation = (result.explanation?.assertion ?? NONE) === index ? result.explanation : null;
-  const rows = explanation?.short.rows ?? [];
-  const named = namedEvents(run, assertion);
+  const rows = reportRows(explanation);
+  const named = namedEvents(run, assertion, explanation);
   const late = run.indexOf(explanation?.late_event ?? 0);
-  const labeled = rows.flatMap(({ event: id, at_ns, node, label }) => {
+  const labeled = rows.flatMap(({ event: id, effect_events, at_ns, node, label }) => {
     if (label === null) return [];
     const first = id === null ? NONE : run.indexOf(id);
     // A step has several events. The label belongs to the one that the violation refers to, such as an output.
-    const precise = named.findLast((it) => stepStart(run, it.event) === first);
+    const isEffect = (event: number) => effect_events?.flat().includes(run.id[event]);
+    const precise = named.findLast(
+      (it) => stepStart(run, it.event) === first || isEffect(it.event),
+    );
     const step = { event: precise?.event ?? first, at: precise?.at ?? at_ns, node, label };
     if (late === NONE || first !== late) return [step];
     const receipt = {
@@ -79,19 +84,27 @@ export function failureOf(run: Run, index: number): Failure | null {
       ? null
       : { at, label: rows.find((row) => row.kind === "deadline")?.text ?? "deadline" };
   const steps = labeled.length > 0 ? labeled : named;
-  return { assertion, explanation, steps, deadline, late };
+  return { assertion, explanation, reported: locateRows(run, rows), steps, deadline, late };
 }
 
 /** Returns the recorded events that a violation or a panic refers to, in order. They stand in for the steps of an explanation. */
-export function namedEvents(run: Run, assertion: AssertionResult | null): LabeledStep[] {
-  const steps = eventRoles(run.result, assertion).flatMap(([id, label]) => {
+function namedEvents(
+  run: Run,
+  assertion: AssertionResult | null,
+  explanation: Explanation | null,
+): LabeledStep[] {
+  const critical = explanation?.critical_event;
+  const roles: ReturnType<typeof eventRoles> = critical
+    ? [[critical.event, "the explained request ends here"]]
+    : eventRoles(run.result, assertion);
+  const steps = roles.flatMap(([id, label]) => {
     const event = run.indexOf(id ?? 0);
     if (event === NONE) return [];
     return [
       {
         event,
         at: run.at[event],
-        node: run.node[event] === NONE ? null : nodeName(run.node[event]),
+        node: run.node[event] === NONE ? null : run.nameOf(run.node[event]),
         label,
       },
     ];

@@ -40,6 +40,13 @@ export function initialNodes(run: Run, preferred: Iterable<number>): number[] {
   return [...selected].sort((a, b) => a - b);
 }
 
+/** Returns the visible nodes with the first hidden ones. */
+export function withMoreNodes(run: Run, nodes: number[]): number[] {
+  const all = Array.from({ length: run.nodes }, (_, node) => node);
+  const hidden = all.filter((node) => !nodes.includes(node));
+  return [...nodes, ...hidden.slice(0, LANES_MAX / 2)].sort((a, b) => a - b);
+}
+
 /** Parses a node list such as `0, 2, 5-8`, ignoring invalid entries. */
 export function parseNodes(text: string, count: number): number[] {
   const all = new Set<number>();

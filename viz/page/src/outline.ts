@@ -113,7 +113,14 @@ function simplify(branch: Branch): Branch[] {
 
 /** Formats a scalar. The maximum integer means "never" and is shown as infinity. */
 function formatScalar(text: string): string {
-  return text.replace(/^(9223372036854775807|18446744073709551615)$/, "∞");
+  // `Debug` escapes combining marks, although they are ordinary text.
+  const unescape = (escape: string, code?: string) => {
+    const character = code ? String.fromCodePoint(Math.min(parseInt(code, 16), 0x10ffff)) : "";
+    return /\p{M}/u.test(character) ? character : escape;
+  };
+  return text
+    .replace(/^(9223372036854775807|18446744073709551615)$/, "∞")
+    .replace(/\\u\{([0-9a-f]+)\}|\\./g, unescape);
 }
 
 function formatTime(nanoseconds: string): string {

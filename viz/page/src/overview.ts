@@ -1,10 +1,8 @@
-// The overview above the lanes, with nodes on the vertical axis and time on the horizontal axis. For a run with a single request, it shows
-// when each node received and delivered the request. Nodes are sorted by delivery time, so the edge traces the dissemination curve. For
-// other runs, it shows event density.
+// The overview above the lanes, with nodes on the vertical axis and time on the horizontal axis. It shows the density of events, and the faults.
 
 import type { Palette } from "./scene.ts";
 import { NONE, type Run, partitionPoint } from "./run.ts";
-import { formatCount, formatMs } from "./describe.ts";
+import { formatCount } from "./describe.ts";
 
 /** Runs that fit on a few screens need no overview. */
 const EVENTS_MIN = 400;
@@ -27,26 +25,12 @@ export function height(run: Run): number {
 /** Layout and rendering of the overview. */
 export class Overview {
   readonly height: number;
-  /** The nodes from top to bottom. */
-  readonly order: Int32Array;
   /** A short description of the overview. */
   readonly caption: string;
-  private readonly dissemination: Dissemination | null;
-  private readonly row: Int32Array;
 
   constructor(private readonly run: Run) {
     this.height = height(run);
-    this.dissemination = run.metadata.window ? null : findDissemination(run);
-    this.order = Int32Array.from({ length: run.nodes }, (_, node) => node);
-    if (this.dissemination) {
-      const { received, delivered } = this.dissemination;
-      this.order.sort((a, b) => delivered[a] - delivered[b] || received[a] - received[b] || a - b);
-    }
-    this.row = new Int32Array(run.nodes);
-    this.order.forEach((node, row) => (this.row[node] = row));
-    this.caption = this.dissemination
-      ? describeDissemination(run, this.dissemination)
-      : `Event density ${run.metadata.window ? "in the excerpt" : "over time"}: ${formatCount(run.nodes)} nodes, one per row`;
+    this.caption = `Event density ${run.metadata.window ? "in the excerpt" : "over time"}: ${formatCount(run.nodes)} nodes, one per row`;
   }
 
   /** Returns the horizontal position of an event, from 0 to 1. */
@@ -70,9 +54,8 @@ export class Overview {
 
   /** Returns the node at a vertical position from 0 to 1. */
   node(position: number): number {
-    return this.order[
-      Math.max(0, Math.min(this.order.length - 1, Math.floor(position * this.order.length)))
-    ];
+    const { nodes } = this.run;
+    return Math.max(0, Math.min(nodes - 1, Math.floor(position * nodes)));
   }
 
   draw(ctx: CanvasRenderingContext2D, width: number, palette: Palette): void {
@@ -84,7 +67,7 @@ export class Overview {
         this.eventPosition(from) * width,
         to >= this.run.count ? width : this.eventPosition(to) * width,
       ];
-      const top = this.row[node] * rowHeight;
+      const top = node * rowHeight;
       ctx.fillRect(
         left,
         rowHeight < 1 ? Math.floor(top) : top,
@@ -122,22 +105,7 @@ export class Overview {
         );
       }
     }
-    if (this.dissemination) {
-      const { received, delivered } = this.dissemination;
-      let drawn = -1;
-      for (const node of this.order) {
-        // Draw only one node per pixel row.
-        const line = Math.floor(this.row[node] * rowHeight);
-        if (rowHeight < 1 && line === drawn) continue;
-        drawn = line;
-        const [first, delivery, end] = [received[node], delivered[node], this.run.count];
-        if (delivery === end) bar(node, 0, end, palette.wrong);
-        if (first < end) bar(node, first, delivery, palette.faint);
-        if (delivery < end) bar(node, delivery, end, palette.known);
-      }
-    } else {
-      this.drawDensity(ctx, width, palette.muted);
-    }
+    this.drawDensity(ctx, width, palette.muted);
     ctx.globalAlpha = 0.4;
     for (const interval of this.run.intervals)
       if (interval.down) bar(interval.node, interval.from, interval.to, palette.bad);
@@ -154,7 +122,7 @@ export class Overview {
     let max = 1;
     for (let event = 0; event < run.count; event++) {
       if (run.node[event] === NONE) continue;
-      const row = Math.floor((this.row[run.node[event]] * rows) / run.nodes);
+      const row = Math.floor((run.node[event] * rows) / run.nodes);
       const cell = row * columns + Math.floor(run.at[event] * scale);
       max = Math.max(max, ++counts[cell]);
     }
@@ -172,37 +140,4 @@ export class Overview {
     });
     ctx.globalAlpha = 1;
   }
-}
-
-/** Each node's first receive event and first output, or the event count if it has none. */
-interface Dissemination {
-  received: Int32Array;
-  delivered: Int32Array;
-}
-
-/** Returns the dissemination of the run's only request, or null unless there is exactly one request and a delivery. */
-function findDissemination(run: Run): Dissemination | null {
-  const count = (kind: string) => run.counts[run.metadata.kinds.indexOf(kind)];
-  if (count("request") !== 1 || count("output") === 0) return null;
-  const received = new Int32Array(run.nodes).fill(run.count);
-  const delivered = new Int32Array(run.nodes).fill(run.count);
-  const [recv, output, request] = ["recv", "output", "request"].map((kind) =>
-    run.metadata.kinds.indexOf(kind),
-  );
-  for (let event = run.count - 1; event >= 0; event--) {
-    const kind = run.kind[event];
-    const node = run.node[event];
-    if (kind === recv || kind === request) received[node] = event;
-    if (kind === output) delivered[node] = event;
-  }
-  return { received, delivered };
-}
-
-function describeDissemination(run: Run, { delivered }: Dissemination): string {
-  const deliveries = delivered.filter((event) => event < run.count).sort();
-  const half = deliveries[Math.floor(run.nodes / 2)];
-  const when = half === undefined ? "" : `, half of them by ${formatMs(run.at[half])} ms`;
-  const never = run.nodes - deliveries.length;
-  const rest = never === 0 ? "" : ` ${formatCount(never)} never delivered.`;
-  return `Dissemination: ${formatCount(deliveries.length)} of ${formatCount(run.nodes)} nodes delivered${when}. Nodes are sorted by delivery time, earliest at the top.${rest}`;
 }

@@ -3,8 +3,8 @@
 import { type AnimationHost, RunAnimation } from "./animation.ts";
 import { Diagram, type DiagramContent } from "./diagram.ts";
 import { el, byId, querySelector } from "./dom.ts";
-import { failureOf } from "./failure.ts";
-import { type Lanes, lanes } from "./lanes.ts";
+import { type Failure, failureOf } from "./failure.ts";
+import { type Lanes, lanes, withMoreNodes } from "./lanes.ts";
 import {
   type HighlightMode,
   type Highlights,
@@ -107,8 +107,8 @@ export class Page {
     addEventListener("hashchange", () => this.follow(parseLink(location.hash)));
   }
 
-  /** Shows another run. If it is an edit of the current one, the animation keeps its position. */
-  replace(run: Run, isEdit: boolean): void {
+  /** Shows another run. If it is an edit of the current one, the animation keeps its position, or advances to `editedAt`. */
+  replace(run: Run, isEdit: boolean, editedAt = 0): void {
     const { animation } = this;
     [this.runs[0], this.expanded[0]] = [run, new Uint8Array(run.count)];
     this.view = this.initialViews[0] = initialView(run, 0);
@@ -118,7 +118,9 @@ export class Page {
       this.diagram.jump(-Infinity);
     }
     const time =
-      isEdit && animation && !run.metadata.window ? animation.time : run.metadata.opens_at;
+      isEdit && animation && !run.metadata.window
+        ? Math.max(animation.time, editedAt)
+        : run.metadata.opens_at;
     if (time || (time === 0 && animation?.event !== NONE)) this.animation?.seek(time);
     this.openAll();
   }
@@ -156,6 +158,10 @@ export class Page {
         if (this.host?.pick)
           this.host.pick({ ...this.pickedAt(this.view.selected, anchor), node, hideLane });
         else hideLane();
+      },
+      showAllLanes: () => {
+        activate();
+        this.change({ nodes: withMoreNodes(this.run, this.view.nodes) });
       },
       pickEvent: (event: number, anchor: Picked["anchor"]) =>
         this.run.node[event] !== NONE && this.host?.pick?.(this.pickedAt(event, anchor)),
@@ -354,12 +360,13 @@ export class Page {
     const { filterEvents: shown, visibleCount } = this.filterEvents(
       run,
       view,
-      highlights,
+      [highlights, violationHighlights],
       visibleLanes,
+      failure,
     );
     const expanded = this.expanded[view.run];
     // The violation's events remain expanded regardless of the current highlight.
-    const only = view.only && highlights ? highlights.slice() : null;
+    const only = view.only && view.text === "" && highlights ? highlights.slice() : null;
     for (let event = 0; only && event < run.count; event++)
       if (
         expanded[event] !== 0 ||
@@ -369,13 +376,15 @@ export class Page {
     return {
       view,
       run,
-      rows: rows(run, shown, only, view.axis, failure?.deadline?.at),
+      rows: rows(run, shown, only, view.axis, failure?.deadline?.at, failure?.reported.copies),
       lanes: visibleLanes,
       highlights,
       selected: view.selected,
       line: ZOOM[view.zoom],
       failure,
       divergence: this.divergence(run),
+      lacksDivergence:
+        this.divergence(run) === NONE && this.runs.some((it) => this.divergence(it) !== NONE),
       visibleCount,
     };
   }
@@ -387,8 +396,9 @@ export class Page {
   private filterEvents(
     run: Run,
     view: View,
-    highlights: Highlights | null,
+    highlights: [selection: Highlights | null, failure: Highlights | null],
     lanes: Lanes,
+    failure: Failure | null,
   ): { filterEvents: Uint8Array; visibleCount: number } {
     const shown = new Uint8Array(run.count);
     let visibleCount = 0;
@@ -398,14 +408,15 @@ export class Page {
     const { linkTraffic } = run;
     const terms = view.text.toLowerCase().split(/\s+/).filter(Boolean);
     for (let event = 0; event < run.count; event++) {
-      const highlight = highlights?.[event] ?? 0;
+      const highlight = Math.max(highlights[0]?.[event] ?? 0, highlights[1]?.[event] ?? 0);
       const isHiddenTraffic = !view.linkTraffic && linkTraffic[event] !== 0;
       const wanted = isHiddenTraffic
         ? highlight === 2
         : highlight !== 0 || (kinds[run.kind[event]] && hasLane(run.node[event]));
       if (!wanted && event !== divergence) continue;
       if (terms.length > 0) {
-        const text = describeAsText(run, event).toLowerCase();
+        const line = failure?.reported.lines.get(event);
+        const text = [describeAsText(run, event), line?.text, line?.notes].join(" ").toLowerCase();
         if (!terms.every((term) => text.includes(term))) continue;
       }
       shown[event] = 1;
@@ -418,7 +429,8 @@ export class Page {
     select: (event) => this.select(event),
     highlight: (mode) => this.change({ highlight: mode }),
     explain: (assertion) => {
-      this.change({ assertion, selected: NONE });
+      const only = Boolean(failureOf(this.run, assertion)?.reported.lines.size);
+      this.change({ assertion, selected: NONE, only });
       this.diagram.open(this.focusedEvent);
     },
     showDeadline: () => {
@@ -520,6 +532,10 @@ export class Page {
               `First difference: event ${divergesAt}`,
             );
     nav.replaceChildren(el("span", { class: "choice" }, ...this.runs.map(tab)), assertion);
+    if (this.isSideBySide && !same && this.runs.some((run) => run.metadata.diverges_at === null))
+      nav.append(
+        el("span", { class: "facts" }, "That node has no further events in the other run."),
+      );
   }
 
   /** Selects the event at which the two runs diverge. */

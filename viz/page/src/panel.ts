@@ -16,7 +16,6 @@ import {
   toText,
   formatCount,
   formatMs,
-  nodeName,
   formatRoles,
   describeAsText,
   formatPartition,
@@ -95,6 +94,10 @@ export function renderSummary(run: Run, explained: number, actions: Actions): vo
 
   const parts: HTMLElement[] = [];
   parts.push(el("p", { class: `verdict ${result.verdict}` }, el("b", {}, verdict), result.summary));
+  if (result.udp)
+    parts.push(
+      el("p", { class: "run-note real" }, `A real run over UDP: ${result.udp.deployment}`),
+    );
   parts.push(...renderNotes(result, "warning"));
   parts.push(...renderPanic(run, actions));
   const failure = failureOf(run, explained);
@@ -212,8 +215,12 @@ function renderEvidence(
   }
   if (items.length > 0) parts.push(el("ol", { class: "steps" }, ...items));
 
+  const stuckAt = explanation?.stuck_at_ns;
   for (const [title, lines] of [
-    ["Stuck state", explanation?.stuck_state],
+    [
+      stuckAt === undefined ? "Stuck state" : `Stuck state at ${formatMs(stuckAt)} ms`,
+      explanation?.stuck_state,
+    ],
     ["Log lines that the run without the needed faults lacks", explanation?.new_log_lines],
   ] as const) {
     if (!lines) continue;
@@ -297,7 +304,7 @@ function formatTargets(run: Run, fault: number): string {
   if (nodes.size > TARGETS_MAX) return `${formatCount(nodes.size)} nodes`;
   return [...nodes]
     .sort((a, b) => a - b)
-    .map(nodeName)
+    .map((node) => run.nameOf(node))
     .join(", ");
 }
 
@@ -478,7 +485,7 @@ function renderRecordedState(run: Run, event: number): HTMLElement[] {
 
 /** Renders the event's changes to its node's state, followed by the full state. */
 function renderState(run: Run, event: number, { before, after }: StepStates): HTMLElement[] {
-  const node = nodeName(run.node[event]);
+  const node = run.nameOf(run.node[event]);
   const lines = diffLines(outline(before), outline(after));
   const summary = el("summary", {}, `Full state of ${node}`);
   const fullState = el("details", {}, summary, renderDiff(lines, `State of ${node}`));

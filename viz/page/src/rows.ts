@@ -29,7 +29,7 @@ export interface Rows {
 
 /**
  * Lays out the events in `shown`. If `only` is given, consecutive events outside it are collapsed into one row. The events after the time
- * `deadline` are placed below that deadline.
+ * `deadline` are placed below that deadline. Each of the `copies` shares the row of an earlier event.
  */
 export function rows(
   run: Run,
@@ -37,6 +37,7 @@ export function rows(
   only: Uint8Array | null,
   axis: Axis,
   deadline: number | null = null,
+  copies: ReadonlyMap<number, number> = new Map(),
 ): Rows {
   let count = 0;
   for (let i = 0; i < shown.length; i++) count += shown[i];
@@ -52,6 +53,11 @@ export function rows(
   for (let i = 0; i < run.count; i++) {
     rowOf[i] = count;
     if (shown[i] === 0) continue;
+    const original = copies.get(i);
+    if (original !== undefined && visible[original] !== 0) {
+      [visible[i], rowOf[i]] = [1, rowOf[original]];
+      continue;
+    }
     if (expanded === null || expanded[run.firstSend[i]] !== 0) {
       visible[i] = 1;
       // A multicast occupies one row.
@@ -75,12 +81,6 @@ export function rows(
     first[count] = i;
     count += 1;
   }
-  // Collapsing a single event saves no space.
-  for (let row = 0; row < count; row++) {
-    if (collapsed[row] !== 1) continue;
-    [event[row], collapsed[row]] = [first[row], 0];
-    visible[first[row]] = 1;
-  }
   return positionRows(
     run,
     {
@@ -100,6 +100,20 @@ function includeMulticasts(run: Run, only: Uint8Array): Uint8Array {
   const all = only.slice();
   for (let i = 0; i < run.count; i++) if (only[i] !== 0) all[run.firstSend[i]] = 1;
   return all;
+}
+
+/** Returns the rows with more height for some of them, which `extra` gives in units of the base row height. */
+export function stretch(rows: Rows, extra: ReadonlyMap<number, number>): Rows {
+  if (extra.size === 0) return rows;
+  const top = rows.top.slice();
+  let [added, aboveDeadline] = [0, 0];
+  for (let row = 0; row < top.length; row++) {
+    top[row] += added;
+    added += extra.get(row) ?? 0;
+    if (rows.deadline && rows.top[row] < rows.deadline.top) aboveDeadline = added;
+  }
+  const deadline = rows.deadline && { ...rows.deadline, top: rows.deadline.top + aboveDeadline };
+  return { ...rows, top, deadline };
 }
 
 /** Returns the visible events in a row. */

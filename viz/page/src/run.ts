@@ -131,6 +131,11 @@ export class Run {
     return this.metadata.strings[this.text[event]] ?? "";
   }
 
+  /** Returns the name of a node in the scenario, or else its number, as in `n3`. */
+  nameOf(node: number): string {
+    return this.metadata.names?.[node] ?? (node === NONE ? "all" : `n${node}`);
+  }
+
   /** Returns the description of an event's fault, such as `faults[0]: crash after 2 sends`. */
   faultOf(event: number): string {
     const name = this.metadata.faults[this.fault[event]];

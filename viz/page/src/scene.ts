@@ -18,9 +18,7 @@ export type Palette = Record<
   | "good"
   | "unsure"
   | "shade"
-  | "wash"
-  | "known"
-  | "wrong",
+  | "wash",
   string
 > &
   /** Colors of partition groups. */

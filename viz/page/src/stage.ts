@@ -12,6 +12,12 @@ export function listenToTabs(select: (tab: Tab) => void): void {
     for (const menu of document.querySelectorAll<HTMLDetailsElement>(".menu"))
       menu.open &&= menu.contains(target as Node);
   });
+  document.addEventListener("keydown", ({ key }) => {
+    const menu = document.querySelector<HTMLDetailsElement>(".menu[open]");
+    if (key !== "Escape" || !menu) return;
+    menu.open = false;
+    menu.querySelector("summary")?.focus();
+  });
 }
 
 /** Shows the panel of one tab, and hides the tabs that have no content. */

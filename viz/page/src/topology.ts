@@ -15,6 +15,9 @@ const LABELED_MESSAGES_MAX = 4;
 /** The smallest radius of a node that shows its name, in pixels. */
 const NAMED_RADIUS_MIN = 13;
 
+/** On a canvas that is lower than this, labels are beside their nodes and take up to `SIDE_LABEL_WIDTH`, in pixels. */
+const [STACKED_HEIGHT_MIN, SIDE_LABEL_WIDTH] = [340, 190];
+
 /** The position of a node, or of the message that an event sent, in CSS pixels. */
 export interface Target {
   kind: "node" | "message";
@@ -50,10 +53,10 @@ export function drawFrame(
   const radius = isLabeled
     ? Math.min(22, Math.max(15, Math.min(width, height) / 24))
     : Math.max(1, Math.min(run.metadata.edges ? 16 : 9, height / 4 / Math.sqrt(run.nodes)));
-  const [rx, ry] = [
-    width / 2 - (isLabeled ? 64 : radius + 8),
-    height / 2 - (isLabeled ? radius + 58 : radius + 8),
-  ];
+  const hasSideLabels = isLabeled && height < STACKED_HEIGHT_MIN && width > 3 * SIDE_LABEL_WIDTH;
+  const labelRoom = hasSideLabels ? [SIDE_LABEL_WIDTH + radius, radius + 12] : [64, radius + 58];
+  const [marginX, marginY] = isLabeled ? labelRoom : [radius + 8, radius + 8];
+  const [rx, ry] = [width / 2 - marginX, height / 2 - marginY];
   // A topology keeps its proportions.
   const [extentX, extentY] = extentOf(positions);
   const scale = Math.min(rx / extentX, ry / extentY);
@@ -95,13 +98,19 @@ export function drawFrame(
       Boolean,
     );
     const all = summary?.items ?? [];
-    const items = width < 600 && all.length > 4 ? ["…", ...all.slice(-3)] : all;
-    const top =
-      y < height / 2 - 1
-        ? y - radius + 3 - 14 * lines.length - (items.length > 0 ? 20 : 0)
-        : y + radius + 12;
-    drawItems(surface, items, [x, top + 14 * lines.length + 3]);
-    lines.forEach((line, index) => drawLabel(surface, line, [x, top + 14 * index], palette.text));
+    const items = (width < 600 || hasSideLabels) && all.length > 4 ? ["…", ...all.slice(-3)] : all;
+    const labelHeight = 14 * lines.length + (items.length > 0 ? 20 : 0);
+    let [center, top] = [x, y < height / 2 - 1 ? y - radius + 3 - labelHeight : y + radius + 12];
+    if (hasSideLabels) {
+      const itemsWidth = items.reduce((sum, it) => sum + ctx.measureText(it).width + 8, 0);
+      const labelWidth = Math.max(itemsWidth, ...lines.map((it) => ctx.measureText(it).width));
+      center += (x < width / 2 - 1 ? -1 : 1) * (radius + 6 + labelWidth / 2);
+      top = y - labelHeight / 2 + 7;
+    }
+    drawItems(surface, items, [center, top + 14 * lines.length + 3]);
+    lines.forEach((line, index) =>
+      drawLabel(surface, line, [center, top + 14 * index], palette.text),
+    );
   });
   return [...points.map((point, index): Target => ({ kind: "node", index, point })), ...messages];
 }

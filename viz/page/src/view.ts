@@ -7,8 +7,8 @@ import { type Link, formatLink } from "./link.ts";
 import type { Axis } from "./rows.ts";
 import { LOCAL_KINDS, NONE, type Run } from "./run.ts";
 
-/** Runs with more events than this start with non-highlighted events collapsed. */
-const COLLAPSE_THRESHOLD = 60;
+/** Reports with more lines than this start with lower rows. */
+const LONG_REPORT_LINES = 20;
 /** Runs with at most this many events start with taller rows. */
 const SHORT_RUN_EVENTS = 16;
 
@@ -47,19 +47,25 @@ export function initialView(run: Run, runIndex: number): View {
     ...(highlights ? highlightedNodes(run, highlights) : []),
     ...(failure?.assertion?.violation?.nodes ?? []),
   ];
+  const reportLines = failure?.reported.lines.size ?? 0;
   return {
     run: runIndex,
     selected: NONE,
     highlight: "direct",
     assertion: assertionIndex,
-    only: highlights !== null && run.count > COLLAPSE_THRESHOLD,
+    only: reportLines > 0,
     axis: "order",
     text: "",
     hidden: LOCAL_KINDS,
     linkTraffic: false,
     nodes: initialNodes(run, preferred),
-    zoom: ZOOM.indexOf(run.count <= SHORT_RUN_EVENTS || innerWidth <= PHONE_WIDTH_MAX ? 36 : 24),
+    zoom: ZOOM.indexOf(initialRowHeight(run, reportLines)),
   };
+}
+
+function initialRowHeight(run: Run, reportLines: number): number {
+  if (run.count <= SHORT_RUN_EVENTS || innerWidth <= PHONE_WIDTH_MAX) return 36;
+  return reportLines > LONG_REPORT_LINES ? 16 : 24;
 }
 
 /** Returns the nodes with highlighted events, most recent first. */

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { type Browser, type Page, chromium } from "playwright-core";
 import type { Result } from "../src/data.ts";
-import { type TraceLine, data, page, row, violated } from "./pack.ts";
+import { type TraceLine, data, explained, page, row, violated } from "./pack.ts";
 
 const HOSTILE = "</script><img src=x onerror=\"document.title='broken into'\">";
 const MS = 1e6;
@@ -51,9 +51,7 @@ const RESULT: Partial<Result> = {
       },
     ),
   ],
-  explanation: {
-    assertion: 0,
-    critical_path: [],
+  explanation: explained({
     notes: [
       {
         kind: "necessary_faults",
@@ -69,12 +67,15 @@ const RESULT: Partial<Result> = {
           at_ns: 3 * MS,
           node: "n1",
           text: "gets Data",
+          effects: [`outputs ${HOSTILE}`, "and 1 more"],
+          effect_events: [[6], []],
+          notes: ["state: two  spaces"],
           label: "the wait starts here",
         }),
         row({ kind: "deadline", at_ns: 1003 * MS, text: "deadline: 1s after the wait starts" }),
       ],
     },
-  },
+  }),
 };
 
 /** Returns the path of Chromium, or undefined if it is not installed. */
@@ -137,8 +138,13 @@ test("opens at the failure and renders malicious payloads as text", { skip }, as
   assert.equal(await tab.innerText("h1"), HOSTILE);
   assert.equal(await tab.locator("img").count(), 0);
   assert.notEqual(await tab.title(), "broken into");
-  // The causes of the crash and the delivery are highlighted, and the timer is hidden.
-  assert.equal(await tab.locator(".line").count(), 6);
+  assert.deepEqual(await tab.locator(".line .reported, .step-note").allInnerTexts(), [
+    "n0 faults[0] Crash",
+    "n1 gets Data",
+    `→ outputs ${HOSTILE} → and 1 more`,
+    "· state: two  spaces",
+  ]);
+  assert.equal(await tab.locator(".line").count(), 3);
   assert.equal(await tab.locator(".line.dim").count(), 0);
   assert.equal(await tab.innerText(".names .involved"), "n2");
   assert.deepEqual(errors, []);
@@ -185,12 +191,10 @@ test(
 
 test("opens at a panic, which precedes a violation", { skip }, async () => {
   const panic = { message: HOSTILE, location: "src/lib.rs:3", event: 6 };
-  const explanation = {
+  const explanation = explained({
     assertion: null,
     short: { rows: [row({ event: 5, label: "the panic" })] },
-    critical_path: [],
-    notes: [],
-  };
+  });
   const tab = await open("panic", [
     data({ ...RESULT, verdict: "panicked", panic, explanation }, LINES),
   ]);
@@ -244,7 +248,7 @@ test("hides link traffic unless it is requested or selected", { skip }, async ()
   ];
   const runs = [data(RESULT, [...LINES, ...acknowledgment], [], { link_traffic: [8, 9] })];
   const visible = (tab: Page) => tab.locator("#event-8, #event-9").count();
-  const tab = await open("traffic", runs);
+  const tab = await open("traffic", runs, "#only=false");
   assert.equal(await visible(tab), 0);
   await tab.click("#tools summary");
   await tab.check("#link-traffic");
@@ -266,12 +270,7 @@ test(
     const bound = (expect: string) =>
       violated({ expect, kind: "metric", detail: "0.5", breakdown: [`parts of ${expect}`] }, null);
     const properties = [bound("success_ratio >= 0.99"), bound("success_ratio >= 0.9")];
-    const explanation = {
-      assertion: 0,
-      short: { rows: [] },
-      critical_path: ["web.page", "  db.query"],
-      notes: [],
-    };
+    const explanation = explained({ critical_path: ["web.page", "  db.query"] });
     const tab = await open("bounds", [data({ ...RESULT, properties, explanation }, LINES)]);
     assert.match(
       await tab.innerText(".violation"),
@@ -285,9 +284,11 @@ test(
 );
 
 test("mouse and keyboard navigate from an event to its causes", { skip }, async () => {
-  const tab = await open("keys", [
-    data(RESULT, LINES, [{ id: "faults[0]", description: "crash" }]),
-  ]);
+  const tab = await open(
+    "keys",
+    [data(RESULT, LINES, [{ id: "faults[0]", description: "crash" }])],
+    "#only=false",
+  );
   await tab.click("#event-6");
   assert.match(await tab.innerText("#event"), /Event 6[^]*Cause[^]*n1 receives from n0/);
   assert.equal(await tab.locator(".line:not(.dim)").count(), 2);
@@ -344,6 +345,8 @@ test("messages to hidden lanes remain visible", { skip }, async () => {
     return data.some((byte, index) => index % 4 === 3 && byte > 0);
   });
   assert.ok(blue);
+  await tab.click(".names button:text('+1')");
+  assert.deepEqual(await tab.locator(".names > :not(.unit)").allInnerTexts(), ["n0", "n1", "n2"]);
   await tab.close();
 });
 
@@ -375,9 +378,11 @@ test("the event card shows state changes and property statuses", { skip }, async
 });
 
 test("zooms out and back in", { skip }, async () => {
-  const tab = await open("zoom", [
-    data(RESULT, LINES, [{ id: "faults[0]", description: "crash" }]),
-  ]);
+  const tab = await open(
+    "zoom",
+    [data(RESULT, LINES, [{ id: "faults[0]", description: "crash" }])],
+    "#only=false",
+  );
   for (const key of "-----") await tab.keyboard.press(key);
   assert.equal(
     await tab.locator(".description").count(),
@@ -395,7 +400,8 @@ test("shows two runs side by side and marks their divergence", { skip }, async (
   const runs = [data(RESULT, LINES, [], { diverges_at: 6 }), data({ ...RESULT, seed: "8" }, other)];
   const tab = await open("two", runs);
   assert.equal(await tab.locator(".diagram:visible").count(), 2);
-  assert.equal(await tab.innerText("#event-6 .divergence"), "diverges");
+  assert.equal(await tab.innerText("#event-6 .divergence"), "the runs diverge here");
+  assert.equal(await tab.innerText(".diagram + .diagram .divergence"), "no matching event");
   await tab.click("text=Go to first difference");
   assert.match(await tab.innerText("#event h2"), /Event 6/);
   // A click activates the run in the clicked diagram.

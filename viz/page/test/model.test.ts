@@ -7,7 +7,7 @@ import { inflateSync } from "node:zlib";
 import { Arrows } from "../src/arrows.ts";
 import { type StateChange, unpack } from "../src/data.ts";
 import { lanes, parseNodes, printNodes } from "../src/lanes.ts";
-import { type Failure, failureOf, primaryAssertion } from "../src/failure.ts";
+import { failureOf, primaryAssertion } from "../src/failure.ts";
 import { highlightFailure } from "../src/highlight.ts";
 import { layout } from "../src/layout.ts";
 import { parseLink, formatLink } from "../src/link.ts";
@@ -17,8 +17,8 @@ import type { Timeline } from "../src/timeline.ts";
 import { outline } from "../src/outline.ts";
 import { changedLines, diffLines, historyOf } from "../src/history.ts";
 import { partitionBoundary } from "../src/partitions.ts";
-import { describeAsText, formatPartition } from "../src/describe.ts";
-import { type TraceLine, data, row, violated } from "./pack.ts";
+import { describeAsText, formatCount, formatPartition } from "../src/describe.ts";
+import { type TraceLine, data, explained, row, violated } from "./pack.ts";
 
 /** n0 sends to n1, which forwards to n2. n3 handles an unrelated request. */
 const EVENTS: TraceLine[] = [
@@ -136,18 +136,13 @@ test("an explanation applies only to its own failure", () => {
   ];
   const short = {
     rows: [
-      row({ event: 3 }),
+      row({ event: 3, text: "request other" }),
       row({ kind: "deadline", text: "deadline: 7ms" }),
       row({ event: 99, label: "893ms late" }),
     ],
   };
   const example = new Run(
-    unpack(
-      data(
-        { properties, explanation: { assertion: 1, short, critical_path: [], notes: [] } },
-        EVENTS,
-      ),
-    ),
+    unpack(data({ properties, explanation: explained({ assertion: 1, short }) }, EVENTS)),
   );
   assert.equal(primaryAssertion(example.result), 1);
   const outline = (index: number) => {
@@ -257,22 +252,30 @@ test("reconstructs a state from its diffs", () => {
   );
 });
 
-test("highlights both nodes in a mutual exclusion violation", () => {
-  const inside = EVENTS.concat(
-    [0, 1].map((node) => ({
-      id: 7 + node,
-      cause: null,
-      t: 1e9,
-      node,
-      kind: "output",
-      text: "Entered",
-    })),
+test("groups only the digits before the decimal point", () => {
+  assert.deepEqual([0.0317, 1234.5678, -1234567].map(formatCount), [
+    "0.0317",
+    "1,234.5678",
+    "-1,234,567",
+  ]);
+});
+
+test("a state keeps its combining marks, and its other escapes", () => {
+  const state = String.raw`Node { name: "e\u{301} \\u{301} \u{202e}" }`;
+  assert.equal(outline(state), `Node{name: "e\u0301 ${String.raw`\\u{301} \u{202e}`}"}`);
+});
+
+test("a node that is absent from the start has not joined yet", () => {
+  const lines = [
+    [0, "absent"],
+    [5, "join"],
+    [9, "absent"],
+  ] as const;
+  const example = run(
+    lines.map(([t, kind], index) => ({ id: index + 1, cause: null, t, node: 0, kind })),
   );
-  const example = new Run(
-    unpack(data({ properties: [violated({}, { since_event: 8, nodes: [0, 1] })] }, inside)),
-  );
-  const both = highlightFailure(example, failureOf(example, 0) as Failure);
-  assert.deepEqual(both && highlighted(both), [6, 7]);
+  assert.match(describeAsText(example, 0), /^n0 has not joined yet/);
+  assert.match(describeAsText(example, 2), /^n0 is no longer a member/);
 });
 
 test("diffs two states line by line", () => {

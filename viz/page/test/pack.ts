@@ -2,7 +2,14 @@
 
 import { readFileSync } from "node:fs";
 import { deflateSync } from "node:zlib";
-import type { AssertionResult, ExplanationRow, Metadata, Result, Violation } from "../src/data.ts";
+import type {
+  AssertionResult,
+  Explanation,
+  ExplanationRow,
+  Metadata,
+  Result,
+  Violation,
+} from "../src/data.ts";
 
 /** An event of a trace in JSON Lines. */
 export interface TraceLine {
@@ -40,6 +47,8 @@ const KINDS = [
   "timer",
   "persist",
   "mark",
+  "absent",
+  "join",
 ];
 
 /** Returns a violated assertion. */
@@ -75,7 +84,30 @@ export function violated(
 
 /** Returns a row of an explanation. */
 export function row(fields: Partial<ExplanationRow>): ExplanationRow {
-  return { kind: "step", at_ns: 0, event: null, node: null, text: "", label: null, ...fields };
+  return {
+    kind: "step",
+    at_ns: 0,
+    event: null,
+    node: null,
+    text: "",
+    effects: [],
+    notes: [],
+    label: null,
+    ...fields,
+  };
+}
+
+/** Returns an explanation whose report shows the short form. */
+export function explained(fields: Partial<Explanation>): Explanation {
+  return {
+    assertion: 0,
+    short: { rows: [] },
+    long: { rows: [] },
+    is_small: false,
+    critical_path: [],
+    notes: [],
+    ...fields,
+  };
 }
 
 /** Returns the uncompressed bytes of a run. */

@@ -22,6 +22,8 @@ pub(crate) fn draw<P: Painter>(
     all_series: &[Series],
     painter: &mut P,
 ) -> DrawResult {
+    let spread = chart.x.is_by_series.then(|| spread_series(all_series));
+    let all_series = spread.as_deref().unwrap_or(all_series);
     let (x, y) = axis_mappings(chart, all_series);
     let legend = Legend::new(all_series, f64::from(chart.size.0));
 
@@ -68,8 +70,21 @@ pub(crate) fn draw<P: Painter>(
     legend.draw(&root, &frame)
 }
 
+/// Moves the point of each series to the category with its index.
+fn spread_series(all_series: &[Series]) -> Vec<Series> {
+    let mut spread = all_series.to_vec();
+    for (index, series) in spread.iter_mut().enumerate() {
+        let x = to_f64(index) + 0.5;
+        series.points.iter_mut().for_each(|it| it.x = x);
+        series.theory.iter_mut().flat_map(|it| &mut it.points).for_each(|it| it.0 = x);
+    }
+    spread
+}
+
 /// Returns the notes of a chart in order of importance.
 pub(super) fn notes(chart: &Chart, all_series: &[Series]) -> Vec<String> {
+    let spread = chart.x.is_by_series.then(|| spread_series(all_series));
+    let all_series = spread.as_deref().unwrap_or(all_series);
     let (x, y) = axis_mappings(chart, all_series);
     let mut notes = omission_notes(chart, all_series, &x, &y);
     notes.extend_from_slice(&chart.notes);
@@ -88,7 +103,10 @@ fn has_overlapping_error_bars(chart: &Chart, all_series: &[Series]) -> bool {
     };
     let has_no_curves =
         all_series.iter().all(|series| series.theory.is_none() && series.fit.is_none());
-    !chart.x.ticks.is_empty() && has_no_curves && all_series.iter().filter(has_bars).count() > 1
+    !chart.x.ticks.is_empty()
+        && !chart.x.is_by_series
+        && has_no_curves
+        && all_series.iter().filter(has_bars).count() > 1
 }
 
 /// Returns the horizontal offset between series, as a fraction of the axis length. The offset is 5
@@ -136,7 +154,13 @@ fn axis_mappings(chart: &Chart, all_series: &[Series]) -> (AxisMapping, AxisMapp
         .chain(headroom);
     let x_limits =
         if all_series.iter().all(is_curve) { AxisLimits::Exact } else { AxisLimits::Padded };
-    (AxisMapping::new(&chart.x, xs, x_limits), AxisMapping::new(&chart.y, ys, AxisLimits::AtTicks))
+    let x = if chart.x.is_by_series {
+        let names = Vec::from_iter(all_series.iter().map(|it| it.name.clone()));
+        AxisMapping::categorical(&names, &Axis::default())
+    } else {
+        AxisMapping::new(&chart.x, xs, x_limits)
+    };
+    (x, AxisMapping::new(&chart.y, ys, AxisLimits::AtTicks))
 }
 
 /// Returns notes about points and intervals that cannot be shown.

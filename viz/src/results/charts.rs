@@ -264,10 +264,12 @@ impl<'a> Plot<'a> {
                 .map(|((name, points), label)| series_of_means(name, points, label, is_log_log))
                 .collect();
             let mut notes = panel.notes;
+            let ends = all.iter().flat_map(|it| &it.points).map(|it| it.high);
+            let largest = ends.chain(ys).fold(0.0, f64::max);
             for (series, (_, points)) in all.iter_mut().zip(&panel.series) {
                 if self.has_sizes() {
                     let runs = points.iter().map(|it| (it.x, it.values.clone())).collect();
-                    notes.splice(..0, curves::add_growth(series, runs, &self.x, &self.y));
+                    notes.splice(..0, curves::add_growth(series, runs, &self.x, &self.y, largest));
                 }
                 // The legend must distinguish an unnamed series from its curves.
                 if series.name.is_empty() && (series.theory.is_some() || series.fit.is_some()) {
@@ -275,7 +277,15 @@ impl<'a> Plot<'a> {
                 }
             }
             let has_intervals = all.iter().flat_map(|it| &it.points).any(Point::has_interval);
-            let title = title(&format!("{} vs. {}", y_axis.label, x_axis.label), &panel.panel);
+            // Only a setting without numeric values distinguishes such series.
+            let is_categorical = self.spec.x.is_none() && xs.len() == 1 && all.len() > 1;
+            let content = if is_categorical {
+                y_axis.label.clone()
+            } else {
+                format!("{} vs. {}", y_axis.label, x_axis.label)
+            };
+            let title = title(&content, &panel.panel);
+            let x_axis = Axis { is_by_series: is_categorical, ..x_axis };
             Chart {
                 subtitle: if has_intervals { "; error bars: 95% CI of the mean" } else { "" }
                     .to_owned(),

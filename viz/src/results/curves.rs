@@ -8,12 +8,13 @@ use crate::chart::{Curve, Series, Unit};
 use crate::number::NumberFormat;
 
 /// Adds the curve of a series' growth with the number of nodes, `x`. Returns a note if the order of
-/// growth is undecided.
+/// growth is undecided. `largest` is the largest value in the chart, which selects the unit.
 pub(super) fn add_growth(
     series: &mut Series,
     mut runs: Vec<SeededPoint>,
     x: &Quantity,
     y: &Quantity,
+    largest: f64,
 ) -> Option<String> {
     if let Some(theory) = &mut series.theory
         && series
@@ -24,11 +25,10 @@ pub(super) fn add_growth(
         theory.label += ", matched exactly";
         return None;
     }
-    let largest = series.points.iter().fold(0.0, |max: f64, it| max.max(it.y));
-    // A duration is in the unit that the axis displays.
+    // A duration or a size is in the unit that the axis displays.
     let format = match y.unit {
         Unit::Fraction => return None,
-        Unit::Nanoseconds => NumberFormat::new(&y.unit, largest),
+        Unit::Nanoseconds | Unit::Bytes => NumberFormat::new(&y.unit, largest),
         _ => NumberFormat::new(&Unit::None, 0.0),
     };
     runs.iter_mut().flat_map(|it| &mut it.1).for_each(|it| it.1 = format.to_display_unit(it.1));

@@ -214,6 +214,8 @@ struct FinishedRun {
     saved: io::Result<SavedRun>,
     /// The values of the metrics that were requested, such as `messages = 18`.
     measured: Vec<String>,
+    /// See [`plan::consent_flag`].
+    consent: Option<&'static str>,
     wall_time: Duration,
 }
 
@@ -284,7 +286,8 @@ fn run_one(
     }
     let metrics = if run.panicked.is_none() { scenario.measure.as_slice() } else { &[] };
     let measured = metrics.iter().map(|it| format!("{it} = {}", format_metric(scenario, &run, it)));
-    FinishedRun { measured: measured.collect(), report, saved, wall_time }
+    let consent = plan::consent_flag(scenario, Path::new(&planned.file));
+    FinishedRun { measured: measured.collect(), consent, report, saved, wall_time }
 }
 
 /// Runs and saves a scenario without printing its report. Returns its verdict and its directory.
@@ -346,7 +349,7 @@ impl FinishedRun {
         });
         if let (Ok(saved), Some(name)) = (saved, &name) {
             footer.push(if saved.has_trace {
-                ("view", name.command("view"))
+                ("view", name.repeating_command("view", self.consent))
             } else {
                 ("saved", saved.path.display().to_string())
             });
@@ -489,7 +492,9 @@ fn reproduce_command(
         // Standard input cannot be read again, so use the copy of the scenario in the run
         // directory.
         let resolved = directory.join(run_directory::RESOLVED);
-        return format!("{} run {}", program_name(), shell_quote(&resolved.to_string_lossy()));
+        let mut arguments = vec![resolved.to_string_lossy().into_owned()];
+        arguments.extend(plan::consent_flag(&planned.scenario, &resolved).map(str::to_owned));
+        return format!("{} run {}", program_name(), shell_join(&arguments));
     }
     let arguments = plan::reproduce_arguments(planned, overrides);
     format!("{} run {}", program_name(), shell_join(&arguments))

@@ -4,11 +4,11 @@ use std::path::Path;
 use std::{fs, io};
 
 use engine::trace::{MODEL_VERSION, ModelChange};
-use format::Scenario;
+use format::{Scenario, TraceLevel};
 use frontend::error::Error;
 use frontend::plan::PlannedRun;
 use run::report::{RunReport, SnapshotMismatch};
-use run::snapshot::{END_OF_TRACE, Snapshot, stored_line, trace_lines};
+use run::snapshot::{END_OF_TRACE, Snapshot, stored_line};
 use run::storage::OutputPath;
 
 /// The start of the line of the header that notes the model version. insta keeps this field.
@@ -27,8 +27,6 @@ pub(super) fn compare(
     let path = directory.join(&file_name);
     let pending_path = directory.join(format!("{file_name}.new"));
     let name = path.display();
-    let snapshot = Snapshot::of(&planned.scenario);
-    let actual = normalize(&snapshot.to_string());
     let stored = match fs::read_to_string(&path) {
         Ok(text) => Some(StoredSnapshot::parse(&text).ok_or_else(|| {
             Error::usage(format!("{name}: not a snapshot file; move or delete it"))
@@ -36,6 +34,12 @@ pub(super) fn compare(
         Err(error) if error.kind() == io::ErrorKind::NotFound => None,
         Err(error) => return Err(Error::file(&path, error)),
     };
+    let scenario = &planned.scenario;
+    let snapshot = match &stored {
+        Some(stored) if !update => Snapshot::comparable_with(scenario, &stored.contents),
+        _ => Snapshot::of(scenario),
+    };
+    let actual = normalize(&snapshot.to_string());
     let write = |path: &OutputPath| {
         // A JSON string is also a YAML string.
         let source = serde_json::Value::from(planned.file.replace('\\', "/"));
@@ -60,7 +64,7 @@ pub(super) fn compare(
     if let Some(stored) = stored {
         let change = ModelChange::since(stored.model_version);
         excerpt.extend(change.map(|change| format!("{change}, which may be the cause")));
-        excerpt.extend(first_difference(&planned.scenario, &snapshot, &stored.contents));
+        excerpt.extend(first_difference(scenario, &snapshot, &stored.contents));
     }
     report.reject(SnapshotMismatch { reason, excerpt });
     report.reproduce += " --snapshot";
@@ -68,12 +72,18 @@ pub(super) fn compare(
 }
 
 /// Returns the directory `snapshots`, and `FILE.snap` or `FILE@VARIANT.snap`. The directory is next
-/// to the scenario if that is a file, and in the current directory otherwise.
+/// to the scenario if that is a file, and in the current directory otherwise, where a file of the same name keeps its snapshot.
 fn snapshot_location(planned: &PlannedRun) -> (OutputPath, String) {
     let file = Path::new(&planned.file);
     let (dir, stem) = match (file.parent(), file.file_stem()) {
         (Some(dir), Some(stem)) if file.exists() => (dir, stem.to_string_lossy()),
-        _ => (Path::new(""), planned.scenario.name_and_variant().0.into()),
+        _ => {
+            let name = planned.scenario.name_and_variant().0;
+            let origin = if planned.file == "-" { "stdin" } else { "built-in" };
+            let is_taken = Path::new(&format!("{name}.ron")).exists();
+            let stem = if is_taken { format!("{name}.{origin}") } else { name.to_owned() };
+            (Path::new(""), stem.into())
+        }
     };
     let variant = planned.variant.as_ref().map(|variant| format!("@{variant}"));
     let name = format!("{stem}{}.snap", variant.unwrap_or_default());
@@ -107,12 +117,12 @@ fn normalize(text: &str) -> String {
 fn first_difference(scenario: &Scenario, snapshot: &Snapshot, stored: &str) -> Vec<String> {
     const CONTEXT: usize = 3;
     let Some(index) = snapshot.first_difference(stored) else {
-        let advice = match snapshot.events() {
-            0 => "the scenario records no trace; use `trace: Messages` to locate a difference",
-            _ => {
-                "the recorded events are equal; a timer, a write, a truncated payload or a later event \
-                 may differ"
-            }
+        let advice = if scenario.trace < TraceLevel::Messages {
+            "the scenario records no trace; use `trace: Messages` to locate a difference"
+        } else if snapshot.has_all_events() {
+            "the stored events are equal; a later event differs, or a part of a value that its text omits"
+        } else {
+            "the stored events are equal, but this snapshot is too old to have writes and timers"
         };
         let actual = snapshot.to_string();
         let header = stored.lines().zip(actual.lines()).find(|(old, new)| old != new);
@@ -123,7 +133,7 @@ fn first_difference(scenario: &Scenario, snapshot: &Snapshot, stored: &str) -> V
         return lines;
     };
     let end = snapshot.events().min(index + 1);
-    let mut context = trace_lines(scenario, index.saturating_sub(CONTEXT)..end);
+    let mut context = snapshot.trace_lines(scenario, index.saturating_sub(CONTEXT)..end);
     let new = if index < snapshot.events() { context.pop() } else { None };
     let mut lines = vec![format!("first difference at trace line {}:", index + 1)];
     lines.extend(context.iter().map(|line| format!("    {line}")));

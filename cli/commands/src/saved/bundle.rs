@@ -84,10 +84,8 @@ fn regenerate(
         None => evaluate(&scenario, RunOptions::default()),
     };
     diagnose(&scenario, &mut run);
-    let consent =
-        if scenario.protocol.hosting.program.is_some() { " --allow-programs" } else { "" };
     let report = RunReport {
-        reproduce: format!("{} run {}{consent}", program_name(), shell_quote(run_name)),
+        reproduce: format!("{} run {}", program_name(), shell_quote(run_name)),
         ..RunReport::new(&sources, &scenario, &run)
     };
     let files = RunFiles {

@@ -6,8 +6,8 @@ use engine::trace::format_fingerprint;
 use format::{Scenario, Sources, TraceLevel as Level, Trust};
 use frontend::console::Console;
 use frontend::error::Error;
-use frontend::plan::require_program;
-use frontend::shell::{program_name, shell_quote};
+use frontend::plan::{consent_flag, require_program};
+use frontend::shell::{program_name, shell_join};
 use kernel::time::{SimDuration, SimTime};
 use playground::time_series::measure_plotted;
 use playground::{LoadedRun, failure_time};
@@ -142,7 +142,9 @@ pub fn render_scenario(sources: &Sources, mut scenario: Scenario, path: &Path) -
     let mut playback = playback(&scenario, (events <= MAX_DETAILED_EVENTS).then_some(events))
         .filter(|playback| playback.fingerprint == run.fingerprint)?;
     playback.trace.roles = scenario.roles();
-    let reproduce = format!("{} run {}", program_name(), shell_quote(&path.to_string_lossy()));
+    let mut arguments = vec![path.to_string_lossy().into_owned()];
+    arguments.extend(consent_flag(&scenario, path).map(str::to_owned));
+    let reproduce = format!("{} run {}", program_name(), shell_join(&arguments));
     let loaded = LoadedRun {
         report: RunReport { reproduce, ..RunReport::new(sources, &scenario, &run) },
         playback,

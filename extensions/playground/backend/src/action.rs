@@ -28,6 +28,10 @@ pub(crate) enum Action {
         nodes: [u32; 2],
         at_ns: u64,
     },
+    Isolate {
+        node: u32,
+        at_ns: u64,
+    },
     /// Restarts a node or heals a partition, this long after the fault has started.
     EndFault {
         fault: usize,
@@ -87,6 +91,9 @@ impl Backend<'_> {
             }
             Action::Cut { nodes: [a, b], at_ns } => {
                 add_fault(format!("Partition(groups: [[{a}], [{b}]], at: {})", time(at_ns)))
+            }
+            Action::Isolate { node, at_ns } => {
+                add_fault(format!("Isolate(node: {node}, at: {})", time(at_ns)))
             }
             Action::EndFault { fault, after_ns } => {
                 apply(&["faults", &fault.to_string(), "for"], Change::Set(time(after_ns)))

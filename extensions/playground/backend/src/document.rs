@@ -59,7 +59,7 @@ impl Backend<'_> {
         (sources, file)
     }
 
-    fn read(&self, document: &Document) -> (Sources, SourceId, ReadResult) {
+    pub(crate) fn read(&self, document: &Document) -> (Sources, SourceId, ReadResult) {
         let (mut sources, file) = self.sources(document);
         let overrides = Overrides {
             variant: document.variant.as_ref().map(|it| sources.add("variant", it)),
@@ -117,8 +117,15 @@ impl Backend<'_> {
         Ok(changed)
     }
 
-    pub(crate) fn validate(&self, document: &Document) -> Value {
+    pub(crate) fn validate(&self, document: &Document) -> Outcome {
         let (sources, file, result) = self.read(document);
+        let is_forbidden = |it: &Scenario| it.protocol.forbidden_program().is_some();
+        if let Some(error) = &self.file_error
+            && (!result.unloaded_files.is_empty()
+                || result.scenario.as_ref().is_some_and(is_forbidden))
+        {
+            return Err(error.clone());
+        }
         let describe = |it: &Diagnostic| {
             let [from, to] = to_utf16(
                 sources.text(file),
@@ -138,11 +145,11 @@ impl Backend<'_> {
                 "code_location": it.code_location,
             })
         };
-        json!({
+        Ok(json!({
          "diagnostics": Value::from_iter(result.diagnostics.iter().map(describe)),
          "variants": Value::from_iter(result.variants.into_iter().map(|it| it.name)),
          "controls": result.scenario.map(|it| self.controls(document, &it)),
-        })
+        }))
     }
 
     fn controls(&self, document: &Document, scenario: &Scenario) -> Value {

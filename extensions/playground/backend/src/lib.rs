@@ -9,6 +9,7 @@
 
 mod action;
 mod document;
+mod export;
 mod loaded_run;
 mod search;
 mod sweep;
@@ -93,6 +94,10 @@ enum Request {
     Search {
         document: Document,
     },
+    /// Returns the scenario and its data files, for a directory of their own.
+    Export {
+        document: Document,
+    },
 }
 
 /// A message to the page. Every variant except `Progress` ends the request.
@@ -128,6 +133,8 @@ pub struct Backend<'a> {
 
     /// The command that starts this program.
     pub command: &'a str,
+    /// The reason why the file that the user opened cannot be read, so that it grants no permit.
+    pub file_error: Option<String>,
 }
 
 impl<'a> Backend<'a> {
@@ -139,6 +146,7 @@ impl<'a> Backend<'a> {
             opened: Vec::new(),
             trust: Trust::Received,
             command: "stormglass",
+            file_error: None,
         }
     }
 
@@ -204,9 +212,12 @@ impl<'a> Backend<'a> {
                 }
             }
             Request::Complete { text, cursor } => Ok(self.complete(&text, cursor)),
-            Request::Validate { document } => Ok(self.validate(&document)),
+            Request::Validate { document } => self.validate(&document),
             Request::Run { document, at_ns } => self.run(&document, at_ns),
             Request::State { document, node, event } => self.state(&document, node, event),
+            Request::Set { path, value, .. } if value.trim().is_empty() => {
+                Err(format!("`{}` needs a value", path.join(".")))
+            }
             Request::Set { document, path, value } => {
                 let path = Vec::from_iter(path.iter().map(String::as_str));
                 let text =
@@ -218,6 +229,7 @@ impl<'a> Backend<'a> {
                 self.sweep(&document, &protocols, with_faults)
             }
             Request::Search { document } => self.search(&document),
+            Request::Export { document } => self.export(document),
         }
     }
 }

@@ -59,6 +59,7 @@ impl LoadedRun {
         ViewerRun {
             result: serde_json::to_value(&self.report)
                 .expect("a report should have only string keys"),
+            names: self.scenario.as_ref().and_then(node_names).unwrap_or_default(),
             link_traffic: &self.playback.link_traffic,
             frame_contents: &self.playback.frame_contents,
             trace,
@@ -77,6 +78,16 @@ impl LoadedRun {
     }
 }
 
+/// Returns the name of each node, unless the nodes have only numbers.
+fn node_names(scenario: &Scenario) -> Option<Vec<String>> {
+    let names = Vec::from_iter((0..scenario.nodes).map(|it| scenario.names.name_of(it)));
+    names.iter().any(Option::is_some).then(|| {
+        let or_number =
+            |(node, name): (u32, Option<String>)| name.unwrap_or_else(|| NodeId(node).to_string());
+        (0..).zip(names).map(or_number).collect()
+    })
+}
+
 /// Returns the edges of the topology, unless it is complete or too dense to draw.
 fn edges(scenario: &Scenario) -> Option<Vec<(NodeId, NodeId)>> {
     if scenario.overlay.is_complete() {
@@ -93,7 +104,11 @@ pub fn failure_time(scenario: &Scenario, report: &RunReport) -> Option<SimTime> 
     if let Some(panic) = &report.panic {
         return Some(SimTime::from_nanos(panic.at_ns));
     }
-    let index = report.explanation.as_ref()?.assertion?;
+    let explanation = report.explanation.as_ref()?;
+    if let Some(event) = explanation.critical_event {
+        return Some(SimTime::from_nanos(event.at_ns));
+    }
+    let index = explanation.assertion?;
     let assertion = scenario.expect.iter().filter(|it| it.is_enabled()).nth(index)?;
     match (&report.assertions.get(index)?.violation, &assertion.kind) {
         (Some(violation), _) => {

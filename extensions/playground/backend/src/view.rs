@@ -18,10 +18,9 @@ impl Backend<'_> {
         scenario.trace = TraceLevel::Off;
         let run = run(&scenario, RunOptions::default());
         // Valid names need no quotes in a shell.
-        let command = match scenario.name_and_variant() {
-            (name, None) => format!("{} run {name}.ron", self.command),
-            (name, Some(variant)) => format!("{} run {name}.ron --variant {variant}", self.command),
-        };
+        // A minimized scenario has the name of its variant, but no variants.
+        let mut command = format!("{} run {}.ron", self.command, scenario.name_and_variant().0);
+        command.extend(document.variant.iter().map(|it| format!(" --variant {it}")));
         let report =
             RunReport { reproduce: command.clone(), ..RunReport::new(&sources, &scenario, &run) };
         // The code may hang, so it does not run again.

@@ -12,6 +12,8 @@ interface Item {
   id: string;
   label: string;
   action(): Action;
+  /** The time from which the animation shows the effect of the action, in nanoseconds. */
+  shownAt?: number;
   obstacle?: string | false;
   /** A consequence that the label does not state. */
   note?: string | false;
@@ -32,7 +34,7 @@ export function hideActions(): void {
 export function showActions(
   picked: Picked,
   controls: Controls,
-  apply: (action: Action) => void,
+  apply: (action: Action, shownAt?: number) => void,
 ): void {
   const { run, node, send, time, anchor, hideLane } = picked;
   const role = run.metadata.roles?.[node];
@@ -52,11 +54,11 @@ export function showActions(
       { id, type: "button", disabled, on: { click: () => (hideActions(), act()) } },
       label,
     );
-  const render = ({ id, label, action, obstacle, note, input }: Item) => [
+  const render = ({ id, label, action, shownAt, obstacle, note, input }: Item) => [
     el(
       "p",
       { class: "buttons" },
-      button(id, label, () => apply(action()), Boolean(obstacle)),
+      button(id, label, () => apply(action(), shownAt), Boolean(obstacle)),
       ...(input && !obstacle ? [input] : []),
     ),
     ...[obstacle || note].flatMap((it) => (it ? [el("small", {}, it)] : [])),
@@ -126,22 +128,36 @@ function nodeItems({ run, node, event, time }: Picked, controls: Controls): Item
     ({ from, to }) => run.at[from] <= at_ns && (to === run.count || at_ns < run.at[to]),
   );
   const outage = active.find((it) => it.down && it.node === node);
-  const partition = active.find(
-    ({ fault }) => (run.partitionOf(fault)?.groups[node] ?? null) !== null,
-  );
+  const groupSize = ({ fault }: FaultInterval) => {
+    const groups = run.partitionOf(fault)?.groups ?? [];
+    return groups.filter((it) => it !== null && it === groups[node]).length;
+  };
+  // Of several partitions, the one that leaves this node the fewest neighbors matters most.
+  const [partition] = active
+    .filter((it) => groupSize(it) > 0)
+    .sort((a, b) => groupSize(a) - groupSize(b));
+  const isIsolated =
+    partition !== undefined &&
+    groupSize(partition) === 1 &&
+    !run.partitionOf(partition.fault)?.groups.includes(null);
   // A fault that has just started would have no effect if it ended now.
   const isNew = ({ from }: FaultInterval) => at_ns - run.at[from] <= 1000;
+  const duration = (it: FaultInterval) =>
+    isNew(it) ? pause(run) : Math.floor((at_ns - run.at[it.from]) / 1000) * 1000;
   const end = (id: string, verb: string, it: FaultInterval): Item => ({
     id,
     label: `${verb} ${isNew(it) ? `after ${formatDuration(pause(run))}` : "now"}`,
     obstacle: run.kindOf(it.from) === "absent" && "This node has not joined yet.",
-    action: () => ({
-      end_fault: {
-        fault: it.fault,
-        after_ns: isNew(it) ? pause(run) : Math.floor((at_ns - run.at[it.from]) / 1000) * 1000,
-      },
-    }),
+    shownAt: run.at[it.from] + duration(it),
+    action: () => ({ end_fault: { fault: it.fault, after_ns: duration(it) } }),
   });
+  const isolate: Item = {
+    id: "isolate",
+    label: "Isolate",
+    obstacle: run.nodes === 1 && "There is no other node.",
+    shownAt: at_ns,
+    action: () => ({ isolate: { node, at_ns } }),
+  };
   const victims = new Set(
     run.intervals.filter((it) => it.fault === outage?.fault).map((it) => it.node),
   ).size;
@@ -159,9 +175,11 @@ function nodeItems({ run, node, event, time }: Picked, controls: Controls): Item
   });
   const down = outage !== undefined && "This node is down.";
   return [
+    ...(partition ? [end("heal", "Heal the partition", partition)] : []),
+    ...(isIsolated ? [] : [isolate]),
     outage
       ? end("restart", victims > 1 ? `Restart all ${victims} nodes` : "Restart", outage)
-      : { id: "crash", label: "Crash", action: () => ({ crash: { node, at_ns } }) },
+      : { id: "crash", label: "Crash", shownAt: at_ns, action: () => ({ crash: { node, at_ns } }) },
     {
       id: "crash-after",
       label: "Crash after its next message",
@@ -172,12 +190,13 @@ function nodeItems({ run, node, event, time }: Picked, controls: Controls): Item
       id: "cut",
       label: "Cut its link to",
       input: peer,
+      shownAt: at_ns,
       obstacle: run.nodes === 1 && "There is no other node.",
       action: () => ({ cut: { nodes: [node, Number(peer.value)], at_ns } }),
     },
-    ...(partition ? [end("heal", "Heal the partition", partition)] : []),
     {
       id: "request",
+      shownAt: at_ns,
       label: "Request",
       input: operation,
       obstacle: down || (controls.operation === null && "This protocol takes no requests."),

@@ -118,6 +118,17 @@ export function showInAddress(project: Project, run?: RecordedRun): void {
   attempt(() => history.replaceState(saved, "", saved.fragment));
 }
 
+/** Keeps the project in the address bar as an entry of the browser's history. */
+export function addHistoryEntry(): void {
+  if (location.hash) attempt(() => history.pushState(history.state, "", location.hash));
+}
+
+/** Returns the name that the scenario of a draft states, which an edit can change, or else its path. */
+export function draftName({ fragment, path }: Draft): string {
+  const text = new URLSearchParams(fragment.slice(1)).get("text") ?? "";
+  return /\bname\s*:\s*"([^"]+)"/.exec(text.replace(/^\s*\/\/.*/gm, ""))?.[1] ?? path;
+}
+
 /** Saves an edited project as the latest draft. */
 export function saveDraft(project: Project): void {
   const { path, link, draftId } = project;

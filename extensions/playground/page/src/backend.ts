@@ -12,6 +12,7 @@ declare const WORKER_SOURCE: string;
 export type Action =
   | { crash: { node: number; at_ns: number } }
   | { crash_after: { send: number } }
+  | { isolate: { node: number; at_ns: number } }
   | { cut: { nodes: number[]; at_ns: number } }
   | { end_fault: { fault: number; after_ns: number } }
   | { drop: { send: number } }
@@ -33,6 +34,7 @@ interface Requests {
   edit: About<{ action: Action }>;
   sweep: About<{ protocols: string[]; with_faults: boolean }>;
   search: About;
+  export: About;
 }
 
 /** Whether `view --live` serves the page, whose path is then the server's token. */

@@ -2,27 +2,44 @@
 
 import { strToU8, zipSync } from "fflate";
 import { el } from "../../../../viz/page/src/dom.ts";
-import { type Project, hasCode } from "./project.ts";
+import { call } from "./backend.ts";
+import type { Project } from "./project.ts";
+import type { Result } from "./replies.ts";
 
-/** Downloads the scenario as `NAME.ron`. With code, it downloads an archive, which also has the scenario that was searched. */
-export function download(project: Project, wanted: string): void {
-  // The name can come from the sandbox.
-  const name = /^\w[\w.-]*$/.test(wanted) ? wanted : "scenario";
-  const save = (file: string, bytes: Uint8Array) =>
-    el("a", { href: URL.createObjectURL(new Blob([bytes.slice()])), download: file }).click();
-  if (!hasCode(project)) return save(`${name}.ron`, strToU8(project.text));
+/** The time after which the backend counts as unavailable, in milliseconds. */
+const EXPORT_MS = 5000;
+
+/**
+ * Downloads the scenario as `NAME.ron`. With data files or `code`, it downloads an archive, which also has the scenario that was searched.
+ * The code of `project` runs only if `mayRun` is set.
+ */
+export async function download(
+  project: Project,
+  code: Project["files"],
+  mayRun: boolean,
+): Promise<void> {
+  const { name, text, files } = await exported(project, mayRun);
+  const stem = name ?? "scenario";
+  const others = { ...Object.fromEntries(files), ...code };
+  if (Object.keys(others).length === 0) return save(`${stem}.ron`, strToU8(text));
+  const full = project.original && (await exported({ ...project, ...project.original }, mayRun));
   const texts = {
-    ...(project.original && { "full-scenario.ron": project.original.text }),
-    [`${name}.ron`]: project.text,
-    ...project.files,
+    ...(full && { ...Object.fromEntries(full.files), "full-scenario.ron": full.text }),
+    ...others,
+    [`${stem}.ron`]: text,
   };
-  save(
-    `${name}.zip`,
-    zipSync(
-      Object.fromEntries(
-        Object.entries(texts).map(([path, text]) => [`${name}/${path}`, strToU8(text)]),
-      ),
-      { level: 0 },
-    ),
-  );
+  const entries = Object.entries(texts).map(([path, it]) => [`${stem}/${path}`, strToU8(it)]);
+  save(`${stem}.zip`, zipSync(Object.fromEntries(entries), { level: 0 }));
+}
+
+/** Returns the files of a scenario. The user's text can be saved even if the backend does not respond. */
+async function exported(project: Project, mayRun: boolean): Promise<Result<"export">> {
+  const alone = { name: null, text: project.text, files: [] };
+  if (!mayRun) return alone;
+  const job = { signal: AbortSignal.timeout(EXPORT_MS) };
+  return call("export", { document: project }, job).catch(() => alone);
+}
+
+function save(file: string, bytes: Uint8Array): void {
+  el("a", { href: URL.createObjectURL(new Blob([bytes.slice()])), download: file }).click();
 }

@@ -213,11 +213,13 @@ export class Editor {
     this.select(this.code.get(name) ?? this.view);
   }
 
-  /** Returns whether the files of a project are those that `view --live` watches. */
+  /** Returns whether a project is the scenario that `view --live` watches, and has no files but earlier versions of its code. */
   hasWatchedCode({ path, files }: Project): boolean {
+    const { code } = this.watched;
     return (
       path === this.watched.path &&
-      JSON.stringify(files) === JSON.stringify(textsOf(this.watched.code))
+      code.size > 0 &&
+      Object.keys(files).every((name) => code.has(name))
     );
   }
 

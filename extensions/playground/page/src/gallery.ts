@@ -2,7 +2,7 @@
 
 import { byId, el } from "../../../../viz/page/src/dom.ts";
 import { withCode } from "../../../../viz/page/src/panel.ts";
-import { drafts, openBuiltIn, restore } from "./address.ts";
+import { draftName, drafts, openBuiltIn, restore } from "./address.ts";
 import { call, isLive } from "./backend.ts";
 import { exercises, findExercise } from "./exercises.ts";
 import type { Project } from "./project.ts";
@@ -29,7 +29,7 @@ async function listEntries(): Promise<Entry[]> {
   }));
   const edited = drafts().map((draft) => ({
     topic: "your edits",
-    title: findExercise(draft.path)?.title ?? draft.path,
+    title: findExercise(`${draftName(draft)}.ron`)?.title ?? draftName(draft),
     summary: `${draft.link ? "From a link, edited" : "Edited"} ${new Date(draft.time).toLocaleString()}`,
     load: () => restore(draft),
   }));

@@ -10,6 +10,7 @@ import { showPane } from "../../../../viz/page/src/stage.ts";
 import { hideActions, showActions } from "./actions.ts";
 import {
   type RecordedRun,
+  addHistoryEntry,
   drafts,
   fromAddress,
   openBuiltIn,
@@ -18,7 +19,7 @@ import {
   showInAddress,
   toFragment,
 } from "./address.ts";
-import { type Action, call, fetchJson, isLive } from "./backend.ts";
+import { type Action, call, isLive } from "./backend.ts";
 import { clearCost, compared, showCost } from "./cost.ts";
 import { download } from "./download.ts";
 import { Editor } from "./editor.ts";
@@ -31,9 +32,10 @@ import { leaveSandbox } from "./sandbox.ts";
 import { showSearchResult } from "./search_result.ts";
 import { type SettingChanges, showSettings } from "./settings.ts";
 import { type Job, showStatus, startTask } from "./task.ts";
+import { type Watched, fetchWatched, watch } from "./watch.ts";
 
-/** The pause in typing after which a scenario or Python code runs, and the period of checks for a changed file, in milliseconds. */
-const [PAUSE_MS, CODE_PAUSE_MS, WATCH_MS] = [50, 350, 300];
+/** The pause in typing after which a scenario or Python code runs, in milliseconds. */
+const [PAUSE_MS, CODE_PAUSE_MS] = [50, 350];
 /** The only command that a report can offer to copy. Python code can forge a report. */
 const REPRODUCE = /^stormglass run [\w.-]+\.ron( --variant [\w.-]+)?$/;
 
@@ -54,6 +56,10 @@ let isOpening = true;
 let expected: RecordedRun | null = null;
 /** The result of the latest search, until the project changes. */
 let searched: Result<"search"> | null = null;
+/** The time at which the latest action takes effect, until its run is shown. */
+let editedAt = 0;
+/** The last readable scenario of `view --live`, and whether it is still readable. */
+let onDisk: { file: Watched["file"]; isReadable: boolean } = { file: null, isReadable: true };
 let inspection = new AbortController();
 
 const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
@@ -87,7 +93,7 @@ const settingChanges: SettingChanges = {
     // Comparing a protocol with the original one is the usual reason to plot.
     if (compared.size === 0 && analysis.controls?.protocol)
       compared.add(analysis.controls.protocol);
-    if (analysis.controls) apply({ protocol });
+    if (analysis.controls) switchProtocol(protocol);
     else settingChanges.set(["protocol"], protocol);
   },
   set: (path, value) => edit((job) => call("set", { document: editor.project, path, value }, job)),
@@ -96,7 +102,7 @@ const settingChanges: SettingChanges = {
 /** Validates and runs the project, unless its code needs approval. Of a long run, shows the events around `at_ns`. */
 function refresh(waits = false, at_ns?: number): void {
   const { project } = editor;
-  const needsApproval = !isLive && project.link?.isApproved === false && mentionsPython(project);
+  const needsApproval = isUnapproved(project);
   dataset.stale = "";
   showStatus("");
   clearCost();
@@ -106,8 +112,9 @@ function refresh(waits = false, at_ns?: number): void {
   showSearchResult(searched);
   byId("minimized").hidden = project.original === null;
   byId("minimized-note").textContent = project.original?.isEdited
-    ? "You have edited a minimized failure."
+    ? "You have edited a minimized failure. Searches and charts use only this text."
     : "This is the minimized run. Searches and charts use the full scenario.";
+  showFileState();
   byId("consent").hidden = !needsApproval;
   byId<HTMLButtonElement>("search").disabled = needsApproval;
   pending = startTask("Running", async (job) => {
@@ -118,6 +125,10 @@ function refresh(waits = false, at_ns?: number): void {
     performance.measure("update", { start });
     plotIfShown();
   });
+}
+
+function isUnapproved(project: Project): boolean {
+  return !isLive && project.link?.isApproved === false && mentionsPython(project);
 }
 
 /** Returns the run of a project, and marks its errors in the editor. */
@@ -150,7 +161,8 @@ function show(run: Run, project: Project): void {
   isOpening = false;
   if (!isEdit) compared.clear();
   shown = { page: shown?.page ?? new Page([run], host), run, project };
-  shown.page.replace(run, isEdit);
+  shown.page.replace(run, isEdit, editedAt);
+  editedAt = 0;
   document.title = `${run.result.scenario} – Stormglass`;
   byId("side-tab").className = run.result.verdict;
   byId("side-tab").replaceChildren(el("b", {}, verdictLabel(run.result)), "Verdict");
@@ -195,8 +207,21 @@ function edit(request: (job: Job) => Promise<string>): void {
   });
 }
 
-function apply(action: Action): void {
+function apply(action: Action, at = 0): void {
+  editedAt = at;
   edit((job) => call("edit", { document: editor.project, action }, job));
+}
+
+/** Changes the protocol of a minimized failure together with that of its full scenario, which the next search uses. */
+function switchProtocol(protocol: string): void {
+  const { original } = editor.project;
+  if (original?.isEdited !== false) return apply({ protocol });
+  pending = startTask("Editing", async (job) => {
+    const switched = (document: Project) => call("edit", { document, action: { protocol } }, job);
+    const full = await switched(fullProject());
+    editor.update({ text: await switched(editor.project), original: { ...original, text: full } });
+    saveDraft(editor.project);
+  });
 }
 
 /** Waits for the current edit and its run, which new work would cancel. */
@@ -233,6 +258,7 @@ async function search(job: Job): Promise<void> {
   const project = fullProject();
   const found = await call("search", { document: project }, job);
   const original = { text: project.text, variant: project.variant, isEdited: false };
+  if (project.original) found.reason += ", but only of the edited minimized scenario";
   if (found.minimized !== null) open({ text: found.minimized, variant: null, original });
   else if (editor.project.original?.isEdited === false) showFullScenario();
   searched = found;
@@ -245,7 +271,13 @@ function showFullScenario(): void {
   if (original) open({ text: original.text, variant: original.variant, original: null });
 }
 
+/** Opens another project. The browser's Back button returns to the current one. */
 function open(source: Partial<Project>): void {
+  addHistoryEntry();
+  replaceProject(source);
+}
+
+function replaceProject(source: Partial<Project>): void {
   isOpening = true;
   editor.update(source);
   if (Object.keys(source.files ?? {}).length > 0) revealPane("source");
@@ -264,8 +296,10 @@ function startOver(initial: Project): void {
 /** Opens the project in the address bar. A link from `view --live` has a copy of the watched code, which stands for those files. */
 async function followLink(): Promise<void> {
   const [project, run] = await fromAddress();
-  open(editor.hasWatchedCode(project) ? { ...project, files: {}, link: null } : project);
-  expected = run;
+  const isWatched = editor.hasWatchedCode(project);
+  replaceProject(isWatched ? { ...project, files: {}, link: null } : project);
+  // The code on disk may have changed since the link recorded its run.
+  expected = isWatched ? null : run;
 }
 
 function approve(): void {
@@ -274,47 +308,56 @@ function approve(): void {
   refresh();
 }
 
-type Watched = {
-  file: { path: string; text: string } | null;
-  code: [name: string, text: string][];
-  build: string | null;
-};
-
-/** Loads the files of `view --live` whenever they change, and reruns after the program is rebuilt. */
-async function watch(known: Watched): Promise<void> {
-  for (;;) {
-    await sleep(WATCH_MS);
-    const { file, code, build } = await fetchJson<Watched>("GET", "file");
-    if (file && build !== known.build) {
-      editor.showWatched(file.path, Object.fromEntries(code));
-      searched = null;
-    }
-    if (file && file.text !== known.file?.text) {
-      editor.update(
-        newProject({
-          ...file,
-          variant: file.path === editor.project.path ? fullProject().variant : null,
-        }),
-      );
-      showStatus("The file has changed. Undo restores the previous text.");
-    } else if (build && build !== known.build) refresh();
-    known = { file: file ?? known.file, code, build };
+/** Loads the files of `view --live` if they have changed, and reruns after the program is rebuilt. */
+function followFiles({ file, code, build }: Watched, known: Watched): void {
+  const wasReadable = onDisk.isReadable;
+  onDisk = { file: file ?? known.file, isReadable: file !== null };
+  if (file && build !== known.build) {
+    editor.showWatched(file.path, Object.fromEntries(code));
+    searched = null;
   }
+  if (file && file.text !== known.file?.text) loadFile();
+  else if (build !== known.build || (file && !wasReadable)) refresh();
+  showFileState();
+}
+
+function loadFile(): void {
+  const { file } = onDisk;
+  if (!file) return;
+  const variant = file.path === editor.project.path ? fullProject().variant : null;
+  editor.update(newProject({ ...file, variant }));
+  showStatus("The file has changed. Undo restores the previous text.");
+}
+
+/** States that the verdict is not that of the watched file, for as long as that is so. */
+function showFileState(): void {
+  const { file, isReadable } = onDisk;
+  const differs = file !== null && file.text.replace(/\r\n?/g, "\n") !== fullProject().text;
+  byId("on-disk").hidden = !file || (isReadable && !differs);
+  byId("load-file").hidden = !isReadable;
+  byId("on-disk-note").textContent = isReadable
+    ? `This run is not that of ${file?.path} on disk.`
+    : `${file?.path} cannot be read, so this run is that of an earlier text.`;
+}
+
+function showDisconnection(error: Error): void {
+  dataset.stale = "";
+  searched = null;
+  showSearchResult(null);
+  showStatus(error);
 }
 
 /** Opens the link, or else the watched file, the draft or the first scenario of the gallery. */
 async function start(): Promise<void> {
-  const watched = isLive ? await fetchJson<Watched>("GET", "file") : null;
-  if (watched) watch(watched).catch(showStatus);
-  if (watched?.file) editor.showWatched(watched.file.path, Object.fromEntries(watched.code));
-  if (location.hash) {
-    await followLink();
-    if (watched?.file && watched.file.text.replaceAll("\r", "") !== editor.project.text)
-      showStatus("This text is from the link, and differs from the file on disk.");
-    return;
+  const watched = isLive ? await fetchWatched() : null;
+  if (watched) {
+    onDisk = { file: watched.file, isReadable: watched.file !== null };
+    watch(watched, { checked: followFiles, disconnected: showDisconnection, reconnected: refresh });
   }
+  if (watched?.file) editor.showWatched(watched.file.path, Object.fromEntries(watched.code));
+  if (location.hash) return followLink();
   const [draft] = drafts();
-  open(
+  replaceProject(
     watched?.file
       ? newProject({ ...watched.file, variant: null })
       : await (draft ? restore(draft).catch(firstScenario) : firstScenario()),
@@ -329,7 +372,7 @@ async function firstScenario(): Promise<Project> {
 
 byId("charts").append(byId("cost"));
 byId("summary").before(byId("search-result"));
-byId("stage").before(byId("minimized"));
+byId("stage").before(byId("on-disk"), byId("minimized"));
 byId("hint").textContent = "Click a node or a message to inject a fault.";
 byId("python-help").hidden = isLive;
 showPane("source", false);
@@ -345,7 +388,9 @@ byId("full-scenario").onclick = showFullScenario;
 byId("plot").onclick = () => settle().then(plot);
 byId("search").onclick = () => settle().then(() => startTask("Searching", search));
 byId("rerun").onclick = () => refresh();
-byId("download").onclick = () => download(editor.visibleProject, shown?.run.result.scenario ?? "");
+byId("load-file").onclick = loadFile;
+byId("download").onclick = () =>
+  download(editor.project, editor.visibleProject.files, !isUnapproved(editor.project));
 byId("share").onclick = () =>
   copyToClipboard(
     byId("share"),

@@ -6,6 +6,10 @@ const count = v.pipe(v.number(), v.integer(), v.minValue(0));
 const optionalText = v.nullable(v.string());
 const range = { from: count, to: count };
 
+function isInsideDirectory(path: string): boolean {
+  return path.split("/").every((name) => /^[^\\:]*[^\\:.]$/.test(name));
+}
+
 /** The values of the controls. Values are RON. */
 const CONTROLS = v.object({
   /** The name and version of the protocol's interpreter, if it has one. */
@@ -58,6 +62,12 @@ export const RESULTS = {
         v.picklist(["held", "violated", "pending", "not_exercised", "does_not_apply"]),
       ]),
     ),
+  }),
+  /** The name is null if the scenario has errors. A file cannot leave the directory of the scenario. */
+  export: v.object({
+    name: v.nullable(v.pipe(v.string(), v.regex(/^\w[\w.-]*$/))),
+    text: v.string(),
+    files: v.array(v.tuple([v.pipe(v.string(), v.check(isInsideDirectory)), v.string()])),
   }),
   set: v.string(),
   edit: v.string(),

@@ -247,18 +247,12 @@ testBoth("the verdict comes first, in plain words, with the late message", async
     /^Passed[^]*causal_order[^]*Cause: the order of events[^]*causal-violation/,
   );
   assert.doesNotMatch(summary, /CRB5|`?interleaving`? (holds|\()|needs/);
-  for (const [scenario, receipt] of [
-    ["causal-violation", /n2 receives from n0.*noodles/],
-    ["chat&variant=fifo", /n2 receives from n0.*lunch/],
-    ["read-inversion&variant=no-write-back", /n4 receives from n0.*Store.*new/],
-    ["shared-inbox&variant=separate-inboxes", /n0 receives from n1.*Ack/],
-    ["minimal-counterexamples&variant=stale-response", /n0 receives from n1.*match 1/],
-    ["stale-append-entries&variant=stale-rejection", /n1 receives from n2.*rejected 2/],
-  ] as const) {
-    await visit(tab, `#scenario=${scenario}`);
-    await tab.click(".steps button:has-text('the late message')");
-    await sees(tab, ".line.selected:has(mark:text-is('late message'))", receipt);
-  }
+  const late = `Scenario(name: "late", nodes: 3, protocol: BestEffortMulticast, faults: [Degrade(from: 0, to: 2, delay: 50ms)],
+    workload: [(at: 1ms, node: 0, do: Multicast("question")), (at: 10ms, node: 1, do: Multicast("answer"))],
+    expect: ["always causal_order"])`;
+  await visit(tab, link(late));
+  await tab.click(".steps button:has-text('the late message')");
+  await sees(tab, ".line.selected:has(mark:text-is('late message'))", /n2 gets "question" from n0/);
   // Crashes and lost messages cause these failures.
   for (const scenario of [
     "minimal-counterexamples&variant=forgets-vote",

@@ -74,6 +74,8 @@ struct Call<K> {
     in_flight: bool,
     /// The time at which the call ended. Until the call ends, this is its start time.
     last: Ignored<Moment>,
+    /// See [`OnlineChecker::note_conflict`].
+    conflict: Ignored<Option<Moment>>,
     search_memory: SearchMemory,
 }
 
@@ -184,6 +186,7 @@ impl<S: SequentialSpec, K: CallKey> OnlineChecker<S, K> {
             key,
             in_flight,
             last: Ignored(moment),
+            conflict: Ignored(None),
             search_memory: SearchMemory,
         });
         object.history.push(Operation {
@@ -219,6 +222,16 @@ impl<S: SequentialSpec, K: CallKey> OnlineChecker<S, K> {
         self.compact(object_id)?;
         self.enforce_limits();
         Ok(())
+    }
+
+    /// Records the earlier event that a violation cites if the reply to this call is illegal. That
+    /// may become known only after other calls have ended.
+    pub fn note_conflict(&mut self, key: K, earlier: Moment) {
+        if let Some((object_id, index)) = self.unresolved.get(&key)
+            && let Some(object) = self.objects.get_mut(object_id)
+        {
+            *object.calls[*index].conflict = Some(earlier);
+        }
     }
 
     /// Records that a call probably takes effect now, which speeds up the search. Returns whether
@@ -314,7 +327,7 @@ impl<S: SequentialSpec, K: CallKey> Object<S, K> {
     }
 
     fn violation(&self, illegal: &IllegalResponse<S::Reply>) -> Violation {
-        let Call { key, last, .. } = self.calls[illegal.index];
+        let Call { key, last, conflict, .. } = self.calls[illegal.index];
         let operation = &self.history[illegal.index];
         let received = match &operation.response {
             Response::Returned(_, reply) => summary(reply),
@@ -340,7 +353,7 @@ impl<S: SequentialSpec, K: CallKey> Object<S, K> {
             key,
             format!("{node} received `{received}` for {key} {request}, {reason}"),
         );
-        Violation::new(*last, &[key.client()], message)
+        Violation { conflicts_with: *conflict, ..Violation::new(*last, &[key.client()], message) }
     }
 
     /// Returns the number of stored entries, as a measure of memory use.

@@ -476,7 +476,16 @@ impl ProtocolSpec for LeaseManagerSettings {
         source: "Gray, Cheriton 1989",
         layers: &["LeaseManager"],
         fault_model: FaultModel::CrashRecovery,
-        template: Template::LONG_DEADLINE,
+        // A release also withdraws a request that a fault has delayed, so one client may get nothing.
+        template: Template {
+            workload: &[
+                r#"(at: "1ms", node: 1, do: Acquire)"#,
+                r#"(at: "501ms", node: 1, do: Release)"#,
+                r#"(at: "1s", node: 2, do: Acquire)"#,
+                r#"(at: "2s", node: 2, do: Release)"#,
+            ],
+            ..Template::LONG_DEADLINE
+        },
         ..ProtocolInfo::DEFAULT
     };
     type Port = Lease;

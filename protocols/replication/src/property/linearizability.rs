@@ -126,7 +126,7 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Linearizability<V> {
             }
             _ => return Ok(()),
         };
-        let (mut result, missed) = match operation_event {
+        let mut result = match operation_event {
             OperationEvent::Begun(call) => {
                 if let (RegisterOperation::Read(_), Some(written)) =
                     (&call.operation, &*self.last_write)
@@ -134,7 +134,7 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Linearizability<V> {
                     self.written_before_read.insert((node, call.number), written.clone());
                 }
                 self.checker.invoke(moment, OperationId(node, call.number), &call.operation);
-                (Ok(()), None)
+                Ok(())
             }
             OperationEvent::Ended(call, reply) => {
                 let prior_write = self.written_before_read.remove(&(node, call.number));
@@ -148,9 +148,11 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Linearizability<V> {
                     }
                     Reply::Changed(_) => None,
                 };
-                let result =
-                    self.checker.reply(moment, OperationId(node, call.number), reply.clone());
-                (result, missed.map(|(at, _)| at))
+                let id = OperationId(node, call.number);
+                if let Some((written_at, _)) = missed {
+                    self.checker.note_conflict(id, written_at);
+                }
+                self.checker.reply(moment, id, reply.clone())
             }
             OperationEvent::Other => return Ok(()),
         };
@@ -158,10 +160,7 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Linearizability<V> {
             // This operation will never complete, so treat it like one that a crash interrupted.
             result = result.and_then(|()| self.checker.abandon_client(moment, node));
         }
-        result.map_err(|violation| Violation {
-            conflicts_with: violation.conflicts_with.or(missed),
-            ..violation
-        })
+        result
     }
 
     fn finish(&mut self, _: &RunEnd) -> CheckResult {

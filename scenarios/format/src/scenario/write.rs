@@ -81,9 +81,17 @@ impl Scenario {
     /// Returns the files on disk that the scenario has read.
     #[must_use]
     pub fn data_files(&self) -> Vec<FileReference> {
+        let mut files = self.referenced_files();
+        files.retain(|it| it.disk_path().is_some());
+        files
+    }
+
+    /// Returns the files that the scenario has read, including the built-in ones.
+    #[must_use]
+    pub fn referenced_files(&self) -> Vec<FileReference> {
         let mut environment = self.environment.clone();
         let files = environment.files_mut().into_iter();
-        files.filter(|it| it.disk_path().is_some()).map(|it| it.clone()).collect()
+        files.filter(|it| it.directory().is_none()).map(|it| it.clone()).collect()
     }
 
     /// Returns a string that identifies the inputs of a run. It is the resolved scenario, with each

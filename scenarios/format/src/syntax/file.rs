@@ -86,8 +86,17 @@ impl FileReference {
         format!("files/{}-{}", &self.content_hash()[..6], name.to_string_lossy())
     }
 
+    /// Returns the path as the scenario states it.
+    #[must_use]
+    pub fn source_path(&self) -> &str {
+        &self.source_path
+    }
+
     /// Reads the file again.
-    pub(crate) fn reread(&self, sources: &Sources) -> io::Result<String> {
+    ///
+    /// # Errors
+    /// Fails if the file is unreadable, or has changed since the scenario was read.
+    pub fn reread(&self, sources: &Sources) -> io::Result<String> {
         let (text, name) = match &self.location {
             FileLocation::Disk(path) | FileLocation::Directory(path) => {
                 (read_text_file(path), path.display().to_string())

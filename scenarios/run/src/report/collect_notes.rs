@@ -159,7 +159,8 @@ fn ungrouped_nodes(scenario: &Scenario, run: &Run) -> Vec<Note> {
     let may_omit_nodes = |number: usize| match &scenario.faults[number].kind {
         FaultKind::Partition { groups } => {
             let sizes = groups.iter().map(|it| it.size(scenario.nodes));
-            sizes.sum::<u64>() < u64::from(scenario.faultable_nodes())
+            // Two single nodes are the way to cut one link.
+            !sizes.clone().eq([1, 1]) && sizes.sum::<u64>() < u64::from(scenario.faultable_nodes())
         }
         _ => false,
     };

@@ -12,7 +12,7 @@ use textwrap::{Options, WordSplitter};
 
 use super::{AssertionReport, Latencies, Level, MessageFate, MetricsReport, PanicOrigin};
 use super::{DatagramCounts, Note, OpenTriggerReport, RunReport, UdpReport};
-use crate::explanation::{Excerpt, Explanation, NodeLine, Row, RowKind, millis};
+use crate::explanation::{Excerpt, Explanation, ExplanationNote, NodeLine, Row, RowKind, millis};
 use crate::{AssertionStatus, Verdict};
 
 /// Maximum number of columns of a line, unless it is a command or the output of a program.
@@ -69,6 +69,8 @@ pub struct TextOptions<'a> {
     pub emphasize: &'a dyn Fn(Emphasis, &str) -> String,
     /// The command that prints the long form, if there is one.
     pub explain_command: Option<&'a str>,
+    /// The command that prints the trace, if there is one.
+    pub trace_command: Option<&'a str>,
     /// The wall-clock time of the run, if it is shown.
     pub wall_time: Option<Duration>,
     /// Whether the text starts with the failure, as the message of a failed test does.
@@ -83,6 +85,7 @@ impl Default for TextOptions<'_> {
             form: None,
             emphasize: &|_, text| text.to_owned(),
             explain_command: None,
+            trace_command: None,
             wall_time: None,
             starts_with_failure: false,
             parts: Parts::All,
@@ -398,12 +401,18 @@ impl Text<'_> {
             let indent = " ".repeat(2 + line.len() - line.trim_start().len());
             evidence += &wrap(&indent, line.trim_start(), &format!("{indent}    "));
         }
-        let title =
-            "stuck state: the overall change of each field, at the last step that changed it";
-        evidence += &format_node_lines(title, &explanation.stuck_state);
+        let title = explanation.stuck_state_title()
+            + ": each changed field, at the last step that changed it";
+        evidence += &format_node_lines(&title, &explanation.stuck_state);
         let title = "log lines that the run without the needed faults lacks";
         evidence += &format_node_lines(title, &explanation.new_log_lines);
-        let notes = explanation.notes.iter().map(|note| self.note(Level::Note, &note.to_string()));
+        let describe = |note: &ExplanationNote| match (note, self.options.trace_command) {
+            (ExplanationNote::LogsOmitted, Some(command)) => {
+                format!("`{command} --kinds log` prints the nodes' logs")
+            }
+            _ => note.to_string(),
+        };
+        let notes = explanation.notes.iter().map(|note| self.note(Level::Note, &describe(note)));
         let mut notes = String::from_iter(notes);
         if excerpt.shown_steps < explanation.total_steps {
             let shown =

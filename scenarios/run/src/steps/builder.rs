@@ -248,6 +248,8 @@ impl<'a> Builder<'a, '_> {
             hash,
             payload: None,
             attempts: Vec::new(),
+            send_event: None,
+            drop_event: None,
             segments: Vec::new(),
             is_flooded: false,
             drops: Vec::new(),
@@ -267,7 +269,10 @@ impl<'a> Builder<'a, '_> {
             let message = &mut self.steps.messages[*message];
             match event.kind {
                 _ if message.arrival.is_some() => (),
-                Kind::Drop { reason, .. } => message.drops.push(reason),
+                Kind::Drop { reason, .. } => {
+                    message.drops.push(reason);
+                    message.drop_event.get_or_insert(event.id);
+                }
                 Kind::Hold { .. } => message.is_held = true,
                 Kind::Corrupt { .. } => message.is_corrupted = true,
                 _ => (),
@@ -425,7 +430,7 @@ impl<'a> Builder<'a, '_> {
             let effects = &mut self.steps.all[step].effects;
             let is_repeated_mark = |it: &Effect<'_>| it.action == Action::Mark && it.text == text;
             if action != Action::Mark || !effects.iter().any(is_repeated_mark) {
-                effects.push(Effect { action, text, kind, messages: Vec::new() });
+                effects.push(Effect { text, kind, event: Some(event.id), ..Effect::bare(action) });
             }
         }
         step
@@ -436,7 +441,7 @@ impl<'a> Builder<'a, '_> {
         let step = &mut self.steps.all[step];
         let action = Action::BusyUntil(effect.at);
         if self.shows_messages && effect.at > step.at && !step.has_effect(action) {
-            step.effects.push(Effect { action, text: "", kind: "", messages: Vec::new() });
+            step.effects.push(Effect::bare(action));
         }
     }
 
@@ -498,6 +503,7 @@ impl<'a> Builder<'a, '_> {
                 self.awaited.entry(key).or_default().push_back(index);
             }
             if is_first && message.step == step && message.to != event.node {
+                message.send_event = Some(event.id);
                 self.note_delay(step, event);
                 self.show_send(index);
             }
@@ -517,9 +523,12 @@ impl<'a> Builder<'a, '_> {
         });
         match since_last_write.find(|it| it.action == Action::Send && it.text == text) {
             Some(effect) => effect.messages.push(index),
-            None => {
-                effects.push(Effect { action: Action::Send, text, kind, messages: vec![index] })
-            }
+            None => effects.push(Effect {
+                text,
+                kind,
+                messages: vec![index],
+                ..Effect::bare(Action::Send)
+            }),
         }
     }
 
@@ -547,12 +556,7 @@ impl<'a> Builder<'a, '_> {
         for input in &self.steps.trace.incomplete_writes {
             if let Some(step) = self.steps.step_of(*input) {
                 let step = &mut self.steps.all[step];
-                step.effects.push(Effect {
-                    action: Action::AbortWrite,
-                    text: "",
-                    kind: "",
-                    messages: Vec::new(),
-                });
+                step.effects.push(Effect::bare(Action::AbortWrite));
                 step.is_interrupted = true;
             }
         }

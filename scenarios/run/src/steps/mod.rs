@@ -77,6 +77,15 @@ pub(crate) struct Effect<'a> {
     pub(crate) kind: &'a str,
     /// The copies of a message for other nodes.
     pub(crate) messages: Vec<usize>,
+    /// The event, unless the effect is a message, which has its own, or leaves no event.
+    pub(crate) event: Option<u64>,
+}
+
+impl Effect<'_> {
+    /// Returns an effect that has no value and no event.
+    const fn bare(action: Action) -> Self {
+        Effect { action, text: "", kind: "", messages: Vec::new(), event: None }
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -107,6 +116,10 @@ pub(crate) struct Message<'a> {
     pub(crate) payload: Option<Payload<'a>>,
     /// The times of its transmissions. If it has segments, they are those of the last to arrive.
     pub(crate) attempts: Vec<SimTime>,
+    /// The event of its first transmission, if that is part of its step.
+    pub(crate) send_event: Option<u64>,
+    /// The event of its first drop.
+    pub(crate) drop_event: Option<u64>,
     /// The parts into which its link split it, if any.
     pub(crate) segments: Vec<Segment>,
     /// Whether relays forwarded it, in which case `drops` has those of all paths.

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use format::{Environment, Scenario};
 use kernel::protocol_spec::FaultModel;
 use kernel::time::SimDuration;
+use registry::marks::LONG_TIMEOUT;
 use run::Run;
 
 use crate::failure::Failure;
@@ -99,8 +100,7 @@ impl Constraints {
     pub(super) fn allow(&self, candidate: &Scenario, run: &Run) -> bool {
         let is_new_warning = |name: &&str| {
             let is_warning = candidate.protocol.entry.warning_mark(name).is_some();
-            !self.marks.contains(*name)
-                && (is_warning || self.is_liveness && *name == links::LONG_TIMEOUT)
+            !self.marks.contains(*name) && (is_warning || self.is_liveness && *name == LONG_TIMEOUT)
         };
         (self.allows_too_many_faulty || run.too_many_faulty.is_none())
             && self.nodes_per_faulty * run.faulty_nodes.len() < candidate.nodes as usize

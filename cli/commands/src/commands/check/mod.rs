@@ -21,7 +21,7 @@ use frontend::minimize::FailureDirs;
 use frontend::observer::SearchObserver;
 use frontend::overrides::OverrideArgs;
 use frontend::plan::Location;
-use frontend::plan::{PlannedRun, reproduce_arguments_for};
+use frontend::plan::{PlannedRun, selecting_arguments};
 use frontend::search_report::{Detail, SearchArguments, format_nondeterminism, wrap_note};
 use frontend::{files, interrupt};
 use registry::Registry;
@@ -71,9 +71,8 @@ pub fn check(
     }
     let _orderly = signals::finish_work();
     let checks = Vec::from_iter(planned.iter().enumerate().map(|(index, planned_run)| {
-        let PlannedRun { file, variant, .. } = planned_run;
         let arguments = SearchArguments {
-            scenario: reproduce_arguments_for(file, variant.as_deref(), None, &args.overriding),
+            scenario: selecting_arguments(planned_run, None, &args.overriding),
             faults: args.fault_arguments(),
         };
         let remaining = planned.len() - index;

@@ -13,6 +13,7 @@ use format::{Scenario, Sources, Trust};
 use frontend::console::Console;
 use frontend::error::Error;
 use frontend::exit::Exit;
+use frontend::plan::consent_flag;
 use frontend::plan::require_program;
 use frontend::progress::Progress;
 use frontend::run_report::{self, RunName, render_footer};
@@ -144,7 +145,7 @@ pub fn collect(
     } else {
         let name = RunName::latest(&args.runs_dir);
         out.print(run_report::render(out, &report, Some(&name), None, Parts::All));
-        out.print(render_footer(&saved_run_footer(&scenario, &name, &dir)));
+        out.print(render_footer(&saved_run_footer(consent_flag(&scenario, &dir), &name, &dir)));
     }
     Ok(report_saving(out, &saved, &report, u64::MAX).worst(report.verdict.into()))
 }

@@ -186,14 +186,13 @@ impl FinishedRun<'_> {
 
 /// Returns the rows of a report's footer for a run that is saved in `dir`.
 pub(super) fn saved_run_footer(
-    scenario: &Scenario,
+    consent: Option<&str>,
     name: &RunName,
     dir: &Path,
 ) -> [(&'static str, String); 3] {
-    let consent = scenario.protocol.hosting.program.as_ref().map_or("", |_| " --allow-programs");
     [
         ("view", name.command("trace")),
-        ("replay", name.command("udp replay") + consent),
+        ("replay", name.repeating_command("udp replay", consent)),
         ("saved", dir.display().to_string()),
     ]
 }

@@ -10,7 +10,6 @@ use cluster::{
     NODES_MAX, RealRun, ScenarioFile, StopFlag, bind_addresses, multicast_group, simulate,
 };
 use engine::sim::Limits;
-use format::Scenario;
 use format::{Sources, Trust};
 use frontend::console::Console;
 use frontend::error::Error;
@@ -286,12 +285,13 @@ impl RunCommand<'_> {
         let report = finished_run.report();
         let saved = finished_run.save(out, &report, &dir, wall_time);
         let saving = report_saving(out, &saved, &report, u64::MAX);
-        let text = self.render(&report, scenario, &dir);
+        let text =
+            self.render(&report, plan::consent_flag(scenario, Path::new(&planned.file)), &dir);
         Ok((report, text, saving))
     }
 
     /// Returns the report of the run in `dir`, and the commands that follow from it.
-    fn render(&self, report: &RunReport, scenario: &Scenario, dir: &Path) -> String {
+    fn render(&self, report: &RunReport, consent: Option<&str>, dir: &Path) -> String {
         if let (Some(width), Verdict::Pass) = (self.name_width, report.verdict) {
             return run_report::render_line(self.out, report, width);
         }
@@ -303,7 +303,7 @@ impl RunCommand<'_> {
             }
             None => RunName::latest(&self.args.runs_dir),
         };
-        footer.extend(saved_run_footer(scenario, &name, dir));
+        footer.extend(saved_run_footer(consent, &name, dir));
         let text = run_report::render(self.out, report, Some(&name), None, Parts::All);
         text + &render_footer(&footer) + self.name_width.map_or("", |_| "\n")
     }
@@ -313,7 +313,8 @@ impl RunCommand<'_> {
 fn child_command(arguments: &[String], dir: &Path) -> io::Result<Command> {
     let mut command = Command::new(env::current_exe()?);
     // This process has checked the scenario's permit.
-    command.args(["udp", "child", "--allow-programs"]).args(arguments);
+    let consent = "--allow-programs";
+    command.args(["udp", "child", consent]).args(arguments.iter().filter(|it| *it != consent));
     command.arg("--output").arg(dir);
     Ok(command)
 }

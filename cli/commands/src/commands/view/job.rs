@@ -100,8 +100,9 @@ pub fn execute(
     backend.command = program_name();
     if let Some(name) = file {
         let file = ScenarioFile::named(registry, received, None, name)?;
-        if let Ok(text) = read_scenario(registry, &file.path) {
-            backend.open(&file.path.to_string_lossy(), &text, file.trust);
+        match read_scenario(registry, &file.path) {
+            Ok(text) => backend.open(&file.path.to_string_lossy(), &text, file.trust),
+            Err(error) => backend.file_error = Some(error.message),
         }
     }
     backend.handle(request.as_bytes());

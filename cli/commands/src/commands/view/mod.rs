@@ -116,6 +116,12 @@ fn render_traces(
     received: Trust,
     args: &ViewArgs,
 ) -> Result<(String, OutputPath), Error> {
+    if args.run.len() > 2 {
+        return Err(Error::usage(format!(
+            "the viewer compares two runs, but {} were given; pass their directory to list them all",
+            args.run.len()
+        )));
+    }
     let mut loaded = Vec::new();
     let mut dirs = Vec::new();
     let part = match args.run.len() {

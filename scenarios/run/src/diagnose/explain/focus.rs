@@ -71,6 +71,7 @@ impl Explainer<'_> {
             nodes: violation.map_or(&[], |it| &it.nodes),
             subjects: violation.map_or(&[], |it| &it.subjects),
             late: None,
+            listed_until: self.run.interleaving.last_event.unwrap_or(0),
             deadline: self.wait().and_then(|it| it.deadline).map(|it| it.at),
             active_until: self.active_until(steps.trace),
         })

@@ -6,6 +6,7 @@
 mod capacities;
 mod change;
 mod focus;
+mod ignored;
 mod late;
 mod logs;
 mod port;
@@ -24,7 +25,6 @@ use engine::trace::{FaultNumber, Trace, TraceEventKind};
 use format::Scenario;
 use kernel::id::NodeId;
 use kernel::property::{Deadline, Delayer, Wait};
-use kernel::protocol_spec::FaultFamily;
 use kernel::time::SimTime;
 use registry::marks;
 
@@ -32,7 +32,9 @@ use super::causes::{self, Target};
 use super::trials::{Trials, trial};
 use crate::execute::cluster::RecordingOptions;
 use crate::execute::{Extent, FaultSelection, Probes, RECORDED_FULL_MAX, RECORDED_MAX, Variation};
-use crate::explanation::{Excerpt, Explanation, ExplanationNote, NodeLine, Row, RowKind, millis};
+use crate::explanation::{
+    CitedEvent, Excerpt, Explanation, ExplanationNote, NodeLine, Row, RowKind, millis,
+};
 use crate::judge::{AssertionResult, Run, RunDivergence, Verdict, process_name};
 use crate::plan::interleaving_fault_number;
 use crate::policy::Policy;
@@ -42,8 +44,6 @@ use select::{FailureKind, Focus, Rows, Selection};
 
 /// Estimated memory per recorded event in bytes: the event, its text and its part of a step.
 const BYTES_PER_EVENT: u64 = 500;
-/// The number of steps up to which a report shows the long form.
-const SMALL_RUN_STEPS: usize = 30;
 
 /// Explains the panic or the first violation of a run. If the run cannot be repeated, only its own
 /// trace is used.
@@ -105,9 +105,14 @@ impl Explainer<'_> {
         let mut explanation = Explanation::default();
         if let Target::Assertion(index) = self.target {
             explanation.assertion = Some(index);
-            if self.can_repeat && !self.run.assertions[index].outlasts_run {
-                explanation.critical_path =
-                    port::explain(self.scenario, index, &self.run.assertions[index]);
+            let result = &self.run.assertions[index];
+            if self.can_repeat
+                && !result.outlasts_run
+                && let Some((moment, lines)) = port::explain(self.scenario, index, result)
+            {
+                explanation.critical_path = lines;
+                explanation.critical_event =
+                    Some(CitedEvent { event: moment.event, at_ns: moment.at.as_nanos() });
             }
         }
         let last_event =
@@ -131,8 +136,7 @@ impl Explainer<'_> {
             peak.map(|(since, _)| ExplanationNote::GaugePeak { since_ns: since.as_nanos() }),
         );
         if self.can_repeat {
-            let crash = causes.as_ref().and_then(|it| self.permanent_crash(&it.faults));
-            notes.extend(causes.into_iter().flat_map(|it| it.notes).chain(crash));
+            notes.extend(causes.into_iter().flat_map(|it| it.notes));
             notes.extend(self.try_doubled_capacities());
         } else if self.run.faults.iter().any(|it| it.fired > 0) {
             notes.push(ExplanationNote::NotRepeatable);
@@ -145,19 +149,6 @@ impl Explainer<'_> {
             explanation.new_log_lines = lines.unwrap_or_default();
         }
         Ok(explanation)
-    }
-
-    /// Returns a note if a missing result needs a permanent crash, and the scenario states no
-    /// limit on such crashes. A built-in protocol has its own limit.
-    fn permanent_crash(&self, needed: &BTreeSet<FaultNumber>) -> Option<ExplanationNote> {
-        let scenario = self.scenario;
-        let mut faults = needed.iter().filter_map(|it| scenario.faults.get(it.index()));
-        let needs_crash = faults.any(|it| it.kind.family(it.end) == Some(FaultFamily::Crashes));
-        let is_unlimited = !scenario.protocol.entry.is_builtin
-            && scenario.stated_fault_model.is_none_or(|it| it.max_faulty.is_none());
-        (needs_crash && is_unlimited && self.wait().is_some()).then(|| {
-            ExplanationNote::PermanentCrash { model: format!("{:?}", scenario.fault_model()) }
-        })
     }
 
     /// Compares the logs with those of a rerun without the causes in `notes`, if that rerun passes.
@@ -239,8 +230,7 @@ impl Explainer<'_> {
             }
             return;
         };
-        focus.late =
-            late::late_receipt(self.scenario, &steps, &focus, needed.unwrap_or(&BTreeSet::new()));
+        focus.late = late::late_receipt(&steps, &focus, needed.unwrap_or(&BTreeSet::new()));
         let selection = Selection::new(&steps, &focus);
         let describer = Describer { scenario: self.scenario, steps: &steps, focus: &focus };
         let deciding = selection.deciding_steps();
@@ -264,6 +254,7 @@ impl Explainer<'_> {
                 stuck_fields = self.stuck_fields(&stuck, end);
                 let describe = |it| stuck::describe_fields(&describer, it, end, &changes);
                 explanation.stuck_state = stuck_fields.iter().flat_map(describe).collect();
+                explanation.stuck_at_ns = Some(end.as_nanos());
             }
         }
         let sources = selection.state_sources(&changes);
@@ -285,8 +276,7 @@ impl Explainer<'_> {
         explanation.short = self.excerpt(&describer, &selection, &short, &changes);
         explanation.late_event = focus.late.map(|it| steps.all[it].event);
         // The steps of a black box are its operations, few of which concern a failure.
-        let length = selection.total.max(explanation.long.rows.len());
-        explanation.is_small = policy.shows_messages && length <= SMALL_RUN_STEPS;
+        explanation.is_small = policy.shows_messages && selection.fits_whole();
         explanation.total_steps = selection.total;
         explanation.notes.extend(self.unreached_nodes(&steps, &focus));
     }
@@ -303,8 +293,9 @@ impl Explainer<'_> {
             describer.row(*step, similar, changes.get(step).map_or(&[], Vec::as_slice))
         };
         let mut rows = Vec::from_iter(steps.iter().map(describe));
+        let examples = selection.repeating.iter().filter(|(it, _)| !steps.contains_key(it));
         let shown_steps =
-            rows.iter().filter(|it| it.kind == RowKind::Step).count() + selection.repeating.len();
+            rows.iter().filter(|it| it.kind == RowKind::Step).count() + examples.count();
         let marker =
             |kind, at: SimTime, text| Row { kind, at_ns: at.as_nanos(), text, ..Row::default() };
         if let Some(wait @ Wait { deadline: Some(deadline), .. }) = self.wait() {

@@ -3,26 +3,27 @@
 
 use format::{Assertion, AssertionKind, Comparison, Scenario};
 use kernel::port_spec::ViolatedBound;
-use kernel::time::SimTime;
+use kernel::time::{Moment, SimTime};
 use registry::metrics::split_label;
 
 use crate::execute::{Variation, observe};
 use crate::judge::{AssertionResult, counts_late_operations};
 
-/// Returns the port's explanation of the enabled assertion at `index`, if it has one.
-pub(super) fn explain(scenario: &Scenario, index: usize, result: &AssertionResult) -> Vec<String> {
+/// Returns the port's explanation of the enabled assertion at `index`, with the event that it is about.
+pub(super) fn explain(
+    scenario: &Scenario,
+    index: usize,
+    result: &AssertionResult,
+) -> Option<(Moment, Vec<String>)> {
     let assertion = scenario.expect.iter().filter(|it| it.is_enabled()).nth(index);
     // An explainer cannot move to the thread of the execution.
     let explainer = || (scenario.protocol.entry.explainer)(&bound(assertion?, result)?);
-    if explainer().is_none() {
-        return Vec::new();
-    }
-    let explanation = observe(scenario, &Variation::replay(scenario), |observations| {
+    explainer()?;
+    observe(scenario, &Variation::replay(scenario), |observations| {
         let mut explainer = explainer()?;
         observations.for_each(|it| explainer.observe(&it));
         explainer.finish(&|node| node.named().to_string())
-    });
-    explanation.map(|(_, lines)| lines).unwrap_or_default()
+    })
 }
 
 fn bound<'a>(assertion: &'a Assertion, result: &AssertionResult) -> Option<ViolatedBound<'a>> {

@@ -22,11 +22,13 @@ const LISTED_MAX: usize = 6;
 const EFFECTS_MAX: usize = 3;
 /// Maximum number of effects of one kind in a row.
 const SUBJECT_EFFECTS_MAX: usize = 8;
+/// Maximum number of events that a row cites for one effect.
+const EVENTS_MAX: usize = 32;
 /// The number of characters that a clipped value keeps of its end.
 const TAIL_CHARS: usize = 15;
-/// Maximum length of a received message of a user's protocol, in characters. The messages of a
+/// Maximum length of a received message or a write of a user's protocol, in characters. Those of a
 /// built-in protocol have short texts, but these can differ in any field.
-const RECEIPT_CHARS_MAX: usize = 300;
+const OWN_VALUE_CHARS_MAX: usize = 300;
 /// Maximum length of a fault or of a logged line, in characters.
 const LINE_CHARS_MAX: usize = 200;
 
@@ -75,19 +77,27 @@ impl Describer<'_> {
     /// Returns the row of a step, into which the steps `similar` are folded.
     pub(super) fn row(&self, index: usize, similar: &[usize], changes: &[Change]) -> Row {
         let step = &self.steps.all[index];
-        let mut notes = match self.focus.kind {
-            // Later events do not explain the failure.
-            FailureKind::Safety(last, _) | FailureKind::Late(last, _) if last == index => {
-                Vec::new()
-            }
-            FailureKind::Safety(last, _) if last < index => Vec::new(),
-            _ => self.fates(index),
+        // Later events do not explain the failure.
+        let has_fates = match self.focus.kind {
+            FailureKind::Safety(last, _) => index < last,
+            FailureKind::Late(last, _) => index != last,
+            FailureKind::Never => true,
         };
+        let mut notes = if has_fates { self.fates(index) } else { Vec::new() };
+        let sent = self.steps.sends(index).filter(|it| has_fates && !self.is_unroutable(it));
+        let drop_events = sent.filter_map(|it| it.drop_event).take(EFFECTS_MAX + 1).collect();
+        let (effects, effect_events) = self.describe_effects(&step.effects).into_iter().unzip();
         notes.extend(step.receipts.first().and_then(|it| self.describe_buffering(it, step.at)));
         if self.focus.labels.contains_key(&index) {
             notes.extend(step.receipts.first().and_then(|it| self.describe_transit(it)));
             notes.extend(step.receipts.first().and_then(|it| self.describe_send_delay(it)));
         }
+        // Unlike a fault with a trigger, a listed crash does not state when it happens.
+        let is_listed = step.is_fault() && step.fault() == interleaving_fault_number(self.scenario);
+        let interrupted = step.cause.filter(|it| is_listed && self.steps.all[*it].is_interrupted);
+        notes.extend(
+            interrupted.map(|_| "any further effects of its last step are lost".to_owned()),
+        );
         if !changes.is_empty() {
             notes.push(format!("state: {}", describe_changes(changes)));
         }
@@ -103,7 +113,9 @@ impl Describer<'_> {
             event: Some(step.event),
             node: (step.node != NodeId::ALL).then(|| node(step.node)),
             text: self.describe_input(index),
-            effects: self.describe_effects(&step.effects),
+            effects,
+            effect_events,
+            drop_events,
             notes,
             label: self.label(index),
         }
@@ -158,9 +170,7 @@ impl Describer<'_> {
         let message = receipt.message.map(|it| &self.steps.messages[it]);
         let sender = message.map_or(receipt.from, |it| self.steps.all[it.step].node);
         let name = if sender == receiver { "itself".to_owned() } else { node(sender) };
-        let is_own = !self.scenario.protocol.entry.is_builtin;
-        let shown = clip(receipt.text, if is_own { RECEIPT_CHARS_MAX } else { MAX_SUMMARY_CHARS });
-        let mut text = format!("{shown} from {name}");
+        let mut text = format!("{} from {name}", self.detailed_value(receipt.text));
         if let Some(twin) = receipt.message.and_then(|it| self.steps.sending_twin(it)) {
             text += &format!(" ({twin})");
         }
@@ -177,6 +187,11 @@ impl Describer<'_> {
                 &format!(" (attempt {attempt}{part}; attempt {} was at {previous})", attempt - 1);
         }
         text
+    }
+
+    fn detailed_value(&self, text: &str) -> String {
+        let is_own = !self.scenario.protocol.entry.is_builtin;
+        clip(text, if is_own { OWN_VALUE_CHARS_MAX } else { MAX_SUMMARY_CHARS })
     }
 
     fn describe_buffering(&self, receipt: &Receipt<'_>, now: SimTime) -> Option<String> {
@@ -222,7 +237,8 @@ impl Describer<'_> {
         })
     }
 
-    fn describe_effects(&self, effects: &[Effect<'_>]) -> Vec<String> {
+    /// Returns the text and the events of each effect that has room in a row.
+    fn describe_effects(&self, effects: &[Effect<'_>]) -> Vec<(String, Vec<u64>)> {
         let mut counts: BTreeMap<Action, usize> = BTreeMap::new();
         let mut texts = Vec::new();
         for effect in effects {
@@ -233,11 +249,14 @@ impl Describer<'_> {
             let is_about_subject = self.focus.is_mentioned(effect.text);
             if *count < if is_about_subject { SUBJECT_EFFECTS_MAX } else { EFFECTS_MAX } {
                 *count += 1;
-                texts.push(self.describe_effect(effect));
+                let sends =
+                    effect.messages.iter().filter_map(|it| self.steps.messages[*it].send_event);
+                let events = effect.event.into_iter().chain(sends).take(EVENTS_MAX);
+                texts.push((self.describe_effect(effect), events.collect()));
             }
         }
         if texts.len() < effects.len() {
-            texts.push(format!("and {} more", effects.len() - texts.len()));
+            texts.push((format!("and {} more", effects.len() - texts.len()), Vec::new()));
         }
         texts
     }
@@ -252,7 +271,7 @@ impl Describer<'_> {
                 format!("sends {text} to {}", nodes(shown.map(|it| it.to)))
             }
             Action::Output => format!("outputs {text}"),
-            Action::Write => format!("writes {text}"),
+            Action::Write => format!("writes {}", self.detailed_value(effect.text)),
             Action::Mark => format!("marks {text}"),
             Action::Twin(twin) => format!("runs its {twin}"),
             Action::Log => format!("logs {}", clip(effect.text, LINE_CHARS_MAX)),

@@ -7,9 +7,12 @@ use kernel::id::NodeId;
 use kernel::time::SimTime;
 
 use super::change::{Change, Changes, top_field};
+use super::ignored::ignored_receipts;
 use crate::steps::{Action, Steps};
 
-/// The number of steps up to which a run is shown whole, and of rows up to which none is folded.
+/// The number of steps up to which a run is shown whole. Most minimized runs are that short.
+const WHOLE_STEPS: usize = 80;
+/// The number of steps up to which the short form has all, and of rows up to which none is folded.
 const SMALL: usize = 12;
 /// The number of rows in the short form that are neither faults nor labeled.
 const SHORT_ROWS: usize = 16;
@@ -21,6 +24,8 @@ const REPEATING_MAX: usize = 6;
 const EQUAL_FAULTS_MAX: usize = 4;
 /// Maximum number of steps that the short form has because of their changes of state.
 const STATE_ROWS: usize = 5;
+/// Maximum number of steps that the short form has because they changed nothing.
+const IGNORED_ROWS: usize = 4;
 /// The number of steps on the chain of causes whose states count as causes too.
 const CHAIN_STEPS: usize = 4;
 /// The number of steps with dropped messages that the short form has for each needed fault.
@@ -49,6 +54,8 @@ pub(super) struct Focus<'a> {
     pub(super) subjects: &'a [String],
     /// The step that receives the message whose delay explains the failure.
     pub(super) late: Option<usize>,
+    /// The last event of the steps that the scenario lists. The shrinker has selected them.
+    pub(super) listed_until: u64,
     /// The deadline that was missed, if any.
     pub(super) deadline: Option<SimTime>,
     /// The end of the trace, unless the system was idle by then.
@@ -119,6 +126,13 @@ impl<'a> Selection<'a> {
         selection
     }
 
+    /// Returns whether there are few enough steps to show all. Those that repeat until the end
+    /// have one row for each shape.
+    pub(super) fn fits_whole(&self) -> bool {
+        let faults = self.candidates.iter().filter(|it| self.steps.all[**it].is_fault()).count();
+        faults <= WHOLE_STEPS && self.candidates.len() - faults <= WHOLE_STEPS
+    }
+
     fn is_landmark(&self, step: usize) -> bool {
         self.steps.all[step].is_fault() || self.focus.labels.contains_key(&step)
     }
@@ -127,11 +141,13 @@ impl<'a> Selection<'a> {
         self.focus.nodes.contains(&node)
     }
 
-    /// Removes the shapes that occur three times on a node after the last fault or label, including
+    /// Removes the shapes that occur three times on a node after the last fault, label or listed step, including
     /// once in the final third of that interval.
     fn split_off_repeating(&mut self, end: SimTime) {
         let steps = self.steps;
-        let landmarks = self.candidates.iter().filter(|it| self.is_landmark(**it));
+        let is_listed = |step: usize| steps.all[step].event <= self.focus.listed_until;
+        let landmarks =
+            self.candidates.iter().filter(|it| self.is_landmark(**it) || is_listed(**it));
         let calm = landmarks.map(|it| steps.all[*it].at).max().unwrap_or(SimTime::ZERO);
         let final_third = end.as_nanos() - end.since(calm.min(end)).as_nanos() / 3;
         let mut groups: BTreeMap<_, Vec<usize>> = BTreeMap::new();
@@ -140,7 +156,7 @@ impl<'a> Selection<'a> {
         }
         let is_recent = |step: &usize| steps.all[*step].at.as_nanos() > final_third;
         groups.retain(|_, group| group.len() >= 3 && group.last().is_some_and(is_recent));
-        let repeated = BTreeSet::from_iter(groups.values().flatten().copied());
+        let mut repeated = BTreeSet::from_iter(groups.values().flatten().copied());
         let involves_named =
             |step: &usize| steps.route(*step).into_iter().flatten().any(|it| self.is_named(it));
         let mut groups = Vec::from_iter(groups);
@@ -158,8 +174,14 @@ impl<'a> Selection<'a> {
             repeating.push((example, group));
         }
         repeating.sort_by_key(|(_, group)| group[0]);
+        // The first occurrence may be the one that should have had another effect.
+        if self.candidates.len() - repeated.len() + repeating.len() <= WHOLE_STEPS {
+            repeating.iter().for_each(|(_, group)| _ = repeated.remove(&group[0]));
+        }
         self.repeating = repeating;
-        self.candidates.retain(|it| !repeated.contains(it));
+        if self.total > WHOLE_STEPS {
+            self.candidates.retain(|it| !repeated.contains(it));
+        }
     }
 
     /// Returns the steps that act on the state which decides the failure: the last label with its
@@ -181,7 +203,7 @@ impl<'a> Selection<'a> {
 
     /// Returns the steps that last changed the state on which the deciding steps acted: one for
     /// each field of their nodes. The disk counts as a field if the states are known, or if the
-    /// node has restarted from it.
+    /// node has restarted from it. The [`ignored_receipts`] of those nodes follow.
     pub(super) fn state_sources(&self, changes: &Changes) -> Vec<usize> {
         let steps = &self.steps.all;
         let deciding = self.deciding_steps();
@@ -199,7 +221,8 @@ impl<'a> Selection<'a> {
                 let is_read = has_restarted || !changes.is_empty();
                 let is_write = !has_write && steps[earlier].has_effect(Action::Write);
                 if (new_fields > 0 || is_write && is_read) && !sources.contains(&earlier) {
-                    sources.push(earlier);
+                    // What a restart has read outranks the fields, of which there can be many.
+                    sources.insert(if has_restarted { 0 } else { sources.len() }, earlier);
                 }
                 // A later write can store what the restart has read, so both count.
                 let is_restart =
@@ -210,6 +233,12 @@ impl<'a> Selection<'a> {
         }
         sources.retain(|it| !deciding.contains(it));
         sources.truncate(STATE_ROWS);
+        // A later entry replaces an earlier one of its node.
+        let mut ends = deciding.clone();
+        ends.sort();
+        let ends = BTreeMap::from_iter(ends.into_iter().map(|it| (steps[it].node, it)));
+        let ignored = ends.into_iter().flat_map(|it| ignored_receipts(self.steps, changes, it));
+        sources.extend(ignored.filter(|it| !deciding.contains(it)).take(IGNORED_ROWS));
         sources
     }
 
@@ -258,7 +287,7 @@ impl<'a> Selection<'a> {
             });
         }
         let others = Vec::from_iter(rows.keys().copied().filter(|it| !is_kept(*it)));
-        for step in &others[..others.len().saturating_sub(SHORT_ROWS - added.len())] {
+        for step in &others[..others.len().saturating_sub(SHORT_ROWS.saturating_sub(added.len()))] {
             rows.remove(step);
         }
         rows
@@ -295,11 +324,14 @@ impl<'a> Selection<'a> {
         latest_first.filter(|it| has_drop(*it, &is_only_effect)).take(1).collect()
     }
 
-    /// Returns the rows of the long form: every step, with the routine ones folded.
+    /// Returns the rows of the long form: every step, with the routine ones folded unless all fit.
     pub(super) fn long(&self, short: &Rows, changes: &Changes) -> Rows {
         let steps = self.steps;
         let all = self.candidates.iter().chain(short.keys());
         let mut rows = Rows::from_iter(all.map(|it| (*it, Vec::new())));
+        if self.fits_whole() {
+            return rows;
+        }
         let is_routine = |index: usize| {
             let step = &steps.all[index];
             !short.contains_key(&index)
@@ -308,20 +340,18 @@ impl<'a> Selection<'a> {
                 && step.effects.iter().all(|it| it.action == Action::Send)
                 && !self.mentions_subject(index)
         };
-        if rows.len() > SMALL {
-            // A routine step is not folded across a fault, or across another step of its node.
-            let mut faults = 0;
-            let mut others: BTreeMap<NodeId, usize> = BTreeMap::new();
-            fold(&mut rows, |index| {
-                let step = &steps.all[index];
-                faults += usize::from(step.is_fault());
-                let others = others.entry(step.node).or_default();
-                *others += usize::from(!is_routine(index));
-                let fields = changes.get(&index).into_iter().flatten().map(|(field, _)| field);
-                let place = (faults, *others, steps.route(index));
-                is_routine(index).then(|| (place, steps.shape(index), Vec::from_iter(fields)))
-            });
-        }
+        // A routine step is not folded across a fault, or across another step of its node.
+        let mut faults = 0;
+        let mut others: BTreeMap<NodeId, usize> = BTreeMap::new();
+        fold(&mut rows, |index| {
+            let step = &steps.all[index];
+            faults += usize::from(step.is_fault());
+            let others = others.entry(step.node).or_default();
+            *others += usize::from(!is_routine(index));
+            let fields = changes.get(&index).into_iter().flatten().map(|(field, _)| field);
+            let place = (faults, *others, steps.route(index));
+            is_routine(index).then(|| (place, steps.shape(index), Vec::from_iter(fields)))
+        });
         let mut further = Vec::from_iter(rows.keys().copied().filter(|it| !short.contains_key(it)));
         further.sort_by_key(|it| (is_routine(*it), it.abs_diff(self.anchor())));
         for step in further.iter().skip(LONG_ROWS) {
