@@ -5,7 +5,8 @@ import { NONE, type Run } from "./run.ts";
 
 /** The report's text for one event. */
 export interface ReportLine {
-  /** The name of the node, if the line starts a step. */
+  /** Whether the line continues a step. */
+  isEffect: boolean;
   node: string | null;
   text: string;
   notes: string[];
@@ -58,7 +59,12 @@ function addRow(run: Run, row: ExplanationRow, located: ReportedEvents): ReportL
     const [event, ...copies] = events;
     for (const copy of copies) located.copies.set(copy, event);
     if (event !== undefined && !located.lines.has(event)) {
-      last = { node: last ? null : row.node, text: [...pending, text].join(" "), notes: [] };
+      last = {
+        isEffect: last !== undefined,
+        node: row.node,
+        text: [...pending, text].join(" "),
+        notes: [],
+      };
       located.lines.set(event, last);
       pending = [];
     } else if (last) {

@@ -66,8 +66,9 @@ function reportLine({ failure, rows }: DiagramContent, row: number): ReportLine 
   return lines.find((line) => line !== undefined);
 }
 
-function renderReported({ node, text }: ReportLine): HTMLElement {
-  if (node === null) return el("span", { class: "reported effect" }, text);
+function renderReported({ isEffect, node, text }: ReportLine): HTMLElement {
+  if (isEffect) return el("span", { class: "reported effect" }, text);
+  if (node === null) return el("span", { class: "reported" }, text);
   return el("span", { class: "reported" }, el("b", {}, node), ` ${text}`);
 }
 

@@ -300,6 +300,9 @@ async function followLink(): Promise<void> {
   replaceProject(isWatched ? { ...project, files: {}, link: null } : project);
   // The code on disk may have changed since the link recorded its run.
   expected = isWatched ? null : run;
+  const { files } = editor.visibleProject;
+  if (isWatched && Object.entries(project.files).some(([name, text]) => files[name] !== text))
+    showStatus("The code of the link differs from the files on disk, which run instead.");
 }
 
 function approve(): void {

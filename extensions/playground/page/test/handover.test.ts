@@ -90,9 +90,10 @@ testBoth(
     const start = await act("0.05", "isolate");
     const end = await act("0.1", "heal");
     const [, at, duration] =
-      /Isolate\(node: 1, at: "([\d.]+)ms", for: "([\d.]+)ms"/.exec(await textOf(tab)) ?? [];
+      /Isolate\(node: 1, at: "(\d+)us", for: "(\d+)us"/.exec(await textOf(tab)) ?? [];
     assert.ok(
-      Math.abs(Number(at) - start) < 0.01 && Math.abs(Number(at) + Number(duration) - end) < 0.01,
+      Math.abs(Number(at) / 1000 - start) < 0.01 &&
+        Math.abs((Number(at) + Number(duration)) / 1000 - end) < 0.01,
       await textOf(tab),
     );
     assert.equal(await tab.locator(".run-note.warning").count(), warnings);

@@ -396,10 +396,10 @@ testOn(
     await tab.click("#files [role=tab]");
     await type(tab, hostile);
     assert.doesNotMatch(await tab.innerText(".cm-content"), /started/);
-    await follow(
-      tab,
-      linkTo(exercise("exercise-link", "exercise-link.ron"), hostile, { path: WATCHED }),
-    );
+    const scenario = exercise("exercise-link", "exercise-link.ron");
+    await follow(tab, linkTo(scenario, hostile, { path: WATCHED }));
+    await sees(tab, "#status", /differs from the files on disk, which run instead/);
+    await follow(tab, linkTo(scenario, hostile, { path: "other.ron" }));
     await sees(tab, "#status.error", /only the Python files that you name/);
     await tab.click("#search");
     await sees(tab, "#status.error", /only the Python files that you name/);
