@@ -2,6 +2,9 @@
 
 use kernel::property::MetricUnit;
 
+/// The name that distinguishes the only series of a chart from its curves.
+pub(crate) const MEASURED: &str = "measured";
+
 /// A chart with a title, two axes and a body. [`Chart::svg`] and [`Chart::png`] draw it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Chart {
@@ -18,6 +21,9 @@ pub struct Chart {
     pub body: Body,
     /// Shaded intervals of the horizontal axis.
     pub shades: Vec<Shade>,
+    /// The first notes of the caption, which explain its marks and its missing data. A
+    /// [plain](Chart::make_plain) chart keeps them.
+    pub warnings: Vec<String>,
     /// Notes below the chart. The renderer adds a note if it omits values, such as a zero on a log
     /// axis.
     pub notes: Vec<String>,
@@ -59,6 +65,8 @@ pub struct Axis {
     pub range: Option<(f64, f64)>,
     /// Whether each series has its own labeled position, because all points have the same value.
     pub is_by_series: bool,
+    /// The value whose display unit the axis has. If `None`, it is the largest one.
+    pub magnitude: Option<f64>,
 }
 
 /// The unit of an axis.
@@ -124,6 +132,8 @@ pub struct Series {
     pub theory: Option<Curve>,
     /// The fitted curve, drawn dotted in the same color.
     pub fit: Option<Curve>,
+    /// The indexes of the points that a warning qualifies. Their markers are hollow.
+    pub marked: Vec<usize>,
 }
 
 /// A data point with an interval, such as a confidence interval. If there is no interval, `low` and
@@ -172,6 +182,8 @@ pub struct HeatMap {
     pub rows: Vec<String>,
     /// `values[row][column]`; `None` where nothing was measured.
     pub values: Vec<Vec<Option<f64>>>,
+    /// The rows and columns of the values that a warning qualifies. They have an asterisk.
+    pub marked: Vec<(usize, usize)>,
     /// The axis of the color bar.
     pub value: Axis,
 }
@@ -189,6 +201,19 @@ impl Chart {
         Chart::new(title, x, y, Body::HeatMap(heat_map))
     }
 
+    /// Removes the fitted curves and the notes, and returns the notes.
+    pub fn make_plain(&mut self) -> Vec<String> {
+        if let Body::Series(all_series) = &mut self.body {
+            for series in all_series {
+                series.fit = None;
+                if series.name == MEASURED && series.theory.is_none() {
+                    series.name.clear();
+                }
+            }
+        }
+        std::mem::take(&mut self.notes)
+    }
+
     fn new(title: &str, x: Axis, y: Axis, body: Body) -> Chart {
         Chart {
             title: title.to_owned(),
@@ -197,6 +222,7 @@ impl Chart {
             y,
             body,
             shades: Vec::new(),
+            warnings: Vec::new(),
             notes: Vec::new(),
             size: (760, 460),
         }
@@ -239,7 +265,7 @@ impl Series {
     /// Creates a series without a theoretical or fitted curve.
     #[must_use]
     pub fn new(name: &str, shape: Shape, points: Vec<Point>) -> Series {
-        Series { name: name.to_owned(), points, shape, theory: None, fit: None }
+        Series { name: name.to_owned(), points, shape, theory: None, fit: None, marked: Vec::new() }
     }
 
     /// Returns the empirical CDF of `samples`.

@@ -68,7 +68,7 @@ impl Table {
 fn convert_to_display_unit(axis: &mut Axis, values: Vec<&mut f64>) {
     if matches!(axis.unit, Unit::Nanoseconds | Unit::Bytes) {
         let largest = values.iter().fold(0.0, |max: f64, it| max.max(it.abs()));
-        let format = NumberFormat::new(&axis.unit, largest);
+        let format = NumberFormat::new(&axis.unit, axis.magnitude.unwrap_or(largest));
         values.into_iter().for_each(|it| *it = format.to_display_unit(*it));
         axis.unit = Unit::Named(format.unit);
     }
@@ -90,9 +90,13 @@ fn series_table(chart: &Chart, all_series: &[Series]) -> Table {
     if has_theory {
         header.push("theory".to_owned());
     }
+    let has_marks = all_series.iter().any(|series| !series.marked.is_empty());
+    if has_marks {
+        header.push("marked".to_owned());
+    }
     let mut rows = Vec::new();
     for series in all_series {
-        for point in &series.points {
+        for (index, point) in series.points.iter().enumerate() {
             let mut row = Vec::new();
             if has_names {
                 row.push(series.name.clone());
@@ -105,6 +109,9 @@ fn series_table(chart: &Chart, all_series: &[Series]) -> Table {
                 let curve = series.theory.iter().flat_map(|curve| &curve.points);
                 let same_x = curve.filter(|(x, _)| *x == point.x).map(|(_, y)| *y).next();
                 row.push(same_x.map(format_exact).unwrap_or_default());
+            }
+            if has_marks {
+                row.push(if series.marked.contains(&index) { "yes" } else { "" }.to_owned());
             }
             rows.push(row);
         }

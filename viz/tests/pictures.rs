@@ -93,6 +93,7 @@ fn percentage_axis_ends_at_100() {
 #[test]
 fn degenerate_charts_render_without_panic() {
     let heat = |columns: usize, rows: usize, values: Vec<Vec<Option<f64>>>| HeatMap {
+        marked: Vec::new(),
         columns: vec!["c".to_owned(); columns],
         rows: vec!["r".to_owned(); rows],
         values,

@@ -450,7 +450,7 @@ pub fn parse_and_run(registry: &Registry) -> ! {
     let received = if cli.allow_programs { Trust::NamedByUser } else { Trust::Received };
     let code = panics::catch_internal_errors(out, || {
         let result = run_named_scenarios(out, registry, received, &mut cli.command)
-            .and_then(|()| run_command(out, registry, received, &cli.command));
+            .and_then(|trust| run_command(out, registry, trust, &cli.command));
         let written = write_missing_documents(out, &cli.command, result.as_ref().err());
         result.and_then(|exit| written.map(|()| exit)).unwrap_or_else(|error| out.report(error))
     });

@@ -106,8 +106,13 @@ impl ScenarioFile {
 
 /// Returns whether a scenario file is part of an unpacked bundle.
 pub fn is_in_bundle(path: &Path) -> bool {
-    let holds_bundle = |dir: &Path| dir.join(MANIFEST_FILE).exists();
-    dunce::canonicalize(path).is_ok_and(|it| it.ancestors().any(holds_bundle))
+    enclosing_bundle(path).is_some()
+}
+
+/// Returns the directory of the unpacked bundle that contains a path, if one does.
+pub fn enclosing_bundle(path: &Path) -> Option<PathBuf> {
+    let path = dunce::canonicalize(path).ok()?;
+    path.ancestors().find(|dir| dir.join(MANIFEST_FILE).exists()).map(Path::to_owned)
 }
 
 /// Returns whether naming a file on the command line does not consent to its programs.

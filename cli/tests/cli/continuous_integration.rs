@@ -250,6 +250,23 @@ fn a_snapshot_mismatch_shows_the_first_differing_event_of_any_kind() {
 }
 
 #[test]
+fn a_later_scenario_does_not_take_over_a_snapshot() {
+    let directory = project();
+    let expect_success = |command: &str| {
+        let (output, code) = run(&directory, command);
+        assert_eq!(code, Some(0), "{output}");
+    };
+    expect_success("run push --update-snapshots");
+    for (file, name) in [("push.txt", "first\""), ("push.ron", "second\"")] {
+        fs::write(directory.path().join(file), SCENARIO.replace("cast\"", name)).unwrap();
+        expect_success(&format!("run {file} --update-snapshots"));
+    }
+    for scenario in ["push", "push.txt", "./push.ron"] {
+        expect_success(&format!("run {scenario} --snapshot"));
+    }
+}
+
+#[test]
 fn two_scenarios_with_one_name_have_their_own_snapshots() {
     let directory = project();
     fs::write(directory.path().join("push.ron"), SCENARIO.replace("cast\"", "push\"")).unwrap();
@@ -263,7 +280,7 @@ fn two_scenarios_with_one_name_have_their_own_snapshots() {
     for file in ["cast.ron", "push.ron"] {
         fs::write(directory.path().join(file), &plain).unwrap();
     }
-    let runs = stormglass::testing::runs(&stormglass::builtin_registry(), directory.path());
+    let runs = stormglass::testing::runs(stormglass::builtin_registry(), directory.path());
     assert_eq!(Vec::from_iter(runs.iter().map(|it| it.title())), ["cast@cast", "push@cast"]);
 }
 

@@ -12,6 +12,7 @@ mod explanations;
 mod explore;
 mod export;
 mod external;
+mod fair_charts;
 mod files;
 mod front_ends;
 mod live;

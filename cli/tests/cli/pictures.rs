@@ -262,6 +262,16 @@ fn guide_images_match_their_commands() {
         run_successfully(dir, &["plot", "latest", "--over-time", metric, "-o", &rendered]);
         images.push(image);
     }
+    let plot = "plot latest -y messages_per_request -y bytes_per_request -y p99(completion_latency) \
+        -y incomplete_ratio --plain -o";
+    for (options, image) in [("--without faults", "review"), ("", "review-partition")] {
+        for command in
+            [format!("sweep design-review --all-variants {options}"), format!("{plot} {image}.svg")]
+        {
+            run_successfully(dir, &Vec::from_iter(command.split_whitespace()));
+        }
+        images.push(image);
+    }
     for name in images {
         assert_image_is_current(dir, &format!("{name}.svg"));
     }

@@ -307,6 +307,27 @@ fn runs_that_differ_only_in_timing_are_different() {
 }
 
 #[test]
+fn runs_that_differ_only_in_an_unrecorded_write_are_different() {
+    let directory = temp_dir();
+    let dir = directory.path();
+    let scenario = r#"(name: "s", nodes: 2, protocol: Python("node.py"), workload: [(at: 1ms, node: 0, do: Go)])"#;
+    fs::write(dir.join("s.ron"), scenario).unwrap();
+    let [old, new] = ["1", "22"].map(|value| {
+        let node = format!(
+            "from stormglass import Node, operation\nclass N(Node):\n    @operation\n    def go(self):\n        \
+             self.send(1, 'm')\n        self.disk['k'] = {value}\n    def on_m(self, sender): pass\n"
+        );
+        fs::write(dir.join("node.py"), node).unwrap();
+        run_combined(dir, &["run", "s.ron", "--runs-dir", value]);
+        latest(&dir.join(value)).display().to_string()
+    });
+    for consent in [&[][..], &["--allow-programs"]] {
+        let (text, code) = run_combined(dir, &[&["diff", &old, &new], consent].concat());
+        assert!(code == Some(1) && text.contains("not in their recorded events"), "{text}");
+    }
+}
+
+#[test]
 fn one_bug_is_one_failure_with_or_without_shards() {
     let directory = copy_inputs();
     let failures = |command: &str| {

@@ -165,6 +165,11 @@ fn answer(question: Reader<'_>, callbacks: &mut dyn Callbacks) -> Vec<u8> {
     .finish()
 }
 
+/// Removes the color codes from printed text, and replaces its tabs.
+fn without_colors(text: &str) -> String {
+    anstream::adapter::strip_str(text).to_string().replace('\t', " ")
+}
+
 fn decode_reply(bytes: Vec<u8>) -> Result<Reply, Failure> {
     // The common reply is only the list of effects.
     if bytes.first() == Some(&b'[') {
@@ -176,12 +181,12 @@ fn decode_reply(bytes: Vec<u8>) -> Result<Reply, Failure> {
         "done" => Ok(Reply {
             replayed: reader.list(|it| it.bytes().map(<[u8]>::to_vec))?,
             effects: reader.bytes()?.to_vec(),
-            log: reader.list(text)?,
+            log: reader.list(|it| it.text().map(without_colors))?,
             reads: [reader.flag()?, reader.flag()?],
             answer: text(&mut reader)?,
         }),
         "failed" => Err(Failure {
-            message: text(&mut reader)?,
+            message: without_colors(reader.text()?),
             location: reader.optional(text)?,
             is_fatal: reader.flag()?,
         }),

@@ -13,6 +13,10 @@
 //! An update reaches all processes in about log₂ n + ln n rounds with push, log₂ n + log₂ ln n with
 //! pull, and log₃ n + log₂ ln n with push-pull.
 //!
+//! With a `fanout`, a process also pushes each new update to that many peers at once, as in push
+//! gossip. Most processes then get it within a few message delays, and the rounds repair the rest
+//! (§1.5). That adds `fanout` messages per process and update.
+//!
 //! Model: rounds on accurate clocks, with message delays below a third of a round. Loss and crashes
 //! slow down convergence.
 //!
@@ -32,6 +36,7 @@ use macros::payload;
 use multicast::{Multicast, MulticastPort, Probabilistic};
 
 use super::data::Data;
+use super::fanout::Fanout;
 use super::rounds::{ContactMode, RoundSettings, RoundTimer, Rounds};
 
 /// The data that processes exchange to find differences.
@@ -84,6 +89,7 @@ struct StoredUpdate<P> {
 pub struct AntiEntropy<P> {
     rounds: Rounds,
     settings: AntiEntropyConfig,
+    fanout: Fanout,
     ids: MsgIdGenerator,
     /// The first round in which this process initiates no contact, unless a new update arrives.
     active_until: u64,
@@ -98,10 +104,18 @@ impl<P> AntiEntropy<P> {
         AntiEntropy {
             rounds,
             settings,
+            fanout: Fanout::Fixed(0),
             ids: MsgIdGenerator::new(),
             active_until: 0,
             database: Vec::new(),
         }
+    }
+
+    /// Makes the layer push each new update to random peers at once.
+    #[must_use]
+    pub const fn with_fanout(mut self, fanout: Fanout) -> Self {
+        self.fanout = fanout;
+        self
     }
 
     /// Adds an update to the initial database. The update is not delivered.
@@ -244,6 +258,7 @@ impl<P: Payload> AntiEntropy<P> {
             return;
         };
         fx.indicate(data.deliver());
+        self.fanout.push(fx, &AntiEntropyMessage::Data(data.clone()));
         let received_round = self.rounds.current_round(fx);
         self.database.insert(index, StoredUpdate { data, received_round });
         self.reset_idle_limit(fx);
@@ -255,6 +270,9 @@ impl<P: Payload> AntiEntropy<P> {
 pub struct AntiEntropySettings {
     #[setting(flatten)]
     settings: AntiEntropyConfig,
+    /// Number of peers to which a node also pushes each new message at once; rounded to an integer.
+    #[setting(default = 0.0, range = 0.0..=4_000.0, vary = [3])]
+    fanout: f64,
     #[setting(flatten)]
     rounds: RoundSettings,
 }
@@ -279,6 +297,7 @@ impl ProtocolSpec for AntiEntropySettings {
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
         AntiEntropy::new(self.settings, self.rounds.rounds())
+            .with_fanout(Fanout::nearest(self.fanout))
     }
 }
 
@@ -358,6 +377,21 @@ mod tests {
         assert_eq!(responses, [(5, Data(data(1))), (5, Request(vec![id(3)]))]);
         let updates = receive(&mut harness, Request(vec![id(2), id(8)]));
         assert_eq!(updates, [(5, Data(data(2)))], "unknown IDs are ignored");
+    }
+
+    #[test]
+    fn a_fanout_pushes_each_new_update_once() {
+        let settings = AntiEntropyConfig {
+            contact: ContactMode::Push,
+            exchange: ExchangeMode::Digest,
+            max_idle_rounds: None,
+        };
+        let layer = AntiEntropy::new(settings, Rounds::new(SECOND, RoundModel::Snapshot));
+        let mut harness = TestHarness::new(layer.with_fanout(Fanout::Fixed(2)));
+        harness.as_node(NodeId(0), 10).choices(&[3, 0]).boot().effects();
+        let update = || AntiEntropyMessage::Data(data(3));
+        assert_eq!(receive(&mut harness, update()), [(4, update()), (1, update())]);
+        assert_eq!(receive(&mut harness, update()), []);
     }
 
     /// In the `Snapshot` model, an update received in one round is shared from the next round on.

@@ -4,6 +4,7 @@
 //! every peer with the same probability, the gossip forms an Erdős–Rényi random graph. With a mean
 //! fanout of ln n + c, an update reaches all processes with probability e^(-e^(-c)).
 
+use base::peer_sampling::send_to_random_neighbors;
 use kernel::prelude::*;
 
 /// The number of peers to which a process forwards an update.
@@ -23,6 +24,26 @@ const MAX_MEAN_PER_PART: u64 = 8_000_000;
 const MILLION: u64 = 1_000_000;
 
 impl Fanout {
+    /// Returns the fixed fanout that is nearest to a setting.
+    pub(super) fn nearest(peers: f64) -> Fanout {
+        Fanout::Fixed(round(peers))
+    }
+
+    /// Returns the random fanout with this mean.
+    pub(super) fn with_mean(peers: f64) -> Fanout {
+        Fanout::Mean(round(peers * 1e6))
+    }
+
+    /// Sends a message to this many random neighbors.
+    pub(super) fn push<P, M>(self, fx: &mut impl Effects<P>, msg: &M)
+    where
+        P: Protocol<Needs: Port<Request = Transmit<M>>>,
+        M: Payload,
+    {
+        let count = self.sample(fx);
+        send_to_random_neighbors(fx, count, msg);
+    }
+
     /// Samples the fanout for one forwarding step.
     pub(super) fn sample<P: Protocol>(self, fx: &mut impl Effects<P>) -> u32 {
         let peer_count = fx.degree();
@@ -31,6 +52,18 @@ impl Fanout {
             Fanout::Mean(mean) => sample_binomial(fx, peer_count, u64::from(mean)),
         }
     }
+}
+
+/// Rounds a number to the nearest integer, with ties rounded up. `f64::round` needs the standard
+/// library.
+#[expect(
+    clippy::cast_possible_truncation,
+    clippy::cast_sign_loss,
+    reason = "the value is within the range of `u32`"
+)]
+fn round(number: f64) -> u32 {
+    let whole = number as u32;
+    whole + u32::from(number - f64::from(whole) >= 0.5)
 }
 
 /// Samples the number of successes in `trials` Bernoulli trials. `mean` is the expected number of

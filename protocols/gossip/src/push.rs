@@ -17,7 +17,6 @@
 
 use core::marker::PhantomData;
 
-use base::peer_sampling::send_to_random_neighbors;
 use kernel::prelude::*;
 use kernel::text::Text;
 use multicast::{Multicast, MulticastPort, Probabilistic};
@@ -80,8 +79,7 @@ impl<P: Payload> PushGossip<P> {
             return;
         }
         fx.indicate(data.deliver());
-        let fanout = self.fanout.sample(fx);
-        send_to_random_neighbors(fx, fanout, &data);
+        self.fanout.push(fx, &data);
     }
 }
 
@@ -114,10 +112,9 @@ impl ProtocolSpec for PushGossipSettings {
     type Links = FairLoss;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
-        let scaled = |factor: f64| round(self.fanout * factor);
         PushGossip::new(match self.fanout_mode {
-            FanoutMode::Fixed => Fanout::Fixed(scaled(1.0)),
-            FanoutMode::Random => Fanout::Mean(scaled(1e6)),
+            FanoutMode::Fixed => Fanout::nearest(self.fanout),
+            FanoutMode::Random => Fanout::with_mean(self.fanout),
         })
         .with_seen_ttl(self.seen_ttl)
     }
@@ -128,18 +125,6 @@ impl ProtocolSpec for PushGossipSettings {
 enum FanoutMode {
     Fixed,
     Random,
-}
-
-/// Rounds a number to the nearest integer, with ties rounded up. `f64::round` needs the standard
-/// library.
-#[expect(
-    clippy::cast_possible_truncation,
-    clippy::cast_sign_loss,
-    reason = "the value is within the range of `u32`"
-)]
-fn round(number: f64) -> u32 {
-    let whole = number as u32;
-    whole + u32::from(number - f64::from(whole) >= 0.5)
 }
 
 #[cfg(test)]

@@ -35,8 +35,8 @@ pub use any::{AnyLink, WireMessage, framed_message, is_acknowledgment};
 pub use any_message::AnyMessage;
 pub use arq::{
     CongestionControl, DEFAULT_MAX_BACKLOG, DeliveryRecord, Frame, LONG_TIMEOUT, MESSAGE_BYTES_MAX,
-    ReceiverState, RetransmissionConfig, Retransmit, Rto, Segment, TIMEOUT_MAX, TransmissionId,
-    WINDOW_SIZE, Watermark,
+    ReceiverState, RetransmissionConfig, Retransmit, Rto, SHORT_TIMEOUT_MAX, Segment, TIMEOUT_MAX,
+    TransmissionId, WINDOW_SIZE, Watermark,
 };
 pub use assumed::AssumedLink;
 pub use authenticated::{AuthenticFairLoss, Authenticator, MacTag, Sealed};

@@ -10,7 +10,9 @@ use kernel::port_spec::{MetricSpec, PortSpec, PropertySpec};
 use kernel::settings::Variation;
 use kernel::text::Text;
 
-use crate::property::{DeliveryLatency, Dissemination, Guarantees, assertable, checker};
+use crate::property::{
+    Completion, DeliveryLatency, Dissemination, Guarantees, assertable, checker,
+};
 use crate::{Multicast, MulticastPort};
 
 /// A workload operation.
@@ -58,6 +60,10 @@ impl<G: Guarantees> PortSpec for MulticastPort<Text, G> {
             MetricSpec {
                 metrics: DeliveryLatency::<Text>::METRICS,
                 observer: |overlay, _| Box::new(DeliveryLatency::new(overlay.nodes())),
+            },
+            MetricSpec {
+                metrics: Completion::<Text>::METRICS,
+                observer: |overlay, _| Box::new(Completion::new(overlay.nodes())),
             },
         ]
     }

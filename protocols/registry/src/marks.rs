@@ -2,7 +2,7 @@
 
 use kernel::driver::Twin;
 use kernel::settings::MarkInfo;
-pub use links::{LONG_TIMEOUT, TIMEOUT_MAX};
+pub use links::{LONG_TIMEOUT, SHORT_TIMEOUT_MAX, TIMEOUT_MAX};
 
 /// The mark of a restart at which writes that were not synced turn out to be lost or torn.
 pub const UNSYNCED_WRITES_LOST: &str = "unsynced_writes_lost";

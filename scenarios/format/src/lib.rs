@@ -32,8 +32,8 @@ mod workload;
 
 pub use engine::sim::{FaultDuration, Loss, Repetition};
 pub use expect::{
-    Assertion, AssertionClass, AssertionKind, AssertionOrigin, Comparison, MetricError, MetricExpr,
-    MetricSyntax, Statistic, SyntaxError, Threshold, TimeWindow,
+    AggregateSyntax, Assertion, AssertionClass, AssertionKind, AssertionOrigin, Comparison,
+    MetricError, MetricExpr, MetricSyntax, Statistic, SyntaxError, Threshold, TimeWindow,
 };
 pub use faults::byzantine::BehaviorSpec;
 pub use faults::chaos::{ChaosSettings, FaultFamily};

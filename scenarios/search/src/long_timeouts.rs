@@ -3,8 +3,9 @@
 //! A link cannot tell a delay that has just ended from a slow path, so it keeps its long timeout for
 //! a while. If the scenario's own network is fast, that wait belongs to the random fault.
 
-use format::{Assertion, Scenario};
-use registry::marks::{LONG_TIMEOUT, TIMEOUT_MAX};
+use format::{FaultKind, Scenario};
+use kernel::time::SimDuration;
+use registry::marks::{LONG_TIMEOUT, SHORT_TIMEOUT_MAX, TIMEOUT_MAX};
 use run::{AssertionStatus, CheckSelection, Replications, Run, RunOptions};
 
 use crate::failure::Failure;
@@ -14,11 +15,32 @@ pub(super) fn has_long_timeouts(run: &Run) -> bool {
     run.marks.contains_key(LONG_TIMEOUT)
 }
 
-/// Returns whether `failure` is a missed deadline that is met once the links have had the time to
-/// forget a delay. `event_limit` bounds that longer run.
+/// Returns the longest wait that the random faults of a run can have added to a retransmission, if
+/// they can have added any. `original` is the scenario without them.
+pub(super) fn added_wait(
+    original: &Scenario,
+    scenario: &Scenario,
+    run: &Run,
+) -> Option<SimDuration> {
+    let delays = |scenario: &Scenario| {
+        let kinds = scenario.faults.iter().map(|it| &it.kind);
+        kinds.filter(|it| matches!(it, FaultKind::Degrade { .. } | FaultKind::Pause { .. })).count()
+    };
+    if has_long_timeouts(run) {
+        Some(TIMEOUT_MAX)
+    } else if run.marks.contains_key("link_retransmitted") && delays(scenario) > delays(original) {
+        Some(SHORT_TIMEOUT_MAX)
+    } else {
+        None
+    }
+}
+
+/// Returns whether `failure` is a missed deadline that is met after a further `wait`. `event_limit`
+/// bounds that longer run.
 pub(super) fn is_due_to_long_timeouts(
     scenario: &Scenario,
     failure: &Failure,
+    wait: SimDuration,
     event_limit: u64,
 ) -> bool {
     if !failure.is_liveness() {
@@ -26,16 +48,14 @@ pub(super) fn is_due_to_long_timeouts(
     }
     let mut patient = scenario.clone();
     patient.environment.stop.events = event_limit;
-    patient.environment.stop.at = scenario.stop.at.saturating_add(TIMEOUT_MAX);
-    patient.environment.expect.iter_mut().for_each(extend_deadline);
+    patient.environment.stop.at = scenario.stop.at.saturating_add(wait);
+    for assertion in &mut patient.environment.expect {
+        if let Some(deadline) = assertion.deadline() {
+            assertion.extend_deadline(deadline.saturating_add(wait));
+        }
+    }
     let selection = CheckSelection::only([failure.property.as_str()]);
     let run = Replications::checking(patient, selection).run_with(&RunOptions::default());
     let mut results = run.assertions.iter().filter(|it| it.subject == failure.property);
     results.all(|it| it.status == AssertionStatus::Held)
-}
-
-fn extend_deadline(assertion: &mut Assertion) {
-    if let Some(deadline) = assertion.deadline() {
-        assertion.extend_deadline(deadline.saturating_add(TIMEOUT_MAX));
-    }
 }

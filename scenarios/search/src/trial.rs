@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::coverage::Reached;
 use super::failure::{Failure, FailureKind};
 use super::fault_class::classify;
-use super::long_timeouts::{has_long_timeouts, is_due_to_long_timeouts};
+use super::long_timeouts::{added_wait, is_due_to_long_timeouts};
 use super::policy::Policy;
 use super::runner::{Checks, Search};
 use super::steps::{run_without_explanations, with_listed_steps};
@@ -139,9 +139,12 @@ impl Trial {
                 matches!(it.kind, FailureKind::Panic(_) | FailureKind::Nondeterminism)
             });
         }
-        if search.chaos.is_some_and(|it| !it.baseline_has_long_timeouts) && has_long_timeouts(run) {
+        if search.chaos.is_some_and(|it| !it.baseline_has_long_timeouts)
+            && !trial.failures.is_empty()
+            && let Some(wait) = added_wait(search.scenario, scenario, run)
+        {
             let event_limit = search.scenario.stop.events;
-            trial.failures.retain(|it| !is_due_to_long_timeouts(scenario, it, event_limit));
+            trial.failures.retain(|it| !is_due_to_long_timeouts(scenario, it, wait, event_limit));
         }
         trial.add_doubts(scenario, run, &results);
         if trial.is_relaxed && !trial.has_hosting_error {

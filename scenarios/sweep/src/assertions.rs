@@ -8,7 +8,7 @@ use format::{
 };
 use kernel::property::MetricUnit;
 use kernel::summary::pluralize;
-use registry::metrics::{MESSAGES_PER_REQUEST, WORKLOAD_SENDS};
+use registry::metrics::{BYTES_PER_REQUEST, MESSAGES_PER_REQUEST, WORKLOAD_SENDS};
 use run::decide;
 use stats::{Growth, PowerLaw, SeededPoint};
 
@@ -148,9 +148,10 @@ impl Evaluator<'_> {
             return inconclusive(&self.assertion.text, "no point matches the `where` condition");
         }
         // A statistic of only the runs with a positive cost would be biased.
+        let metric = self.column.metric.as_str();
         let lacks_cost =
-            |row: &&RunRow| row.json(WORKLOAD_SENDS).is_none() && row.json("requests") != Some("0");
-        if [MESSAGES_PER_REQUEST, WORKLOAD_SENDS].contains(&self.column.metric.as_str())
+            |row: &&RunRow| row.json(metric).is_none() && row.json("requests") != Some("0");
+        if [MESSAGES_PER_REQUEST, BYTES_PER_REQUEST, WORKLOAD_SENDS].contains(&metric)
             && selected.iter().flat_map(|it| &it.rows).any(lacks_cost)
         {
             return inconclusive(

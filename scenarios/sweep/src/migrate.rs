@@ -1,7 +1,8 @@
 //! Checks the format of a stored sweep, and migrates the sweeps of earlier releases.
 //!
 //! Format 2 has two layouts. The earlier one has the field `cost` instead of `size`, and its rows
-//! lack the metrics from which today's tables and charts choose a cost.
+//! lack the metrics from which today's tables and charts choose a cost. The results of both can
+//! lack the marks of the points that omit work, which follow from their rows.
 
 use std::io;
 
@@ -89,12 +90,12 @@ pub(super) fn read_description(json: &str) -> io::Result<(SweepDescription, Layo
 pub(super) fn read_old_results(
     sweep: &str,
     runs: &str,
-) -> io::Result<Option<(SweepDescription, Vec<RunRow>)>> {
-    if Layout::of(sweep)? == Layout::Current {
+) -> io::Result<Option<(SweepDescription, Vec<RunRow>, Layout)>> {
+    let mut stored: Value = serde_json::from_str(sweep)?;
+    if Layout::of(sweep)? == Layout::Current && stored["series"][0].get("incomplete").is_some() {
         return Ok(None);
     }
     // Unlike the description, the results list each assertion with its verdict.
-    let mut stored: Value = serde_json::from_str(sweep)?;
     stored["expect"] = json!([]);
     let (description, layout) = read_description(&stored.to_string())?;
     let mut table = csv::Reader::from_reader(runs.as_bytes());
@@ -105,5 +106,5 @@ pub(super) fn read_old_results(
         let row = row.ok_or_else(|| io::Error::other("runs.csv lacks a required column"))?;
         rows.push(layout.migrate_row(row));
     }
-    Ok(Some((description, rows)))
+    Ok(Some((description, rows, layout)))
 }

@@ -3,16 +3,17 @@
 use std::borrow::Cow;
 use std::io::{self, Write};
 
+use kernel::property::MetricUnit;
 use run::storage::OutputPath;
 use serde_json::{Map, Value, json};
 use stats::{Mean, percentile};
 
 use super::assertions::{SweepAssertionResult, evaluate_assertions};
-use super::migrate::read_old_results;
+use super::migrate::{Layout, read_old_results};
 use super::plan::SweepDescription;
 use super::points::{SweepPoint, group_by_point};
 use super::row::{LEADING_COLUMNS, RunRow, TEXT_COLUMNS, THEORY_PREFIX, VERDICT, format_number};
-use super::series::{Series, group_by_series, growth};
+use super::series::{group_by_series, growth};
 use super::shard_file::MergedSweep;
 use super::unmet::VerdictCounts;
 
@@ -49,7 +50,7 @@ pub fn write_results(directory: &OutputPath, merged: &MergedSweep) -> io::Result
     let mut file = directory.join("runs.csv").create()?;
     write_runs_csv(&mut file, &columns, projected)?;
     file.commit()?;
-    write_csv(&directory.join("points.csv"), points_csv(rows, &columns)?)?;
+    write_csv(&directory.join("points.csv"), points_csv(description, rows, &columns)?)?;
     let expect = assertions.iter().map(|result| {
         json!({
             "text": result.text,
@@ -85,26 +86,23 @@ pub fn format_results(description: &SweepDescription, rows: &[RunRow]) -> io::Re
 /// # Errors
 /// Fails if a file is malformed, or has a format that this build cannot read.
 pub fn migrate_results([sweep, runs]: [String; 2]) -> io::Result<[String; 2]> {
-    match read_old_results(&sweep, &runs)? {
-        Some((description, rows)) => format_results(&description, &rows),
-        None => Ok([sweep, runs]),
+    let Some((description, rows, layout)) = read_old_results(&sweep, &runs)? else {
+        return Ok([sweep, runs]);
+    };
+    if layout == Layout::SingleCost {
+        return format_results(&description, &rows);
     }
+    let mut stored: Value = serde_json::from_str(&sweep)?;
+    stored["series"] = document(&description, &rows)?["series"].take();
+    Ok([stored.to_string(), runs])
 }
 
 /// Returns the description, with the costs of each series and their growth.
 fn document(description: &SweepDescription, rows: &[RunRow]) -> serde_json::Result<Value> {
     let points = group_by_point(rows);
     let series = group_by_series(description, &points);
-    let describe = |series: &Series<'_>| {
-        let points = series.points.iter().filter_map(|it| it.rows[0].get("point"));
-        json!({
-            "variant": series.points[0].variant(),
-            "points": Vec::from_iter(points),
-            "costs": series.costs(description),
-        })
-    };
     let mut document = serde_json::to_value(description)?;
-    document["series"] = series.iter().map(describe).collect();
+    document["series"] = series.iter().map(|it| it.to_json(description)).collect();
     document["growth"] = json!(growth(description, &series));
     Ok(document)
 }
@@ -193,7 +191,11 @@ pub fn point_summaries(description: &SweepDescription, rows: &[RunRow]) -> Value
 }
 
 /// Builds `points.csv`, which has one line of statistics per point and metric.
-fn points_csv(rows: &[RunRow], columns: &[&str]) -> csv::Result<csv::Writer<Vec<u8>>> {
+fn points_csv(
+    description: &SweepDescription,
+    rows: &[RunRow],
+    columns: &[&str],
+) -> csv::Result<csv::Writer<Vec<u8>>> {
     let (params, metrics) = split_columns(columns);
     let first = ["point", "variant", "protocol"];
     let last = [
@@ -224,7 +226,8 @@ fn points_csv(rows: &[RunRow], columns: &[&str]) -> csv::Result<csv::Writer<Vec<
             .chain(counts.map(|count| count.to_string()))
             .collect();
         for (metric, samples) in metrics.iter().zip(point.columns(&metrics)) {
-            let Some(line) = statistics_cells(&point, metric, samples) else {
+            let unit = description.column(metric).map(|it| it.unit);
+            let Some(line) = statistics_cells(&point, metric, unit, samples) else {
                 continue;
             };
             table.write_record(point_cells.iter().chain(&line))?;
@@ -238,9 +241,13 @@ fn points_csv(rows: &[RunRow], columns: &[&str]) -> csv::Result<csv::Writer<Vec<
 fn statistics_cells(
     point: &SweepPoint<'_>,
     metric: &str,
+    unit: Option<MetricUnit>,
     mut samples: Vec<f64>,
 ) -> Option<Vec<String>> {
-    let mean = Mean::from_samples(&samples)?;
+    let mean = match unit {
+        Some(MetricUnit::Fraction) => Mean::of_fractions(&samples)?,
+        _ => Mean::from_samples(&samples)?,
+    };
     // Sort once instead of once per percentile.
     samples.sort_by(f64::total_cmp);
     let (low, high) = mean.interval.unzip();

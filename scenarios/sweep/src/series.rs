@@ -6,8 +6,10 @@ use engine::sim::StopReason;
 use kernel::property::MetricUnit;
 use registry::metrics::{MESSAGES_PER_REQUEST, MESSAGES_PER_SECOND, WORKLOAD_SENDS};
 use serde::Serialize;
-use stats::{Growth, SeededPoint};
+use serde_json::{Value, json};
+use stats::{Agreement, Growth, SeededPoint};
 
+use super::omissions::Omissions;
 use super::plan::SweepDescription;
 use super::points::SweepPoint;
 use super::row::{RunRow, THEORY_PREFIX};
@@ -125,7 +127,8 @@ impl Series<'_> {
         self.points.iter().filter_map(sample).collect()
     }
 
-    /// Returns the growth of a column, unless it is a fraction or has too few values.
+    /// Returns the growth of a column, unless it is a fraction or has too few values. The points
+    /// that omit work do not count.
     fn growth(&self, description: &SweepDescription, name: &str) -> Option<GrowthSummary> {
         let size = description.size.as_deref()?;
         let column = description.column(name)?;
@@ -134,30 +137,77 @@ impl Series<'_> {
             MetricUnit::Time => (1e6, "ms"),
             _ => (1.0, ""),
         };
-        let mut samples = self.samples(size, name);
+        let mut whole = self.clone();
+        whole.points.retain(|point| {
+            !Omissions::of(point).affect(column) && !point.rows.iter().any(|it| it.is_cut_short())
+        });
+        let is_open_ended = whole.points.iter().any(|it| Omissions::of(it).is_open_ended(column));
+        let mut samples = whole.samples(size, name);
+        let theory = whole.confirmed_theory(description, name, &samples);
         samples.iter_mut().flat_map(|it| &mut it.1).for_each(|(_, value)| *value /= divisor);
-        let growth = Growth::of(&samples)?;
-        let (text, doubt) = match (&growth, self.matched_formula(description, name)) {
+        let growth =
+            if is_open_ended { Growth::approximate(&samples) } else { Growth::of(&samples) }?;
+        let (text, doubt) = match (&growth, theory) {
             (_, None) => (growth.format(size, unit), growth.doubt()),
-            (Growth::Exact(..), Some(_)) => (growth.format(size, unit) + ", as in theory", None),
-            (_, Some(formula)) => (format!("exactly {formula}, as in theory"), None),
+            // Any spelling of a polynomial is the same formula.
+            (Growth::Exact(..), Some((formula, Agreement::Exact)))
+                if is_polynomial(formula, size) =>
+            {
+                (growth.format(size, unit) + ", as in theory", None)
+            }
+            (_, Some((formula, Agreement::Exact))) if !is_open_ended => {
+                (format!("exactly {formula}, as in theory"), None)
+            }
+            (_, Some((formula, _))) => (format!("about {formula}, as in theory"), None),
         };
         Some(GrowthSummary { series: self.name.clone(), metric: column.label.clone(), text, doubt })
     }
 
-    /// Returns the formula of a column's prediction, if every run has the predicted value.
-    fn matched_formula<'d>(
+    /// Returns the formula of a column's prediction, if the samples of the points confirm it.
+    fn confirmed_theory<'d>(
         &self,
         description: &'d SweepDescription,
         name: &str,
-    ) -> Option<&'d str> {
-        let variant = self.points[0].variant();
+        samples: &[SeededPoint],
+    ) -> Option<(&'d str, Agreement)> {
+        let variant = self.points.first()?.variant();
         let theory =
             description.theory.iter().find(|it| it.variant == variant && it.metric == name)?;
-        let predicted = format!("{THEORY_PREFIX}{name}");
-        let is_match = self.complete_rows().all(|it| it.number(name) == it.number(&predicted));
-        (is_match && !theory.formula.is_empty()).then_some(&theory.formula)
+        let column = format!("{THEORY_PREFIX}{name}");
+        let predicted: Vec<f64> =
+            self.points.iter().map(|it| it.rows[0].number(&column)).collect::<Option<_>>()?;
+        let agreement = Agreement::of(samples, &predicted)?;
+        (!theory.formula.is_empty()).then_some((&theory.formula, agreement))
     }
+
+    /// Returns the entry of `sweep.json`, from which charts take the costs and their marks.
+    pub(super) fn to_json(&self, description: &SweepDescription) -> Value {
+        let id = |point: &SweepPoint<'_>| point.rows[0].get("point").unwrap_or_default();
+        let omissions = Vec::from_iter(self.points.iter().map(|it| (id(it), Omissions::of(it))));
+        let mut incomplete = BTreeMap::<&str, Vec<&str>>::new();
+        let mut open_ended = Vec::new();
+        for column in &description.columns {
+            for (point, _) in omissions.iter().filter(|(_, it)| it.affect(column)) {
+                incomplete.entry(&column.name).or_default().push(point);
+            }
+            if omissions.iter().any(|(_, it)| it.is_open_ended(column)) {
+                open_ended.push(&column.name);
+            }
+        }
+        json!({
+            "variant": self.points[0].variant(),
+            "points": Vec::from_iter(omissions.iter().map(|(point, _)| point)),
+            "costs": self.costs(description),
+            "incomplete": incomplete,
+            "open_ended": open_ended,
+        })
+    }
+}
+
+/// Returns whether a formula has no function, no unit and no parameter but `size`.
+fn is_polynomial(formula: &str, size: &str) -> bool {
+    let mut names = formula.split(|it: char| !it.is_alphabetic() && it != '_');
+    names.all(|name| name.is_empty() || name == size)
 }
 
 /// Returns the growth of each series' costs and of the requested metrics. It is empty unless the

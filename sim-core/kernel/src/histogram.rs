@@ -148,14 +148,15 @@ impl Histogram {
         let mut buckets = self.buckets.clone();
         for (bucket_index, earlier_bucket) in &earlier.buckets {
             if let Some(bucket) = buckets.get_mut(bucket_index) {
-                bucket.count -= earlier_bucket.count;
+                bucket.count = bucket.count.saturating_sub(earlier_bucket.count);
             }
         }
         buckets.retain(|_, bucket| bucket.count > 0);
         let longest = |bucket: Option<(&u32, &Bucket)>| bucket.map_or(0, |(_, it)| it.longest);
         Histogram {
-            count: self.count - earlier.count,
-            sum: self.sum - earlier.sum,
+            // An observer can revise a sample after a crash, so the counts need not have grown.
+            count: buckets.values().map(|bucket| bucket.count).sum(),
+            sum: self.sum.saturating_sub(earlier.sum),
             min: longest(buckets.first_key_value()),
             max: longest(buckets.last_key_value()),
             buckets,

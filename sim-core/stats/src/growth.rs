@@ -1,33 +1,10 @@
 //! Decides how a cost grows with the number of nodes.
-//!
-//! Each form is fitted by least squares on the relative errors. Two forms are compared by the
-//! difference of their squared errors, divided by the variance of the noise. That is twice the
-//! logarithm of their likelihood ratio, and a value above 6 is strong evidence (Kass and Raftery
-//! 1995, section 3.2).
 
-use kernel::random::detmath::ln;
-
+use crate::fit::{Fit, Form, SIZES_MIN};
+use crate::noise::relative_variance;
 use crate::polynomial::Polynomial;
-use crate::power_law::{Line, PowerLaw, SeededPoint};
+use crate::power_law::{PowerLaw, SeededPoint};
 use crate::samples::Mean;
-use crate::to_f64;
-
-/// The evidence by which a form must beat another.
-const EVIDENCE_MIN: f64 = 6.0;
-/// The evidence by which a growing form must beat a constant. Noise can choose among six forms.
-const GROWTH_EVIDENCE_MIN: f64 = 9.0;
-/// The number of sizes that a form needs. Three sizes leave only one error to compare.
-const SIZES_MIN: usize = 4;
-/// The ratio of the largest size to the smallest one that a form needs.
-const SPAN_MIN: f64 = 3.0;
-/// The least relative noise of a mean. Even exact costs have terms and steps that no form has.
-const NOISE_MIN: f64 = 0.015;
-/// The relative noise of a cost with one run per point, which may hide a random one.
-const SINGLE_RUN_NOISE: f64 = 0.04;
-/// The largest relative noise at which any form is named.
-const NOISE_MAX: f64 = 0.15;
-/// The largest exponent of a constant. Between 4 and 32 nodes, that of log n is 0.44.
-const FLAT_EXPONENT_MAX: f64 = 0.1;
 
 /// The dependence of a cost on the number of nodes.
 #[derive(Clone, Debug, PartialEq)]
@@ -45,113 +22,33 @@ pub enum Growth {
     },
 }
 
-/// The curve `factor · form(n) + offset`.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Fit {
-    /// The order of growth.
-    pub form: Form,
-    /// The positive coefficient of the form.
-    pub factor: f64,
-    /// The constant term. It is zero for [`Form::Constant`].
-    pub offset: f64,
-}
-
-/// An order of growth. Logarithms have base 2.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Form {
-    /// Θ(1).
-    Constant,
-    /// Θ(log n).
-    Logarithmic,
-    /// Θ(√n).
-    SquareRoot,
-    /// Θ(n).
-    Linear,
-    /// Θ(n log n).
-    Linearithmic,
-    /// Θ(n²).
-    Quadratic,
-    /// Θ(n³).
-    Cubic,
-}
-
-impl Form {
-    const GROWING: [Form; 6] = [
-        Form::Logarithmic,
-        Form::SquareRoot,
-        Form::Linear,
-        Form::Linearithmic,
-        Form::Quadratic,
-        Form::Cubic,
-    ];
-
-    fn evaluate(self, x: f64) -> f64 {
-        match self {
-            Form::Constant => 1.0,
-            Form::Logarithmic => ln(x) / ln(2.0),
-            Form::SquareRoot => x.sqrt(),
-            Form::Linear => x,
-            Form::Linearithmic => x * ln(x) / ln(2.0),
-            Form::Quadratic => x * x,
-            Form::Cubic => x * x * x,
-        }
-    }
-
-    fn format(self, name: &str) -> String {
-        match self {
-            Form::Constant => "constant".to_owned(),
-            Form::Logarithmic => format!("log₂ {name}"),
-            Form::SquareRoot => format!("√{name}"),
-            Form::Linear => name.to_owned(),
-            Form::Linearithmic => format!("{name} log₂ {name}"),
-            Form::Quadratic => format!("{name}²"),
-            Form::Cubic => format!("{name}³"),
-        }
-    }
-}
-
-impl Fit {
-    fn evaluate(&self, x: f64) -> f64 {
-        self.factor * self.form.evaluate(x) + self.offset
-    }
-}
-
 impl Growth {
     /// Finds the growth of the runs at distinct sizes. Returns `None` if no polynomial matches, and
     /// fewer than two sizes have a positive mean.
     #[must_use]
     pub fn of(points: &[SeededPoint]) -> Option<Growth> {
-        let mut means = Vec::new();
-        let mut relative_variances = Vec::new();
-        let mut is_random = false;
-        for (x, runs) in points {
-            let values = Vec::from_iter(runs.iter().map(|(_, value)| *value));
-            let Some(Mean { value, std_dev, .. }) = Mean::from_samples(&values) else { continue };
-            is_random |= values.iter().any(|it| *it != values[0]);
-            means.push((*x, value));
-            if value > 0.0 {
-                let error = std_dev.map_or(SINGLE_RUN_NOISE, |it| it / value);
-                relative_variances.push(error * error / to_f64(values.len()));
-            }
+        let means = means(points);
+        match Polynomial::through(&means).filter(|_| !is_random(points)) {
+            Some(polynomial) => Some(Growth::Exact(polynomial, means.len())),
+            None => Growth::approximate(points),
         }
-        means.sort_by(|(a, _), (b, _)| a.total_cmp(b));
-        if !is_random && let Some(polynomial) = Polynomial::through(&means) {
-            return Some(Growth::Exact(polynomial, means.len()));
-        }
+    }
+
+    /// Like [`Growth::of`], for values that must not be called exact.
+    #[must_use]
+    pub fn approximate(points: &[SeededPoint]) -> Option<Growth> {
         let law = PowerLaw::fit(points)?;
+        let is_random = is_random(points);
+        let mut means = means(points);
         // A relative error needs a positive value.
         means.retain(|(x, y)| *x > 0.0 && *y > 0.0);
         if !is_random && means.iter().all(|(_, y)| *y == means[0].1) {
-            return Some(Growth::Fit(Fit {
-                form: Form::Constant,
-                factor: means[0].1,
-                offset: 0.0,
-            }));
+            return Some(Growth::Fit(Fit::constant(means[0].1)));
         }
-        let variance = relative_variances.iter().sum::<f64>() / to_f64(relative_variances.len());
         // Without noise, even a slight rise at every step is a trend.
         let rises = !is_random && means.is_sorted_by(|a, b| a.1 < b.1);
-        let fit = best_fit(&means, variance, &law).filter(|it| it.form != Form::Constant || !rises);
+        let fit = Fit::best(&means, relative_variance(points), &law);
+        let fit = fit.filter(|it| it.form() != Form::Constant || !rises);
         Some(fit.map_or(Growth::Undecided { law, is_random }, Growth::Fit))
     }
 
@@ -172,17 +69,7 @@ impl Growth {
         let unit = if unit.is_empty() { String::new() } else { format!(" {unit}") };
         match self {
             Growth::Exact(polynomial, _) => format!("exactly {}{unit}", polynomial.format(name)),
-            Growth::Fit(Fit { form: Form::Constant, factor, .. }) => {
-                format!("fit: constant, about {}{unit}", round(*factor, 3))
-            }
-            Growth::Fit(Fit { form, factor, offset }) => {
-                let sign = if *offset < 0.0 { '-' } else { '+' };
-                let term = format!("{}·{}", round(*factor, 3), form.format(name));
-                match round(offset.abs(), 2) {
-                    offset if offset < factor / 100.0 => format!("fit: {term}{unit}"),
-                    offset => format!("fit: {term} {sign} {offset}{unit}"),
-                }
-            }
+            Growth::Fit(fit) => format!("fit: {}", fit.format(name, &unit)),
             Growth::Undecided { law, .. } => {
                 format!("fit: scales like {name}^{:.2}", law.exponent)
             }
@@ -209,54 +96,29 @@ impl Growth {
     }
 }
 
-/// Returns the form that clearly beats all others, if there is one. `means` are positive and sorted,
-/// and `variance` is that of their relative errors.
-fn best_fit(means: &[(f64, f64)], variance: f64, law: &PowerLaw) -> Option<Fit> {
-    if means.len() < SIZES_MIN || means[means.len() - 1].0 < SPAN_MIN * means[0].0 {
-        return None;
-    }
-    let squares = |curve: &dyn Fn(f64) -> f64| -> f64 {
-        means.iter().map(|(x, y)| curve(*x) / y - 1.0).map(|error| error * error).sum()
+/// Returns the mean of each size that has runs, in ascending order of the sizes.
+fn means(points: &[SeededPoint]) -> Vec<(f64, f64)> {
+    let mean = |(x, runs): &SeededPoint| {
+        let values = Vec::from_iter(runs.iter().map(|(_, value)| *value));
+        Some((*x, Mean::from_samples(&values)?.value))
     };
-    let mut fits = Vec::new();
-    for form in Form::GROWING {
-        let weighted = means.iter().map(|(x, y)| (form.evaluate(*x), *y, 1.0 / (y * y)));
-        let line = Line::fit(&Vec::from_iter(weighted))?;
-        let fit = Fit { form, factor: line.slope, offset: line.intercept };
-        fits.push((squares(&|x| fit.evaluate(x)), fit));
-    }
-    fits.sort_by(|(a, _), (b, _)| a.total_cmp(b));
-    let (best_squares, best) = fits[0];
-    let variance = variance.max(NOISE_MIN * NOISE_MIN);
-    // The errors of the best fit reveal noise that the seeds do not.
-    let noise = variance.max(best_squares / to_f64(means.len() - 2));
-    if noise > NOISE_MAX * NOISE_MAX {
-        return None;
-    }
-    let mean = means.iter().map(|(_, y)| y).sum::<f64>() / to_f64(means.len());
-    let growth_evidence = (squares(&|_| mean) - best_squares) / noise;
-    if growth_evidence < GROWTH_EVIDENCE_MIN {
-        // A trend that noise hides is no evidence of a constant.
-        let is_flat = law.exponent.abs() < FLAT_EXPONENT_MAX;
-        return is_flat.then_some(Fit { form: Form::Constant, factor: mean, offset: 0.0 });
-    }
-    let beats_forms = (fits[1].0 - best_squares) / noise > EVIDENCE_MIN;
-    // A cost such as n^1.5 has none of the forms.
-    let loses_to_power = (best_squares - squares(&|x| law.evaluate(x))) / variance > EVIDENCE_MIN;
-    (best.factor > 0.0 && beats_forms && !loses_to_power).then_some(best)
+    let mut means = Vec::from_iter(points.iter().filter_map(mean));
+    means.sort_by(|(a, _), (b, _)| a.total_cmp(b));
+    means
 }
 
-/// Rounds a value to significant digits.
-fn round(value: f64, digits: usize) -> f64 {
-    format!("{value:.*e}", digits - 1).parse().unwrap_or(value)
+fn is_random(points: &[SeededPoint]) -> bool {
+    points.iter().any(|(_, runs)| runs.iter().any(|it| it.1 != runs[0].1))
 }
 
 #[cfg(test)]
 mod tests {
+    use kernel::random::detmath::{exp, ln};
     use rand::{RngExt, SeedableRng};
     use rand_chacha::ChaCha8Rng;
 
     use super::*;
+    use crate::Agreement;
 
     const SIZES: [f64; 7] = [4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 256.0];
 
@@ -278,7 +140,7 @@ mod tests {
             };
             let points = sizes.iter().map(|n| (*n, (0..seeds).map(|it| run(*n, it)).collect()));
             match Growth::of(&Vec::from_iter(points)) {
-                Some(Growth::Fit(fit)) if fit.form == form => right += 1,
+                Some(Growth::Fit(fit)) if fit.form() == form => right += 1,
                 Some(Growth::Undecided { .. }) => (),
                 _ => wrong += 1,
             }
@@ -299,6 +161,95 @@ mod tests {
                     assert!(right >= 80 || !is_common || seeds == 1, "{case}: {right}% are right");
                 }
             }
+        }
+    }
+
+    /// Returns five runs of each size, which deviate by up to 10%. If `is_shared`, all runs of a
+    /// seed deviate alike.
+    fn noisy(rng: &mut ChaCha8Rng, cost: impl Fn(f64) -> f64, is_shared: bool) -> Vec<SeededPoint> {
+        let mut points = SIZES.map(|n| (n, Vec::new()));
+        for seed in 0..5 {
+            let shared = rng.random_range(0.9..1.1);
+            for (n, runs) in &mut points {
+                let factor = if is_shared { shared } else { rng.random_range(0.9..1.1) };
+                runs.push((seed.to_string(), cost(*n) * factor));
+            }
+        }
+        points.to_vec()
+    }
+
+    #[test]
+    fn lower_terms_do_not_hide_the_order() {
+        use Form::{Constant, Cubic, Linear, Linearithmic, Logarithmic, Quadratic, SquareRoot};
+        let rng = &mut ChaCha8Rng::seed_from_u64(2);
+        let orders: [(Form, &[Form]); 9] = [
+            (Linear, &[Constant]),
+            (Linear, &[Logarithmic]),
+            (Linear, &[SquareRoot]),
+            (Linearithmic, &[Linear]),
+            (Linearithmic, &[Constant]),
+            (Linearithmic, &[Linear, Constant]),
+            (Quadratic, &[Linear, Constant]),
+            (Quadratic, &[Linearithmic]),
+            (Cubic, &[Quadratic, Linear]),
+        ];
+        for (form, lower) in orders {
+            for is_shared in [false, true] {
+                let (mut right, mut wrong) = (0, 0);
+                for _ in 0..400 {
+                    let terms =
+                        Vec::from_iter(lower.iter().map(|it| (it, rng.random_range(-0.5..6.0))));
+                    let cost = |n| {
+                        form.evaluate(n)
+                            + terms.iter().map(|(it, c)| c * it.evaluate(n)).sum::<f64>()
+                    };
+                    match Growth::of(&noisy(rng, cost, is_shared)) {
+                        Some(Growth::Fit(fit)) if fit.form() == form => right += 1,
+                        Some(Growth::Undecided { .. }) => (),
+                        _ => wrong += 1,
+                    }
+                }
+                let case = format!("{form:?} + {lower:?}: {right} right and {wrong} wrong of 400");
+                assert!(wrong <= 20 && right >= 280, "{case}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_power_is_named_wherever_it_fits() {
+        let rng = &mut ChaCha8Rng::seed_from_u64(3);
+        for exponent in [1.15, 1.2, 1.3, 1.5, 1.7] {
+            let trials =
+                (0..400).map(|_| Growth::of(&noisy(rng, |n| exp(exponent * ln(n)), false)));
+            let unnamed = trials.filter(|it| !it.as_ref().unwrap().format("n", "").contains("n^"));
+            let count = unnamed.count();
+            assert!(count <= 20, "n^{exponent} is not named in {count} of 400 trials");
+        }
+    }
+
+    #[test]
+    fn a_linear_term_is_printed() {
+        for sizes in [&SIZES[..4], &SIZES] {
+            assert_eq!(
+                describe(sizes, |n| 2.0 * Form::Linearithmic.evaluate(n) + 3.0 * n),
+                "fit: 2·n log₂ n + 3·n"
+            );
+        }
+    }
+
+    #[test]
+    fn only_the_true_theory_agrees_within_the_noise() {
+        let rng = &mut ChaCha8Rng::seed_from_u64(4);
+        let cost = |n: f64| n * (ln(n) + 2.0);
+        for is_shared in [false, true] {
+            let mut agreeing = |theory: &dyn Fn(f64) -> f64| {
+                let predicted = SIZES.map(theory);
+                let trials =
+                    (0..400).map(|_| Agreement::of(&noisy(rng, cost, is_shared), &predicted));
+                trials.filter(|it| *it == Some(Agreement::WithinNoise)).count()
+            };
+            let counts = [agreeing(&cost), agreeing(&|n| 1.15 * cost(n)), agreeing(&|n| 5.3 * n)];
+            assert!(counts[0] >= 380 && counts[1] <= 8 && counts[2] == 0, "{counts:?}");
         }
     }
 

@@ -13,12 +13,16 @@
 //! assert_eq!(Mean::from_samples(&[7.0, 7.0]).unwrap().interval, Some((7.0, 7.0)));
 //! ```
 
+mod fit;
 mod growth;
+mod noise;
 mod polynomial;
 mod power_law;
 mod samples;
 
-pub use growth::{Fit, Form, Growth};
+pub use fit::{Fit, Form};
+pub use growth::Growth;
+pub use noise::Agreement;
 pub use polynomial::Polynomial;
 pub use power_law::{PowerLaw, SeededPoint};
 pub use samples::{Mean, percentile, t_critical_value};

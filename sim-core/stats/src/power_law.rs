@@ -63,7 +63,7 @@ impl PowerLaw {
     }
 
     fn regress(points: &[(f64, f64)]) -> Option<PowerLaw> {
-        let logs = Vec::from_iter(points.iter().map(|(x, y)| (ln(*x), ln(*y), 1.0)));
+        let logs = Vec::from_iter(points.iter().map(|(x, y)| (ln(*x), ln(*y))));
         let line = Line::fit(&logs)?;
         let margin = match points.len() - 2 {
             0 => f64::INFINITY,
@@ -84,22 +84,22 @@ fn jackknife_margin(estimates: &[f64]) -> f64 {
     (squares * (count - 1.0) / count).sqrt() * t_critical_value(estimates.len() - 1, CONFIDENCE)
 }
 
-/// A weighted linear regression (Draper and Smith, *Applied Regression Analysis*, section 9.2).
-pub(crate) struct Line {
-    pub(crate) slope: f64,
-    pub(crate) intercept: f64,
-    /// The weighted sum of the squared residuals.
+/// A linear regression.
+struct Line {
+    slope: f64,
+    intercept: f64,
+    /// The sum of the squared residuals.
     residual_squares: f64,
-    /// The weighted sum of the squared deviations of `x` from its mean.
+    /// The sum of the squared deviations of `x` from its mean.
     x_squares: f64,
 }
 
 impl Line {
-    /// Fits a line to triples of `x`, `y` and weight. Returns `None` unless `x` varies.
-    pub(crate) fn fit(points: &[(f64, f64, f64)]) -> Option<Line> {
+    /// Fits a line to pairs of `x` and `y`. Returns `None` unless `x` varies.
+    fn fit(points: &[(f64, f64)]) -> Option<Line> {
         points.iter().find(|point| point.0 != points[0].0)?;
         let sum = |term: &dyn Fn(f64, f64) -> f64| -> f64 {
-            points.iter().map(|(x, y, weight)| weight * term(*x, *y)).sum()
+            points.iter().map(|(x, y)| term(*x, *y)).sum()
         };
         let mean_x = sum(&|x, _| x) / sum(&|_, _| 1.0);
         let mean_y = sum(&|_, y| y) / sum(&|_, _| 1.0);

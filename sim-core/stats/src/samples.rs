@@ -15,9 +15,16 @@ pub fn t_critical_value(degrees_of_freedom: usize, confidence: f64) -> f64 {
     let Ok(distribution) = StudentsT::new(0.0, 1.0, to_f64(degrees_of_freedom)) else {
         return f64::INFINITY;
     };
-    // Round to nine decimals, because the last digits depend on the platform's logarithm.
-    (distribution.inverse_cdf(f64::midpoint(1.0, confidence)) * 1e9).round() / 1e9
+    round_portably(distribution.inverse_cdf(f64::midpoint(1.0, confidence)))
 }
+
+/// Rounds a quantile to nine decimals, because the last digits depend on the platform's logarithm.
+pub(crate) fn round_portably(quantile: f64) -> f64 {
+    (quantile * 1e9).round() / 1e9
+}
+
+/// The two-sided critical value of the normal distribution at [`CONFIDENCE`].
+const NORMAL_CRITICAL_VALUE: f64 = 1.959_963_984_540_054;
 
 /// The mean of independent samples, with its confidence interval.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -26,13 +33,13 @@ pub struct Mean {
     pub value: f64,
     /// The sample standard deviation, with Bessel's correction. `None` for a single sample.
     pub std_dev: Option<f64>,
-    /// The 95% confidence interval of the mean, based on Student's t-distribution. `None` for a
-    /// single sample.
+    /// The 95% confidence interval of the mean. `None` for a single sample.
     pub interval: Option<(f64, f64)>,
 }
 
 impl Mean {
-    /// Computes the mean, or returns `None` if there are no samples.
+    /// Computes the mean with an interval from Student's t-distribution. Returns `None` if there are
+    /// no samples.
     #[must_use]
     pub fn from_samples(samples: &[f64]) -> Option<Mean> {
         if samples.is_empty() {
@@ -55,6 +62,25 @@ impl Mean {
             std_dev: Some(std_dev),
             interval: Some((value - margin, value + margin)),
         })
+    }
+
+    /// Computes the mean of fractions, whose interval stays between 0 and 1. If each sample is 0 or
+    /// 1, it is the binomial interval of Wilson (1927).
+    #[must_use]
+    pub fn of_fractions(samples: &[f64]) -> Option<Mean> {
+        let mut mean = Mean::from_samples(samples)?;
+        if mean.interval.is_some() && samples.iter().all(|it| [0.0, 1.0].contains(it)) {
+            let weight = NORMAL_CRITICAL_VALUE * NORMAL_CRITICAL_VALUE / to_f64(samples.len());
+            // The upper end is the lower end of the complement, so 0 and 1 are reached exactly.
+            let low = |p: f64| {
+                let margin = (weight * (p * (1.0 - p) + weight / 4.0)).sqrt();
+                p * p / (p + weight / 2.0 + margin)
+            };
+            mean.interval = Some((low(mean.value), 1.0 - low(1.0 - mean.value)));
+        } else if samples.iter().all(|it| (0.0..=1.0).contains(it)) {
+            mean.interval = mean.interval.map(|(low, high)| (low.max(0.0), high.min(1.0)));
+        }
+        Some(mean)
     }
 
     /// Returns the bounds of the confidence interval. Both equal the mean if there is no interval.
@@ -103,6 +129,20 @@ mod tests {
         let single = Mean::from_samples(&[7.0]).expect("one sample should have a mean");
         assert_eq!((single.interval, single.bounds()), (None, (7.0, 7.0)));
         assert_eq!(Mean::from_samples(&[]), None);
+    }
+
+    /// The expected values are from table II of Newcombe 1998, "Two-sided confidence intervals for
+    /// the single proportion".
+    #[test]
+    fn a_probability_has_the_interval_of_wilson() {
+        let table = [(81, 263, 0.2553, 0.3662), (0, 20, 0.0, 0.1611), (1, 29, 0.0061, 0.1718)];
+        for (successes, runs, low, high) in table {
+            let samples = Vec::from_iter((0..runs).map(|it| f64::from(it < successes)));
+            let bounds = Mean::of_fractions(&samples).unwrap().bounds();
+            assert!((bounds.0 - low).abs() < 1e-4 && (bounds.1 - high).abs() < 1e-4, "{bounds:?}");
+        }
+        assert_eq!(Mean::of_fractions(&[1.0; 5]).unwrap().bounds().1, 1.0);
+        assert_eq!(Mean::of_fractions(&[0.1, 0.9]).unwrap().bounds(), (0.0, 1.0));
     }
 
     #[test]

@@ -14,8 +14,16 @@ use crate::golden::run_unexplained;
 const SYSTEMS: [(&str, &str, &[&str]); 13] = [
     ("Raft", r#"Append("a")"#, &["mean(commit_latency)", "mean(election_time)"]),
     ("Paxos", r#"Propose("a")"#, &["mean(decision_time)"]),
-    ("LazyMulticast", r#"Multicast("a")"#, &["mean(delivery_latency)", "delivery_ratio"]),
-    ("AntiEntropy", r#"Multicast("a")"#, &["mean(delivery_latency)", "residue"]),
+    (
+        "LazyMulticast",
+        r#"Multicast("a")"#,
+        &["mean(delivery_latency)", "delivery_ratio", "mean(completion_latency)"],
+    ),
+    (
+        "AntiEntropy",
+        r#"Multicast("a")"#,
+        &["mean(delivery_latency)", "residue", "incomplete_ratio"],
+    ),
     ("TokenRing", "Enter", &["mean(waiting_time)"]),
     ("RetryRpc(timeout: 20ms)", "Call(Add(1))", &["success_ratio", "executions_per_call"]),
     ("RetryRpc", "Call(Add(1))", &["mean(call_latency)", "attempts_per_call"]),

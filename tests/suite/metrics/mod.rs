@@ -1,6 +1,7 @@
 //! Metrics have one grammar and one value, in a simulation and in real time. The commands are
 //! covered by `cli/tests/cli/metrics.rs`.
 
+mod completion;
 mod final_metrics;
 mod latency_bounds;
 mod recovery;

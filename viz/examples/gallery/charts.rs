@@ -149,6 +149,7 @@ pub fn heat() -> Chart {
     let value =
         Axis { scale: Scale::Linear, ..Axis::linear("nodes reached").with_unit(Unit::Fraction) };
     let heat_map = HeatMap {
+        marked: Vec::new(),
         columns: losses.iter().map(|loss| format!("{loss}")).collect(),
         rows: fanouts.iter().map(|fanout| format!("{fanout}")).collect(),
         values,

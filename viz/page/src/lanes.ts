@@ -24,18 +24,23 @@ export function lanes(run: Run, nodes: number[]): Lanes {
 }
 
 /**
- * Returns the initially visible nodes. Small runs show all nodes. Larger runs take nodes from `preferred` in order, then the earliest active
+ * Returns the initially visible nodes. Runs that have `room` for them show all nodes. Larger runs take nodes from `preferred` in order, then the earliest active
  * nodes. Crashing or being absent does not count as activity.
  */
-export function initialNodes(run: Run, preferred: Iterable<number>): number[] {
-  if (run.nodes <= LANES_MAX) return Array.from({ length: run.nodes }, (_, node) => node);
+export function initialNodes(
+  run: Run,
+  preferred: Iterable<number>,
+  room: number = LANES_MAX,
+): number[] {
+  if (run.nodes <= Math.min(room, LANES_MAX))
+    return Array.from({ length: run.nodes }, (_, node) => node);
+  const count = Math.min(room - 1, LANES_MAX / 2);
   const selected = new Set<number>();
-  const take = (node: number) =>
-    node !== NONE && selected.size < LANES_MAX / 2 && selected.add(node);
+  const take = (node: number) => node !== NONE && selected.size < count && selected.add(node);
   for (const node of preferred) take(node);
   const { node } = run;
   const isActivity = run.metadata.kinds.map((kind) => kind !== "crash" && kind !== "absent");
-  for (let event = 0; event < run.count && selected.size < LANES_MAX / 2; event++)
+  for (let event = 0; event < run.count && selected.size < count; event++)
     if (isActivity[run.kind[event]]) take(node[event]);
   return [...selected].sort((a, b) => a - b);
 }

@@ -37,15 +37,21 @@ export interface View {
   zoom: number;
 }
 
+/** The number of nodes of a violation that get a lane before the nodes of its steps. */
+const NAMED_NODES_MAX = 3;
+
 /** Returns the initial view of a run, focused on its failure if it has one. */
 export function initialView(run: Run, runIndex: number): View {
   const assertionIndex = primaryAssertion(run.result);
   const failure = failureOf(run, assertionIndex);
   const highlights = failure && highlightFailure(run, failure);
-  // Prefer nodes with highlighted events, then nodes named in the violation.
+  const steps = failure?.steps.filter((it) => it.event !== NONE) ?? [];
+  const [firstReported] = failure?.reported.lines.keys() ?? [];
   const preferred = [
+    ...steps.map((it) => run.node[it.event]),
+    ...(firstReported === undefined ? [] : [run.node[firstReported]]),
+    ...(failure?.assertion?.violation?.nodes.slice(0, NAMED_NODES_MAX) ?? []),
     ...(highlights ? highlightedNodes(run, highlights) : []),
-    ...(failure?.assertion?.violation?.nodes ?? []),
   ];
   const reportLines = failure?.reported.lines.size ?? 0;
   return {
@@ -58,9 +64,14 @@ export function initialView(run: Run, runIndex: number): View {
     text: "",
     hidden: LOCAL_KINDS,
     linkTraffic: false,
-    nodes: initialNodes(run, preferred),
+    nodes: initialNodes(run, preferred, reportLines > 0 ? lanesBesideText() : undefined),
     zoom: ZOOM.indexOf(initialRowHeight(run, reportLines)),
   };
+}
+
+/** Returns the number of lanes that leave room for the text of a report. */
+function lanesBesideText(): number {
+  return Math.max(6, Math.floor(innerWidth / 110));
 }
 
 function initialRowHeight(run: Run, reportLines: number): number {

@@ -78,7 +78,7 @@ impl AxisMapping {
             step: 1.0,
             number_format: NumberFormat::new(
                 &axis.unit,
-                if low < 0.0 { high.max(-low) } else { high },
+                axis.magnitude.unwrap_or(if low < 0.0 { high.max(-low) } else { high }),
             ),
             title: String::new(),
             ticks: Vec::new(),

@@ -74,8 +74,11 @@ fn draw_cells<P: Painter>(
             let mut cell = Rectangle::new(corners, style);
             cell.set_margin(gap, 0, 0, gap);
             area.draw(&cell)?;
-            if labels_fit {
-                let text = value.as_ref().map_or("–".to_owned(), format_value);
+            let is_marked = heat_map.marked.contains(&(row, column));
+            if labels_fit || is_marked {
+                let label = value.as_ref().map_or("–".to_owned(), format_value);
+                let mut text = if labels_fit { label } else { String::new() };
+                text.extend(is_marked.then_some('*'));
                 let color = fill_color.map_or(ColorRole::Muted, ColorRole::contrasting_text);
                 let style = frame::text_style(TICK_LABEL_SIZE, color)
                     .pos(Pos::new(HPos::Center, VPos::Center));
@@ -118,7 +121,7 @@ fn draw_color_bar<P: Painter>(
 /// Returns the notes of a heat map.
 pub(super) fn notes(chart: &Chart, heat_map: &HeatMap) -> Vec<String> {
     let values = heat_map.values.iter().flatten().flatten().copied();
-    let mut notes = chart.notes.clone();
+    let mut notes = [&chart.warnings[..], &chart.notes].concat();
     let uncolored_count =
         values.filter(|value| !is_plottable(heat_map.value.scale, *value)).count();
     if uncolored_count > 0 && heat_map.value.scale == Scale::Log {

@@ -103,7 +103,7 @@ impl Legend {
                     if has_markers(shape) {
                         let position =
                             (to_backend_units(x + SWATCH_WIDTH / 2.0), to_backend_units(y));
-                        root.draw(&Marker { series, position, scale: 1.0 })?;
+                        root.draw(&Marker { series, position, scale: 1.0, is_hollow: false })?;
                     }
                 }
                 Swatch::Line(color, dash) => line(frame::stroke(1.5, color), dash)?,
@@ -210,6 +210,7 @@ pub(crate) struct Marker<C> {
     pub(crate) position: C,
     /// The size relative to a normal marker.
     pub(crate) scale: f64,
+    pub(crate) is_hollow: bool,
 }
 
 impl<'a, C> PointCollection<'a, C> for &'a Marker<C> {
@@ -228,24 +229,26 @@ impl<C, B: DrawingBackend> Drawable<B> for Marker<C> {
         backend: &mut B,
         _: (u32, u32),
     ) -> Result<(), DrawingErrorKind<B::ErrorType>> {
-        let style = ColorRole::Series(self.series).filled();
+        let color = ColorRole::Series(self.series);
+        let solid = [(color, 1.0)];
+        let hollow = [(color, 1.35), (ColorRole::Background, 0.85)];
+        let layers = if self.is_hollow { &hollow[..] } else { &solid };
+        let corners = marker_shape(self.series);
         for (x, y) in positions {
-            let corners = marker_shape(self.series);
-            if corners.is_empty() {
-                backend.draw_circle(
-                    (x, y),
-                    to_backend_units(4.0 * self.scale).unsigned_abs(),
-                    &style,
-                    true,
-                )?;
-            } else {
-                let corners = corners.iter().map(|(right, down)| {
-                    (
-                        x + to_backend_units(right * self.scale),
-                        y + to_backend_units(down * self.scale),
-                    )
-                });
-                backend.fill_polygon(corners, &style)?;
+            for (color, factor) in layers {
+                let length = |pixels: f64| to_backend_units(pixels * self.scale * factor);
+                if corners.is_empty() {
+                    backend.draw_circle(
+                        (x, y),
+                        length(4.0).unsigned_abs(),
+                        &color.filled(),
+                        true,
+                    )?;
+                } else {
+                    let corners =
+                        corners.iter().map(|(right, down)| (x + length(*right), y + length(*down)));
+                    backend.fill_polygon(corners, &color.filled())?;
+                }
             }
         }
         Ok(())

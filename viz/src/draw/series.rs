@@ -76,7 +76,11 @@ fn spread_series(all_series: &[Series]) -> Vec<Series> {
     for (index, series) in spread.iter_mut().enumerate() {
         let x = to_f64(index) + 0.5;
         series.points.iter_mut().for_each(|it| it.x = x);
-        series.theory.iter_mut().flat_map(|it| &mut it.points).for_each(|it| it.0 = x);
+        if let Some(theory) = &mut series.theory {
+            // A single value would draw no line.
+            let ends = theory.points.first().map(|(_, y)| [(x - 0.3, *y), (x + 0.3, *y)]);
+            theory.points = ends.into_iter().flatten().collect();
+        }
     }
     spread
 }
@@ -86,11 +90,9 @@ pub(super) fn notes(chart: &Chart, all_series: &[Series]) -> Vec<String> {
     let spread = chart.x.is_by_series.then(|| spread_series(all_series));
     let all_series = spread.as_deref().unwrap_or(all_series);
     let (x, y) = axis_mappings(chart, all_series);
-    let mut notes = omission_notes(chart, all_series, &x, &y);
+    let mut notes = chart.warnings.clone();
+    notes.extend(omission_notes(chart, all_series, &x, &y));
     notes.extend_from_slice(&chart.notes);
-    if has_overlapping_error_bars(chart, all_series) {
-        notes.push(format!("Points with the same {} are offset horizontally.", chart.x.label));
-    }
     notes
 }
 
@@ -136,18 +138,12 @@ fn axis_mappings(chart: &Chart, all_series: &[Series]) -> (AxisMapping, AxisMapp
     let with_gaps = all_series.iter().filter(|it| is_curve(it)).flat_map(|it| &it.points);
     let with_gaps = with_gaps.filter(|point| is_plottable(chart.x.scale, point.x));
     let xs = points().chain(with_gaps).map(|point| point.x).chain(curves().map(|(x, _)| *x));
-    // The interval of a fraction may extend beyond 0 or 1, but the axis should not.
     let is_fraction = chart.y.unit == Unit::Fraction;
-    let clamp_fraction = |point: &Point, end: f64| {
-        if is_fraction && (0.0..=1.0).contains(&point.y) { end.clamp(0.0, 1.0) } else { end }
-    };
     // A constant should not lie on the upper edge.
     let first = points().next().map(|it| it.y);
     let headroom = first.filter(|y| !is_fraction && points().all(|it| it.y == *y)).map(|y| 1.1 * y);
     let ys = points()
-        .flat_map(|point| {
-            [point.y, clamp_fraction(point, point.low), clamp_fraction(point, point.high)]
-        })
+        .flat_map(|point| [point.y, point.low, point.high])
         .chain(curves().map(|(_, y)| *y))
         // Without zero, the noise of a count or a cost would look like a trend.
         .chain((!is_fraction).then_some(0.0))
@@ -300,10 +296,14 @@ impl<P: Painter> SeriesRenderer<'_, P> {
         let points = &series.points;
         let positions: Vec<Option<DataPoint>> =
             points.iter().map(|point| self.position(index, point)).collect();
-        let marked = if legend::has_markers(series.shape) { &positions[..] } else { &[] };
-        let marked = marked.iter().flatten();
-        let markers: Vec<(DataPoint, usize)> =
-            marked.map(|it| (*it, self.covering_series(index, *it, later).min(4))).collect();
+        let with_markers = if legend::has_markers(series.shape) { &positions[..] } else { &[] };
+        let mut markers = Vec::new();
+        for (number, position) in with_markers.iter().enumerate() {
+            if let Some(position) = *position {
+                let covering = self.covering_series(index, position, later).min(4);
+                markers.push((position, covering, series.marked.contains(&number)));
+            }
+        }
         let covered_segments = markers.windows(2).map(|ends| ends[0].1.min(ends[1].1));
         style.stroke_width +=
             to_backend_units(LINE_WIDENINGS[covered_segments.max().unwrap_or(0)]).unsigned_abs();
@@ -314,7 +314,8 @@ impl<P: Painter> SeriesRenderer<'_, P> {
             Shape::Curve => {
                 self.draw_band(index, points)?;
                 self.draw_segments(positions.clone(), style, dash)?;
-                let marker = |position| Marker { series: index, position, scale: 0.7 };
+                let marker =
+                    |position| Marker { series: index, position, scale: 0.7, is_hollow: false };
                 self.plot.draw_series(isolated_points(&positions).into_iter().map(marker))?;
             }
             Shape::Steps => {
@@ -327,7 +328,8 @@ impl<P: Painter> SeriesRenderer<'_, P> {
             for point in points.iter().filter(|point| point.has_interval()) {
                 self.draw_error_bar(index, point)?;
             }
-            let marker = |(position, covering): (_, usize)| Marker {
+            let marker = |(position, covering, is_hollow): (_, usize, bool)| Marker {
+                is_hollow,
                 series: index,
                 position,
                 scale: MARKER_SCALES[covering],

@@ -3,12 +3,15 @@
 
 use std::collections::BTreeSet;
 
+use format::Statistic;
 use stats::Mean;
 
 use super::columns::{Quantity, parameter_words};
 use super::layout::{Case, Layout, Named, SeriesBy, entry, layout};
-use super::{Results, ResultsError, curves, notes};
-use crate::chart::{Axis, Body, Chart, Curve, HeatMap, Point, Scale, Series, Shape, Unit};
+use super::{Results, ResultsError, curves, marks, notes};
+use crate::chart::{
+    Axis, Body, Chart, Curve, HeatMap, MEASURED, Point, Scale, Series, Shape, Unit,
+};
 use crate::theme::SERIES_COLORS;
 
 /// The content of a chart. Whatever is not set is chosen from the results.
@@ -48,16 +51,14 @@ pub struct SampledPoint {
     pub x: f64,
     /// The seed and the value of each run that has a value.
     pub values: Vec<(String, f64)>,
+    /// The mean of the values, or the statistic that the metric names. `None` without values.
+    pub estimate: Option<Mean>,
     /// The theoretical value, if there is one.
     pub theory: Option<f64>,
-}
-
-impl SampledPoint {
-    /// Returns the mean of the values, or `None` if there are none.
-    #[must_use]
-    pub fn mean(&self) -> Option<Mean> {
-        Mean::from_samples(&Vec::from_iter(self.values.iter().map(|(_, value)| *value)))
-    }
+    /// Whether the estimate omits work or has too few seeds.
+    pub is_marked: bool,
+    /// Whether the values depend on `stop.at`.
+    pub is_open_ended: bool,
 }
 
 /// The data of one panel of a [`ChartKind::Means`] chart.
@@ -70,9 +71,13 @@ pub struct Comparison {
     pub x: (String, Unit),
     /// The name and unit of the metric.
     pub y: (String, Unit),
+    /// Whether the points are means over the seeds.
+    pub is_mean: bool,
     /// The name and the points of each series.
     pub series: Vec<(String, Vec<SampledPoint>)>,
-    /// The workload, the link overhead and the incomplete runs of the series.
+    /// The explanations of the marks, and the omitted runs.
+    pub warnings: Vec<String>,
+    /// The workload, the link overhead and the verdicts of the series.
     pub notes: Vec<String>,
 }
 
@@ -111,13 +116,19 @@ pub fn comparisons(
 ) -> Result<Vec<Comparison>, ResultsError> {
     let mut comparisons = Vec::new();
     for plot in Plot::all(sweeps, spec)? {
-        comparisons.extend(plot.sample()?.into_iter().map(|(comparison, _)| comparison));
+        comparisons
+            .extend(plot.sample("Values with *")?.into_iter().map(|(comparison, _)| comparison));
     }
     Ok(comparisons)
 }
 
-/// The label of the theoretical curve of each series in a panel.
-type TheoryLabels = Vec<String>;
+/// The theoretical curves of a panel.
+struct Theories {
+    /// The label for each series.
+    labels: Vec<String>,
+    /// A value that has the unit of their formulas, if that matters.
+    magnitude: Option<f64>,
+}
 
 /// A chart whose names have been resolved.
 struct Plot<'a> {
@@ -182,7 +193,14 @@ impl<'a> Plot<'a> {
         self.spec.by.map_or(SeriesBy::Automatic, SeriesBy::Dimension)
     }
 
-    fn sample(&self) -> Result<Vec<(Comparison, TheoryLabels)>, ResultsError> {
+    fn warnings(&self, series: &Named<Vec<Case<'_>>>, marked: &str) -> Vec<String> {
+        let mut warnings = marks::warnings(series, &[&self.y, &self.x], marked);
+        warnings.extend(notes::omitted_runs(series, &self.y.column));
+        warnings
+    }
+
+    /// Returns the data of the panels. `marked` is the name of the marked values in their warnings.
+    fn sample(&self, marked: &str) -> Result<Vec<(Comparison, Theories)>, ResultsError> {
         let layout = self.layout(&[&self.along.label], self.series_by())?;
         let mut panels = Vec::new();
         for (panel, series) in &layout.panels {
@@ -194,13 +212,22 @@ impl<'a> Plot<'a> {
                 panel: panel.clone(),
                 x: (self.x.label.clone(), self.x.unit.clone()),
                 y: (self.y.label.clone(), self.y.unit.clone()),
+                is_mean: self.y.aggregate == Statistic::Mean,
                 series: points.collect::<Result<_, ResultsError>>()?,
+                warnings: self.warnings(series, marked),
                 notes,
             };
             // All cases of a series belong to the same variant.
-            let theory =
-                |case: Case<'_>| case.sweep.info.theory_label(case.cell("variant"), &self.y.column);
-            panels.push((comparison, series.iter().map(|(_, cases)| theory(cases[0])).collect()));
+            let cases =
+                || series.iter().map(|(_, cases)| (&cases[0].sweep.info, cases[0].cell("variant")));
+            let labels = cases().map(|(info, variant)| info.theory_label(variant, &self.y.column));
+            let magnitude = cases().find_map(|(info, variant)| {
+                curves::formula_magnitude(
+                    &info.theory_of(variant, &self.y.column)?.formula,
+                    &self.y.unit,
+                )
+            });
+            panels.push((comparison, Theories { labels: labels.collect(), magnitude }));
         }
         Ok(panels)
     }
@@ -213,13 +240,20 @@ impl<'a> Plot<'a> {
             let x = if self.x.is_parameter {
                 Some(position)
             } else {
-                Mean::from_samples(&case.numbers(&self.x.column)).map(|it| it.value)
+                self.x.combine(&case.numbers(&self.x.column)).map(|it| it.value)
             };
             let theory = case.numbers(&format!("theory_{}", self.y.column));
             points.extend(x.map(|x| {
-                let values = case.numbers_by_seed(&self.y.column);
-                let theory = theory.first().copied();
-                (position, SampledPoint { x, values, theory })
+                let point = SampledPoint {
+                    x,
+                    values: case.numbers_by_seed(&self.y.column),
+                    estimate: self.y.combine(&case.numbers(&self.y.column)),
+                    // A theory predicts the mean.
+                    theory: theory.first().copied().filter(|_| self.y.aggregate == Statistic::Mean),
+                    is_marked: marks::is_marked(*case, &[&self.y, &self.x]),
+                    is_open_ended: case.is_open_ended(&self.y.column),
+                };
+                (position, point)
             }));
         }
         points.sort_by(|(a, _), (b, _)| a.total_cmp(b));
@@ -242,38 +276,41 @@ impl<'a> Plot<'a> {
     }
 
     fn means(&self) -> Result<Vec<Chart>, ResultsError> {
-        let panels = self.sample()?;
+        let panels = self.sample("Hollow points")?;
         let series = panels.iter().flat_map(|(panel, _)| &panel.series);
         let points: Vec<&SampledPoint> = series.flat_map(|(_, points)| points).collect();
         let mut xs: Vec<f64> = points.iter().map(|point| point.x).collect();
         xs.sort_by(f64::total_cmp);
         xs.dedup();
-        let chart = |(panel, theory_labels): (Comparison, TheoryLabels)| {
+        let chart = |(panel, theories): (Comparison, Theories)| {
             let points = panel.series.iter().flat_map(|(_, points)| points);
             let ys =
-                points.flat_map(|it| it.mean().map(|it| it.value).into_iter().chain(it.theory));
+                points.flat_map(|it| it.estimate.map(|it| it.value).into_iter().chain(it.theory));
             let ys: Vec<f64> = ys.collect();
             let [x_scale, y_scale] =
                 self.spec.scales.unwrap_or_else(|| self.default_scales(&xs, &ys));
             let ticks = if self.x.is_parameter { xs.clone() } else { Vec::new() };
             let x_axis = self.x.axis(x_scale).with_ticks(ticks);
-            let y_axis = self.y.axis(y_scale);
             let is_log_log = [x_scale, y_scale] == [Scale::Log; 2];
-            let all = panel.series.iter().zip(theory_labels);
+            let all = panel.series.iter().zip(theories.labels);
             let mut all: Vec<Series> = all
                 .map(|((name, points), label)| series_of_means(name, points, label, is_log_log))
                 .collect();
             let mut notes = panel.notes;
             let ends = all.iter().flat_map(|it| &it.points).map(|it| it.high);
-            let largest = ends.chain(ys).fold(0.0, f64::max);
+            let magnitude =
+                theories.magnitude.unwrap_or_else(|| ends.chain(ys).fold(0.0, f64::max));
+            let y_axis = Axis { magnitude: Some(magnitude), ..self.y.axis(y_scale) };
             for (series, (_, points)) in all.iter_mut().zip(&panel.series) {
                 if self.has_sizes() {
-                    let runs = points.iter().map(|it| (it.x, it.values.clone())).collect();
-                    notes.splice(..0, curves::add_growth(series, runs, &self.x, &self.y, largest));
+                    notes.splice(
+                        ..0,
+                        curves::add_growth(series, points, [&self.x, &self.y], magnitude),
+                    );
                 }
                 // The legend must distinguish an unnamed series from its curves.
                 if series.name.is_empty() && (series.theory.is_some() || series.fit.is_some()) {
-                    "measured".clone_into(&mut series.name);
+                    MEASURED.clone_into(&mut series.name);
                 }
             }
             let has_intervals = all.iter().flat_map(|it| &it.points).any(Point::has_interval);
@@ -289,6 +326,7 @@ impl<'a> Plot<'a> {
             Chart {
                 subtitle: if has_intervals { "; error bars: 95% CI of the mean" } else { "" }
                     .to_owned(),
+                warnings: panel.warnings,
                 notes,
                 ..Chart::from_series(&title, x_axis, y_axis, all)
             }
@@ -297,6 +335,9 @@ impl<'a> Plot<'a> {
     }
 
     fn distributions(&self) -> Result<Vec<Chart>, ResultsError> {
+        if self.y.aggregate != Statistic::Mean {
+            return Err(ResultsError::NoDistribution(self.y.label.clone()));
+        }
         let [x_scale, y_scale] = self.spec.scales.unwrap_or_default();
         let x = self.y.axis(x_scale);
         let y = Axis::linear("cumulative fraction of runs").with_unit(Unit::Fraction);
@@ -306,11 +347,14 @@ impl<'a> Plot<'a> {
         };
         let chart = |(panel, series): &(String, Named<Vec<Case<'_>>>)| {
             // Without a position, each series has one case.
-            let cdfs = series
-                .iter()
-                .map(|(name, cases)| Series::cdf(name, &cases[0].numbers(&self.y.column)));
+            let cdfs = series.iter().map(|(name, cases)| {
+                let mark = if marks::is_marked(cases[0], &[&self.y]) { " *" } else { "" };
+                let name = if name.is_empty() && !mark.is_empty() { MEASURED } else { name };
+                Series::cdf(&format!("{name}{mark}"), &cases[0].numbers(&self.y.column))
+            });
             let title = title(&format!("distribution of {}", x.label), panel);
             Chart {
+                warnings: self.warnings(series, "Curves with *"),
                 notes: notes::conditions(series, &self.y.column),
                 ..Chart::from_series(&title, x.clone(), y.clone(), cdfs.collect())
             }
@@ -332,13 +376,15 @@ impl<'a> Plot<'a> {
             let columns = distinct_values(cases, &x);
             let rows = distinct_values(cases, &y);
             let mut values = vec![vec![None; columns.len()]; rows.len()];
+            let mut marked = Vec::new();
             for case in cases {
                 let index = |all: &[String], of: &Quantity| {
                     all.iter().position(|it| it == case.parameter(&of.label))
                 };
                 if let (Some(row), Some(column)) = (index(&rows, &y), index(&columns, &x)) {
                     values[row][column] =
-                        Mean::from_samples(&case.numbers(&self.y.column)).map(|it| it.value);
+                        self.y.combine(&case.numbers(&self.y.column)).map(|it| it.value);
+                    marked.extend(marks::is_marked(*case, &[&self.y]).then_some((row, column)));
                 }
             }
             let value = self.y.axis(scale);
@@ -351,8 +397,14 @@ impl<'a> Plot<'a> {
             let [x, y] = [&x, &y].map(|it| it.axis(Scale::Linear).with_unit(Unit::None));
             let title = title(&value.label, panel);
             Chart {
+                warnings: self.warnings(series, "Cells with *"),
                 notes,
-                ..Chart::from_heat_map(&title, x, y, HeatMap { columns, rows, values, value })
+                ..Chart::from_heat_map(
+                    &title,
+                    x,
+                    y,
+                    HeatMap { columns, rows, values, marked, value },
+                )
             }
         };
         Ok(layout.panels.iter().map(chart).collect())
@@ -404,10 +456,11 @@ fn series_of_means(
     theory_label: String,
     is_log_log: bool,
 ) -> Series {
-    let means = points.iter().filter_map(|point| {
-        let mean = point.mean()?;
-        let (low, high) = mean.bounds();
-        Some(Point { x: point.x, y: mean.value, low, high })
+    let shown = points.iter().filter_map(|point| Some((point, point.estimate?)));
+    let marked = shown.clone().enumerate().filter(|(_, (point, _))| point.is_marked);
+    let means = shown.map(|(point, estimate)| {
+        let (low, high) = estimate.bounds();
+        Point { x: point.x, y: estimate.value, low, high }
     });
     let theory: Vec<(f64, f64)> = points.iter().filter_map(|it| Some((it.x, it.theory?))).collect();
     Series {
@@ -415,6 +468,7 @@ fn series_of_means(
             label: theory_label,
             points: if is_log_log { theory } else { curves::interpolate_power_law(&theory) },
         }),
+        marked: marked.map(|(index, _)| index).collect(),
         ..Series::new(name, Shape::Line, means.collect())
     }
 }

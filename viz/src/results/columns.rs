@@ -1,5 +1,8 @@
 //! Finds the column that a name refers to, with its label and unit.
 
+use format::{AggregateSyntax, Statistic};
+use stats::{Mean, percentile};
+
 use super::{Column, Results, ResultsError};
 use crate::chart::{Axis, Scale, Unit};
 
@@ -19,9 +22,33 @@ pub(super) struct Quantity {
     pub(super) words: String,
     pub(super) unit: Unit,
     pub(super) is_parameter: bool,
+    /// The statistic that combines the runs of a point.
+    pub(super) aggregate: Statistic,
 }
 
 impl Quantity {
+    /// Combines the values of the runs of a point. Only a mean has an interval.
+    pub(super) fn combine(&self, values: &[f64]) -> Option<Mean> {
+        let permille = match (self.aggregate, &self.unit) {
+            (Statistic::Mean, Unit::Fraction) => return Mean::of_fractions(values),
+            (Statistic::Mean, _) => return Mean::from_samples(values),
+            (Statistic::Min, _) => 0,
+            (Statistic::Max, _) => 1000,
+            (Statistic::Percentile(permille), _) => permille,
+        };
+        Mean::from_samples(&[percentile(values, permille)?])
+    }
+
+    /// Returns the number of runs below which the aggregate is only their maximum or minimum.
+    pub(super) fn seeds_min(&self) -> usize {
+        match self.aggregate {
+            Statistic::Percentile(permille) => {
+                1000_usize.div_ceil(permille.min(1000 - permille).into())
+            }
+            Statistic::Mean | Statistic::Min | Statistic::Max => 1,
+        }
+    }
+
     pub(super) fn axis(&self, scale: Scale) -> Axis {
         Axis { unit: self.unit.clone(), scale, ..Axis::linear(&self.words) }
     }
@@ -67,6 +94,7 @@ impl Results {
             },
             unit,
             is_parameter: true,
+            aggregate: Statistic::Mean,
         })
     }
 
@@ -79,6 +107,24 @@ impl Results {
     /// Returns the column of a metric in its canonical spelling.
     fn column(&self, label: &str) -> Option<&Column> {
         self.info.columns.iter().find(|it| it.label == label || it.short_label == label)
+    }
+
+    /// Returns the statistic over seeds that a label names, and the metric of each run.
+    fn split_aggregate(&self, label: &str) -> Option<(Statistic, String)> {
+        let AggregateSyntax { statistic, metric, is_ambiguous } = AggregateSyntax::parse(label)?;
+        let metric = metric.to_string();
+        // A statistic of a distribution or a gauge is that of each run.
+        let base = metric.split(['(', ' ']).next().unwrap_or_default();
+        let is_of_base = |it: &&Column| it.metric.split('(').next() == Some(base);
+        let is_sampled =
+            self.info.columns.iter().filter(is_of_base).any(|it| !it.short_label.is_empty());
+        (!is_ambiguous || !is_sampled).then_some((statistic, metric))
+    }
+
+    /// Returns the metric that each run must measure for a chart of `label`.
+    #[must_use]
+    pub fn metric_of_runs(&self, label: &str) -> String {
+        self.split_aggregate(label).map_or_else(|| label.to_owned(), |(_, metric)| metric)
     }
 
     /// Returns whether the runs have measured a metric, so that repeating them would add no value.
@@ -98,14 +144,24 @@ impl Results {
         self.column(label).is_some_and(|column| names.any(|it| *it == column.name))
     }
 
-    /// Returns the metric with this label.
-    pub(super) fn metric(&self, name: &str) -> Result<Quantity, ResultsError> {
+    /// Returns the metric with this label, which can have a statistic over seeds.
+    pub(super) fn metric(&self, label: &str) -> Result<Quantity, ResultsError> {
+        let Some((aggregate, metric)) = self.split_aggregate(label) else {
+            return self.mean_of(label);
+        };
+        let mean = self.mean_of(&metric)?;
+        let words = format!("{aggregate} over seeds of {}", mean.words);
+        Ok(Quantity { label: label.to_owned(), words, aggregate, ..mean })
+    }
+
+    fn mean_of(&self, name: &str) -> Result<Quantity, ResultsError> {
         let quantity = |column: &str, label: &str, words, unit| Quantity {
             column: column.to_owned(),
             label: label.to_owned(),
             words,
             unit,
             is_parameter: false,
+            aggregate: Statistic::Mean,
         };
         if name == PASSED && self.position(PASSED).is_some() {
             return Ok(quantity(PASSED, PASSED, "runs that passed".to_owned(), Unit::Fraction));

@@ -70,6 +70,11 @@ pub enum ResultsError {
         .0.display()
     )]
     NoSweep(PathBuf),
+    /// A statistic over seeds has one value per point.
+    #[error(
+        "`{0}` combines the seeds, so it has no distribution over them; omit its outer statistic"
+    )]
+    NoDistribution(String),
     /// There is no sweep to plot.
     #[error("nothing to plot")]
     NoRuns,

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::columns::{Quantity, parameter_words};
-use super::{Results, ResultsError};
+use super::{Results, ResultsError, SeriesCosts};
 use crate::theme::SERIES_COLORS;
 use engine::sim::StopReason;
 
@@ -51,13 +51,25 @@ impl<'a> Case<'a> {
         cells.filter_map(|(seed, cell)| Some((seed.to_owned(), number(cell)?))).collect()
     }
 
+    fn series(self) -> Option<&'a SeriesCosts> {
+        let (variant, point) = (self.cell(VARIANT), self.cell("point"));
+        self.sweep.info.series.iter().find(|it| it.variant == variant && it.points.contains(point))
+    }
+
     /// Returns whether the sweep states the cost of this case in the column.
     pub(super) fn has_cost(self, column: &str) -> bool {
-        self.sweep.info.series.iter().any(|series| {
-            series.variant == self.cell(VARIANT)
-                && series.costs.iter().any(|it| it == column)
-                && series.points.contains(self.cell("point"))
-        })
+        self.series().is_some_and(|series| series.costs.iter().any(|it| it == column))
+    }
+
+    /// Returns whether the value of some run omits failed or unfinished work.
+    pub(super) fn is_incomplete(self, column: &str) -> bool {
+        let points = self.series().and_then(|it| it.incomplete.get(column));
+        points.is_some_and(|it| it.contains(self.cell("point")))
+    }
+
+    /// Returns whether the values of a column depend on `stop.at`.
+    pub(super) fn is_open_ended(self, column: &str) -> bool {
+        self.series().is_some_and(|it| it.open_ended.contains(column))
     }
 
     /// Returns the value of a parameter as it appears in `runs.csv`.

@@ -16,6 +16,7 @@ mod columns;
 mod curves;
 mod error;
 mod layout;
+mod marks;
 mod notes;
 mod sweep_info;
 

@@ -10,31 +10,43 @@ use super::columns::BACKGROUND_SENDS;
 use super::layout::{Case, Named, entry, is_cut_short};
 use crate::number::format_significant;
 
-/// Describes the incomplete runs of a panel and the messages that the metric counts, in order of
+/// Returns the number of the runs whose cell in a column is counted, if there are any.
+fn count(cases: &[Case<'_>], column: &str, is_counted: &dyn Fn(&str) -> bool) -> Option<String> {
+    let cells = cases.iter().flat_map(|case| case.cells(column));
+    let runs: usize = cases.iter().map(|case| case.rows.len()).sum();
+    let count = cells.filter(|cell| is_counted(cell)).count();
+    (count > 0).then(|| format!("{count} of {runs}"))
+}
+
+fn describe_runs(
+    series: &Named<Vec<Case<'_>>>,
+    description: &str,
+    column: &str,
+    is_counted: &dyn Fn(&str) -> bool,
+) -> Option<String> {
+    let counts = describe_each(series, |cases| count(cases, column, is_counted))?;
+    Some(format!("Runs {description}: {counts}."))
+}
+
+/// Describes the runs that a panel omits. `metric` is the plotted column.
+pub(super) fn omitted_runs(series: &Named<Vec<Case<'_>>>, metric: &str) -> Vec<String> {
+    let cut_short = "omitted because an event limit, a memory limit or a panic cut them short";
+    let notes = [
+        describe_runs(series, cut_short, "stop_reason", &is_cut_short),
+        describe_runs(series, "without a value, which are omitted", metric, &str::is_empty),
+    ];
+    notes.into_iter().flatten().collect()
+}
+
+/// Describes the verdicts of a panel and the messages that the metric counts, in order of
 /// importance. `metric` is the plotted column.
 pub(super) fn conditions(series: &Named<Vec<Case<'_>>>, metric: &str) -> Vec<String> {
-    let mut notes = Vec::new();
     let is_of_requests = ["messages_per_request", "workload_sends"].contains(&metric);
     let is_count = ["sends", "messages", "bytes"].contains(&metric);
-    let count = |cases: &[Case<'_>], column: &str, is_counted: &dyn Fn(&str) -> bool| {
-        let cells = cases.iter().flat_map(|case| case.cells(column));
-        let runs: usize = cases.iter().map(|case| case.rows.len()).sum();
-        let count = cells.filter(|cell| is_counted(cell)).count();
-        (count > 0).then(|| format!("{count} of {runs}"))
-    };
-    let mut note_runs = |description: &str, column: &str, is_counted: &dyn Fn(&str) -> bool| {
-        let counts = describe_each(series, |cases| count(cases, column, is_counted));
-        notes.extend(counts.map(|text| format!("Runs {description}: {text}.")));
-    };
-    note_runs("that did not pass", "verdict", &|cell| cell != "pass");
-    note_runs(
-        "omitted because an event limit, a memory limit or a panic cut them short",
-        "stop_reason",
-        &is_cut_short,
-    );
+    let mut notes =
+        Vec::from_iter(describe_runs(series, "that did not pass", "verdict", &|it| it != "pass"));
     let cases: Vec<&Case<'_>> = series.iter().flat_map(|(_, cases)| cases).collect();
-    note_runs("without a value, which are omitted", metric, &str::is_empty);
-    notes.extend(run_notes(series));
+    notes.extend(run_notes(series, metric));
     let timed_out = describe_each(series, |cases| {
         count(cases, "stop_reason", &|cell| is_count && cell.parse() == Ok(StopReason::Time))
     });
@@ -82,14 +94,25 @@ struct RunNote {
 }
 
 /// Counts the notes of the runs in each series.
-fn run_notes(series: &Named<Vec<Case<'_>>>) -> Vec<String> {
+fn run_notes(series: &Named<Vec<Case<'_>>>, metric: &str) -> Vec<String> {
     let read = |cases: &[Case<'_>]| -> Vec<RunNote> {
         let cells = cases.iter().flat_map(|case| case.cells("notes")).filter(|it| !it.is_empty());
         cells.flat_map(|it| serde_json::from_str::<Vec<RunNote>>(it).unwrap_or_default()).collect()
     };
-    // The chart states the time limit itself, if the plotted metric depends on it.
-    let all =
-        series.iter().flat_map(|(_, cases)| read(cases)).filter(|it| it.kind != "still_active");
+    let is_relevant = |note: &RunNote| match note.kind.as_str() {
+        // The chart states the time limit itself, if the plotted metric depends on it.
+        "still_active" => false,
+        "omitted_operations" => {
+            note.text.split(['`', ' ']).nth(1).is_some_and(|subject| metric.starts_with(subject))
+        }
+        "counted_until_results" => {
+            metric.ends_with("_per_request")
+                || metric == "workload_sends"
+                || metric == "link_overhead"
+        }
+        _ => true,
+    };
+    let all = series.iter().flat_map(|(_, cases)| read(cases)).filter(is_relevant);
     let distinct = BTreeSet::from_iter(all.map(|it| (it.level != "warning", it.text)));
     let describe = |(is_detail, text): (bool, String)| {
         let counts = describe_each(series, |cases| {
@@ -139,7 +162,7 @@ fn range(values: impl Iterator<Item = f64>, suffix: &str) -> Option<String> {
 
 /// Joins the descriptions of the series. A description lists its series unless it applies to all of
 /// them.
-fn describe_each(
+pub(super) fn describe_each(
     series: &Named<Vec<Case<'_>>>,
     describe: impl Fn(&[Case<'_>]) -> Option<String>,
 ) -> Option<String> {

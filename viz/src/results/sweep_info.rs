@@ -1,6 +1,6 @@
 //! The contents of `sweep.json`. Unknown fields are ignored for forward compatibility.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kernel::property::MetricUnit;
 use serde::Deserialize;
@@ -61,6 +61,12 @@ pub struct SeriesCosts {
     pub points: BTreeSet<String>,
     /// The columns that state the cost.
     pub costs: Vec<String>,
+    /// The points whose values omit work, by column.
+    #[serde(default)]
+    pub incomplete: BTreeMap<String, BTreeSet<String>>,
+    /// The columns whose values depend on `stop.at`.
+    #[serde(default)]
+    pub open_ended: BTreeSet<String>,
 }
 
 /// A numeric column of `runs.csv`.
@@ -141,11 +147,15 @@ impl SweepInfo {
         protocols.find(|(name, _)| *name == variant).map_or("", |(_, protocol)| protocol)
     }
 
+    pub(super) fn theory_of(&self, variant: &str, metric: &str) -> Option<&Theory> {
+        self.theory.iter().find(|it| it.variant == variant && it.metric == metric)
+    }
+
     /// Returns the legend label of a theoretical curve: the typeset formula, such as `n(n−1)`, the
     /// citation, or both, after the word `theory`.
     pub(super) fn theory_label(&self, variant: &str, metric: &str) -> String {
-        let theory = self.theory.iter().find(|it| it.variant == variant && it.metric == metric);
-        let (formula, source) = theory.map_or(("", ""), |it| (&it.formula, &it.source));
+        let (formula, source) =
+            self.theory_of(variant, metric).map_or(("", ""), |it| (&it.formula, &it.source));
         match (typeset(formula).as_str(), source) {
             ("", "") => "theory".to_owned(),
             ("", label) | (label, "") => format!("theory: {label}"),

@@ -3,7 +3,7 @@
 use std::convert::Infallible;
 
 use clap::Args;
-use format::MetricSyntax;
+use format::{AggregateSyntax, MetricSyntax};
 use frontend::error::Error;
 use viz::results::{ChartKind, ChartSpec, PASSED, Results, charts};
 use viz::{Chart, Scale};
@@ -16,7 +16,8 @@ pub struct ChartArgs {
     /// Parameter or metric on the x-axis [default: `n`, or the first parameter that varies]
     #[arg(short, value_name = "NAME", value_parser = parse_quantity)]
     pub x: Option<String>,
-    /// Metric on the y-axis. Repeat it for several charts. [default: the protocol's cost]
+    /// Metric on the y-axis, or a statistic of it over the seeds, such as
+    /// `p99(max(delivery_latency))`. Repeat it for several charts. [default: the protocol's cost]
     #[arg(short, value_name = "METRIC", value_parser = parse_metric)]
     pub y: Vec<String>,
     /// Draw one series per value of this parameter or of `variant`, and one panel per value of the
@@ -44,9 +45,14 @@ pub struct ChartArgs {
     pub heat: Option<String>,
 }
 
-/// Returns the canonical spelling of a metric, which is the label of its column.
+/// Returns the canonical spelling of a metric, which is the label of its column, or of a statistic
+/// of it over seeds.
 pub fn parse_metric(text: &str) -> Result<String, String> {
-    MetricSyntax::parse(text).map(|it| it.to_string()).map_err(|(_, label)| label)
+    match (MetricSyntax::parse(text), AggregateSyntax::parse(text)) {
+        (Ok(metric), _) => Ok(metric.to_string()),
+        (Err(_), Some(it)) => Ok(format!("{}({})", it.statistic, it.metric)),
+        (Err((_, label)), None) => Err(label),
+    }
 }
 
 /// Like [`parse_metric`], but also accepts the path of a field.

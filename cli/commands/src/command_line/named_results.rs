@@ -5,6 +5,7 @@ use std::path::Path;
 use format::Trust;
 use frontend::console::Console;
 use frontend::error::Error;
+use frontend::files::ScenarioFile;
 use registry::Registry;
 
 use super::Command;
@@ -15,12 +16,14 @@ use crate::saved::results::results_dir;
 
 /// Runs the scenarios that a command names in place of results, and replaces each name with the
 /// directory of its results. Also repeats the sweeps that lack a metric of the chart.
+///
+/// Returns the trust of the results. It is that of the scenarios, if the command names nothing else.
 pub(super) fn run_named_scenarios(
     out: Console,
     registry: &Registry,
     received: Trust,
     command: &mut Command,
-) -> Result<(), Error> {
+) -> Result<Trust, Error> {
     // The chart that a sweep must supply, and whether a scenario stands for its sweep.
     let (root, names, chart, is_sweep): (_, Vec<&mut String>, _, _) = match command {
         Command::Trace(args) => (&args.runs_dir, vec![&mut args.run], None, false),
@@ -41,8 +44,15 @@ pub(super) fn run_named_scenarios(
                 is_sweep,
             )
         }
-        _ => return Ok(()),
+        _ => return Ok(received),
     };
+    let is_own = |name: &&mut String| {
+        frontend::files::is_scenario(registry, name)
+            && ScenarioFile::named(registry, received, None, Path::new(name.as_str()))
+                .is_ok_and(|it| it.trust == Trust::NamedByUser)
+    };
+    let trust =
+        if !names.is_empty() && names.iter().all(is_own) { Trust::NamedByUser } else { received };
     // A sweep changes the meaning of `latest`.
     let dirs = names.iter().map(|name| results_dir(root, name));
     let dirs = Vec::from_iter(dirs.map(|it| dunce::canonicalize(&it).unwrap_or(it)));
@@ -68,5 +78,5 @@ pub(super) fn run_named_scenarios(
     for (name, dir) in names.into_iter().filter(|(name, _)| has_swept && *name == "latest") {
         *name = dir.display().to_string();
     }
-    Ok(())
+    Ok(trust)
 }

@@ -40,17 +40,34 @@ pub fn diff(
         load_run(out, registry, received, &args.runs_dir, run, Part::Recorded, &[])
             .map(|(loaded_run, _)| loaded_run)
     };
-    let first = load(&args.first)?;
-    let second = load(&args.second)?;
+    let mut runs = [load(&args.first)?, load(&args.second)?];
+    // A run that cannot be repeated may have been recorded without its timers and writes.
+    let lacks_details = |run: &LoadedRun| {
+        !run.is_reproduced && !run.playback.trace.events.iter().any(|it| it.kind.is_detail())
+    };
+    if runs.iter().any(lacks_details) {
+        for run in &mut runs {
+            run.playback.trace.events.retain(|it| !it.kind.is_detail());
+        }
+    }
+    let [first, second] = &runs;
     let traces = [&first.playback.trace, &second.playback.trace];
-    let mut text = format!("{}\n{}\n\n", format_title(out, &first), format_title(out, &second));
-    text.push_str(&match first_difference(traces[0], traces[1]) {
-        None if traces[0] == traces[1] => "the runs are the same\n".to_owned(),
-        None => "every node has the same events in both runs; only the times differ\n".to_owned(),
+    let times = |trace: &Trace| Vec::from_iter(trace.events.iter().map(|it| (it.at, it.node)));
+    let difference = first_difference(traces[0], traces[1]);
+    let is_same = difference.is_none() && first.report.fingerprint == second.report.fingerprint;
+    let mut text = format!("{}\n{}\n\n", format_title(out, first), format_title(out, second));
+    text.push_str(&match difference {
         Some(pair) => format_difference(out, traces, pair, [&args.first, &args.second]),
+        None if is_same => "the runs are the same\n".to_owned(),
+        None if times(traces[0]) == times(traces[1]) => {
+            "the runs differ, but not in their recorded events; `run --trace full` also records \
+             timers and writes\n"
+                .to_owned()
+        }
+        None => "every node has the same events in both runs; only the times differ\n".to_owned(),
     });
     out.print(text);
-    Ok(if traces[0] == traces[1] { Exit::Success } else { Exit::Violated })
+    Ok(if is_same { Exit::Success } else { Exit::Violated })
 }
 
 fn format_title(out: Console, loaded_run: &LoadedRun) -> String {
@@ -79,7 +96,8 @@ fn format_difference(
         });
     }
     for (run, event) in runs.into_iter().zip(pair) {
-        if let Some(event) = event {
+        // `explain` reads the recorded trace, which has no details by default.
+        if let Some(event) = event.filter(|it| !it.kind.is_detail()) {
             text.push_str(&format!(
                 "explain    {} explain {}#{}\n",
                 program_name(),

@@ -25,6 +25,8 @@ use crate::saved::trace::{load_trace, missing_event, stream_trace};
 /// The maximum number of nodes in the legend.
 const LEGEND_NODES: usize = 100;
 
+const NO_MATCH: &str = "note: no event matches (only `run --trace full` records timers and writes)";
+
 /// Arguments of `stormglass trace`.
 #[derive(Clone, Debug, Args)]
 pub struct TraceArgs {
@@ -82,7 +84,7 @@ fn print_streaming(out: Console, args: &TraceArgs) -> Result<(), Error> {
         },
     )?;
     if !has_matches {
-        out.note("note: no event matches");
+        out.note(NO_MATCH);
     }
     out.print(unrecorded_line(unrecorded));
     Ok(())
@@ -104,7 +106,7 @@ fn print_loaded(out: Console, args: &TraceArgs) -> Result<(), Error> {
     let selected: Vec<&TraceEvent> =
         events.into_iter().filter(|trace_event| args.filter.matches(&trace, trace_event)).collect();
     if selected.is_empty() {
-        out.note("note: no event matches");
+        out.note(NO_MATCH);
     }
     print_events(out, args, &header, &trace, &selected);
     Ok(())

@@ -12,8 +12,8 @@ use registry::metrics::{
 use run::report::{Level, NoteCounts, WIDTH, format_note};
 use stats::Mean;
 use sweep::{
-    GrowthSummary, RunRow, SweepAssertionResult, SweepDescription, SweepPoint, SweepVerdict,
-    UnmetAssertion, group_by_point, group_by_series,
+    GrowthSummary, Omissions, RunRow, SweepAssertionResult, SweepDescription, SweepPoint,
+    SweepVerdict, UnmetAssertion, group_by_point, group_by_series,
 };
 use viz::Unit;
 
@@ -42,6 +42,10 @@ pub fn format_table(description: &SweepDescription, rows: &[RunRow], out: Consol
         table.add_metric_columns(metric);
     }
     table.add_verdict_columns();
+    let reported =
+        Vec::from_iter(table.metrics().into_iter().filter_map(|it| description.column(it)));
+    let omits_work =
+        points.iter().map(Omissions::of).any(|point| reported.iter().any(|it| point.affect(it)));
 
     let mut text = table.render_narrow();
     if points.len() > MAX_POINTS {
@@ -50,6 +54,9 @@ pub fn format_table(description: &SweepDescription, rows: &[RunRow], out: Consol
     }
     if rows.iter().any(RunRow::is_cut_short) {
         text.push_str("  * A limit or an error ended some runs, so the value is incomplete.\n");
+    }
+    if omits_work {
+        text.push_str("  * The value omits failed or unfinished work, and is not fitted.\n");
     }
     text += &format_notes(description, &points, out);
     let has_hidden_cost = |point: &SweepPoint<'_>| {
@@ -193,7 +200,9 @@ impl<'a> PointTable<'a> {
         let has_interval = is_main_cost && self.points.iter().any(|it| varies(it, metric));
         self.add_column(&column.label, |point| {
             let mut cell = format_estimate(mean(point, metric), &unit);
-            if point.rows.iter().any(|row| row.is_cut_short()) {
+            if point.rows.iter().any(|row| row.is_cut_short())
+                || Omissions::of(point).affect(column)
+            {
                 cell.push('*');
             }
             cell

@@ -71,27 +71,70 @@ pub(super) fn compare(
     Ok(None)
 }
 
+/// The place from which a scenario was read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Origin<'a> {
+    Stdin,
+    BuiltIn,
+    /// A file with this extension.
+    File(&'a str),
+}
+
+impl<'a> Origin<'a> {
+    /// Returns the origin of the scenario `source`, whose snapshots are below `dir`.
+    fn of(source: &'a str, dir: &Path) -> Origin<'a> {
+        let path = Path::new(source);
+        let absolute_dir = std::path::absolute(dir.join(".")).unwrap_or_default();
+        match path.parent() {
+            _ if source == "-" => Origin::Stdin,
+            // A copy of the library has its snapshots next to each file.
+            Some(parent)
+                if path.starts_with("scenarios/library") && !absolute_dir.ends_with(parent) =>
+            {
+                Origin::BuiltIn
+            }
+            _ => Origin::File(path.extension().and_then(|it| it.to_str()).unwrap_or("file")),
+        }
+    }
+
+    const fn name(self) -> &'a str {
+        match self {
+            Origin::Stdin => "stdin",
+            Origin::BuiltIn => "built-in",
+            Origin::File(extension) => extension,
+        }
+    }
+}
+
 /// Returns the directory `snapshots`, and `FILE.snap` or `FILE@VARIANT.snap`. The directory is next
-/// to the scenario if that is a file, and in the current directory otherwise, where a file of the same name keeps its snapshot.
+/// to the scenario if that is a file, and in the current directory otherwise.
+///
+/// If that name belongs to another scenario, the origin follows `FILE`. It belongs to the scenario
+/// whose snapshot has it, or else to `FILE.ron`.
 fn snapshot_location(planned: &PlannedRun) -> (OutputPath, String) {
     let file = Path::new(&planned.file);
     let (dir, stem) = match (file.parent(), file.file_stem()) {
         (Some(dir), Some(stem)) if file.exists() => (dir, stem.to_string_lossy()),
-        _ => {
-            let name = planned.scenario.name_and_variant().0;
-            let origin = if planned.file == "-" { "stdin" } else { "built-in" };
-            let is_taken = Path::new(&format!("{name}.ron")).exists();
-            let stem = if is_taken { format!("{name}.{origin}") } else { name.to_owned() };
-            (Path::new(""), stem.into())
-        }
+        _ => (Path::new(""), planned.scenario.name_and_variant().0.into()),
     };
-    let variant = planned.variant.as_ref().map(|variant| format!("@{variant}"));
-    let name = format!("{stem}{}.snap", variant.unwrap_or_default());
-    (OutputPath::named(dir).join("snapshots"), name.replace(['/', '\\', ':'], "-"))
+    let directory = OutputPath::named(dir).join("snapshots");
+    let variant = planned.variant.as_ref().map(|it| format!("@{it}")).unwrap_or_default();
+    let origin = Origin::of(&planned.file, dir);
+    let [plain, qualified] = [String::new(), format!(".{}", origin.name())]
+        .map(|suffix| format!("{stem}{suffix}{variant}.snap").replace(['/', '\\', ':'], "-"));
+    let stored = fs::read_to_string(directory.join(&plain)).ok();
+    let is_taken = match stored.and_then(|it| StoredSnapshot::parse(&it)?.source) {
+        Some(source) => Origin::of(&source, dir) != origin,
+        None => origin != Origin::File("ron") && dir.join(format!("{stem}.ron")).exists(),
+    };
+    let name = if is_taken || directory.join(&qualified).exists() { qualified } else { plain };
+    (directory, name)
 }
 
 /// A snapshot file.
 struct StoredSnapshot {
+    /// The scenario that the header names.
+    source: Option<String>,
     /// The version that the header notes.
     model_version: Option<u32>,
     /// The text after the header, which alone is compared.
@@ -104,7 +147,9 @@ impl StoredSnapshot {
         let text = normalize(text);
         let (header, contents) = text.strip_prefix("---")?.split_once("\n---\n")?;
         let model_version = header.lines().find_map(|it| it.strip_prefix(MODEL_NOTE)?.parse().ok());
-        Some(StoredSnapshot { model_version, contents: contents.to_owned() })
+        let source =
+            header.lines().find_map(|it| serde_json::from_str(it.strip_prefix("source: ")?).ok());
+        Some(StoredSnapshot { source, model_version, contents: contents.to_owned() })
     }
 }
 

@@ -93,3 +93,22 @@ fn per_process_metrics_sum_to_run_totals() {
     assert_eq!(Some(messages), run["metrics"]["messages"].as_u64());
     assert_eq!((sent, received), (messages, messages));
 }
+
+/// Anti-entropy sends nothing before its first request, and never stops afterward.
+#[test]
+fn a_cost_per_request_never_includes_endless_traffic() {
+    let workspace = TestWorkspace::new();
+    for (protocol, has_cost) in [("AntiEntropy(every: 20ms)", false), ("BestEffortMulticast", true)]
+    {
+        let scenario = format!(
+            r#"(name: "s", nodes: 3, protocol: {protocol}, stop: (at: 500ms, when: Never),
+            workload: [(at: 1ms, node: 0, do: Multicast("x"))])"#
+        );
+        workspace.write("s.ron", &scenario);
+        let measure = ["--measure=messages_per_request", "--measure=bytes_per_request"];
+        let (_, run) = workspace.run_udp_json(&[&["s.ron"], &measure[..]].concat());
+        for metric in ["messages_per_request", "bytes_per_request"] {
+            assert_eq!(run["metrics"][metric].is_number(), has_cost, "{run}");
+        }
+    }
+}

@@ -144,10 +144,16 @@ function nodeItems({ run, node, event, time }: Picked, controls: Controls): Item
   const isNew = ({ from }: FaultInterval) => at_ns - run.at[from] <= 1000;
   const duration = (it: FaultInterval) =>
     isNew(it) ? pause(run) : Math.floor((at_ns - run.at[it.from]) / 1000) * 1000;
+  const repeats = (it: FaultInterval): boolean =>
+    run.intervals.some(
+      (other) => other.fault === it.fault && (other.from > it.to || other.to < it.from),
+    );
   const end = (id: string, verb: string, it: FaultInterval): Item => ({
     id,
     label: `${verb} ${isNew(it) ? `after ${formatDuration(pause(run))}` : "now"}`,
-    obstacle: run.kindOf(it.from) === "absent" && "This node has not joined yet.",
+    obstacle:
+      (run.kindOf(it.from) === "absent" && "This node has not joined yet.") ||
+      (repeats(it) && "This fault repeats, so edit its length in the text."),
     shownAt: run.at[it.from] + duration(it),
     action: () => ({ end_fault: { fault: it.fault, after_ns: duration(it) } }),
   });

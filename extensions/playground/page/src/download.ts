@@ -28,7 +28,15 @@ export async function download(
     ...others,
     [`${stem}.ron`]: text,
   };
-  const entries = Object.entries(texts).map(([path, it]) => [`${stem}/${path}`, strToU8(it)]);
+  // An archive cannot hold a file above its directory.
+  const outside = Object.keys(code).filter((path) => path.startsWith("../"));
+  const moved = (path: string): string => path.replace(/^(\.\.\/)+/, "code/");
+  const relinked = (scenario: string): string =>
+    outside.reduce((it, path) => it.replaceAll(`"${path}`, () => `"${moved(path)}`), scenario);
+  const entries = Object.entries(texts).map(([path, it]) => [
+    `${stem}/${moved(path)}`,
+    strToU8(path.endsWith(".ron") ? relinked(it) : it),
+  ]);
   save(`${stem}.zip`, zipSync(Object.fromEntries(entries), { level: 0 }));
 }
 

@@ -5,7 +5,7 @@ import { fetchJson } from "./backend.ts";
 /** The period of the checks for a changed file, in milliseconds. */
 const WATCH_MS = 300;
 
-/** The scenario, its code, and a text that changes when the code or the program does. */
+/** The scenario, its code, and a text that changes when the code, a data file or the program does. */
 export interface Watched {
   file: { path: string; text: string } | null;
   code: [name: string, text: string][];

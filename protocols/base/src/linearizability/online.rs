@@ -66,6 +66,8 @@ struct Object<S: SequentialSpec, K> {
     /// The minimum history length for the next compaction. A failed compaction sets it to twice the
     /// current length.
     compaction_threshold: usize,
+    /// The end of the last update before `history`.
+    last_update: Ignored<Option<Moment>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -265,7 +267,8 @@ impl<S: SequentialSpec, K: CallKey> OnlineChecker<S, K> {
         for call in &object.calls {
             self.unresolved.remove(&call.key);
         }
-        *object = Object { start, ..Object::new() };
+        let last_update = Ignored(object.last_reply(|it, _, _| !S::is_read_only(&it.request)));
+        *object = Object { start, last_update, ..Object::new() };
         Ok(())
     }
 
@@ -323,7 +326,29 @@ impl<S: SequentialSpec, K: CallKey> Object<S, K> {
             calls: Vec::new(),
             in_flight: 0,
             compaction_threshold: 0,
+            last_update: Ignored(None),
         }
+    }
+
+    /// Returns the last reply in the history that `is_relevant`, given its logical time and its value,
+    /// or else the end of the last update before the history.
+    fn last_reply(
+        &self,
+        is_relevant: impl Fn(&Operation<S>, u64, &S::Reply) -> bool,
+    ) -> Option<Moment> {
+        let replies = self.history.iter().zip(&self.calls).filter(|(operation, _)| {
+            matches!(&operation.response, Response::Returned(at, reply) if is_relevant(operation, *at, reply))
+        });
+        replies.map(|(_, call)| *call.last).max().or(*self.last_update)
+    }
+
+    /// Returns the last reply before an illegal call that it should have reflected: that of an update,
+    /// or of a read with another result.
+    fn contradicted_reply(&self, illegal: &Operation<S>) -> Option<Moment> {
+        self.last_reply(|operation, at, reply| {
+            let agrees = matches!(&illegal.response, Response::Returned(_, it) if it == reply);
+            at < illegal.invoked_at && !(agrees && S::is_read_only(&operation.request))
+        })
     }
 
     fn violation(&self, illegal: &IllegalResponse<S::Reply>) -> Violation {
@@ -353,7 +378,8 @@ impl<S: SequentialSpec, K: CallKey> Object<S, K> {
             key,
             format!("{node} received `{received}` for {key} {request}, {reason}"),
         );
-        Violation { conflicts_with: *conflict, ..Violation::new(*last, &[key.client()], message) }
+        let conflicts_with = conflict.or_else(|| self.contradicted_reply(operation));
+        Violation { conflicts_with, ..Violation::new(*last, &[key.client()], message) }
     }
 
     /// Returns the number of stored entries, as a measure of memory use.

@@ -10,6 +10,10 @@ use kernel::time::{LocalTime, SimDuration};
 /// The longest timeout that needs no evidence. It exceeds the round trips between continents.
 pub(super) const SHORT_TIMEOUT: SimDuration = SimDuration::from_millis(500);
 
+/// The longest time for which a brief delay can postpone a retransmission, with its jitter.
+pub const SHORT_TIMEOUT_MAX: SimDuration =
+    SimDuration::from_nanos(SHORT_TIMEOUT.as_nanos() / 10 * 11);
+
 /// The time without a sample after which no evidence counts.
 const AGE_MAX: SimDuration = SimDuration::from_secs(20);
 

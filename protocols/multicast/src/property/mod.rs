@@ -8,6 +8,7 @@
 //! not count as new deliveries. The ordering properties hold across restarts.
 
 mod common;
+mod completion;
 mod consistency;
 mod delivery;
 mod dissemination;
@@ -35,6 +36,7 @@ use super::port::{
     Probabilistic, Reliable, TotalOrder, Uniform,
 };
 use common::Port;
+pub use completion::Completion;
 use consistency::Consistency;
 use delivery::{Agreement, Validity};
 pub use dissemination::Dissemination;

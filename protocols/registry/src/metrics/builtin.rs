@@ -7,6 +7,8 @@ use super::MetricValue;
 
 /// The name of the metric by which sweeps compare protocols.
 pub const MESSAGES_PER_REQUEST: &str = "messages_per_request";
+/// The name of the counterpart of [`MESSAGES_PER_REQUEST`] in bytes.
+pub const BYTES_PER_REQUEST: &str = "bytes_per_request";
 /// The name of the metric that counts the messages per request which the links add.
 pub const LINK_OVERHEAD: &str = "link_overhead";
 /// The name of the metric that counts the messages which a protocol sends without any request.
@@ -16,8 +18,8 @@ pub const WORKLOAD_SENDS: &str = "workload_sends";
 /// The name of the metric by which sweeps compare protocols whose requests have no cost of their own.
 pub const MESSAGES_PER_SECOND: &str = "messages_per_second";
 /// The names of the metrics that need a [`TrafficSplit`].
-pub const SPLIT_METRICS: [&str; 4] =
-    [MESSAGES_PER_REQUEST, WORKLOAD_SENDS, LINK_OVERHEAD, BACKGROUND_SENDS];
+pub const SPLIT_METRICS: [&str; 5] =
+    [MESSAGES_PER_REQUEST, BYTES_PER_REQUEST, WORKLOAD_SENDS, LINK_OVERHEAD, BACKGROUND_SENDS];
 
 /// The division of a run's messages between its workload and its background traffic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,13 +31,15 @@ pub struct TrafficSplit {
     pub sends: Option<WorkloadShare>,
     /// The messages that the links add to those.
     pub overhead: Option<WorkloadShare>,
+    /// The bytes of both kinds of messages.
+    pub bytes: Option<WorkloadShare>,
 }
 
-/// The difference between the messages of a run and those of the same run without its workload.
+/// The difference between the traffic of a run and that of the same run without its workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WorkloadShare {
-    /// The number of messages.
-    pub messages: i128,
+    /// The number of messages or bytes.
+    pub amount: i128,
     /// The part of the run that it covers.
     pub coverage: Coverage,
 }
@@ -47,7 +51,7 @@ pub enum Coverage {
     Complete,
     /// The periods in which some request lacked a result.
     UntilResults,
-    /// The whole run, which ended before its results did.
+    /// The whole run, which ended before its results or its messages did.
     Unfinished,
 }
 
@@ -55,10 +59,31 @@ impl TrafficSplit {
     /// Returns the split of a run whose workload causes all its messages.
     #[must_use]
     pub fn without_background(counters: &Counters) -> TrafficSplit {
-        let share = |messages| Some(WorkloadShare { messages, coverage: Coverage::Complete });
+        let share = |amount| Some(WorkloadShare { amount, coverage: Coverage::Complete });
         let sends = i128::from(counters.sends);
-        let overhead = i128::from(counters.messages) - sends;
-        TrafficSplit { background: 0, sends: share(sends), overhead: share(overhead) }
+        TrafficSplit {
+            background: 0,
+            sends: share(sends),
+            overhead: share(i128::from(counters.messages) - sends),
+            bytes: share(counters.bytes.into()),
+        }
+    }
+
+    /// Returns the split of a run without requests.
+    #[must_use]
+    pub const fn without_workload(counters: &Counters) -> TrafficSplit {
+        TrafficSplit { background: counters.sends, sends: None, overhead: None, bytes: None }
+    }
+
+    /// Returns the share from which a metric is computed, if there is one.
+    #[must_use]
+    pub fn share(&self, metric: &str) -> Option<WorkloadShare> {
+        match metric {
+            MESSAGES_PER_REQUEST | WORKLOAD_SENDS => self.sends,
+            LINK_OVERHEAD => self.overhead,
+            BYTES_PER_REQUEST => self.bytes,
+            _ => None,
+        }
     }
 }
 
@@ -161,7 +186,7 @@ pub const BUILTIN_METRICS: &[BuiltinMetric] = &[
         windowing: Windowing::WholeRun,
         ..builtin_metric(
             MESSAGES_PER_REQUEST,
-            |run| MetricValue::ratio(run.traffic?.sends?.messages, run.operations),
+            |run| MetricValue::ratio(run.traffic?.sends?.amount, run.operations),
             "message complexity: `workload_sends` per request that starts an operation",
         )
     },
@@ -169,7 +194,7 @@ pub const BUILTIN_METRICS: &[BuiltinMetric] = &[
         windowing: Windowing::WholeRun,
         ..builtin_metric(
             WORKLOAD_SENDS,
-            |run| Some(u64::try_from(run.traffic?.sends?.messages).ok()?.into()),
+            |run| Some(u64::try_from(run.traffic?.sends?.amount).ok()?.into()),
             "the protocol's messages that the requests cause: `sends` without background traffic",
         )
     },
@@ -189,7 +214,7 @@ pub const BUILTIN_METRICS: &[BuiltinMetric] = &[
         is_signed: true,
         ..traffic_metric(
             LINK_OVERHEAD,
-            |run| MetricValue::ratio(run.traffic?.overhead?.messages, run.operations),
+            |run| MetricValue::ratio(run.traffic?.overhead?.amount, run.operations),
             "messages per request that the links add: acknowledgments, retransmissions and \
              forwarding; negative if the links combine messages",
         )
@@ -216,6 +241,16 @@ pub const BUILTIN_METRICS: &[BuiltinMetric] = &[
             "bytes",
             |run| Some(run.counters.bytes.into()),
             "bytes sent to other nodes, in the canonical encoding",
+        )
+    },
+    BuiltinMetric {
+        unit: MetricUnit::Size,
+        windowing: Windowing::WholeRun,
+        ..traffic_metric(
+            BYTES_PER_REQUEST,
+            |run| MetricValue::ratio(run.traffic?.bytes?.amount, run.operations),
+            "`bytes` without background traffic, per request that starts an operation; includes \
+             the headers and messages of the links",
         )
     },
     traffic_metric(

@@ -7,9 +7,9 @@ mod value;
 use kernel::property::{self, Metric, MetricUnit, Windowing};
 
 pub use builtin::{
-    BACKGROUND_SENDS, BUILTIN_METRICS, BuiltinMetric, Coverage, EngineTotals, LINK_OVERHEAD,
-    MESSAGES_PER_REQUEST, MESSAGES_PER_SECOND, SPLIT_METRICS, TrafficSplit, WORKLOAD_SENDS,
-    WorkloadShare,
+    BACKGROUND_SENDS, BUILTIN_METRICS, BYTES_PER_REQUEST, BuiltinMetric, Coverage, EngineTotals,
+    LINK_OVERHEAD, MESSAGES_PER_REQUEST, MESSAGES_PER_SECOND, SPLIT_METRICS, TrafficSplit,
+    WORKLOAD_SENDS, WorkloadShare,
 };
 pub(crate) use started_operations::StartedOperations;
 pub use started_operations::{IGNORED_REQUESTS, STARTED_OPERATIONS};

@@ -34,6 +34,41 @@ pub struct MetricSyntax {
     pub(super) window: Option<WindowSyntax>,
 }
 
+/// A statistic of a metric over the runs of a point, such as `p99(max(delivery_latency))`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AggregateSyntax {
+    /// The statistic over the runs.
+    pub statistic: Statistic,
+    /// The metric of each run.
+    pub metric: MetricSyntax,
+    /// Whether the text is a metric of one run instead, if it names a distribution or a gauge. That
+    /// holds for `p99(call_latency)`, but not for `p99(steps)`.
+    pub is_ambiguous: bool,
+}
+
+impl AggregateSyntax {
+    /// Returns `None` unless the text is a statistic of a metric.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<AggregateSyntax> {
+        if let Ok(mut whole) = MetricSyntax::parse(text) {
+            let statistic = whole.statistic.take()?;
+            // An inner statistic has been read as a name with an argument.
+            let metric = MetricSyntax::parse(&whole.to_string()).ok()?;
+            return Some(AggregateSyntax {
+                statistic,
+                is_ambiguous: metric.statistic.is_none(),
+                metric,
+            });
+        }
+        let (statistic, metric) = text.trim().strip_suffix(')')?.split_once('(')?;
+        Some(AggregateSyntax {
+            statistic: parse_statistic(statistic.trim())?,
+            metric: MetricSyntax::parse(metric).ok()?,
+            is_ambiguous: false,
+        })
+    }
+}
+
 /// A part of a metric in its canonical spelling, and its byte range in the source.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Word {

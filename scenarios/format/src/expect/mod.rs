@@ -32,7 +32,7 @@ use crate::syntax::source_span::SourceSpan;
 pub(super) use bound::unit_mismatch;
 pub use metric::MetricError;
 pub(super) use metric::{parse_metric, parse_metric_text, resolve_metric};
-pub use metric_syntax::{MetricSyntax, SyntaxError};
+pub use metric_syntax::{AggregateSyntax, MetricSyntax, SyntaxError};
 pub(super) use parser::{Construct, parse_assertion};
 pub(super) use vocabulary::AssertionVocabulary;
 pub use vocabulary::CONFIDENTIALITY;

@@ -9,8 +9,8 @@ use kernel::summary::node_list;
 use kernel::time::{SimDuration, SimTime};
 use registry::marks;
 use registry::metrics::{
-    Coverage, IGNORED_REQUESTS, LINK_OVERHEAD, MESSAGES_PER_REQUEST, MESSAGES_PER_SECOND,
-    WORKLOAD_SENDS, WorkloadShare, counts_retransmissions,
+    BYTES_PER_REQUEST, Coverage, IGNORED_REQUESTS, LINK_OVERHEAD, MESSAGES_PER_REQUEST,
+    MESSAGES_PER_SECOND, WORKLOAD_SENDS, counts_retransmissions,
 };
 
 use super::Note;
@@ -322,11 +322,18 @@ fn model_limits(scenario: &Scenario, run: &Run) -> impl Iterator<Item = Note> {
 
 fn cost_notes(scenario: &Scenario, run: &Run) -> Vec<Note> {
     let Some(split) = run.metrics.traffic else { return Vec::new() };
-    let shares = [(MESSAGES_PER_REQUEST, split.sends), (LINK_OVERHEAD, split.overhead)];
-    let partial =
-        shares.into_iter().find(|it| it.1.is_some_and(|it| it.coverage == Coverage::UntilResults));
-    let mut notes =
-        Vec::from_iter(partial.map(|it| Note::CountedUntilResults { metric: it.0.to_owned() }));
+    let first_with = |coverage: Coverage| {
+        let costs = [MESSAGES_PER_REQUEST, LINK_OVERHEAD, BYTES_PER_REQUEST].into_iter();
+        let mut shown = costs.filter(|it| *it != BYTES_PER_REQUEST || scenario.uses_metric(it));
+        shown
+            .find(|it| split.share(it).is_some_and(|it| it.coverage == coverage))
+            .map(str::to_owned)
+    };
+    let mut notes = Vec::new();
+    notes.extend(
+        first_with(Coverage::UntilResults).map(|metric| Note::CountedUntilResults { metric }),
+    );
+    notes.extend(first_with(Coverage::Unfinished).map(|metric| Note::UnfinishedCost { metric }));
     let operations = scenario.workload.iter().map(|it| &it.operation);
     let counted =
         operations.filter(|it| scenario.protocol.spec.operation_start(it.index).is_some());
@@ -361,13 +368,10 @@ fn stop_note(scenario: &Scenario, run: &Run) -> Option<Note> {
         {
             let is_undecided =
                 run.assertions.iter().any(|it| it.status == AssertionStatus::Pending);
-            let split = run.metrics.traffic;
-            let has_ended =
-                |it: Option<WorkloadShare>| it.is_none_or(|it| it.coverage != Coverage::Unfinished);
             let is_final = |it: &MetricExpr| match it.metric.name {
-                MESSAGES_PER_REQUEST | WORKLOAD_SENDS => has_ended(split.and_then(|it| it.sends)),
-                LINK_OVERHEAD => has_ended(split.and_then(|it| it.overhead)),
-                MESSAGES_PER_SECOND => true,
+                // An unfinished cost has its own note.
+                MESSAGES_PER_REQUEST | BYTES_PER_REQUEST | WORKLOAD_SENDS | LINK_OVERHEAD
+                | MESSAGES_PER_SECOND => true,
                 name => run.time_series.is_final(scenario, name),
             };
             let affects_result = is_undecided || !scenario.measure.iter().all(is_final);

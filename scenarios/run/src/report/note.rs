@@ -140,6 +140,8 @@ pub enum Note {
          messages continue after the last result"
     )]
     CountedUntilResults { metric: String },
+    #[display("`{metric}` omits work, because the requests had not finished; raise `stop.at`")]
+    UnfinishedCost { metric: String },
     #[display("`messages_per_request` is the mean over different operations: {operations}")]
     MixedOperations { operations: String },
     #[display(
@@ -328,6 +330,7 @@ impl Note {
                 | Note::SpuriousRetransmissions { .. }
                 | Note::EndlessRetransmission { .. }
                 | Note::CountedUntilResults { .. }
+                | Note::UnfinishedCost { .. }
                 | Note::StillActive { .. }
                 | Note::StoppedAfterViolation { .. }
         )

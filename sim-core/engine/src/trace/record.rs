@@ -321,7 +321,8 @@ impl TraceEventKind {
 
     /// Returns whether this is a timer or stable storage event, which the `messages` trace level
     /// omits.
-    pub(super) const fn is_detail(&self) -> bool {
+    #[must_use]
+    pub const fn is_detail(&self) -> bool {
         matches!(
             self,
             TraceEventKind::Arm(..)

@@ -5,7 +5,7 @@ use frontend::console::Console;
 use frontend::error::Error;
 use frontend::exit::Exit;
 use frontend::minimize::{failures_dir, minimize};
-use frontend::plan::{require_program, require_reproducible};
+use frontend::plan::{program_bundle, require_program, require_reproducible};
 use frontend::shell::{program_name, shell_quote};
 use registry::Registry;
 use run::report::nondeterminism_causes;
@@ -73,8 +73,9 @@ pub(super) fn shrink(
         trust: received,
         registry: registry.entries(),
     };
-    let dir =
-        failures_dir(&OutputPath::named(args.out.clone().unwrap_or_default()), &scenario.name);
+    // Outside its bundle, the minimized scenario would start the program without asking.
+    let parent = args.out.clone().or_else(|| program_bundle(&scenario)).unwrap_or_default();
+    let dir = failures_dir(&OutputPath::named(parent), &scenario.name);
     let minimized = minimize(&scenario, failure, out);
     out.note(format_args!("{} runs", minimized.runs));
     let result = save_and_run(out, loader, &dir, &minimized, &RunnerArgs::with_runs_dir(runs));

@@ -57,6 +57,12 @@ pub struct PlotArgs {
     /// Measure time in rounds of this length: `--spread --round 100ms`
     #[arg(long, value_name = "TIME", requires = "spread")]
     pub round: Option<SimDuration>,
+    /// Title of the chart [default: the scenario and the axes]
+    #[arg(long, value_name = "TEXT")]
+    pub title: Option<String>,
+    /// Omit the fitted curves and the footnotes, but not the marks of incomplete values
+    #[arg(long, conflicts_with = "graph")]
+    pub plain: bool,
     /// Use a dark theme
     #[arg(long)]
     pub dark: bool,
@@ -91,7 +97,10 @@ pub fn plot(
             return Err(Error::usage("`--graph` draws a single run"));
         };
         let window = [args.from, args.until];
-        let graph = graph::build_graph(registry, received, &args.runs, run, window)?;
+        let mut graph = graph::build_graph(registry, received, &args.runs, run, window)?;
+        if let Some(title) = &args.title {
+            graph.title.clone_from(title);
+        }
         out.print(graph::format_graph(&graph));
         let bytes = if is_png(&output) {
             Diagram(&graph).png(theme(args.dark), PNG_SCALE)
@@ -101,7 +110,7 @@ pub fn plot(
         write_file(out, &output, &bytes, args.force)?;
         return Ok(Exit::Success);
     }
-    let charts = if !args.over_time.is_empty() {
+    let mut charts = if !args.over_time.is_empty() {
         vec![over_time::build_chart(
             registry,
             received,
@@ -114,8 +123,28 @@ pub fn plot(
     } else {
         args.chart.charts(&read_results(out, &args.runs, &args.results)?)?
     };
+    if let Some(title) = &args.title {
+        set_title(&mut charts, title);
+    }
+    if args.plain {
+        for note in charts.iter_mut().flat_map(Chart::make_plain) {
+            out.note(format_args!("note: {note}"));
+        }
+    }
     write_charts(out, &charts, args.dark, &output, args.force)?;
     Ok(Exit::Success)
+}
+
+/// Sets the title of a figure. If it has several panels, their titles move to their subtitles.
+fn set_title(panels: &mut [Chart], title: &str) {
+    if panels.len() > 1 {
+        for panel in &mut *panels {
+            panel.subtitle = format!("{}; {}", std::mem::take(&mut panel.title), panel.subtitle);
+        }
+    }
+    if let Some(first) = panels.first_mut() {
+        title.clone_into(&mut first.title);
+    }
 }
 
 /// Builds a chart from the traces of runs.

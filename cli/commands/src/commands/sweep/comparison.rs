@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::iter::once;
 
 use stats::Mean;
+use viz::Unit;
 use viz::results::{Comparison, SampledPoint};
 
 use crate::output::sweep_table::{format_estimate, format_interval, format_value, render_table};
@@ -14,7 +15,8 @@ use crate::output::sweep_table::{format_estimate, format_interval, format_value,
 /// Formats the means of each series, their paired differences from the first series, and the
 /// notes.
 pub fn format_comparison(comparison: &Comparison) -> String {
-    let Comparison { panel, x: (x, x_unit), y: (y, unit), series, notes } = comparison;
+    let Comparison { panel, x: (x, x_unit), y: (y, unit), is_mean, series, warnings, notes } =
+        comparison;
     let Some(((baseline_name, baseline), others)) = series.split_first() else {
         return String::new();
     };
@@ -31,12 +33,14 @@ pub fn format_comparison(comparison: &Comparison) -> String {
         render_table(header.collect(), rows.collect(), 0)
     };
     let value = |mean: Option<Mean>| format_estimate(mean, unit);
-    let means = table(series, &|point| value(point.mean()));
+    let mark = |point: &SampledPoint| if point.is_marked { "*" } else { "" };
+    let means = table(series, &|point| value(point.estimate) + mark(point));
     let mut text = format!("{}\n\n{means}\n", format!("{y}   {panel}").trim_end());
-    if !others.is_empty() {
+    // Only the difference of two means is the mean of the differences.
+    if !others.is_empty() && *is_mean {
         let differences = table(others, &|point| {
             let difference =
-                point_at(baseline, point.x).and_then(|it| paired_difference(point, it));
+                point_at(baseline, point.x).and_then(|it| paired_difference(point, it, unit));
             match difference.and_then(|it| it.interval) {
                 Some((low, high)) if low < high => {
                     format!("{} {}", value(difference), format_interval(difference, unit))
@@ -49,7 +53,7 @@ pub fn format_comparison(comparison: &Comparison) -> String {
              they vary\n\n{differences}\n"
         );
     }
-    text.extend(notes.iter().map(|note| format!("  {note}\n")));
+    text.extend(warnings.iter().chain(notes).map(|note| format!("  {note}\n")));
     text + "\n"
 }
 
@@ -58,10 +62,14 @@ fn point_at(points: &[SampledPoint], x: f64) -> Option<&SampledPoint> {
 }
 
 /// Returns the mean difference between the runs of two points that have the same seed.
-fn paired_difference(point: &SampledPoint, baseline: &SampledPoint) -> Option<Mean> {
+fn paired_difference(point: &SampledPoint, baseline: &SampledPoint, unit: &Unit) -> Option<Mean> {
     let baseline: BTreeMap<&String, f64> =
         baseline.values.iter().map(|(seed, value)| (seed, *value)).collect();
     let differences =
         point.values.iter().filter_map(|(seed, value)| Some(value - baseline.get(seed)?));
-    Mean::from_samples(&Vec::from_iter(differences))
+    let mut mean = Mean::from_samples(&Vec::from_iter(differences))?;
+    if *unit == Unit::Fraction {
+        mean.interval = mean.interval.map(|(low, high)| (low.max(-1.0), high.min(1.0)));
+    }
+    Some(mean)
 }

@@ -6,15 +6,17 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use engine::trace::ModelChange;
-use format::Trust;
+use format::{AggregateSyntax, Scenario, Trust};
 use frontend::console::{ColorChoice, Console};
 use frontend::error::Error;
 use frontend::files::ScenarioFile;
 use frontend::overrides::OverrideArgs;
 use frontend::plan;
 use registry::Registry;
+use registry::metrics::MetricKind;
 use run::storage::{OutputPath, relocate};
 use serde::{Deserialize, Serialize};
+use viz::results::PASSED;
 
 use super::{Sweep, SweepArgs, choose_seeds};
 use crate::args::chart::ChartArgs;
@@ -62,6 +64,23 @@ impl SweepSource {
     }
 }
 
+/// Returns the metric that each run must measure for a chart of `label`. The scenario decides
+/// whether the statistic in `p99(NAME)` is one of each run, or one over the seeds.
+pub(super) fn metric_of_runs<'a>(
+    label: &str,
+    scenario: impl Fn() -> Option<&'a Scenario>,
+) -> String {
+    let Some(AggregateSyntax { metric, is_ambiguous, .. }) = AggregateSyntax::parse(label) else {
+        return label.to_owned();
+    };
+    let metric = metric.to_string();
+    let is_scalar = |scenario: &Scenario| {
+        scenario.parse_metric(&metric).is_ok_and(|it| it.metric.kind == MetricKind::Scalar)
+    };
+    let is_aggregate = !is_ambiguous || metric == PASSED || scenario().is_some_and(is_scalar);
+    if is_aggregate { metric } else { label.to_owned() }
+}
+
 /// Runs the sweep of a scenario and its variants, and returns the directory of the results. If the
 /// scenario varies nothing, the sweep varies the number of nodes.
 pub fn sweep_for_chart(
@@ -90,7 +109,7 @@ pub fn sweep_for_chart(
     }
     let is_axis =
         |name: &str| matches!(name, "n" | "nodes") || axes.iter().any(|it| it.name == name);
-    args.measure.extend(chart.metrics(|it| is_parameter(it) || is_axis(it)).into_iter().cloned());
+    args.y.extend(chart.metrics(|it| is_parameter(it) || is_axis(it)).into_iter().cloned());
     let mut sweep = Sweep::new(out, registry, received, &args, file)?;
     choose_seeds(std::slice::from_mut(&mut sweep));
     sweep.run()?;
@@ -111,7 +130,9 @@ pub fn measure_for_chart(
     let (Ok(results), Some(source)) = (read_sweep_results(dir), SweepSource::read(dir)) else {
         return Ok(None);
     };
-    let mut missing = chart.metrics(|name| results.has_parameter(name));
+    let plotted = chart.metrics(|name| results.has_parameter(name));
+    let mut missing = Vec::from_iter(plotted.iter().map(|it| results.metric_of_runs(it)));
+    missing.retain(|it| it != PASSED);
     // A metric can depend on the seed although the cost does not.
     let may_need_seeds = source.seeds.is_none() && results.info.seeds == 1;
     missing.retain(|it| !results.is_measured(it) || may_need_seeds && !results.is_reported(it));
@@ -130,7 +151,7 @@ pub fn measure_for_chart(
         return if is_measured { Ok(None) } else { Err(cannot_measure(&change)) };
     }
     let SweepSource { path, text, overrides, vary, seeds, mut measure } = source;
-    measure.extend(missing.iter().copied().cloned());
+    measure.extend(missing);
     let runs_dir = runs_dir.to_owned();
     let args =
         SweepArgs { sweep: vary, seeds, measure, overrides, runs_dir, ..SweepArgs::default() };

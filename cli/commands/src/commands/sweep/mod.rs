@@ -4,6 +4,7 @@ mod comparison;
 mod for_chart;
 mod report;
 
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
@@ -33,7 +34,7 @@ use crate::program_version::{Programs, have_same_named_files};
 use crate::saved::results::read_sweep_results;
 use crate::saved::shards::{read_shard_files, shard_paths};
 use crate::signals;
-use for_chart::SweepSource;
+use for_chart::{SweepSource, metric_of_runs};
 
 pub use for_chart::{measure_for_chart, sweep_for_chart};
 
@@ -246,8 +247,16 @@ impl<'a> Sweep<'a> {
         if let Some(seeds) = &args.seeds {
             overrides.sets.push(sources.add("--seeds", format!("sweep.seeds={seeds}")));
         }
-        let plotted = args.y.iter().filter(|it| *it != PASSED);
-        let measure: Vec<String> = args.measure.iter().chain(plotted).cloned().collect();
+        let scenario = LazyCell::new(|| {
+            let mut sources = sources.clone();
+            let variant =
+                args.overrides.variant.as_ref().map(|it| sources.add("--variant", it.as_str()));
+            read(&sources, file, &Overrides { variant, ..overrides.clone() }, registry.entries())
+                .scenario
+        });
+        let plotted = args.y.iter().map(|it| metric_of_runs(it, || scenario.as_ref()));
+        let plotted = plotted.filter(|it| it != PASSED);
+        let measure: Vec<String> = args.measure.iter().cloned().chain(plotted).collect();
         overrides.measures = measure.iter().map(|it| sources.add("metric", it.as_str())).collect();
         let source = SweepSource::new(args, &location.path, text, measure);
         let mut variants = vec![args.overrides.variant.clone()];

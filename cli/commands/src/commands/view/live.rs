@@ -101,8 +101,17 @@ fn relative_name(scenario: &Path, file: &Path) -> String {
     let absolute = |path: &Path| path.canonicalize().unwrap_or_else(|_| path.to_owned());
     let scenario = absolute(scenario);
     let file = absolute(file);
-    let relative = scenario.parent().and_then(|it| file.strip_prefix(it).ok());
-    relative.unwrap_or(&file).to_string_lossy().replace(MAIN_SEPARATOR, "/")
+    let mut directories = scenario.ancestors().skip(1).enumerate();
+    let common = directories.find_map(|(depth, it)| Some((depth, file.strip_prefix(it).ok()?)));
+    let (depth, relative) = common.unwrap_or((0, &file));
+    "../".repeat(depth) + &relative.to_string_lossy().replace(MAIN_SEPARATOR, "/")
+}
+
+/// Returns the files that the strings of a scenario name, which include its data files.
+fn quoted_files(scenario: &Path) -> Vec<PathBuf> {
+    let text = std::fs::read_to_string(scenario).unwrap_or_default();
+    let paths = text.split('"').map(|it| scenario.with_file_name("").join(it));
+    paths.filter(|it| it.is_file()).collect()
 }
 
 impl LiveServer {
@@ -226,6 +235,7 @@ impl LiveServer {
                 let mut code = Vec::new();
                 let mut paths = vec![self.executable.clone()];
                 if let Some(scenario) = &self.file {
+                    paths.extend(quoted_files(scenario));
                     for (path, text) in self.code_files(scenario) {
                         code.push((relative_name(scenario, &path), text));
                         paths.push(path);

@@ -1,0 +1,62 @@
+//! Decides which values of a point omit work, and which depend on `stop.at`.
+
+use kernel::property::MetricUnit;
+use registry::metrics::{
+    BYTES_PER_REQUEST, LINK_OVERHEAD, MESSAGES_PER_REQUEST, MESSAGES_PER_SECOND, SPLIT_METRICS,
+    WORKLOAD_SENDS,
+};
+use run::report::NoteCounts;
+
+use super::columns::{Column, OMITTED_SUFFIX};
+use super::points::SweepPoint;
+use super::row::RunRow;
+
+/// The counts of the protocol's own messages.
+const PROTOCOL_COSTS: [&str; 3] = [MESSAGES_PER_REQUEST, WORKLOAD_SENDS, "sends"];
+/// The counts that include the traffic of the links.
+const LINK_COSTS: [&str; 4] = [LINK_OVERHEAD, BYTES_PER_REQUEST, "messages", "bytes"];
+
+/// The evidence that the values of one point are partial.
+#[derive(Clone, Debug)]
+pub struct Omissions<'p> {
+    point: &'p SweepPoint<'p>,
+    notes: NoteCounts,
+}
+
+impl<'p> Omissions<'p> {
+    /// Collects the evidence from the runs of a point.
+    #[must_use]
+    pub fn of(point: &'p SweepPoint<'p>) -> Omissions<'p> {
+        Omissions { point, notes: RunRow::notes(point.rows.iter().copied()) }
+    }
+
+    /// Returns whether the value of some run omits failed or unfinished work.
+    #[must_use]
+    pub fn affect(&self, column: &Column) -> bool {
+        let metric = column.metric.as_str();
+        let window = column.name.find(' ').map_or("", |start| &column.name[start..]);
+        let has_note = |kind: &str, subject: &str| {
+            self.notes.iter().any(|it| it.kind == kind && it.text.starts_with(subject))
+        };
+        if PROTOCOL_COSTS.contains(&metric) {
+            window.is_empty() && has_note("unfinished_cost", &format!("`{MESSAGES_PER_REQUEST}`"))
+        } else if LINK_COSTS.contains(&metric) {
+            window.is_empty() && has_note("unfinished_cost", "")
+        } else if column.unit == MetricUnit::Time {
+            // A latency that is only asserted has no note.
+            let omitted = self.point.numbers(&format!("{metric}{OMITTED_SUFFIX}{window}"));
+            omitted.iter().any(|it| *it > 0.0)
+        } else {
+            has_note("omitted_operations", &format!("`{metric}{window}`"))
+        }
+    }
+
+    /// Returns whether a column is a count that a later `stop.at` could raise.
+    pub(super) fn is_open_ended(&self, column: &Column) -> bool {
+        let metric = column.metric.as_str();
+        matches!(column.unit, MetricUnit::Number | MetricUnit::Size)
+            && metric != MESSAGES_PER_SECOND
+            && !SPLIT_METRICS.contains(&metric)
+            && self.notes.iter().any(|it| it.kind == "still_active")
+    }
+}
