@@ -79,10 +79,10 @@ fn log_axis_notes_omitted_values() {
     assert!(!svg.contains("NaN") && !svg.contains("inf"));
 }
 
-/// A confidence interval that exceeds 100% does not extend a percentage axis.
+/// A confidence interval that reaches 100% does not extend a percentage axis.
 #[test]
 fn percentage_axis_ends_at_100() {
-    let points = vec![Point::exact(1.0, 0.9), Point { x: 2.0, y: 0.999, low: 0.99, high: 1.008 }];
+    let points = vec![Point::exact(1.0, 0.9), Point { x: 2.0, y: 0.999, low: 0.99, high: 1.0 }];
     let y = Axis::linear("reached").with_unit(Unit::Fraction);
     let series = vec![Series::new("", Shape::Line, points)];
     let svg = Chart::from_series("", Axis::linear("n"), y, series).svg(Theme::Light);

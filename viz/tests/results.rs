@@ -83,7 +83,8 @@ fn only_seeds_are_averaged() {
     assert!((point.high - 25.706).abs() < 1e-3, "{point:?}");
     let theory =
         series(chart)[0].theory.as_ref().expect("the base scenario has a theoretical curve");
-    assert_eq!((theory.label.as_str(), theory.points[0]), ("theory: n(n−1)", (4.0, 12.0)));
+    assert_eq!(theory.label, "theory: n(n−1), matched within the noise");
+    assert_eq!(theory.points[0], (4.0, 12.0));
     assert_eq!(series(chart)[1].theory, None);
     assert_eq!(chart.title, "eager: messages vs. n");
     assert_eq!(chart.subtitle, "EagerMulticast, 2 seeds per point; error bars: 95% CI of the mean");

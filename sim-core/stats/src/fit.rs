@@ -97,14 +97,16 @@ impl Form {
         }
     }
 
-    /// Returns the lower terms that costs of this order commonly have, besides a constant alone.
-    const fn lower_terms(self) -> &'static [&'static [Form]] {
-        match self {
-            Form::Constant | Form::Logarithmic => &[],
-            Form::SquareRoot | Form::Linear => &[&[Form::Logarithmic]],
-            Form::Linearithmic => &[&[Form::Linear], &[Form::Linear, Form::Constant]],
-            Form::Quadratic => &[&[Form::Linear], &[Form::Linearithmic]],
-            Form::Cubic => &[&[Form::Quadratic]],
+    /// Returns the lower terms that costs of this order can have, besides a constant alone. Few
+    /// `sizes` cannot tell the rarer ones from another order.
+    fn lower_terms(self, sizes: usize) -> &'static [&'static [Form]] {
+        match (self, sizes > SIZES_MIN + 1) {
+            (Form::SquareRoot | Form::Linear, true) => &[&[Form::Logarithmic]],
+            (Form::Linearithmic, true) => &[&[Form::Linear], &[Form::Linear, Form::Constant]],
+            (Form::Quadratic, true) => &[&[Form::Linear], &[Form::Linearithmic]],
+            (Form::Linearithmic | Form::Quadratic, false) => &[&[Form::Linear]],
+            (Form::Cubic, _) => &[&[Form::Quadratic]],
+            _ => &[],
         }
     }
 
@@ -206,14 +208,13 @@ impl Fit {
             (squares(means, |x| fit.evaluate(x)) + penalty, fit)
         };
         let mut best = fit(&[Form::Constant]);
-        for lower in form.lower_terms() {
+        for lower in form.lower_terms(means.len()) {
             let (errors, candidate) = fit(lower);
             let share = |(x, y): (f64, f64)| candidate.terms[0].1 * form.evaluate(x) / y;
             let is_led = share(means[means.len() - 1]) >= LEADING_SHARE_MIN
                 && share(means[0]) <= LEADING_SHARE_MAX;
-            // Three terms fit almost any smooth cost, unless they have many sizes and one sign.
-            let is_supported = lower.len() == 1
-                || means.len() > SIZES_MIN + 1 && candidate.terms.iter().all(|it| it.1 > 0.0);
+            // Three terms fit almost any smooth cost, unless they have one sign.
+            let is_supported = lower.len() == 1 || candidate.terms.iter().all(|it| it.1 > 0.0);
             // A constant term is the simpler one, so it wins a tie.
             if is_led && is_supported && errors < best.0 - ROUNDING_SQUARES {
                 best = (errors, candidate);

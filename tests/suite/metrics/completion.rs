@@ -89,7 +89,8 @@ fn equal_the_trace(cases: u64) {
         let ratio = MetricValue::ratio(missing, expected.len() as u64);
         assert_eq!(metrics.get("incomplete_ratio"), ratio, "{text}");
         assert_eq!(metrics.omitted_operations("completion_latency"), missing, "{text}");
-        let mean = latencies.iter().sum::<u64>().checked_div(latencies.len() as u64);
+        let count = latencies.len() as u64;
+        let mean = (latencies.iter().sum::<u64>() + count / 2).checked_div(count);
         for (statistic, value) in [
             (Statistic::Min, latencies.iter().min().copied()),
             (Statistic::Mean, mean),
@@ -100,7 +101,7 @@ fn equal_the_trace(cases: u64) {
         }
         let bytes = MetricValue::ratio(metrics.counters.bytes, metrics.counters.requests);
         assert_eq!(metrics.get("bytes_per_request"), bytes, "{text}");
-        complete += latencies.len() as u64;
+        complete += count;
         incomplete += missing;
         orphaned += metrics.counters.requests - expected.len() as u64;
     }

@@ -3,11 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use format::Statistic;
-use stats::Mean;
-
+use super::aggregate::Aggregate;
 use super::columns::{Quantity, parameter_words};
 use super::layout::{Case, Layout, Named, SeriesBy, entry, layout};
+use super::point::SampledPoint;
 use super::{Results, ResultsError, curves, marks, notes};
 use crate::chart::{
     Axis, Body, Chart, Curve, HeatMap, MEASURED, Point, Scale, Series, Shape, Unit,
@@ -42,23 +41,6 @@ pub enum ChartKind<'a> {
     Cdf,
     /// The mean of the metric against `x` and this parameter.
     HeatMap(&'a str),
-}
-
-/// The values of a metric at one position of a series.
-#[derive(Clone, Debug, PartialEq)]
-pub struct SampledPoint {
-    /// The position on the horizontal axis.
-    pub x: f64,
-    /// The seed and the value of each run that has a value.
-    pub values: Vec<(String, f64)>,
-    /// The mean of the values, or the statistic that the metric names. `None` without values.
-    pub estimate: Option<Mean>,
-    /// The theoretical value, if there is one.
-    pub theory: Option<f64>,
-    /// Whether the estimate omits work or has too few seeds.
-    pub is_marked: bool,
-    /// Whether the values depend on `stop.at`.
-    pub is_open_ended: bool,
 }
 
 /// The data of one panel of a [`ChartKind::Means`] chart.
@@ -212,7 +194,7 @@ impl<'a> Plot<'a> {
                 panel: panel.clone(),
                 x: (self.x.label.clone(), self.x.unit.clone()),
                 y: (self.y.label.clone(), self.y.unit.clone()),
-                is_mean: self.y.aggregate == Statistic::Mean,
+                is_mean: self.y.aggregate == Aggregate::Mean,
                 series: points.collect::<Result<_, ResultsError>>()?,
                 warnings: self.warnings(series, marked),
                 notes,
@@ -249,7 +231,7 @@ impl<'a> Plot<'a> {
                     values: case.numbers_by_seed(&self.y.column),
                     estimate: self.y.combine(&case.numbers(&self.y.column)),
                     // A theory predicts the mean.
-                    theory: theory.first().copied().filter(|_| self.y.aggregate == Statistic::Mean),
+                    theory: theory.first().copied().filter(|_| self.y.aggregate == Aggregate::Mean),
                     is_marked: marks::is_marked(*case, &[&self.y, &self.x]),
                     is_open_ended: case.is_open_ended(&self.y.column),
                 };
@@ -335,7 +317,7 @@ impl<'a> Plot<'a> {
     }
 
     fn distributions(&self) -> Result<Vec<Chart>, ResultsError> {
-        if self.y.aggregate != Statistic::Mean {
+        if self.y.aggregate != Aggregate::Mean {
             return Err(ResultsError::NoDistribution(self.y.label.clone()));
         }
         let [x_scale, y_scale] = self.spec.scales.unwrap_or_default();

@@ -1,8 +1,8 @@
 //! Finds the column that a name refers to, with its label and unit.
 
-use format::{AggregateSyntax, Statistic};
-use stats::{Mean, percentile};
+use stats::Mean;
 
+use super::aggregate::Aggregate;
 use super::{Column, Results, ResultsError};
 use crate::chart::{Axis, Scale, Unit};
 
@@ -23,30 +23,13 @@ pub(super) struct Quantity {
     pub(super) unit: Unit,
     pub(super) is_parameter: bool,
     /// The statistic that combines the runs of a point.
-    pub(super) aggregate: Statistic,
+    pub(super) aggregate: Aggregate,
 }
 
 impl Quantity {
-    /// Combines the values of the runs of a point. Only a mean has an interval.
+    /// Combines the values of the runs of a point.
     pub(super) fn combine(&self, values: &[f64]) -> Option<Mean> {
-        let permille = match (self.aggregate, &self.unit) {
-            (Statistic::Mean, Unit::Fraction) => return Mean::of_fractions(values),
-            (Statistic::Mean, _) => return Mean::from_samples(values),
-            (Statistic::Min, _) => 0,
-            (Statistic::Max, _) => 1000,
-            (Statistic::Percentile(permille), _) => permille,
-        };
-        Mean::from_samples(&[percentile(values, permille)?])
-    }
-
-    /// Returns the number of runs below which the aggregate is only their maximum or minimum.
-    pub(super) fn seeds_min(&self) -> usize {
-        match self.aggregate {
-            Statistic::Percentile(permille) => {
-                1000_usize.div_ceil(permille.min(1000 - permille).into())
-            }
-            Statistic::Mean | Statistic::Min | Statistic::Max => 1,
-        }
+        self.aggregate.of(values, &self.unit)
     }
 
     pub(super) fn axis(&self, scale: Scale) -> Axis {
@@ -94,7 +77,7 @@ impl Results {
             },
             unit,
             is_parameter: true,
-            aggregate: Statistic::Mean,
+            aggregate: Aggregate::Mean,
         })
     }
 
@@ -110,21 +93,19 @@ impl Results {
     }
 
     /// Returns the statistic over seeds that a label names, and the metric of each run.
-    fn split_aggregate(&self, label: &str) -> Option<(Statistic, String)> {
-        let AggregateSyntax { statistic, metric, is_ambiguous } = AggregateSyntax::parse(label)?;
-        let metric = metric.to_string();
-        // A statistic of a distribution or a gauge is that of each run.
-        let base = metric.split(['(', ' ']).next().unwrap_or_default();
-        let is_of_base = |it: &&Column| it.metric.split('(').next() == Some(base);
-        let is_sampled =
-            self.info.columns.iter().filter(is_of_base).any(|it| !it.short_label.is_empty());
-        (!is_ambiguous || !is_sampled).then_some((statistic, metric))
+    fn split_aggregate<'l>(&self, label: &'l str) -> Option<(Aggregate, &'l str)> {
+        let (name, metric) = label.strip_suffix(')')?.split_once('(')?;
+        // A statistic of a distribution or a gauge without a window is that of each run.
+        let base = metric.split('(').next().filter(|_| !metric.contains(' '));
+        let mut columns = self.info.columns.iter().filter(|it| it.metric.split('(').next() == base);
+        let is_of_run = columns.any(|it| !it.label.starts_with(&it.metric));
+        Some((Aggregate::named(name).filter(|_| !is_of_run)?, metric))
     }
 
     /// Returns the metric that each run must measure for a chart of `label`.
     #[must_use]
     pub fn metric_of_runs(&self, label: &str) -> String {
-        self.split_aggregate(label).map_or_else(|| label.to_owned(), |(_, metric)| metric)
+        self.split_aggregate(label).map_or(label, |(_, metric)| metric).to_owned()
     }
 
     /// Returns whether the runs have measured a metric, so that repeating them would add no value.
@@ -149,8 +130,9 @@ impl Results {
         let Some((aggregate, metric)) = self.split_aggregate(label) else {
             return self.mean_of(label);
         };
-        let mean = self.mean_of(&metric)?;
-        let words = format!("{aggregate} over seeds of {}", mean.words);
+        let mean = self.mean_of(metric)?;
+        let name = label.split('(').next().unwrap_or_default();
+        let words = format!("{name} over seeds of {}", mean.words);
         Ok(Quantity { label: label.to_owned(), words, aggregate, ..mean })
     }
 
@@ -161,7 +143,7 @@ impl Results {
             words,
             unit,
             is_parameter: false,
-            aggregate: Statistic::Mean,
+            aggregate: Aggregate::Mean,
         };
         if name == PASSED && self.position(PASSED).is_some() {
             return Ok(quantity(PASSED, PASSED, "runs that passed".to_owned(), Unit::Fraction));

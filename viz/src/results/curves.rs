@@ -1,11 +1,11 @@
 //! Fitted curves and interpolation of theoretical curves.
 
-use format::Statistic;
 use kernel::random::detmath::{exp, ln};
 use stats::{Agreement, Growth, SeededPoint};
 
-use super::charts::SampledPoint;
+use super::aggregate::Aggregate;
 use super::columns::Quantity;
+use super::point::SampledPoint;
 use crate::chart::{Curve, Series, Unit};
 use crate::number::NumberFormat;
 
@@ -19,7 +19,7 @@ pub(super) fn add_growth(
     magnitude: f64,
 ) -> Option<String> {
     let points = Vec::from_iter(points.iter().filter(|it| !it.is_marked && it.estimate.is_some()));
-    let is_mean = y.aggregate == Statistic::Mean;
+    let is_mean = y.aggregate == Aggregate::Mean;
     let sample = |point: &&SampledPoint| match point.estimate {
         Some(aggregate) if !is_mean => (point.x, vec![(String::new(), aggregate.value)]),
         _ => (point.x, point.values.clone()),

@@ -22,7 +22,7 @@ fn marks(case: Case<'_>, metric: &Quantity) -> Vec<Mark> {
     let all = [
         (Mark::OmittedWork, case.is_incomplete(&metric.column)),
         (Mark::OmittedRuns, case.cells("stop_reason").any(is_cut_short)),
-        (Mark::FewSeeds, count < metric.seeds_min()),
+        (Mark::FewSeeds, count < metric.aggregate.seeds_min()),
     ];
     // A case without values has no point.
     all.into_iter().filter(|(_, applies)| *applies && count > 0).map(|(mark, _)| mark).collect()
@@ -47,9 +47,8 @@ pub(super) fn warnings(
                 Mark::OmittedWork => "omit failed or unfinished work".to_owned(),
                 Mark::OmittedRuns => "omit runs that were cut short".to_owned(),
                 Mark::FewSeeds => format!(
-                    "have fewer than the {} seeds that a {} needs",
-                    metric.seeds_min(),
-                    metric.aggregate
+                    "have fewer than the {} seeds that their percentile needs",
+                    metric.aggregate.seeds_min()
                 ),
             };
             let counts = describe_each(series, |cases| {

@@ -11,6 +11,7 @@
 //! # Ok::<(), viz::results::ResultsError>(())
 //! ```
 
+mod aggregate;
 mod charts;
 mod columns;
 mod curves;
@@ -18,11 +19,13 @@ mod error;
 mod layout;
 mod marks;
 mod notes;
+mod point;
 mod sweep_info;
 
-pub use charts::{ChartKind, ChartSpec, Comparison, SampledPoint, charts, comparisons};
+pub use charts::{ChartKind, ChartSpec, Comparison, charts, comparisons};
 pub use columns::PASSED;
 pub use error::ResultsError;
+pub use point::SampledPoint;
 pub use sweep_info::{Column, NumericValues, Parameter, SeriesCosts, SweepInfo, Theory};
 
 use std::collections::BTreeSet;

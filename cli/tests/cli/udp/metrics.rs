@@ -102,11 +102,11 @@ fn a_cost_per_request_never_includes_endless_traffic() {
     {
         let scenario = format!(
             r#"(name: "s", nodes: 3, protocol: {protocol}, stop: (at: 500ms, when: Never),
-            workload: [(at: 1ms, node: 0, do: Multicast("x"))])"#
+            workload: [(at: 1ms, node: 0, do: Multicast("x"))],
+            expect: ["messages_per_request >= 0", "bytes_per_request >= 0"])"#
         );
         workspace.write("s.ron", &scenario);
-        let measure = ["--measure=messages_per_request", "--measure=bytes_per_request"];
-        let (_, run) = workspace.run_udp_json(&[&["s.ron"], &measure[..]].concat());
+        let (_, run) = workspace.run_udp_json(&["s.ron"]);
         for metric in ["messages_per_request", "bytes_per_request"] {
             assert_eq!(run["metrics"][metric].is_number(), has_cost, "{run}");
         }

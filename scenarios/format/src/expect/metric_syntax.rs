@@ -50,21 +50,12 @@ impl AggregateSyntax {
     /// Returns `None` unless the text is a statistic of a metric.
     #[must_use]
     pub fn parse(text: &str) -> Option<AggregateSyntax> {
-        if let Ok(mut whole) = MetricSyntax::parse(text) {
-            let statistic = whole.statistic.take()?;
-            // An inner statistic has been read as a name with an argument.
-            let metric = MetricSyntax::parse(&whole.to_string()).ok()?;
-            return Some(AggregateSyntax {
-                statistic,
-                is_ambiguous: metric.statistic.is_none(),
-                metric,
-            });
-        }
         let (statistic, metric) = text.trim().strip_suffix(')')?.split_once('(')?;
+        let metric = MetricSyntax::parse(metric).ok()?;
         Some(AggregateSyntax {
             statistic: parse_statistic(statistic.trim())?,
-            metric: MetricSyntax::parse(metric).ok()?,
-            is_ambiguous: false,
+            is_ambiguous: metric.statistic.is_none() && metric.window.is_none(),
+            metric,
         })
     }
 }
