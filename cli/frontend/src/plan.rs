@@ -329,13 +329,7 @@ pub fn require_reproducible(scenario: &Scenario) -> Result<(), Error> {
 pub fn consent_flag(scenario: &Scenario, file: &Path) -> Option<&'static str> {
     let protocol = &scenario.protocol;
     let is_allowed = protocol.hosting.program.is_some() && protocol.permit().is_some();
-    let is_received = files::is_in_bundle(file) || program_bundle(scenario).is_some();
-    (is_allowed && !is_received).then_some("--allow-programs")
-}
-
-/// Returns the directory of the unpacked bundle that holds the program of a scenario, if one does.
-pub fn program_bundle(scenario: &Scenario) -> Option<PathBuf> {
-    files::enclosing_bundle(&scenario.protocol.hosting.program.as_ref()?.directory)
+    (is_allowed && !files::is_in_bundle(file)).then_some("--allow-programs")
 }
 
 /// Returns the error for a scenario that needs a permit.

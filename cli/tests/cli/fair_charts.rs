@@ -66,7 +66,10 @@ fn sweep_node(dir: &Path, code: &str, seed: u64, options: &[&str]) -> String {
 }
 
 fn a_cost_is_marked_if_and_only_if_it_is_partial(cases: u64) {
-    for seed in (0..cases).filter(|_| has_python()) {
+    if !has_python() {
+        return;
+    }
+    for seed in 0..cases {
         let directory = temp_dir();
         let text = sweep_node(directory.path(), RING, seed, &["--measure", "incomplete_ratio"]);
         let (chart, series) = chart(directory.path(), "messages_per_request");
@@ -84,7 +87,10 @@ fn a_cost_is_marked_if_and_only_if_it_is_partial(cases: u64) {
 in_both_tiers!(a_cost_is_marked_if_and_only_if_it_is_partial, 4, 40);
 
 fn a_periodic_task_is_no_cost_of_its_request(cases: u64) {
-    for seed in (0..cases).filter(|_| has_python()) {
+    if !has_python() {
+        return;
+    }
+    for seed in 0..cases {
         let text = sweep_node(temp_dir().path(), REPEATER, seed, &["--measure", "messages"]);
         assert!(text.contains("messages_per_request  exactly n-1\n"), "{text}");
         assert_eq!(text.matches("exactly").count(), 1, "{text}");
@@ -118,7 +124,8 @@ fn a_statistic_over_seeds_follows_from_the_runs() {
     let directory = temp_dir();
     let dir = directory.path();
     fs::write(dir.join("s.ron"), GOSSIP).unwrap();
-    run_successfully(dir, &["sweep", "s.ron", "-y", "max(virtual_time)"]);
+    let printed = run_successfully(dir, &["sweep", "s.ron", "-y", "p99(messages)"]);
+    assert!(printed.contains(" 112*") && printed.contains("the 100 seeds"), "{printed}");
     run_successfully(dir, &["plot", "latest", "-y", "p99(max(delivery_latency))"]);
     let mut table = csv::Reader::from_path(latest(&dir.join("runs")).join("runs.csv")).unwrap();
     let column = table.headers().unwrap().iter().position(|it| it == "delivery_latency_ns_max");
@@ -156,4 +163,20 @@ fn an_axis_has_the_unit_of_its_theory() {
         let svg = chart(dir, metric).0.svg(viz::Theme::Light);
         assert!(svg.contains(unit), "{svg}");
     }
+}
+
+#[test]
+fn endless_traffic_is_no_exact_cost_of_a_fixed_period() {
+    let directory = temp_dir();
+    fs::write(directory.path().join("s.ron"), GOSSIP.replace("Uniform(1ms, 9ms)", "1ms")).unwrap();
+    let growth = |stop: &str| {
+        let command = format!(
+            "sweep s.ron --seeds 1 -s n=4,5,6,7 -y messages -y bytes_per_request \
+             --set faults=[Crash(node:3,at:0s)] --set stop=(at:{stop},when:Never)"
+        );
+        let printed =
+            run_successfully(directory.path(), &Vec::from_iter(command.split_whitespace()));
+        Vec::from_iter(printed.lines().filter(|it| it.contains("exactly")).map(str::to_owned))
+    };
+    assert_eq!(growth("5s"), growth("20s"));
 }

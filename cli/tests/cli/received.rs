@@ -227,6 +227,30 @@ fn a_received_program_starts_only_with_consent() {
 
 /// The name of an input, and never its content, determines whether the user has consented.
 #[test]
+fn the_minimized_scenario_of_a_bundle_still_needs_consent() {
+    for commands in [&["check --shrink run.zip"][..], &["run run.zip", "check --shrink"]] {
+        let project = Project::new();
+        project.write("node.py", "from stormglass import Multicast\nclass N(Multicast):\n    def multicast(self, payload): pass\n");
+        project.write(
+            "own/s.ron",
+            &PLAIN
+                .replace("BestEffortMulticast", r#"Python("../node.py")"#)
+                .replace("agreement", "validity")
+                .replace("Crash(node: 0, when: AfterSends(1))", ""),
+        );
+        project.expect("run own/s.ron", 1, "validity");
+        project.expect("export latest --to bundle -o run.zip", 0, "");
+        let mut text = String::new();
+        for command in commands {
+            (text, _) = project.run(&format!("{command} --allow-programs"));
+        }
+        assert!(!text.contains("--allow-programs"), "{text}");
+        let minimized = text.lines().find_map(|it| it.strip_prefix("minimized")).unwrap();
+        project.expect(&format!("run {}", minimized.trim()), 2, "--allow-programs");
+    }
+}
+
+#[test]
 fn a_scenario_under_another_name_starts_no_program() {
     let project = Project::new();
     let text = scenario(&project.program("STARTED"));

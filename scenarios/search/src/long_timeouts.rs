@@ -1,6 +1,6 @@
 //! Keeps the search from blaming a protocol for the timeouts of its links.
 //!
-//! A link cannot tell a delay that has just ended from a slow path, so it keeps its long timeout for
+//! A link cannot distinguish a delay that has just ended from a slow path, so it keeps its long timeout for
 //! a while. If the scenario's own network is fast, that wait belongs to the random fault.
 
 use format::{FaultKind, Scenario};

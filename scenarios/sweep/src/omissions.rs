@@ -1,9 +1,10 @@
 //! Decides which values of a point omit work, and which depend on `stop.at`.
 
+use engine::sim::StopReason;
 use kernel::property::MetricUnit;
 use registry::metrics::{
-    BYTES_PER_REQUEST, LINK_OVERHEAD, MESSAGES_PER_REQUEST, MESSAGES_PER_SECOND, SPLIT_METRICS,
-    WORKLOAD_SENDS,
+    BACKGROUND_SENDS, BYTES_PER_REQUEST, LINK_OVERHEAD, MESSAGES_PER_REQUEST, MESSAGES_PER_SECOND,
+    SPLIT_METRICS, WORKLOAD_SENDS, counts_retransmissions,
 };
 use run::report::NoteCounts;
 
@@ -15,6 +16,8 @@ use super::row::RunRow;
 const PROTOCOL_COSTS: [&str; 3] = [MESSAGES_PER_REQUEST, WORKLOAD_SENDS, "sends"];
 /// The counts that include the traffic of the links.
 const LINK_COSTS: [&str; 4] = [LINK_OVERHEAD, BYTES_PER_REQUEST, "messages", "bytes"];
+/// The latencies of the last delivery, in units other than time.
+const STEP_LATENCIES: [&str; 2] = ["rounds", "steps"];
 
 /// The evidence that the values of one point are partial.
 #[derive(Clone, Debug)]
@@ -42,6 +45,8 @@ impl<'p> Omissions<'p> {
             window.is_empty() && has_note("unfinished_cost", &format!("`{MESSAGES_PER_REQUEST}`"))
         } else if LINK_COSTS.contains(&metric) {
             window.is_empty() && has_note("unfinished_cost", "")
+        } else if STEP_LATENCIES.contains(&metric) {
+            self.point.numbers("residue").iter().any(|it| *it > 0.0)
         } else if column.unit == MetricUnit::Time {
             // A latency that is only asserted has no note.
             let omitted = self.point.numbers(&format!("{metric}{OMITTED_SUFFIX}{window}"));
@@ -54,9 +59,18 @@ impl<'p> Omissions<'p> {
     /// Returns whether a column is a count that a later `stop.at` could raise.
     pub(super) fn is_open_ended(&self, column: &Column) -> bool {
         let metric = column.metric.as_str();
-        matches!(column.unit, MetricUnit::Number | MetricUnit::Size)
+        let has_note = |kind: &str| self.notes.iter().any(|it| it.kind == kind);
+        let is_count = matches!(column.unit, MetricUnit::Number | MetricUnit::Size)
             && metric != MESSAGES_PER_SECOND
-            && !SPLIT_METRICS.contains(&metric)
-            && self.notes.iter().any(|it| it.kind == "still_active")
+            && !SPLIT_METRICS.contains(&metric);
+        let has_fixed_end = [" before ", " between "].iter().any(|it| column.name.contains(it));
+        // A run with `when: Never` has no note that it is still active.
+        let counts_endless_traffic = || {
+            let has_background = self.point.numbers(BACKGROUND_SENDS).iter().any(|it| *it > 0.0);
+            (metric == "sends" || counts_retransmissions(metric))
+                && self.point.rows.iter().any(|it| it.stop_reason() == Some(StopReason::Time))
+                && (has_background || has_note("counted_until_results"))
+        };
+        is_count && !has_fixed_end && (has_note("still_active") || counts_endless_traffic())
     }
 }

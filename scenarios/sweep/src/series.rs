@@ -190,7 +190,7 @@ impl Series<'_> {
             for (point, _) in omissions.iter().filter(|(_, it)| it.affect(column)) {
                 incomplete.entry(&column.name).or_default().push(point);
             }
-            if omissions.iter().any(|(_, it)| it.is_open_ended(column)) {
+            if omissions.iter().any(|(_, it)| it.is_open_ended(column) && !it.affect(column)) {
                 open_ended.push(&column.name);
             }
         }

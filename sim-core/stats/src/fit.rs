@@ -98,7 +98,7 @@ impl Form {
     }
 
     /// Returns the lower terms that costs of this order can have, besides a constant alone. Few
-    /// `sizes` cannot tell the rarer ones from another order.
+    /// `sizes` cannot distinguish the rarer ones from another order.
     fn lower_terms(self, sizes: usize) -> &'static [&'static [Form]] {
         match (self, sizes > SIZES_MIN + 1) {
             (Form::SquareRoot | Form::Linear, true) => &[&[Form::Logarithmic]],

@@ -18,6 +18,8 @@ pub(crate) const NOISE_MAX: f64 = 0.15;
 const SINGLE_RUN_NOISE: f64 = 0.04;
 /// The least relative noise in the shape of a random cost, which covers the rounding of counts.
 const ROUNDING_NOISE: f64 = 0.005;
+/// The least count whose rounding changes it by no more than the noise can.
+const ROUNDED_MIN: f64 = 1.0 / NOISE_MAX;
 /// The confidence of each of the two tests of a theory.
 const THEORY_CONFIDENCE: f64 = 0.995;
 
@@ -26,7 +28,7 @@ const THEORY_CONFIDENCE: f64 = 0.995;
 pub enum Agreement {
     /// Every run has the predicted value.
     Exact,
-    /// The runs are random, and their means deviate by no more than their noise explains.
+    /// The means deviate by no more than the noise of the runs, or their rounding, explains.
     WithinNoise,
 }
 
@@ -44,6 +46,12 @@ impl Agreement {
         }
         if pairs.len() < 2 || pairs.iter().any(|(_, expected)| **expected <= 0.0) {
             return None;
+        }
+        let is_rounded = pairs.iter().all(|((_, runs), expected)| {
+            runs.iter().all(|(_, value)| *value == expected.round() && **expected >= ROUNDED_MIN)
+        });
+        if is_rounded {
+            return Some(Agreement::WithinNoise);
         }
         let errors = pairs.iter().map(|((_, runs), expected)| relative_errors(runs, **expected));
         let errors = Vec::from_iter(errors);

@@ -46,7 +46,9 @@ impl Mean {
             return None;
         }
         let count = to_f64(samples.len());
-        let value = samples.iter().sum::<f64>() / count;
+        // The rounding errors of a sum would give equal samples an interval.
+        let is_constant = samples.iter().all(|it| *it == samples[0]);
+        let value = if is_constant { samples[0] } else { samples.iter().sum::<f64>() / count };
         let squares: f64 = samples.iter().map(|x| (x - value) * (x - value)).sum();
         if samples.len() == 1 {
             return Some(Mean { value, std_dev: None, interval: None });

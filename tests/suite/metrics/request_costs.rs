@@ -50,3 +50,13 @@ fn the_votes_on_a_transaction_are_one_operation() {
 fn a_clock_ignores_requests_while_it_synchronizes() {
     assert_cost("Cristian", 2, "(every: 300us, count: 20, node: 1, do: Synchronize)", "2");
 }
+
+#[test]
+fn the_rounds_before_a_late_restart_are_no_cost_of_a_request() {
+    let text = r#"(name: "a", nodes: 4, protocol: AntiEntropy(fanout: 3),
+        workload: [(at: 1ms, node: 0, do: Multicast("x"))], faults: [Crash(node: 3, at: 30s, for: 1s)],
+        expect: ["messages_per_request < 50"])"#;
+    let run = run_unexplained(&parse(builtin_registry(), text));
+    let cost = run.metrics.get("messages_per_request").expect("the run has a cost").to_f64();
+    assert!(cost < 50.0, "{cost}");
+}

@@ -53,7 +53,11 @@ pub(super) fn warnings(
             };
             let counts = describe_each(series, |cases| {
                 let count = cases.iter().filter(|it| marks(**it, metric).contains(&mark)).count();
-                (count > 0).then(|| format!("{count} of {}", cases.len()))
+                match count {
+                    0 => None,
+                    _ if count == cases.len() => Some("all values".to_owned()),
+                    _ => Some(format!("{count} of {} values", cases.len())),
+                }
             });
             warnings.extend(counts.map(|counts| format!("{subject} {reason} ({counts}).")));
         }

@@ -22,6 +22,13 @@ pub fn parse_metrics(scenario: &Scenario, requested: &[String]) -> Result<Vec<Me
     let parse = |text: &String| {
         let expr = scenario.parse_metric(text).map_err(|error| error.to_string())?;
         match expr.window {
+            _ if expr.metric.kind == MetricKind::Scalar
+                && expr.metric.windowing == Windowing::WholeRun =>
+            {
+                Err(format!(
+                    "`{expr}` is defined only for a whole run, so it has no chart over time"
+                ))
+            }
             TimeWindow::WholeRun => Ok(expr),
             _ => Err(format!(
                 "a chart over time shows the whole run; write `{}`",

@@ -8,7 +8,7 @@ use kernel::id::NodeId;
 use kernel::port::{Guarantee, Payload};
 use kernel::property::{
     CheckResult, Column, MeasuredValue, Metric, Moment, Observation, Operations, Property, RunEnd,
-    Sample, Violation,
+    Sample, Violation, Windowing,
 };
 
 use super::message_table::{MessageRecord, MessageTable};
@@ -58,6 +58,8 @@ impl<P: Payload> Completion<P> {
              faulty senders that no correct node delivered",
         )
         .of_results()
+        // A chart over time shows the share of the multicasts so far that are still incomplete.
+        .with_windowing(Windowing::LastValue)
         .with_operation("multicast"),
     ];
 

@@ -1,11 +1,14 @@
 //! `stormglass check --shrink`: minimizes a failing run.
 
+use std::path::{Path, PathBuf};
+
 use format::{Overrides, Trust};
 use frontend::console::Console;
 use frontend::error::Error;
 use frontend::exit::Exit;
+use frontend::files::{ScenarioFile, enclosing_bundle};
 use frontend::minimize::{failures_dir, minimize};
-use frontend::plan::{program_bundle, require_program, require_reproducible};
+use frontend::plan::{require_program, require_reproducible};
 use frontend::shell::{program_name, shell_quote};
 use registry::Registry;
 use run::report::nondeterminism_causes;
@@ -74,10 +77,24 @@ pub(super) fn shrink(
         registry: registry.entries(),
     };
     // Outside its bundle, the minimized scenario would start the program without asking.
-    let parent = args.out.clone().or_else(|| program_bundle(&scenario)).unwrap_or_default();
+    let bundle = || {
+        scenario.protocol.hosting.program.as_ref()?;
+        enclosing_bundle(Path::new(&path)).or_else(|| bundle_of_run(registry, runs, name))
+    };
+    let parent = args.out.clone().or_else(bundle).unwrap_or_default();
     let dir = failures_dir(&OutputPath::named(parent), &scenario.name);
     let minimized = minimize(&scenario, failure, out);
     out.note(format_args!("{} runs", minimized.runs));
     let result = save_and_run(out, loader, &dir, &minimized, &RunnerArgs::with_runs_dir(runs));
     result.map(|(exit, _)| exit)
+}
+
+/// Returns the unpacked bundle of which a saved run is a repetition. Only its command names it.
+fn bundle_of_run(registry: &Registry, runs: &Path, name: &str) -> Option<PathBuf> {
+    let (stored, _) = run_directory::read_report(runs, name).ok()?;
+    let (_, arguments) = stored.report.reproduce.split_once(" run ")?;
+    let (stem, _) = arguments.trim_start_matches(['\'', '"']).split_once(".zip")?;
+    let bundle = PathBuf::from(format!("{stem}.zip"));
+    let unpacked = ScenarioFile::named(registry, Trust::Received, Some(runs), &bundle).ok()?;
+    enclosing_bundle(&unpacked.path)
 }

@@ -12,6 +12,7 @@ use frontend::error::Error;
 use frontend::plan::require_program;
 use kernel::id::NodeId;
 use kernel::property::MetricUnit;
+use kernel::summary::pluralize;
 use kernel::time::SimTime;
 use playground::time_series::{parse_metrics, sample_points};
 use registry::Registry;
@@ -38,6 +39,7 @@ pub fn build_chart(
     let mut values = Vec::new();
     let mut shades = Vec::new();
     let mut notes = Vec::new();
+    let mut warnings = Vec::new();
     let mut axis: Option<(String, Unit)> = None;
     let mut names = Vec::new();
     for run in runs {
@@ -65,6 +67,15 @@ pub fn build_chart(
         for expression in &expressions {
             let text = expression.to_string();
             let (points, unit) = sample_points(&outcome.time_series, expression);
+            let omitted = outcome.metrics.omitted_operations(expression.metric.name);
+            if omitted > 0 {
+                let operations = pluralize(omitted, "failed or unfinished operation");
+                warnings.push(format!(
+                    "{}: {} omits {operations}.",
+                    scenario.name,
+                    text.replace('_', " ")
+                ));
+            }
             let (label, known) = axis.get_or_insert_with(|| (text.replace('_', " "), unit.clone()));
             if *known != unit {
                 let error =
@@ -108,6 +119,7 @@ pub fn build_chart(
     }
     Ok(Chart {
         shades,
+        warnings,
         notes,
         subtitle: names.join("; "),
         ..Chart::from_series(&title, time, y_axis, values)

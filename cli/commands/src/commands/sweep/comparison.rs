@@ -24,7 +24,9 @@ pub fn format_comparison(comparison: &Comparison) -> String {
     xs.sort_by(f64::total_cmp);
     xs.dedup();
     let table = |series: &[(String, Vec<SampledPoint>)], cell: &dyn Fn(&SampledPoint) -> String| {
-        let header = once(x).chain(series.iter().map(|(name, _)| name)).cloned();
+        let header = once(x)
+            .chain(series.iter().map(|(name, _)| if name.is_empty() { y } else { name }))
+            .cloned();
         let rows = xs.iter().map(|x| {
             let cells =
                 series.iter().map(|(_, points)| point_at(points, *x).map_or("-".to_owned(), cell));

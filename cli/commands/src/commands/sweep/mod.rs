@@ -10,7 +10,7 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use format::{Diagnostic, Overrides, Severity, Sources, Trust, read};
+use format::{AggregateSyntax, Diagnostic, Overrides, Severity, Sources, Trust, read};
 use frontend::console::Console;
 use frontend::error::Error;
 use frontend::exit::Exit;
@@ -144,7 +144,9 @@ pub fn sweep(
             out.print("\n");
         }
     }
-    if is_comparison || args.plot.is_some() {
+    let may_aggregate =
+        !is_partial && !args.json && args.y.iter().any(|it| AggregateSyntax::parse(it).is_some());
+    if is_comparison || args.plot.is_some() || may_aggregate {
         let dirs: Vec<&Path> = sweeps.iter().map(|sweep| sweep.dir.as_ref()).collect();
         if let Err(error) = compare_and_plot(out, &args, &dirs) {
             exit = exit.worst(out.report(error));
@@ -173,17 +175,21 @@ fn results_dir(args: &SweepArgs, plan: &Plan) -> OutputPath {
     OutputPath::named(&args.runs_dir).join(sweep::directory(&plan.description))
 }
 
-/// Prints the comparison of several completed sweeps, and writes the chart if there is to be one.
+/// Prints the comparison of several completed sweeps and the statistics over seeds, and writes the chart if there is to be one.
 fn compare_and_plot(out: Console, args: &SweepArgs, dirs: &[&Path]) -> Result<(), Error> {
     let results: Vec<Results> =
         dirs.iter().map(|dir| read_sweep_results(dir)).collect::<Result<_, _>>()?;
     let chart = ChartArgs::of_metrics(&args.y);
-    if dirs.len() > 1 {
-        for spec in chart.specs() {
+    for spec in chart.specs() {
+        // The table of a single sweep has only means.
+        let is_aggregate = spec.y.is_some_and(|y| results[0].metric_of_runs(y) != y);
+        if dirs.len() > 1 || is_aggregate {
             for panel in comparisons(&results, &spec).map_err(results_error)? {
                 out.print(comparison::format_comparison(&panel));
             }
         }
+    }
+    if dirs.len() > 1 {
         let dirs: Vec<String> = dirs.iter().map(|dir| dir.display().to_string()).collect();
         out.print(format_args!("view       {} view {}\n", program_name(), shell_join(&dirs)));
     }

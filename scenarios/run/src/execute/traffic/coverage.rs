@@ -38,7 +38,7 @@ pub(super) struct Comparison {
 /// The development of a difference after the last result.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Tail {
-    /// The time after the last result is too short to tell.
+    /// The time after the last result is too short for a decision.
     Short,
     Changing,
     /// It has no trend, but ends above its early values.

@@ -49,7 +49,7 @@ pub(super) fn split(
         amount: total[kind] - background[kind],
         coverage: Coverage::Complete,
     });
-    let are_idle = outcome.end.idle_since.is_some() && without.is_idle;
+    let are_idle = outcome.stop_reason == StopReason::Quiescent && without.is_idle;
     // The cost of an endless workload grows together with its number of requests.
     if !are_idle && outcome.has_workload_ended && !outcome.stop_reason.is_cut_short() {
         let comparison = Comparison::record(scenario, variation, stop, without)?;

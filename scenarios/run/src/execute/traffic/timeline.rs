@@ -1,6 +1,6 @@
 //! The traffic, the requests and the results of an execution over time.
 
-use engine::sim::{AnyEngine, AnyRunner, Breakpoint, StopReason};
+use engine::sim::{AnyEngine, AnyRunner, Breakpoint, Counters, StopReason};
 use format::Scenario;
 use kernel::time::{SimDuration, SimTime};
 
@@ -15,12 +15,13 @@ pub(super) fn traffic(sends: u64, messages: u64, bytes: u64) -> Traffic {
     [i128::from(sends), i128::from(messages) - i128::from(sends), i128::from(bytes)]
 }
 
-/// The number of requests and of results up to a step that had either.
+/// The numbers of requests, results and restarts up to a step that had any.
 #[derive(Clone, Copy, Default)]
 struct Progress {
     at: SimTime,
     requests: u64,
     results: u64,
+    restarts: u64,
 }
 
 /// The course of one execution.
@@ -57,7 +58,7 @@ impl Timeline {
                 timeline.traffic.push(traffic(runner.sends(), counters.messages, counters.bytes));
             }
             timeline.events = runner.position().event;
-            timeline.is_idle = runner.idle_since().is_some();
+            timeline.is_idle = runner.stop_reason() == Some(StopReason::Quiescent);
             runner.stop_reason().filter(|it| it.is_cut_short()).map_or(Ok(timeline), Err)
         };
         let result = isolated(scenario, || {
@@ -68,10 +69,10 @@ impl Timeline {
 
     fn observe(&mut self, engine: &AnyEngine<'_>) {
         let counters = engine.counters();
-        let (requests, results) = (counters.requests, counters.indications);
+        let Counters { requests, indications: results, recoveries: restarts, .. } = *counters;
         let last = self.last();
-        if (requests, results) != (last.requests, last.results) {
-            self.progress.push(Progress { at: engine.position().at, requests, results });
+        if (requests, results, restarts) != (last.requests, last.results, last.restarts) {
+            self.progress.push(Progress { at: engine.position().at, requests, results, restarts });
         }
     }
 
@@ -88,13 +89,18 @@ impl Timeline {
     pub(super) fn last_request_and_result(&self) -> [SimTime; 2] {
         let last = self.last();
         let last_request = self.progress.iter().find(|it| it.requests == last.requests);
-        [last_request.map_or(SimTime::ZERO, |it| it.at), last.at]
+        let last_result = self
+            .progress
+            .iter()
+            .find(|it| (it.requests, it.results) == (last.requests, last.results));
+        [last_request, last_result].map(|step| step.map_or(SimTime::ZERO, |it| it.at))
     }
 
     /// Returns the periods in which some request lacks a result. Each excludes its end.
     ///
     /// Not every port matches results to requests. A period that ends with a result was open. One
-    /// that ends with a request was open if the results lagged behind their average per request.
+    /// that ends with a request was open if the results lagged behind their average per request. One
+    /// that ends with a restart was not, because the node may only repeat a result.
     pub(super) fn open_periods(&self) -> Vec<[SimTime; 2]> {
         let total = self.last();
         let mut periods: Vec<[SimTime; 2]> = Vec::new();
@@ -106,7 +112,9 @@ impl Timeline {
             let lags = u128::from(previous.results.saturating_sub(earlier))
                 * u128::from(total.requests)
                 < u128::from(previous.requests) * u128::from(total.results - earlier);
-            let is_open = lags || step.requests == previous.requests || step.at == previous.at;
+            let is_waiting = lags || step.requests == previous.requests;
+            let is_open =
+                is_waiting && step.restarts == previous.restarts || step.at == previous.at;
             match periods.last_mut() {
                 Some([_, end]) if is_open => *end = step.at.after(INSTANT),
                 _ => periods.push([step.at, step.at.after(INSTANT)]),
