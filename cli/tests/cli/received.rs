@@ -239,7 +239,7 @@ fn the_minimized_scenario_of_a_bundle_still_needs_consent() {
                 .replace("Crash(node: 0, when: AfterSends(1))", ""),
         );
         project.expect("run own/s.ron", 1, "validity");
-        project.expect("export latest --to bundle -o run.zip", 0, "");
+        project.expect("export latest --to bundle -o run.zip --allow-programs", 0, "");
         let mut text = String::new();
         for command in commands {
             (text, _) = project.run(&format!("{command} --allow-programs"));

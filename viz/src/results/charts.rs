@@ -251,6 +251,8 @@ impl<'a> Plot<'a> {
         match scales {
             _ if !self.has_sizes() || !span(xs).is_finite() => scales,
             [_, Scale::Log] => [Scale::Log; 2],
+            // A fraction is no polynomial, and it is often zero.
+            _ if self.y.unit == Unit::Fraction => scales,
             [Scale::Log, _] if !span(ys).is_finite() => [Scale::Linear; 2],
             [Scale::Log, _] if is_steep => [Scale::Log; 2],
             _ => scales,
