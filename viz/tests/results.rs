@@ -129,11 +129,10 @@ fn columns_have_units_and_missing_values_are_reported() {
     let chart = &panels(metric("steps"))[0];
     assert_eq!(series(chart)[2].points[0].y, 2.0, "a missing value is not zero");
     assert_eq!(
-        chart.notes[..2],
+        [&chart.warnings[0], &chart.notes[0]],
         [
-            "Runs that did not pass: 5 of 10 for eager, k = 1 and no-relay, k = 1.",
-            "Runs without a value, which are omitted: 5 of 10 for eager, k = 1 and no-relay, k = \
-             1."
+            "Runs without a value, which are omitted: 5 of 10 for eager, k = 1 and no-relay, k = 1.",
+            "Runs that did not pass: 5 of 10 for eager, k = 1 and no-relay, k = 1."
         ]
     );
     let chart = &panels(metric("passed"))[0];

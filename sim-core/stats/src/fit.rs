@@ -30,7 +30,11 @@ const ROUNDING_SQUARES: f64 = 1e-18;
 const EXPONENT_TOLERANCE: f64 = 0.1;
 /// The least share of the leading term in the cost of the largest size. With a smaller one, an
 /// order would imitate its own lower term.
-const LEADING_SHARE_MIN: f64 = 0.35;
+const LEADING_SHARE_MIN: f64 = 0.5;
+/// The same share for many sizes, which expose an imitation.
+const LEADING_SHARE_MIN_OF_MANY: f64 = 0.35;
+/// The number of sizes that can distinguish the rarer lower terms from another order.
+const MANY_SIZES: usize = 6;
 /// The largest ratio of the leading term to the cost of the smallest size. With a larger one, a
 /// negative lower term would let an order imitate a higher one.
 const LEADING_SHARE_MAX: f64 = 2.2;
@@ -97,10 +101,9 @@ impl Form {
         }
     }
 
-    /// Returns the lower terms that costs of this order can have, besides a constant alone. Few
-    /// `sizes` cannot distinguish the rarer ones from another order.
+    /// Returns the lower terms that costs of this order can have, besides a constant alone.
     fn lower_terms(self, sizes: usize) -> &'static [&'static [Form]] {
-        match (self, sizes > SIZES_MIN + 1) {
+        match (self, sizes >= MANY_SIZES) {
             (Form::SquareRoot | Form::Linear, true) => &[&[Form::Logarithmic]],
             (Form::Linearithmic, true) => &[&[Form::Linear], &[Form::Linear, Form::Constant]],
             (Form::Quadratic, true) => &[&[Form::Linear], &[Form::Linearithmic]],
@@ -207,12 +210,14 @@ impl Fit {
             let penalty = to_f64(lower.len() - 1) * TERM_PENALTY * variance;
             (squares(means, |x| fit.evaluate(x)) + penalty, fit)
         };
+        let share_min =
+            if means.len() < MANY_SIZES { LEADING_SHARE_MIN } else { LEADING_SHARE_MIN_OF_MANY };
         let mut best = fit(&[Form::Constant]);
         for lower in form.lower_terms(means.len()) {
             let (errors, candidate) = fit(lower);
             let share = |(x, y): (f64, f64)| candidate.terms[0].1 * form.evaluate(x) / y;
-            let is_led = share(means[means.len() - 1]) >= LEADING_SHARE_MIN
-                && share(means[0]) <= LEADING_SHARE_MAX;
+            let is_led =
+                share(means[means.len() - 1]) >= share_min && share(means[0]) <= LEADING_SHARE_MAX;
             // Three terms fit almost any smooth cost, unless they have one sign.
             let is_supported = lower.len() == 1 || candidate.terms.iter().all(|it| it.1 > 0.0);
             // A constant term is the simpler one, so it wins a tie.

@@ -136,9 +136,10 @@ impl Comparison {
         match self.tail(kind) {
             _ if last_result > run.end => Coverage::Unfinished,
             Tail::Changing => Coverage::UntilResults,
-            Tail::Short => Coverage::Unfinished,
-            Tail::LateBurst | Tail::Settled if has_grown => Coverage::Unfinished,
-            Tail::LateBurst | Tail::Settled => Coverage::Complete,
+            // A trend in the protocol's messages has already shown that the results have ended.
+            Tail::Short if self.tail(0) != Tail::Changing => Coverage::Unfinished,
+            _ if has_grown => Coverage::Unfinished,
+            Tail::Short | Tail::LateBurst | Tail::Settled => Coverage::Complete,
         }
     }
 }
