@@ -174,3 +174,24 @@ testOn(
     assert.doesNotMatch(await tab.innerText("body"), /allow-programs/);
   },
 );
+
+testOn(
+  () => {
+    spawnSync(command, ["new", "node", "outside"], { cwd: directory });
+    mkdirSync(join(directory, "inner"));
+    writeFileSync(join(directory, "inner/graph.txt"), "0 1\n0 2\n");
+    writeFileSync(
+      join(directory, "inner/star.ron"),
+      `(name: "star", topology: File("graph.txt"), protocol: Python("../outside/node.py"),
+        workload: [(at: 1ms, node: 0, do: Multicast("m"))], expect: ["always no_creation"])`,
+    );
+    return serveLive(join(directory, "inner/star.ron"));
+  },
+  "live: follows a data file, and downloads code from outside the directory",
+  async (tab) => {
+    await sees(tab, "#summary", /3 nodes/);
+    writeFileSync(join(directory, "inner/graph.txt"), "0 1\n0 2\n0 3\n");
+    await sees(tab, "body:not([data-stale]) #summary", /4 nodes/);
+    await assertDownloadReproduces(tab);
+  },
+);

@@ -298,7 +298,8 @@ testBoth("a long run opens at its problem, with metrics and waterfalls", async (
   await tab.click("#waterfall-tab");
   assert.match(await tab.innerText(".waterfall"), /web[^]*app[^]*db/);
   await tab.click("#animation-tab");
-  assert.equal(await tab.innerText("#clock"), "25000.000 ms");
+  // The end of the request that the report explains.
+  assert.equal(await tab.innerText("#clock"), "25432.167 ms");
   await rerun(tab, () => tab.fill("#slider", "0.05"));
   assert.notEqual(await tab.innerText("#extent"), extent);
 });
