@@ -123,8 +123,12 @@ impl SweepDescription {
 impl PartialEq for SweepDescription {
     fn eq(&self, other: &SweepDescription) -> bool {
         // Serialization is canonical, so equal values produce equal JSON. Another release with the
-        // same model plans the same sweep.
-        let other = SweepDescription { stormglass: self.stormglass.clone(), ..other.clone() };
+        // same model plans the same sweep, although it may offer other metrics.
+        let other = SweepDescription {
+            stormglass: self.stormglass.clone(),
+            columns: self.columns.clone(),
+            ..other.clone()
+        };
         serde_json::to_string(self).ok() == serde_json::to_string(&other).ok()
     }
 }
