@@ -117,7 +117,10 @@ fn check(names: impl Iterator<Item = &'static str>) {
 
 #[test]
 fn for_each_kind_of_cost() {
-    check(["Bracha", "CentralServer", "Maekawa", "TokenRing", "PushGossip"].into_iter());
+    check(
+        ["Bracha", "CentralServer", "Maekawa", "TokenRing", "PushGossip", "StubbornLink"]
+            .into_iter(),
+    );
 }
 
 #[test]

@@ -134,6 +134,12 @@ impl Comparison {
         let has_grown =
             eighth(&later, 7).is_some_and(|(low, high)| low - counted > 4 * (high - low));
         match self.tail(kind) {
+            // Results that repeat without any further message, as over a stubborn link, cost nothing.
+            Tail::Short
+                if last_result > run.end && kind == 0 && later.iter().all(|it| *it == counted) =>
+            {
+                Coverage::Complete
+            }
             _ if last_result > run.end => Coverage::Unfinished,
             Tail::Changing => Coverage::UntilResults,
             // A trend in the protocol's messages has already shown that the results have ended.
