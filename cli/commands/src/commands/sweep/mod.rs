@@ -175,7 +175,8 @@ fn results_dir(args: &SweepArgs, plan: &Plan) -> OutputPath {
     OutputPath::named(&args.runs_dir).join(sweep::directory(&plan.description))
 }
 
-/// Prints the comparison of several completed sweeps and the statistics over seeds, and writes the chart if there is to be one.
+/// Prints the comparison of several completed sweeps and the statistics over seeds, and writes the
+/// chart if there is to be one.
 fn compare_and_plot(out: Console, args: &SweepArgs, dirs: &[&Path]) -> Result<(), Error> {
     let results: Vec<Results> =
         dirs.iter().map(|dir| read_sweep_results(dir)).collect::<Result<_, _>>()?;
