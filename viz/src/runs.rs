@@ -48,25 +48,40 @@ pub fn dissemination_chart(runs: &[LabeledTrace<'_>], round: Option<u64>) -> Opt
 /// Plots the CDF of the latency from a request to its delivery at other nodes. If a run has several
 /// requests, deliveries are matched to requests by causality. Unmatched deliveries, such as those
 /// triggered by a gossip round, are omitted with a note. Returns `None` if there are no samples.
+///
+/// `missing` has the number of expected deliveries that each run lacks, if it is known. Its curve
+/// then ends below 1.
 #[must_use]
-pub fn latency_chart(runs: &[LabeledTrace<'_>]) -> Option<Chart> {
+pub fn latency_chart(runs: &[LabeledTrace<'_>], missing: &[Option<usize>]) -> Option<Chart> {
     let mut notes = truncation_notes(runs);
+    let mut warnings = Vec::new();
     let mut all = Vec::new();
-    for (name, trace) in runs {
+    for ((name, trace), missing) in runs.iter().zip(missing) {
         let (samples, unmatched) = latency_samples(trace);
         if unmatched > 0 {
             notes.push(format!(
                 "{name}: {unmatched} deliveries have no request among their recorded causes."
             ));
         }
-        all.push(Series::cdf(name, &samples));
+        let mut series = Series::cdf(name, &samples);
+        match *missing {
+            Some(0) => (),
+            Some(missing) => {
+                let expected = samples.len() + unmatched + missing;
+                warnings.push(format!("{name}: {missing} of {expected} deliveries are missing."));
+                let share = 1.0 - to_f64(missing) / to_f64(expected);
+                series.points.iter_mut().for_each(|it| *it = Point::exact(it.x, it.y * share));
+            }
+            None => warnings.push(format!("{name}: the curve omits any missing deliveries.")),
+        }
+        all.push(series);
     }
     let y_axis = Axis::linear("cumulative fraction of deliveries")
         .with_unit(Unit::Fraction)
         .with_range(0.0, 1.0);
     let time = Axis::linear("delivery latency at other nodes").with_unit(Unit::Nanoseconds);
     let chart = non_empty(Chart::from_series("Delivery latency", time, y_axis, all))?;
-    Some(Chart { notes, ..chart })
+    Some(Chart { warnings, notes, ..chart })
 }
 
 /// Returns a note for each truncated trace.

@@ -9,7 +9,7 @@ use format::stored::migrate_file;
 use format::{FAILURES_EXTENSION, Trust, closest_match};
 use registry::{LibraryFile, Registry};
 use run::storage::bundle::{MANIFEST_FILE, is_bundle, unpack};
-use run::storage::run_directory::RESOLVED;
+use run::storage::run_directory::{RESOLVED, resolve_latest};
 
 use crate::error::Error;
 use crate::exit::Exit;
@@ -88,7 +88,7 @@ impl ScenarioFile {
             Input::Scenario | Input::Directory if is_part_of_results(path) => (path, received),
             Input::Scenario | Input::Directory | Input::Stdin => (path, Trust::NamedByUser),
         };
-        Ok(ScenarioFile { path: path.to_owned(), trust, bundle: None })
+        Ok(ScenarioFile { path: resolve_latest(path), trust, bundle: None })
     }
 
     fn unpack(trust: Trust, runs_dir: Option<&Path>, bundle: &Path) -> Result<ScenarioFile, Error> {

@@ -250,6 +250,35 @@ fn a_snapshot_mismatch_shows_the_first_differing_event_of_any_kind() {
 }
 
 #[test]
+fn the_trace_level_does_not_fail_a_snapshot() {
+    let directory = project();
+    fs::write(
+        directory.path().join("s.ron"),
+        r#"(name: "s", nodes: 3, protocol: HeartbeatDetector)"#,
+    )
+    .unwrap();
+    let levels = ["off", "summary", "messages", "full"];
+    for stored in levels {
+        run(&directory, &format!("run s.ron --update-snapshots --trace {stored}"));
+        for level in levels {
+            let (output, _) = run(&directory, &format!("run s.ron --snapshot --trace {level}"));
+            assert!(output.contains("s.snap matches"), "{stored}, {level}: {output}");
+        }
+    }
+}
+
+#[cfg(unix)]
+#[test]
+fn no_saved_command_depends_on_the_latest_run() {
+    let directory = project();
+    run(&directory, "run raft --set expect=[\"messages==0\"]");
+    run(&directory, "run runs/latest/scenario.resolved.ron");
+    let (output, _) = run(&directory, "explain latest");
+    let command = output.lines().find(|it| it.starts_with("reproduce"));
+    assert!(command.is_some_and(|it| !it.contains("latest")), "{output}");
+}
+
+#[test]
 fn a_later_scenario_does_not_take_over_a_snapshot() {
     let directory = project();
     let expect_success = |command: &str| {

@@ -180,3 +180,63 @@ fn endless_traffic_is_no_exact_cost_of_a_fixed_period() {
     };
     assert_eq!(growth("5s"), growth("20s"));
 }
+
+#[test]
+fn every_latency_shows_that_deliveries_are_missing() {
+    let directory = temp_dir();
+    let dir = directory.path();
+    fs::write(dir.join("s.ron"), GOSSIP).unwrap();
+    for (variant, is_partial) in [(&[][..], false), (&["--variant", "push"], true)] {
+        run_successfully(dir, &[&["run", "s.ron", "-p", "n=64"], variant].concat());
+        run_successfully(dir, &["plot", "latest", "--latency", "--plain", "-o", "a.svg"]);
+        let image = fs::read_to_string(dir.join("a.svg")).unwrap();
+        assert_eq!(image.contains("deliveries are missing"), is_partial);
+        run_successfully(dir, &[&["sweep", "s.ron", "-y", "steps"], variant].concat());
+        assert_eq!(chart(dir, "steps").1[0].marked.is_empty(), !is_partial);
+    }
+}
+
+#[test]
+fn the_delivery_ratio_of_a_complete_run_rises_to_one() {
+    let directory = temp_dir();
+    let dir = directory.path();
+    fs::write(dir.join("s.ron"), GOSSIP).unwrap();
+    run_successfully(dir, &["run", "s.ron"]);
+    run_successfully(dir, &["plot", "latest", "--over-time", "delivery_ratio", "-o", "a.svg"]);
+    let table = fs::read_to_string(latest(&dir.join("runs")).join("over-time.csv")).unwrap();
+    let cells = table.lines().skip(1).map(|it| it.split_once(',').unwrap().1);
+    let ratios = Vec::from_iter(cells.map(|it| it.parse::<f64>().unwrap()));
+    assert!(ratios.is_sorted() && ratios.last() == Some(&1.0), "{table}");
+}
+
+#[test]
+fn the_cost_of_an_endless_workload_is_marked_if_its_open_requests_matter() {
+    let directory = temp_dir();
+    let dir = directory.path();
+    fs::write(dir.join("s.ron"), GOSSIP).unwrap();
+    let workload = r#"workload=[(every:10ms,until:100s,node:0,do:Multicast("x"))]"#;
+    for (latency, is_partial) in [("1ms", false), ("400ms", true)] {
+        let command = format!(
+            "sweep s.ron --seeds 1 -s n=3,4 --set stop.at=2s --set {workload} \
+             --set network.latency={latency}"
+        );
+        run_successfully(dir, &Vec::from_iter(command.split_whitespace()));
+        assert_eq!(chart(dir, "messages_per_request").1[0].marked.is_empty(), !is_partial);
+    }
+}
+
+#[test]
+fn the_wait_for_a_late_joiner_is_no_cost_of_a_request() {
+    let directory = temp_dir();
+    fs::write(directory.path().join("s.ron"), GOSSIP).unwrap();
+    let cost = |at: &str| {
+        let command = format!(
+            "run s.ron --set protocol=AntiEntropy --set faults=[Join(node:7,at:{at})] \
+             --measure messages_per_request"
+        );
+        let text = run_successfully(directory.path(), &Vec::from_iter(command.split_whitespace()));
+        let (_, value) = text.split_once("messages_per_request = ").unwrap();
+        value.lines().next().unwrap().parse::<f64>().unwrap()
+    };
+    assert!(cost("40s") < 2.0 * cost("4s"));
+}

@@ -31,14 +31,31 @@ const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz
 
 /// The text in the header that marks [`Format::AllEvents`].
 const ALL_EVENTS: &str = "  all events";
+/// The text in the header of [`Format::Traced`] if the events of an idle end are omitted.
+const ENDS_EARLY: &str = "  (the trace ends at the last request, fault or output)";
 
 /// The events that a stored snapshot lists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Format {
+    /// None. The scenario records no trace.
+    HeaderOnly,
     /// Those of the scenario's `trace`, as releases up to model version 14 stored them.
     Traced,
     /// All events, with a checksum of each value that is cut.
     AllEvents,
+}
+
+impl Format {
+    fn of(stored: &str) -> Format {
+        let remarks = stored.lines().nth(HEADER_LINES - 1).unwrap_or_default();
+        if remarks.contains(ALL_EVENTS) {
+            Format::AllEvents
+        } else if remarks.contains(ENDS_EARLY) || stored.lines().nth(HEADER_LINES).is_some() {
+            Format::Traced
+        } else {
+            Format::HeaderOnly
+        }
+    }
 }
 
 /// The snapshot of a run. Its `Display` implementation prints the text to store.
@@ -55,19 +72,20 @@ impl Snapshot {
     /// only the header.
     #[must_use]
     pub fn of(scenario: &Scenario) -> Snapshot {
-        Snapshot::in_format(scenario, Format::AllEvents)
+        let is_traced = scenario.trace >= TraceLevel::Messages;
+        Snapshot::in_format(
+            scenario,
+            if is_traced { Format::AllEvents } else { Format::HeaderOnly },
+        )
     }
 
-    /// Like [`Snapshot::of`], in the format of the snapshot `stored`.
+    /// Like [`Snapshot::of`], in the format of the snapshot `stored`, whatever the scenario records.
     #[must_use]
     pub fn comparable_with(scenario: &Scenario, stored: &str) -> Snapshot {
-        let has_all = stored.lines().take(HEADER_LINES).any(|it| it.contains(ALL_EVENTS));
-        Snapshot::in_format(scenario, if has_all { Format::AllEvents } else { Format::Traced })
+        Snapshot::in_format(scenario, Format::of(stored))
     }
 
     fn in_format(scenario: &Scenario, format: Format) -> Snapshot {
-        // An unrecorded run has the same snapshot in both formats.
-        let format = if scenario.trace < TraceLevel::Messages { Format::Traced } else { format };
         let mut lines = Vec::new();
         // The checksum covers all earlier lines too. If two lines collide, the next line still
         // reveals the difference.
@@ -93,12 +111,12 @@ impl Snapshot {
             }
         });
         let (mut remark, kept_events) = match format {
-            Format::Traced => (String::new(), active_events),
+            Format::HeaderOnly | Format::Traced => (String::new(), active_events),
             Format::AllEvents => (ALL_EVENTS.to_owned(), active_events.max(FULL_LINES)),
         };
         if run.stop_reason == StopReason::Time && can_end_early(scenario) && kept_events < events {
             remark += match format {
-                Format::Traced => "  (the trace ends at the last request, fault or output)",
+                Format::HeaderOnly | Format::Traced => ENDS_EARLY,
                 Format::AllEvents => ", until after the last request, fault or output",
             };
             events = kept_events;
@@ -214,6 +232,10 @@ fn for_each_line(
     };
     let mut scenario = scenario.clone();
     scenario.environment.stop.keep_running();
+    scenario.trace = match format {
+        Format::HeaderOnly => TraceLevel::Off,
+        Format::Traced | Format::AllEvents => scenario.trace.max(TraceLevel::Messages),
+    };
     evaluate_into(&scenario, options, &mut sink)
 }
 

@@ -17,7 +17,9 @@ const PROTOCOL_COSTS: [&str; 3] = [MESSAGES_PER_REQUEST, WORKLOAD_SENDS, "sends"
 /// The counts that include the traffic of the links.
 const LINK_COSTS: [&str; 4] = [LINK_OVERHEAD, BYTES_PER_REQUEST, "messages", "bytes"];
 /// The latencies of the last delivery, in units other than time.
-const STEP_LATENCIES: [&str; 2] = ["rounds", "steps"];
+pub(super) const STEP_LATENCIES: [&str; 2] = ["rounds", "steps"];
+/// The fraction of the deliveries that these latencies omit.
+pub(super) const RESIDUE: &str = "residue";
 
 /// The evidence that the values of one point are partial.
 #[derive(Clone, Debug)]
@@ -46,7 +48,7 @@ impl<'p> Omissions<'p> {
         } else if LINK_COSTS.contains(&metric) {
             window.is_empty() && has_note("unfinished_cost", "")
         } else if STEP_LATENCIES.contains(&metric) {
-            self.point.numbers("residue").iter().any(|it| *it > 0.0)
+            self.point.numbers(RESIDUE).iter().any(|it| *it > 0.0)
         } else if column.unit == MetricUnit::Time {
             // A latency that is only asserted has no note.
             let omitted = self.point.numbers(&format!("{metric}{OMITTED_SUFFIX}{window}"));

@@ -17,6 +17,7 @@ use registry::RegistryEntry;
 use registry::metrics::MESSAGES_PER_REQUEST;
 
 use super::columns::metric_columns;
+use super::omissions::{RESIDUE, STEP_LATENCIES};
 use super::theory;
 use description::describe;
 
@@ -512,13 +513,17 @@ impl Plan {
     /// Makes the scenario of a point measure the metrics of the sweep that its protocol has. A
     /// variant can have its own `sweep`.
     fn add_metrics(&self, scenario: &mut Scenario) {
-        let mut metrics = Vec::new();
+        let mut metrics: Vec<MetricExpr> = Vec::new();
         for text in self.measure.iter().cloned().chain(sweep_metrics(&scenario.sweep)) {
             let expr = match scenario.parse_metric(&text) {
                 Ok(expr) => Some(expr),
                 Err(error) => error.zero_count.map(|expr| *expr),
             };
             metrics.extend(expr.filter(|it| !metrics.contains(it)));
+        }
+        if metrics.iter().any(|it| STEP_LATENCIES.contains(&it.metric.name)) {
+            let residue = scenario.parse_metric(RESIDUE).ok();
+            metrics.extend(residue.filter(|it| !metrics.contains(it)));
         }
         scenario.measure = metrics;
         scenario.environment.stop.keep_running();

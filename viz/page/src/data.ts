@@ -33,6 +33,8 @@ export interface Result {
     event: number;
   } | null;
   explanation: Explanation | null;
+  /** The difference from the stored snapshot. Missing if there is none. */
+  snapshot_mismatch?: { reason: string; excerpt: string[] };
   /** The warnings, and the known limits that affected the run. */
   notes: RunNote[];
   metrics: Record<string, unknown>;

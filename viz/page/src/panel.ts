@@ -104,6 +104,7 @@ export function renderSummary(run: Run, explained: number, actions: Actions): vo
   if (failure?.assertion) {
     parts.push(renderViolation(failure.assertion, renderEvidence(run, failure, actions)));
   }
+  parts.push(...renderSnapshotMismatch(result));
   parts.push(renderHeader(run), ...renderNotes(result, "note"));
   // Faults help explain the result, so they precede the other assertions.
   parts.push(...renderFaults(run));
@@ -171,6 +172,18 @@ function renderPanic(run: Run, actions: Actions): HTMLElement[] {
     el("p", { class: "panic" }, stackTrace),
     el("p", { class: "facts" }, panic.location ?? ""),
     ...renderEvidence(run, failure, actions),
+  );
+  return [section];
+}
+
+/** Renders the first difference from the stored snapshot, if there is one. */
+function renderSnapshotMismatch({ snapshot_mismatch: mismatch }: Result): HTMLElement[] {
+  if (!mismatch) return [];
+  const lines = mismatch.excerpt.map((line) => line.replaceAll(/ {2,}/g, " ").trimStart());
+  const section = el("section", { class: "violation" });
+  section.append(
+    el("p", { class: "message" }, mismatch.reason),
+    el("p", { class: "panic" }, lines.join("\n")),
   );
   return [section];
 }

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::{fs, io};
 
 use engine::trace::{MODEL_VERSION, ModelChange};
-use format::{Scenario, TraceLevel};
+use format::Scenario;
 use frontend::error::Error;
 use frontend::plan::PlannedRun;
 use run::report::{RunReport, SnapshotMismatch};
@@ -162,8 +162,8 @@ fn normalize(text: &str) -> String {
 fn first_difference(scenario: &Scenario, snapshot: &Snapshot, stored: &str) -> Vec<String> {
     const CONTEXT: usize = 3;
     let Some(index) = snapshot.first_difference(stored) else {
-        let advice = if scenario.trace < TraceLevel::Messages {
-            "the scenario records no trace; use `trace: Messages` to locate a difference"
+        let advice = if snapshot.events() == 0 {
+            "the snapshot has no trace; store it with `trace: Messages` to locate a difference"
         } else if snapshot.has_all_events() {
             "the stored events are equal; a later event differs, or a part of a value that its text omits"
         } else {

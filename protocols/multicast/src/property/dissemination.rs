@@ -50,12 +50,14 @@ impl<P: Payload> Dissemination<P> {
             "delivery_ratio",
             "fraction of the expected deliveries (each message at each correct node) that happened",
         )
+        .with_windowing(Windowing::LastValue)
         .of_results(),
         Metric::fraction(
             "residue",
             "fraction of the expected deliveries that never happened: the nodes that are still \
              susceptible",
         )
+        .with_windowing(Windowing::LastValue)
         .of_results(),
         Metric::fraction(
             "atomicity",

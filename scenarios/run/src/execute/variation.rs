@@ -6,7 +6,7 @@ use engine::sim::{Loss, Setup};
 use engine::trace::FaultNumber;
 use format::{AssertionClass, Scenario};
 use kernel::random::Probability;
-use kernel::time::SimTime;
+use kernel::time::{SimDuration, SimTime};
 use registry::engine_builder::{Experiment, NodeScope};
 
 use super::weakening::Weakening;
@@ -25,8 +25,8 @@ pub struct Variation {
     pub doubled_capacity: Option<usize>,
     /// A replacement for `stop.events`.
     pub max_events: Option<u64>,
-    /// Whether the nodes receive no requests.
-    pub omits_workload: bool,
+    /// The time from which the nodes receive no requests.
+    pub workload_end: Option<SimDuration>,
     /// Further times at which a window of the metrics starts.
     pub window_boundaries: Vec<SimTime>,
 }
@@ -106,8 +106,11 @@ impl Variation {
 
     pub(super) fn apply(&self, scenario: &Scenario, experiment: &mut Experiment) {
         experiment.doubled_capacity = self.doubled_capacity;
-        if self.omits_workload {
-            experiment.jobs.clear();
+        if let Some(end) = self.workload_end {
+            experiment.jobs.retain(|it| it.job.at < end);
+            for repeat in experiment.jobs.iter_mut().filter_map(|it| it.job.repeat.as_mut()) {
+                repeat.until = repeat.until.min(end);
+            }
             experiment.final_phase = None;
         }
         let Experiment { setup, monitor_config, .. } = experiment;

@@ -140,7 +140,7 @@ pub enum Note {
          messages continue after the last result"
     )]
     CountedUntilResults { metric: String },
-    #[display("`{metric}` omits work, because the requests had not finished; raise `stop.at`")]
+    #[display("`{metric}` omits the work that the requests still cause after `stop.at`")]
     UnfinishedCost { metric: String },
     #[display("`messages_per_request` is the mean over different operations: {operations}")]
     MixedOperations { operations: String },

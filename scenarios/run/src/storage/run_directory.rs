@@ -294,6 +294,22 @@ pub fn latest_output(root: &Path) -> OutputPath {
     OutputPath::named(root).join(target.unwrap_or_else(|| LATEST.into()))
 }
 
+/// Replaces a link `latest` in a path with its target, so that later runs do not change its meaning.
+#[must_use]
+pub fn resolve_latest(path: &Path) -> PathBuf {
+    let mut resolved = PathBuf::new();
+    for component in path.components() {
+        let entry = resolved.join(component);
+        let is_link = component.as_os_str() == LATEST && entry.is_symlink();
+        match is_link.then(|| fs::read_link(&entry)) {
+            Some(Ok(target)) => resolved.push(target),
+            _ => resolved = entry,
+        }
+    }
+    // Joining the components changes the spelling of other paths.
+    if resolved == path { path.to_owned() } else { resolved }
+}
+
 fn write_pointer(path: &OutputPath, target: &Path) -> io::Result<()> {
     let target = target.to_string_lossy().replace(MAIN_SEPARATOR, "/");
     path.write(format!("{POINTER_PREFIX}{target}\n"))

@@ -3,16 +3,18 @@
 mod graph;
 mod over_time;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
-use format::Trust;
+use format::{TraceLevel, Trust};
 use frontend::console::Console;
 use frontend::error::Error;
 use frontend::exit::Exit;
+use frontend::plan::require_program;
 use kernel::time::SimDuration;
 use registry::Registry;
-use run::storage::OutputPath;
+use run::RunOptions;
+use run::storage::{OutputPath, run_directory};
 use viz::Chart;
 use viz::labeled_graph::Diagram;
 use viz::runs::{self, LabeledTrace};
@@ -21,6 +23,8 @@ use crate::args::chart::ChartArgs;
 use crate::args::parse_image_path;
 use crate::output::chart::{PNG_SCALE, is_png, theme, write_charts};
 use crate::output::write::write_file;
+use crate::saved::directory::load_scenario;
+use crate::saved::report::check_reproduced;
 use crate::saved::results::read_results;
 use crate::saved::trace::load_trace;
 
@@ -119,7 +123,7 @@ pub fn plot(
             &args.over_time,
         )?]
     } else if args.spread || args.latency {
-        vec![build_trace_chart(out, args)?]
+        vec![build_trace_chart(out, registry, received, args)?]
     } else {
         args.chart.charts(&read_results(out, &args.runs, &args.results)?)?
     };
@@ -148,7 +152,12 @@ fn set_title(panels: &mut [Chart], title: &str) {
 }
 
 /// Builds a chart from the traces of runs.
-fn build_trace_chart(out: Console, args: &PlotArgs) -> Result<Chart, Error> {
+fn build_trace_chart(
+    out: Console,
+    registry: &Registry,
+    received: Trust,
+    args: &PlotArgs,
+) -> Result<Chart, Error> {
     let mut traces = Vec::new();
     for run in &args.results {
         let (header, trace, _) = load_trace(out, &args.runs, run)?;
@@ -165,6 +174,27 @@ fn build_trace_chart(out: Console, args: &PlotArgs) -> Result<Chart, Error> {
     } else {
         let message =
             "cannot plot latency: no request in these runs led to a delivery on another node";
-        runs::latency_chart(&labeled_traces).ok_or_else(|| Error::usage(message))
+        let count = |run: &String| missing_deliveries(registry, received, &args.runs, run);
+        let missing = Vec::from_iter(args.results.iter().map(count));
+        runs::latency_chart(&labeled_traces, &missing).ok_or_else(|| Error::usage(message))
     }
+}
+
+/// Repeats a run, and counts the deliveries that its latency omits. Returns `None` if the run cannot
+/// be repeated.
+fn missing_deliveries(
+    registry: &Registry,
+    received: Trust,
+    root: &Path,
+    run: &str,
+) -> Option<usize> {
+    let (_, path) = run_directory::read(root, run, run_directory::RESOLVED).ok()?;
+    let (_, mut scenario) = load_scenario(registry, received, &path).ok()?;
+    let Ok(latency) = scenario.parse_metric("max(delivery_latency)") else { return Some(0) };
+    require_program(&scenario).ok()?;
+    scenario.measure = vec![latency.clone()];
+    scenario.trace = TraceLevel::Off;
+    let repeated = run::evaluate(&scenario, RunOptions::default());
+    check_reproduced(root, run, &repeated).ok()?;
+    usize::try_from(repeated.measure(&scenario, &latency).omitted).ok()
 }

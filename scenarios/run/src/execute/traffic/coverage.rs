@@ -47,7 +47,7 @@ enum Tail {
 }
 
 impl Comparison {
-    /// Adds the execution with the workload to one without it, which has the [`sample_times`].
+    /// Executes the workload until `end`. `without` must have the [`sample_times`].
     pub(super) fn record(
         scenario: &Scenario,
         variation: &Variation,
@@ -151,7 +151,28 @@ impl Comparison {
 }
 
 pub(super) fn without_workload(variation: &Variation) -> Variation {
-    Variation { omits_workload: true, ..variation.unchecked() }
+    Variation { workload_end: Some(SimDuration::ZERO), ..variation.unchecked() }
+}
+
+/// Returns the coverage of a workload that continues after `stop`, when it has had `results`. Its
+/// last requests are always open, so it is complete if they have few of the results.
+pub(super) fn coverage_of_endless(
+    scenario: &Scenario,
+    variation: &Variation,
+    stop: SimTime,
+    results: u64,
+) -> Coverage {
+    let length = stop.since(SimTime::ZERO);
+    let ended =
+        Variation { workload_end: Some(length.saturating_add(INSTANT)), ..variation.unchecked() };
+    let end = stop.after(length.max(QUIET_PERIOD_MIN));
+    let scenario = scenario.ending_at(end.since(SimTime::ZERO));
+    match Timeline::record(&scenario, &ended, &[end]) {
+        Ok(longer) if longer.results().saturating_sub(results) <= results / 100 => {
+            Coverage::Complete
+        }
+        _ => Coverage::Unfinished,
+    }
 }
 
 /// Returns the lowest and the highest value in one of the eighths of some samples.

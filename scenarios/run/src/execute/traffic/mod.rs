@@ -14,7 +14,7 @@ use kernel::time::SimTime;
 use registry::metrics::{Coverage, SPLIT_METRICS, TrafficSplit, WorkloadShare};
 
 use super::Variation;
-use coverage::{Comparison, sample_times, without_workload};
+use coverage::{Comparison, coverage_of_endless, sample_times, without_workload};
 use timeline::{Timeline, traffic};
 
 /// Returns the split, or `None` if no selected check needs it or it is unknown.
@@ -50,8 +50,11 @@ pub(super) fn split(
         coverage: Coverage::Complete,
     });
     let are_idle = outcome.stop_reason == StopReason::Quiescent && without.is_idle;
-    // The cost of an endless workload grows together with its number of requests.
-    if !are_idle && outcome.has_workload_ended && !outcome.stop_reason.is_cut_short() {
+    let is_open = !are_idle && !outcome.stop_reason.is_cut_short();
+    if is_open && !outcome.has_workload_ended {
+        let coverage = coverage_of_endless(scenario, variation, stop, counters.indications);
+        shares.iter_mut().for_each(|share| share.coverage = coverage);
+    } else if is_open {
         let comparison = Comparison::record(scenario, variation, stop, without)?;
         for (share, coverage) in shares.iter_mut().zip(comparison.coverages(scenario, variation)) {
             share.coverage = coverage;

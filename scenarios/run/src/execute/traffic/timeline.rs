@@ -15,7 +15,7 @@ pub(super) fn traffic(sends: u64, messages: u64, bytes: u64) -> Traffic {
     [i128::from(sends), i128::from(messages) - i128::from(sends), i128::from(bytes)]
 }
 
-/// The numbers of requests, results and restarts up to a step that had any.
+/// The numbers of requests, results and restarts up to a step that had any. A join is a restart.
 #[derive(Clone, Copy, Default)]
 struct Progress {
     at: SimTime,
@@ -30,6 +30,7 @@ pub(super) struct Timeline {
     /// The traffic before each of the requested times.
     pub(super) traffic: Vec<Traffic>,
     progress: Vec<Progress>,
+    down_count: usize,
     pub(super) events: u64,
     pub(super) is_idle: bool,
 }
@@ -69,8 +70,10 @@ impl Timeline {
 
     fn observe(&mut self, engine: &AnyEngine<'_>) {
         let counters = engine.counters();
-        let Counters { requests, indications: results, recoveries: restarts, .. } = *counters;
+        let Counters { requests, indications: results, .. } = *counters;
         let last = self.last();
+        let restarts = last.restarts + u64::from(engine.down_count() < self.down_count);
+        self.down_count = engine.down_count();
         if (requests, results, restarts) != (last.requests, last.results, last.restarts) {
             self.progress.push(Progress { at: engine.position().at, requests, results, restarts });
         }
@@ -83,6 +86,11 @@ impl Timeline {
     /// Returns one kind of traffic beyond that of `other`, at each time.
     pub(super) fn difference(&self, other: &Timeline, index: usize) -> Vec<i128> {
         self.traffic.iter().zip(&other.traffic).map(|(a, b)| a[index] - b[index]).collect()
+    }
+
+    /// Returns the number of results.
+    pub(super) fn results(&self) -> u64 {
+        self.last().results
     }
 
     /// Returns the times of the last request, and of the last request or result.

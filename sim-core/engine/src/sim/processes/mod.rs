@@ -11,6 +11,7 @@ mod overlap;
 
 use std::collections::BTreeMap;
 
+use kernel::time::LocalTime;
 use kernel::id::{NodeId, VersionId};
 use kernel::property::Moment;
 use kernel::random::{LazyDrawKey, Purpose};
@@ -115,6 +116,12 @@ impl Processes {
         }
     }
 
+    /// Restarts the monotonic clock of a node at zero, and sets its wall clock.
+    pub(crate) fn start_clock(&mut self, node: NodeId, now: SimTime, wall: LocalTime) {
+        self.restart_clock(node, now);
+        self.fault_state(node).clock.offset = wall.as_nanos();
+    }
+
     /// Restarts the monotonic clock of a node at zero.
     pub(crate) fn restart_clock(&mut self, node: NodeId, now: SimTime) {
         self.fault_state(node).clock.restart(now);
@@ -204,6 +211,10 @@ impl Processes {
     /// if the node is already a member.
     pub(crate) fn join(&mut self, node: NodeId) -> Option<u32> {
         self.is_absent(node).then(|| self.mark_up(node))
+    }
+
+    pub(crate) fn down_count(&self) -> usize {
+        self.down.len()
     }
 
     /// Returns whether a node has left, or has not joined yet.
