@@ -122,11 +122,12 @@ pub mod adapter {
 #[cfg(feature = "udp")]
 pub mod udp {
     pub use engine::sim::InputError;
+    pub use udp::address_book::PeerStatus;
     pub use udp::encryption::EncryptionStats;
     pub use udp::event_loop::LoopError;
     pub use udp::host::{
-        Host, HostError, MEMORY_MAX, NodeContext, NodeHandle, REQUEST_TIMEOUT, REQUESTS_MAX,
-        RequestSender, StoppedNode, host,
+        Callback, Host, HostError, MEMORY_MAX, NAME_TIMEOUT, NoCallback, NodeContext, NodeHandle,
+        REQUEST_TIMEOUT, REQUESTS_MAX, RequestSender, StoppedNode, host,
     };
     pub use udp::keys::{KeyError, PublicKey, SecretKey};
     pub use udp::peers::{Peer, PeerFieldError, Peers, PeersError};
@@ -172,7 +173,8 @@ pub mod testing {
     pub use engine::sim::{Bounds, Counters, MarkCount, StopReason};
     pub use format::AssertionClass;
     pub use frontend::testing::{
-        Check, CheckError, CheckReport, Output, ScenarioSource, Simulation, simulate,
+        Check, CheckError, CheckReport, Output, ScenarioSource, Simulation, assert_compatible,
+        simulate,
     };
     pub use kernel::test_harness::TestHarness;
     pub use registry::metrics::MetricValue;

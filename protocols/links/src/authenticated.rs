@@ -20,6 +20,7 @@
 //!
 //! [`ReliableLink`]: super::ReliableLink
 
+use alloc::vec::Vec;
 use core::marker::PhantomData;
 
 use hmac::{Hmac, Mac};
@@ -128,6 +129,15 @@ impl<M: Payload> Protocol for Authenticator<M> {
 
 /// Domain separation label for link MACs.
 const MAC_LABEL: &str = "stormglass link 1";
+
+/// Replaces the tag of an encoded [`Sealed`] message with that of other keys.
+pub(super) fn reseal(sealed: &[u8], sender: &Keyring, to: NodeId) -> Vec<u8> {
+    let message = &sealed[..sealed.len().saturating_sub(size_of::<MacTag>())];
+    let mut mac = new_hmac(&sender.sending_key(to).unwrap_or_default());
+    mac.update(&encode(&(MAC_LABEL, sender.owner(), to)));
+    mac.update(message);
+    [message, &mac.finalize().into_bytes()[..size_of::<MacTag>()]].concat()
+}
 
 fn compute_mac<M: Payload>(key: &[u8; 32], from: NodeId, to: NodeId, msg: &M) -> Hmac<Sha256> {
     let mut mac = new_hmac(key);

@@ -191,9 +191,9 @@ impl<M: Payload, Q: AtLeast<Reliable>> Protocol for FifoLink<M, Q> {
     }
 
     fn hooks() -> Hooks<Self> {
-        Hooks::with_send_queues(|link| {
-            let queues =
-                link.outgoing.values().map(|it| SendQueues::one(it.queued.len(), u64::MAX));
+        Hooks::with_send_queues(|link, peers| {
+            let outgoing = link.outgoing.iter().filter(|(to, _)| peers(**to));
+            let queues = outgoing.map(|(_, it)| SendQueues::one(it.queued.len(), u64::MAX));
             queues.fold(SendQueues::default(), SendQueues::and)
         })
     }

@@ -1,5 +1,6 @@
 //! The public API of the `stormglass` crate, as the author of a protocol uses it.
 
+mod compatibility;
 mod interface;
 mod payload;
 mod public_api;

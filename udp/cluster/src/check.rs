@@ -13,6 +13,7 @@ use run::{Doubt, ProtocolPanic, RealFault, Run, RunOptions, evaluate_outcome, ex
 use udp::recording::Mode;
 use udp::stats::LoopStats;
 
+use crate::membership::Membership;
 use crate::merge::{MergeOptions, Merged, ReplayError, merge};
 use crate::recordings::{RecordingFile, with_limits_of};
 
@@ -113,7 +114,9 @@ fn check_processes(
         recordings,
         MergeOptions { trace_limit, progress, ..MergeOptions::default() },
     )?;
-    merged.add_faults(&[&network.certain[..], &absences(recordings)].concat());
+    let membership = Membership::of(recordings);
+    merged.add_membership(&membership.absent, &membership.joins);
+    merged.add_faults(&[&network.certain[..], &absences(recordings, &membership)].concat());
     merged.lost_to_crashes.append(&mut network.lost_to_crashes);
     merged.lost_in_network.append(&mut network.lost);
 
@@ -224,13 +227,16 @@ fn shifted_runs(
         let shift = |index| if (index == shifted) == is_ahead { offset } else { SimDuration::ZERO };
         let shifts = Vec::from_iter((0..recordings.len()).map(shift));
         let options = MergeOptions { shifts: &shifts, ..MergeOptions::default() };
-        merge(scenario, recordings, options).ok().map(|it| it.run)
+        let mut run = merge(scenario, recordings, options).ok()?.run;
+        let membership = Membership::of(recordings);
+        run.add_membership(&membership.absent, &membership.joins);
+        Some(run)
     })
 }
 
 /// Returns the period from time zero to the first boot of each node that started late.
-fn absences(recordings: &[RecordingFile]) -> Vec<RealFault> {
-    let late = recordings.iter().filter(|it| starts_late(it));
+fn absences(recordings: &[RecordingFile], membership: &Membership) -> Vec<RealFault> {
+    let late = recordings.iter().filter(|it| membership.starts_late(it));
     let absences = late.map(|it| RealFault {
         cause: Delayer::LateStart(it.node()),
         from: SimTime::ZERO,
@@ -254,12 +260,6 @@ fn apply_suspensions(scenario: &Scenario, recordings: &[RecordingFile], run: &mu
     if let Some(resumed_at) = ends.max() {
         run::apply_suspension(scenario, resumed_at, run);
     }
-}
-
-/// Returns whether a node's first process booted after time zero.
-fn starts_late(recording: &RecordingFile) -> bool {
-    let summary = &recording.summary;
-    summary.has_booted && !summary.is_restart && summary.booted_at > SimTime::ZERO
 }
 
 impl CheckedRun {
@@ -291,7 +291,10 @@ impl CheckedRun {
         } else {
             ", and skipped the requests that were due while it was down"
         };
-        let mut events = Vec::new();
+        let joins = Membership::of(recordings).joins.into_iter();
+        let joined =
+            |(node, at): (NodeId, SimTime)| (at, format!("{node} joined at {}", at.rounded()));
+        let mut events = Vec::from_iter(joins.map(joined));
         for recording in recordings {
             let node = recording.node();
             let summary = &recording.summary;
@@ -335,10 +338,11 @@ fn stall_notes(recordings: &[RecordingFile]) -> Vec<Note> {
     let name =
         |node: Option<NodeId>| node.map_or_else(|| "the process".to_owned(), |it| it.to_string());
     let mut notes = Vec::new();
+    let membership = Membership::of(recordings);
     let mut suspensions = BTreeMap::<_, Vec<&Stall>>::new();
     for recording in recordings {
         let node = (recording.header.mode != Mode::WholeCluster).then(|| recording.node());
-        if starts_late(recording) {
+        if membership.starts_late(recording) {
             notes.push(Note::LateStart {
                 process: name(node),
                 at_ns: recording.summary.booted_at.as_nanos(),

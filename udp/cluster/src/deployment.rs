@@ -16,6 +16,7 @@ use udp::clock_sync::Alignment;
 use udp::event_loop::{BoundSockets, Listener, LoopError, LoopOutcome, TransportConfig};
 use udp::host::first_event_number;
 use udp::keys::StaticKeys;
+use udp::peers::Address;
 use udp::recording::{Header, Mode, RecordingWriter, finish};
 use udp::store::{Identity, OpenMode, RunRecord, Store};
 use udp::wire::WireLimits;
@@ -37,7 +38,7 @@ pub struct Deployment<'a> {
     /// The cluster name. Datagrams from other clusters are dropped.
     pub cluster: String,
     /// The address of every node in the cluster.
-    pub addresses: Vec<SocketAddr>,
+    pub addresses: Vec<Option<Address>>,
     /// The multicast group, if any.
     pub group: Option<SocketAddr>,
     /// The keys that authenticate and encrypt all datagrams, if any. Encrypted links require them.

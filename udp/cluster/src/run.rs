@@ -11,6 +11,7 @@ use kernel::time::SimDuration;
 use run::Run;
 use udp::event_loop::LoopError;
 use udp::keys::StaticKeys;
+use udp::peers::Address;
 use udp::recording::Mode;
 use udp::store::OpenMode;
 
@@ -61,7 +62,7 @@ impl RealRun<'_> {
             local_nodes: (0..self.scenario.nodes).map(NodeId).collect(),
             first_node: NodeId(0),
             cluster: format!("{} {}", self.scenario.name, udp::entropy()?),
-            addresses: self.addresses.clone(),
+            addresses: Address::table(&self.addresses),
             group: self.group,
             keys: self.generate_static_keys()?,
             state_path: self.directory.join("state.redb"),

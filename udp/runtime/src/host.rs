@@ -1,9 +1,8 @@
 //! Runs a custom protocol over UDP. Each node runs its event loop in a dedicated thread and
 //! exchanges requests and indications through channels.
 //!
-//! The example `embed` of the `stormglass` crate is a complete program.
-//! The node uses the simulator's engine, without
-//! simulated network behavior or fault injection.
+//! The example `embed` of the `stormglass` crate is a complete program. The node uses the
+//! simulator's engine, without simulated network behavior or fault injection.
 //!
 //! All queues are bounded:
 //!
@@ -18,6 +17,7 @@
 //! * Datagrams and messages have the limits of [`crate::wire`]. The send queue holds up to
 //!   [`MAX_SEND_QUEUE_BYTES`] bytes.
 
+mod callback;
 mod error;
 mod event_numbers;
 mod handle;
@@ -27,26 +27,31 @@ mod runner;
 mod tests;
 
 use std::collections::BTreeSet;
+use std::io;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use engine::sim::{BootState, InstanceConfig, Sim};
 use engine::trace::MODEL_VERSION;
 use kernel::id::NodeId;
+use kernel::port::Ind;
 use kernel::protocol::Node;
 use kernel::time::{SimDuration, SimTime};
 use links::Keyring;
 
+use crate::address_book::wait_for_name;
 use crate::clock::volatile_incarnation;
+use crate::clock_sync::Alignment;
 use crate::event_loop::{BoundSockets, TransportConfig};
 use crate::keys::{SecretKey, StaticKeys};
 use crate::peers::Peers;
-use crate::recording::{self, Header, Mode, RecordingReader, RecordingWriter, ReplayResult};
-use crate::store::{Identity, OpenMode, Store};
+use crate::recording::{self, Entry, Header, Mode, RecordingReader, RecordingWriter, ReplayResult};
+use crate::store::{Identity, OpenMode, RunRecord, Store};
 use crate::wire::WireLimits;
 use runner::{NodeRunner, setup};
 
 pub use crate::outbox::MAX_SEND_QUEUE_BYTES;
+pub use callback::{Callback, NoCallback};
 pub use error::HostError;
 pub use event_numbers::first_event_number;
 pub use handle::{NodeHandle, RequestSender, StoppedNode};
@@ -55,6 +60,8 @@ pub use handle::{NodeHandle, RequestSender, StoppedNode};
 pub const REQUESTS_MAX: usize = 1_024;
 /// Time after which a blocked request fails.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// Time for which a starting node waits for its own host name to resolve.
+pub const NAME_TIMEOUT: Duration = Duration::from_secs(30);
 /// Default capacity of the indication queue.
 pub const INDICATIONS_MAX: usize = 65_536;
 /// Memory limit for in-flight messages and pending timers, in bytes.
@@ -108,7 +115,7 @@ pub struct NodeContext {
 /// # }
 /// ```
 #[derive(Debug)]
-pub struct Host<'a> {
+pub struct Host<'a, C = NoCallback> {
     me: NodeId,
     peers: &'a Peers,
     key: Option<SecretKey>,
@@ -117,6 +124,7 @@ pub struct Host<'a> {
     recording: Option<PathBuf>,
     indications_max: usize,
     drain_timeout: SimDuration,
+    callback: C,
 }
 
 impl<'a> Host<'a> {
@@ -132,9 +140,33 @@ impl<'a> Host<'a> {
             recording: None,
             indications_max: INDICATIONS_MAX,
             drain_timeout: DEFAULT_DRAIN_TIMEOUT,
+            callback: NoCallback,
         }
     }
 
+    /// Passes each indication to `callback`, instead of queuing it for the [`NodeHandle`].
+    ///
+    /// The callback runs on the node's thread, after the writes before the indication are durable.
+    /// The node waits for it, so it should only pass the indication on, for example to an unbounded
+    /// channel. It is dropped when the node stops.
+    #[must_use]
+    pub fn on_indication<I, F: FnMut(I) + Send + 'static>(self, callback: F) -> Host<'a, F> {
+        let Host {
+            me,
+            peers,
+            key,
+            state,
+            name,
+            recording,
+            indications_max,
+            drain_timeout,
+            callback: NoCallback,
+        } = self;
+        Host { me, peers, key, state, name, recording, indications_max, drain_timeout, callback }
+    }
+}
+
+impl<C> Host<'_, C> {
     /// Sets the node's secret key. Every datagram is then [authenticated and
     /// encrypted](crate::encryption). The state file and the recording are not encrypted. The
     /// protocol gets a shared key for each peer in [`NodeContext::keys`].
@@ -162,7 +194,7 @@ impl<'a> Host<'a> {
         self
     }
 
-    /// Records all inputs and outputs for [`Host::replay`]. The file must not exist.
+    /// Records all inputs and outputs, for [`Host::replay`] and `udp collect --scenario`. The file must not exist.
     #[must_use]
     pub fn recording(mut self, path: impl Into<PathBuf>) -> Self {
         self.recording = Some(path.into());
@@ -191,14 +223,23 @@ impl<'a> Host<'a> {
     ///
     /// # Errors
     /// Fails if the node is not in the peer list, its key is missing or belongs to another node,
-    /// its address cannot be bound, or the state or recording file cannot be used.
+    /// its address cannot be bound, its name does not resolve within [`NAME_TIMEOUT`], or the state
+    /// or recording file cannot be used. A state file that does not decode is left unchanged.
     pub fn start<P: Node>(
         self,
         program: impl Fn(&NodeContext) -> P + Send + 'static,
-    ) -> Result<NodeHandle<P::Offers>, HostError> {
+    ) -> Result<NodeHandle<P::Offers>, HostError>
+    where
+        C: Callback<Ind<P::Offers>>,
+    {
         let context = self.node_context()?;
-        let sockets = BoundSockets::new(self.transport_config())?;
-        let (store, boot_state) = self.next_incarnation::<P>()?;
+        // A failure after this point would leave a process without a recording.
+        if let Some(path) = self.recording.as_ref().filter(|it| it.exists()) {
+            let text = format!("{}: the recording exists; give each start its own", path.display());
+            return Err(io::Error::new(io::ErrorKind::AlreadyExists, text).into());
+        }
+        let sockets = self.bind()?;
+        let (mut store, boot_state) = self.next_incarnation::<P>()?;
         let instance = InstanceConfig {
             disable_network_model: true,
             local_nodes: BTreeSet::from([self.me]),
@@ -207,10 +248,18 @@ impl<'a> Host<'a> {
             number_offset: first_event_number(self.me, boot_state.incarnation)?,
             injected_faults: BTreeSet::new(),
         };
-        let header = self.header(context.nodes, instance.clone());
+        let mut header = self.header(context.nodes, instance.clone());
+        if let Some(store) = &mut store {
+            // With these, a check of the recordings notices a missing one and an unrecorded commit.
+            header.predecessor = store.run()?.map(|it| it.number_offset);
+            header.earlier_writes = store.committed_writes(self.me);
+            let number_offset = instance.number_offset;
+            store.save_run(&RunRecord { epoch: 0, alignment: Alignment::MANUAL, number_offset })?;
+        }
         let recording = self.recording.as_ref();
         let recording = recording.map(|path| RecordingWriter::create(path, header));
-        let (mut handle, listener) = NodeHandle::connect(&self, &sockets);
+        let (mut handle, mut listener) = NodeHandle::connect(&self, &sockets);
+        listener.callback = self.callback.erase();
         let runner = NodeRunner {
             context,
             boot_state,
@@ -241,12 +290,17 @@ impl<'a> Host<'a> {
         if !is_same_host || instance.local_nodes != BTreeSet::from([self.me]) {
             return Err(HostError::RecordingMismatch(path.to_owned()));
         }
-        let mut runner = Sim::real_time(setup(context.nodes), instance, move |_| program(&context));
+        let mut setup = setup(context.nodes);
+        // The releases that recorded no wall clock did not split large messages.
+        if !matches!(RecordingReader::open(path)?.1.next(), Some(Ok(Entry::WallClock(_)))) {
+            setup.network.mtu = None;
+        }
+        let mut runner = Sim::real_time(setup, instance, move |_| program(&context));
         Ok(recording::replay(entries, &mut runner)?)
     }
 
     fn node_context(&self) -> Result<NodeContext, HostError> {
-        let nodes = u32::try_from(self.peers.peers().len()).unwrap_or(u32::MAX);
+        let nodes = self.peers.nodes();
         if self.me.0 >= nodes {
             let me = self.me;
             return Err(HostError::NoSuchNode { me, nodes });
@@ -262,18 +316,28 @@ impl<'a> Host<'a> {
         Ok(NodeContext { me: self.me, nodes, keys })
     }
 
-    /// Returns the node's transport configuration.
-    fn transport_config(&self) -> TransportConfig {
+    /// Binds the node's socket, once its name resolves.
+    fn bind(&self) -> io::Result<BoundSockets> {
+        let addresses = self.peers.address_table();
+        let start = Instant::now();
+        if let Some(own) = &addresses[self.me.index()] {
+            wait_for_name(own, |error| {
+                if start.elapsed() < NAME_TIMEOUT {
+                    return Ok(());
+                }
+                Err(io::Error::other(format!("this node's name {own} does not resolve: {error}")))
+            })?;
+        }
         let secret = self.key.as_ref();
         let public = self.peers.keys().unwrap_or_default();
-        TransportConfig {
+        BoundSockets::new(TransportConfig {
             keys: secret.map(|secret| StaticKeys::new(self.me, secret, &public)),
             cluster: self.peers.cluster().to_owned(),
-            addresses: self.peers.addresses(),
+            addresses,
             group: self.peers.multicast(),
             local_nodes: BTreeSet::from([self.me]),
             limits: WireLimits::DEFAULT,
-        }
+        })
     }
 
     /// Opens the node's stable storage, if it has any, and persists its next incarnation number.
@@ -296,7 +360,7 @@ impl<'a> Host<'a> {
         let key = self.key.as_ref().map(|key| (self.me, key.fingerprint()));
         Header {
             model_version: MODEL_VERSION,
-            scenario: format!("hosted, {nodes} processes"),
+            scenario: Header::hosted_scenario(nodes),
             file: String::new(),
             lines: Vec::new(),
             mode: Mode::Standalone,

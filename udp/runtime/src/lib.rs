@@ -6,6 +6,7 @@
 
 #![forbid(unsafe_code)]
 
+pub mod address_book;
 pub mod clock;
 pub mod clock_sync;
 pub mod encryption;

@@ -9,6 +9,7 @@ use std::time::Instant;
 use engine::sim::Packet;
 use kernel::id::NodeId;
 
+use crate::address_book::AddressBook;
 use crate::encryption::{self, Outbound, Sessions};
 use crate::sockets::{SendOutcome, Sockets};
 use crate::stats::MessageStats;
@@ -20,8 +21,8 @@ pub const MAX_SEND_QUEUE_BYTES: usize = 4 << 20;
 /// The destination of a datagram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Destination {
-    /// A single node and its address.
-    Unicast(SocketAddr, NodeId),
+    /// A single node.
+    Unicast(NodeId),
     /// The multicast group.
     Multicast,
 }
@@ -30,15 +31,15 @@ enum Destination {
 #[derive(Debug)]
 struct QueuedDatagram {
     from: NodeId,
-    destination: Destination,
+    /// The address, or `None` for the multicast group.
+    to: Option<SocketAddr>,
     bytes: Vec<u8>,
 }
 
 /// The outbound messages and the send queue of an event loop.
 pub(crate) struct Outbox {
     encoder: Encoder,
-    /// The address of each node in the cluster, indexed by node id.
-    addresses: Vec<SocketAddr>,
+    pub(crate) addresses: AddressBook,
     /// Whether group sends use IP multicast.
     has_group: bool,
     /// The local nodes. Each sends from its own socket.
@@ -62,7 +63,7 @@ impl Outbox {
     pub(crate) fn new(
         cluster: &Cluster,
         limits: &WireLimits,
-        addresses: Vec<SocketAddr>,
+        addresses: AddressBook,
         has_group: bool,
         local_nodes: Vec<NodeId>,
         is_encrypted: bool,
@@ -83,16 +84,6 @@ impl Outbox {
         }
     }
 
-    /// Replaces the address table, which is indexed by node id.
-    pub(crate) fn set_addresses(&mut self, addresses: Vec<SocketAddr>) {
-        self.addresses = addresses;
-    }
-
-    /// Returns the node that has this address.
-    pub(crate) fn node_at(&self, address: SocketAddr) -> Option<NodeId> {
-        (0..).zip(&self.addresses).find(|(_, it)| **it == address).map(|(node, _)| NodeId(node))
-    }
-
     /// Returns whether any datagram is waiting for space in a send buffer.
     pub(crate) fn has_backlog(&self) -> bool {
         !self.backlog.datagrams.is_empty()
@@ -109,10 +100,10 @@ impl Outbox {
         if self.has_group && self.try_merge_into_last(&packet) {
             return;
         }
-        let Some(address) = self.addresses.get(packet.to.index()) else {
+        if self.addresses.destinations(packet.to).is_empty() {
             stats.no_address += 1;
             return;
-        };
+        }
         let Packet { from, to, number, event, depth, sent_at, delay, body } = packet;
         // A spoofed sender has no local socket, so its message is sent from the socket of the first
         // local node.
@@ -129,7 +120,7 @@ impl Outbox {
             delay,
             body,
         };
-        self.messages.push((socket, Destination::Unicast(*address, to), message));
+        self.messages.push((socket, Destination::Unicast(to), message));
     }
 
     /// Queues an encoded datagram.
@@ -184,13 +175,22 @@ impl Outbox {
     ) -> io::Result<()> {
         self.backlog.flush(sockets)?;
         let Some(sessions) = sessions else {
-            return self.encode(stats, |backlog, stats, from, destination, bytes| {
-                backlog.send(sockets, from, destination, bytes, stats)
+            return self.encode(stats, |backlog, addresses, stats, from, destination, bytes| {
+                match destination {
+                    Destination::Unicast(to) => backlog.send_to_each(
+                        sockets,
+                        from,
+                        addresses.destinations(to),
+                        bytes,
+                        stats,
+                    ),
+                    Destination::Multicast => backlog.send(sockets, from, None, bytes, stats),
+                }
             });
         };
         let now = Instant::now();
-        self.encode(stats, |_, _, from, destination, bytes| match destination {
-            Destination::Unicast(_, to) => sessions.send(from, to, bytes, now),
+        self.encode(stats, |_, _, _, from, destination, bytes| match destination {
+            Destination::Unicast(to) => sessions.send(from, to, bytes, now),
             Destination::Multicast => {
                 unreachable!("an encrypted transport should not use multicast")
             }
@@ -198,10 +198,13 @@ impl Outbox {
         // Handshake messages go to the configured address of a node, never to the source address of
         // a datagram.
         for (from, to, bytes) in sessions.poll(now) {
-            if let Some(address) = self.addresses.get(to.index()) {
-                let destination = Destination::Unicast(*address, to);
-                self.backlog.send(sockets, from, destination, &bytes, stats)?;
-            }
+            self.backlog.send_to_each(
+                sockets,
+                from,
+                self.addresses.destinations(to),
+                &bytes,
+                stats,
+            )?;
         }
         Ok(())
     }
@@ -212,6 +215,7 @@ impl Outbox {
         stats: &mut MessageStats,
         mut emit: impl FnMut(
             &mut SendQueue,
+            &mut AddressBook,
             &mut MessageStats,
             NodeId,
             Destination,
@@ -219,9 +223,14 @@ impl Outbox {
         ) -> io::Result<()>,
     ) -> io::Result<()> {
         for (from, to, bytes) in self.datagrams.drain(..) {
-            if let Some(address) = self.addresses.get(to.index()) {
-                emit(&mut self.backlog, stats, from, Destination::Unicast(*address, to), &bytes)?;
-            }
+            emit(
+                &mut self.backlog,
+                &mut self.addresses,
+                stats,
+                from,
+                Destination::Unicast(to),
+                &bytes,
+            )?;
         }
         self.messages.sort_by_key(|(from, destination, _)| (*from, *destination));
         let mut result = Ok(());
@@ -229,7 +238,14 @@ impl Outbox {
             let (from, destination, _) = batch[0];
             let mut sink = |bytes: &[u8]| {
                 if result.is_ok() {
-                    result = emit(&mut self.backlog, stats, from, destination, bytes);
+                    result = emit(
+                        &mut self.backlog,
+                        &mut self.addresses,
+                        stats,
+                        from,
+                        destination,
+                        bytes,
+                    );
                 }
             };
             let mut too_large = 0;
@@ -250,17 +266,28 @@ impl Outbox {
 }
 
 impl SendQueue {
+    fn send_to_each(
+        &mut self,
+        sockets: &mut Sockets,
+        from: NodeId,
+        addresses: &[SocketAddr],
+        bytes: &[u8],
+        stats: &mut MessageStats,
+    ) -> io::Result<()> {
+        addresses.iter().try_for_each(|to| self.send(sockets, from, Some(*to), bytes, stats))
+    }
+
     /// Sends a datagram, or queues it if the send buffer is full or other datagrams are waiting.
     fn send(
         &mut self,
         sockets: &mut Sockets,
         from: NodeId,
-        destination: Destination,
+        to: Option<SocketAddr>,
         bytes: &[u8],
         stats: &mut MessageStats,
     ) -> io::Result<()> {
         if self.datagrams.is_empty()
-            && send_datagram(sockets, from, destination, bytes)? != SendOutcome::Busy
+            && send_datagram(sockets, from, to, bytes)? != SendOutcome::Busy
         {
             return Ok(());
         }
@@ -270,14 +297,14 @@ impl SendQueue {
         }
         self.bytes += bytes.len();
         stats.queue_bytes_max = stats.queue_bytes_max.max(self.bytes as u64);
-        self.datagrams.push_back(QueuedDatagram { from, destination, bytes: bytes.to_vec() });
+        self.datagrams.push_back(QueuedDatagram { from, to, bytes: bytes.to_vec() });
         Ok(())
     }
 
     /// Sends queued datagrams until a send buffer is full.
     fn flush(&mut self, sockets: &mut Sockets) -> io::Result<()> {
-        while let Some(QueuedDatagram { from, destination, bytes }) = self.datagrams.front() {
-            if send_datagram(sockets, *from, *destination, bytes)? == SendOutcome::Busy {
+        while let Some(QueuedDatagram { from, to, bytes }) = self.datagrams.front() {
+            if send_datagram(sockets, *from, *to, bytes)? == SendOutcome::Busy {
                 break;
             }
             self.bytes -= bytes.len();
@@ -290,15 +317,15 @@ impl SendQueue {
 fn send_datagram(
     sockets: &mut Sockets,
     from: NodeId,
-    destination: Destination,
+    to: Option<SocketAddr>,
     bytes: &[u8],
 ) -> io::Result<SendOutcome> {
     debug_assert!(
         bytes.len() <= DATAGRAM_MAX,
         "the encoder should not exceed the maximum datagram size"
     );
-    match destination {
-        Destination::Unicast(to, _) => sockets.send(from, to, bytes),
-        Destination::Multicast => sockets.send_group(from, bytes),
+    match to {
+        Some(to) => sockets.send(from, to, bytes),
+        None => sockets.send_group(from, bytes),
     }
 }

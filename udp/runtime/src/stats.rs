@@ -1,8 +1,11 @@
 //! Event loop statistics: the outcome of every datagram and message.
 
+use std::collections::BTreeMap;
+
 use engine::sim::InputError;
 use serde::{Deserialize, Serialize};
 
+use crate::address_book::PeerStatus;
 use crate::encryption::EncryptionStats;
 use crate::{sockets, wire};
 
@@ -32,6 +35,15 @@ pub struct LoopStats {
     pub reassembly_bytes: u64,
     /// Number of event loop iterations.
     pub iterations: u64,
+    /// The current status of each node in another process.
+    #[serde(skip)]
+    pub peers: Vec<PeerStatus>,
+    /// The number of times that the protocol and its links have emitted each mark.
+    #[serde(skip)]
+    pub marks: BTreeMap<&'static str, u64>,
+    /// The current value of each gauge of a hosted protocol.
+    #[serde(skip)]
+    pub gauges: BTreeMap<&'static str, u64>,
 }
 
 /// Message counters. A message counts once per receiver.
@@ -92,6 +104,18 @@ impl MessageStats {
 }
 
 impl LoopStats {
+    /// Returns the [warnings](PeerStatus::warning) about the peers.
+    pub fn warnings(&self) -> impl Iterator<Item = String> {
+        self.peers.iter().filter_map(PeerStatus::warning)
+    }
+
+    /// Returns the warnings that `earlier` counters did not have.
+    #[doc(hidden)] // For `udp node`.
+    pub fn warnings_since(&self, earlier: &LoopStats) -> impl Iterator<Item = String> {
+        let known = Vec::from_iter(earlier.warnings());
+        self.warnings().filter(move |it| !known.contains(it))
+    }
+
     /// Returns the number of outbound datagrams and messages that this host dropped, although it
     /// had a route and its firewall allowed them.
     #[must_use]

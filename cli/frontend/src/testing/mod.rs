@@ -1,6 +1,8 @@
 //! Support for `cargo test`: searching a protocol for failures, and tests that control a run.
 
 mod check;
+mod compatibility;
+mod samples;
 mod simulate;
 mod simulation;
 
@@ -18,6 +20,7 @@ use crate::overrides::OverrideArgs;
 use crate::plan::{Messages, PlannedRun, read_runs};
 
 pub use check::{Check, CheckError, CheckReport};
+pub use compatibility::assert_compatible;
 pub use simulate::{RemoteScript, ScenarioSource, run_script, simulate};
 pub use simulation::{Output, Simulation};
 

@@ -32,8 +32,8 @@ use crate::shell::{program_name, shell_quote};
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct ScenarioSource {
-    path: PathBuf,
-    overrides: OverrideArgs,
+    pub(super) path: PathBuf,
+    pub(super) overrides: OverrideArgs,
     runs_dir: PathBuf,
 }
 

@@ -37,7 +37,7 @@ fn later_formats_are_refused_and_left_unchanged() {
     let schema = ["check/1", "check/37"];
     check("search-shards", "runs/check-/check-2-of-2.json", schema, 1, &["merge DIR"]);
     let commands = ["udp replay DIR", "udp collect DIR"];
-    check("udp-node-rust", "./node/n0-0.recording", ["recording/4", "recording/37"], 4, &commands);
+    check("udp-node-rust", "./node/n0-0.recording", ["recording/4", "recording/37"], 5, &commands);
 }
 
 #[test]

@@ -4,6 +4,7 @@
 mod connections;
 mod cost;
 mod encryption;
+mod hosted;
 mod library;
 mod metrics;
 mod pause;

@@ -78,6 +78,24 @@ impl DistributedRun {
         insert_faults(&mut self.history, faults);
     }
 
+    /// Adds nodes that were no members at the start, and the times at which nodes joined with an
+    /// empty disk. No engine has observed either.
+    pub fn add_membership(&mut self, absent: &BTreeSet<NodeId>, joins: &[(NodeId, SimTime)]) {
+        let observed =
+            |at, observation| RecordedObservation { moment: Moment { at, event: 0 }, observation };
+        let absences = absent.iter().flat_map(|node| {
+            [
+                EncodedObservation::Absent(*node),
+                EncodedObservation::Crashed(*node, CrashKind::Permanent),
+            ]
+        });
+        let absences = absences.map(|it| observed(SimTime::ZERO, it));
+        let joins =
+            joins.iter().map(|(node, at)| observed(*at, EncodedObservation::Recovered(*node)));
+        self.history.splice(0..0, absences.chain(joins));
+        sort_by_time(&mut self.history);
+    }
+
     /// Checks the properties, and merges the metrics. The outcome takes the trace.
     pub fn outcome(&mut self, scenario: &Scenario) -> SimOutcome {
         let _names = scenario.names.enter();

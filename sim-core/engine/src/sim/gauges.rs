@@ -127,6 +127,12 @@ impl Gauges {
         Gauges { samples_memory, by_name: BTreeMap::new() }
     }
 
+    /// Returns the current value of each gauge that a node has reported.
+    pub(super) fn values_at(&self, node: NodeId) -> BTreeMap<&'static str, u64> {
+        let gauges = self.by_name.iter();
+        gauges.filter_map(|(name, it)| Some((*name, it.current.get(&node)?.value))).collect()
+    }
+
     /// Sets a gauge at `node` to `value`. `event` is the event that caused the change, if any.
     pub(super) fn set(
         &mut self,

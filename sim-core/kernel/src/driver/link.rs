@@ -113,16 +113,22 @@ pub trait LinkState {
     fn is_received_while_stalled(&self, kind: &str) -> bool;
 }
 
+/// Selects some peers of a node.
+pub type PeerFilter<'a> = &'a dyn Fn(NodeId) -> bool;
+
 /// The outgoing messages that the links of a node hold.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SendQueues {
-    /// The number of messages that have been transmitted, but not acknowledged.
+    /// The number of messages that have been transmitted, but not acknowledged. It includes those to
+    /// peers that are not selected.
     pub unacknowledged: u64,
     /// The number of messages that wait for their first transmission.
     pub waiting: u64,
     /// Whether a queue is long, or at least half full. The other half is for the messages that the
     /// protocol sends without a request.
     pub is_congested: bool,
+    /// The number of large messages from the peers that did not decode after their reassembly.
+    pub undecodable_arrivals: u64,
 }
 
 impl SendQueues {
@@ -135,6 +141,7 @@ impl SendQueues {
             unacknowledged: 0,
             waiting,
             is_congested: waiting >= LONG_QUEUE || waiting > 0 && waiting >= capacity / 2,
+            undecodable_arrivals: 0,
         }
     }
 
@@ -145,6 +152,7 @@ impl SendQueues {
             unacknowledged: self.unacknowledged + other.unacknowledged,
             waiting: self.waiting + other.waiting,
             is_congested: self.is_congested || other.is_congested,
+            undecodable_arrivals: self.undecodable_arrivals + other.undecodable_arrivals,
         }
     }
 }

@@ -8,5 +8,7 @@ mod state;
 
 pub use adversary::{Adversary, Twin};
 pub use host::{FileCorruption, HostEnv, Kills, ReadCounts};
-pub use link::{LinkEvent, LinkLog, LinkMessage, LinkReports, LinkState, NeededWords, SendQueues};
+pub use link::{
+    LinkEvent, LinkLog, LinkMessage, LinkReports, LinkState, NeededWords, PeerFilter, SendQueues,
+};
 pub use state::StatePart;

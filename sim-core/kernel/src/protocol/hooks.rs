@@ -1,7 +1,7 @@
 //! The functions through which the engine and the adapters reach into a layer.
 
 use super::Protocol;
-use crate::driver::{SendQueues, StatePart};
+use crate::driver::{PeerFilter, SendQueues, StatePart};
 use crate::id::NodeId;
 
 /// A receiver of the parts of a node's state.
@@ -25,8 +25,8 @@ pub struct Hooks<P: Protocol> {
     /// Passes each part of the state that can change on its own. A stack has one part for each
     /// layer.
     pub visit_parts: fn(&P, &mut PartVisitor<'_>),
-    /// Returns the outgoing messages that the layer holds.
-    pub send_queues: fn(&P) -> SendQueues,
+    /// Returns the outgoing messages that the layer holds for the selected peers.
+    pub send_queues: fn(&P, PeerFilter<'_>) -> SendQueues,
 }
 
 impl<P: Protocol> Default for Hooks<P> {
@@ -37,7 +37,7 @@ impl<P: Protocol> Default for Hooks<P> {
             export_state: |_| None,
             decodes: |_, _, _, _| true,
             visit_parts: |layer, visit| visit(layer),
-            send_queues: |_| SendQueues::default(),
+            send_queues: |_, _| SendQueues::default(),
         }
     }
 }
@@ -51,15 +51,15 @@ impl<P: Protocol> Hooks<P> {
 
     /// Returns the default hooks for a layer that holds outgoing messages.
     #[must_use]
-    pub fn with_send_queues(send_queues: fn(&P) -> SendQueues) -> Self {
+    pub fn with_send_queues(send_queues: fn(&P, PeerFilter<'_>) -> SendQueues) -> Self {
         Hooks { send_queues, ..Hooks::default() }
     }
 }
 
 impl SendQueues {
-    /// Returns the outgoing messages that a layer holds.
+    /// Returns the outgoing messages that a layer holds for the selected peers.
     #[must_use]
-    pub fn of<P: Protocol>(layer: &P) -> SendQueues {
-        (P::hooks().send_queues)(layer)
+    pub fn of<P: Protocol>(layer: &P, peers: PeerFilter<'_>) -> SendQueues {
+        (P::hooks().send_queues)(layer, peers)
     }
 }

@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use kernel::id::NodeId;
 
 use crate::keys::StaticKeys;
+use crate::peers::Address;
 use crate::wire::WireLimits;
 
 /// The network configuration of the nodes that run in one event loop.
@@ -16,8 +17,8 @@ pub struct TransportConfig {
     /// The keys of the [sessions](crate::encryption) that authenticate and encrypt all datagrams.
     /// If they are set, group sends use unicast.
     pub keys: Option<StaticKeys>,
-    /// The address of each node, indexed by node id.
-    pub addresses: Vec<SocketAddr>,
+    /// The address of each node, indexed by node id. An empty slot has none.
+    pub addresses: Vec<Option<Address>>,
     /// The IP multicast address for group sends, or `None` to use unicast.
     pub group: Option<SocketAddr>,
     /// The nodes that run in this loop.

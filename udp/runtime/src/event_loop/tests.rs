@@ -9,6 +9,7 @@ use kernel::random::Delay;
 
 use super::journal::WRITES_MAX;
 use super::*;
+use crate::peers::Address;
 use crate::sockets::MAX_READS_PER_SOCKET;
 use crate::wire::{Cluster, Encoder, Message, Recipients, WireLimits};
 
@@ -133,7 +134,7 @@ fn assert_peer_is_not_suspected(local_nodes: u32, on_suspend: impl FnOnce(Socket
     let config = TransportConfig {
         keys: None,
         cluster: CLUSTER.to_owned(),
-        addresses: addresses.to_vec(),
+        addresses: Address::table(&addresses),
         group: None,
         local_nodes: local_nodes.clone(),
         limits: WireLimits::DEFAULT,
@@ -270,7 +271,7 @@ fn compaction_does_not_duplicate_writes() {
     let config = TransportConfig {
         keys: None,
         cluster: "counter".to_owned(),
-        addresses: vec!["127.0.0.1:0".parse().unwrap()],
+        addresses: vec![Some("127.0.0.1:0".parse().unwrap())],
         group: None,
         local_nodes: BTreeSet::from([node]),
         limits: WireLimits::DEFAULT,

@@ -11,9 +11,11 @@ use kernel::id::NodeId;
 use kernel::time::SimTime;
 
 use super::TransportConfig;
+use crate::address_book::AddressBook;
 use crate::clock_sync::{ClockSync, Probe};
 use crate::encryption::Sessions;
 use crate::outbox::Outbox;
+use crate::peers::Address;
 use crate::sockets::{ReceivedDatagram, Sockets};
 use crate::stats::{LoopStats, MessageStats, ReceiveOutcome};
 use crate::wire::{Cluster, Decoder, Message, Recipients};
@@ -41,10 +43,14 @@ pub(super) struct Transport {
 }
 
 impl Transport {
-    pub(super) fn new(config: TransportConfig, sockets: Sockets) -> Transport {
+    pub(super) fn new(
+        config: TransportConfig,
+        addresses: AddressBook,
+        sockets: Sockets,
+    ) -> Transport {
         let cluster = Cluster::new(&config.cluster);
         let sessions = config.keys.map(|keys| Sessions::new(config.cluster, keys));
-        let nodes = config.addresses.len();
+        let nodes = addresses.len();
         let senders = config.local_nodes.iter().copied().collect();
         let has_group = config.group.is_some();
         Transport {
@@ -53,7 +59,7 @@ impl Transport {
             outbox: Outbox::new(
                 &cluster,
                 &config.limits,
-                config.addresses,
+                addresses,
                 has_group,
                 senders,
                 sessions.is_some(),
@@ -77,7 +83,7 @@ impl Transport {
     /// [`NodeId::ALL`] stands for the multicast group.
     pub(super) fn take_refused(&mut self) -> Vec<NodeId> {
         let addresses = std::mem::take(&mut self.sockets.refused).into_iter();
-        addresses.map(|it| self.outbox.node_at(it).unwrap_or(NodeId::ALL)).collect()
+        addresses.map(|it| self.outbox.addresses.node_at(it).unwrap_or(NodeId::ALL)).collect()
     }
 
     /// Returns whether the whole cluster is local.
@@ -89,10 +95,7 @@ impl Transport {
     pub(super) fn clock_sync(&mut self, scenario: u64) -> io::Result<&mut ClockSync> {
         let sync = match self.clock_sync.take() {
             Some(sync) => sync,
-            None => {
-                let me = *self.local_nodes.first().expect("a node should be local");
-                ClockSync::new(me, self.nodes, scenario, crate::entropy()?)
-            }
+            None => ClockSync::new(self.first_node(), self.nodes, scenario, crate::entropy()?),
         };
         Ok(self.clock_sync.insert(sync))
     }
@@ -112,7 +115,12 @@ impl Transport {
     ) -> io::Result<usize> {
         let datagram_count = self.read_datagrams(now)?;
         for packet in self.inbound.drain(..) {
-            self.messages.count(accept(packet)?);
+            let from = packet.from;
+            let outcome = accept(packet)?;
+            if outcome == ReceiveOutcome::Rejected(InputError::Malformed) {
+                self.outbox.addresses.on_undecodable(from);
+            }
+            self.messages.count(outcome);
         }
         Ok(datagram_count)
     }
@@ -136,27 +144,31 @@ impl Transport {
             outbox,
             ..
         } = self;
+        let instant = Instant::now();
         // Returns whether the datagram is valid.
-        let mut decode = |endpoints: Option<(NodeId, NodeId)>, datagram: &[u8]| {
-            if let Some(probe) = Probe::decode(cluster, datagram) {
-                *clock_datagrams += 1;
-                let is_authentic = endpoints.is_none_or(|(peer, _)| peer == probe.from);
-                if let Some(sync) = clock_sync.as_mut()
-                    && is_authentic
-                {
-                    sync.receive(probe);
-                }
-                return true;
-            }
-            // The decoder counts invalid datagrams itself.
-            decoder
-                .decode_between(endpoints, datagram, now, |message| {
-                    if !demultiplex(message, local_nodes, inbound) {
-                        messages.count(ReceiveOutcome::Rejected(InputError::NotLocal));
+        let mut decode =
+            |endpoints: Option<(NodeId, NodeId)>, datagram: &[u8], source: SocketAddr| {
+                if let Some(probe) = Probe::decode(cluster, datagram) {
+                    *clock_datagrams += 1;
+                    let is_authentic = endpoints.is_none_or(|(peer, _)| peer == probe.from);
+                    if let Some(sync) = clock_sync.as_mut()
+                        && is_authentic
+                    {
+                        outbox.addresses.on_datagram(probe.from, source, instant);
+                        sync.receive(probe);
                     }
-                })
-                .is_ok()
-        };
+                    return true;
+                }
+                // The decoder counts invalid datagrams itself.
+                decoder
+                    .decode_between(endpoints, datagram, now, |message| {
+                        outbox.addresses.on_datagram(message.from, source, instant);
+                        if !demultiplex(message, local_nodes, inbound) {
+                            messages.count(ReceiveOutcome::Rejected(InputError::NotLocal));
+                        }
+                    })
+                    .is_ok()
+            };
         let mut result = Ok(());
         let mut rejected_source = None;
         let datagram_count = sockets.receive(|received: ReceivedDatagram<'_>| {
@@ -164,7 +176,7 @@ impl Transport {
                 return;
             }
             let Some(sessions) = sessions else {
-                if !decode(None, received.bytes) {
+                if !decode(None, received.bytes, received.source) {
                     rejected_source = Some(received.source);
                 }
                 return;
@@ -174,8 +186,10 @@ impl Transport {
             let failures =
                 |sessions: &Sessions| sessions.stats().bad_tag + sessions.stats().malformed;
             let failures_before = failures(sessions);
-            match sessions.receive(local, received.bytes, Instant::now()) {
-                Ok(Some((peer, plaintext))) => _ = decode(Some((peer, local)), &plaintext),
+            match sessions.receive(local, received.bytes, instant) {
+                Ok(Some((peer, plaintext))) => {
+                    _ = decode(Some((peer, local)), &plaintext, received.source)
+                }
                 Ok(None) if failures(sessions) > failures_before => {
                     rejected_source = Some(received.source)
                 }
@@ -185,9 +199,10 @@ impl Transport {
         })?;
         result?;
         if let Some((sync, source)) = clock_sync.as_mut().zip(rejected_source) {
-            sync.unauthenticated.extend(outbox.node_at(source));
+            sync.unauthenticated.extend(outbox.addresses.node_at(source));
         }
         decoder.expire(now);
+        outbox.addresses.refresh(instant);
         Ok(datagram_count)
     }
 
@@ -209,9 +224,22 @@ impl Transport {
         self.outbox.set_incarnation(node, incarnation);
     }
 
-    /// Replaces the address table, which is indexed by node id.
-    pub(super) fn set_addresses(&mut self, addresses: Vec<SocketAddr>) {
-        self.outbox.set_addresses(addresses);
+    pub(super) const fn addresses(&self) -> &AddressBook {
+        &self.outbox.addresses
+    }
+
+    pub(super) fn set_address(&mut self, node: NodeId, address: Address) {
+        self.outbox.addresses.set(node, address);
+    }
+
+    /// Returns the nodes of other processes.
+    pub(super) fn remote_nodes(&self) -> impl Iterator<Item = NodeId> {
+        (0..).take(self.nodes).map(NodeId).filter(|node| !self.local_nodes.contains(node))
+    }
+
+    /// Returns the local node with the lowest id.
+    pub(super) fn first_node(&self) -> NodeId {
+        *self.local_nodes.first().expect("a node should be local")
     }
 
     /// Returns whether any datagram is waiting for space in a send buffer or for a handshake.

@@ -9,6 +9,7 @@ use kernel::id::NodeId;
 use super::{MEMORY_MAX, REQUEST_TIMEOUT};
 use crate::event_loop::LoopError;
 use crate::keys::KeyError;
+use crate::peers::PeerFieldError;
 use crate::store::StoreError;
 
 /// The reason that a node failed to start, stopped, or rejected a request.
@@ -46,6 +47,14 @@ pub enum HostError {
     /// The request was not accepted within [`REQUEST_TIMEOUT`]. The node keeps running.
     #[error("the request was not accepted within {} s, because the node is busy or a peer does not acknowledge its messages", REQUEST_TIMEOUT.as_secs())]
     Congested,
+    /// The request was not accepted, because the queue is full. The node keeps running.
+    #[error(
+        "the request queue is full, because the node is busy or a peer does not acknowledge its messages"
+    )]
+    RequestQueueFull,
+    /// The new address of a peer is invalid.
+    #[error(transparent)]
+    InvalidAddress(#[from] PeerFieldError),
     /// A reliable link could not accept a message of the protocol, so the node has stopped.
     #[error(
         "a reliable link could not accept a message, because its backlog is full or the message is too large"

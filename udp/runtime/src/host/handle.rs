@@ -11,17 +11,19 @@ use std::thread::{Builder, JoinHandle};
 use std::time::Duration;
 
 use crossbeam_channel::{
-    Receiver, RecvTimeoutError, SendTimeoutError, Sender, TryRecvError, bounded,
+    Receiver, RecvTimeoutError, SendTimeoutError, Sender, TryRecvError, TrySendError, bounded,
 };
 use kernel::id::NodeId;
 use kernel::port::{Ind, Port, Req};
 use kernel::time::SimDuration;
 use kernel::wire;
 
+use super::callback::decode_indication;
 use super::listener::{ChannelListener, SharedState};
 use super::runner::FinalState;
 use super::{Host, HostError, REQUEST_TIMEOUT, REQUESTS_MAX};
 use crate::event_loop::{BoundSockets, LoopCommand};
+use crate::peers::{PeerFieldError, parse_address};
 use crate::sockets::Waker;
 use crate::stats::LoopStats;
 
@@ -34,6 +36,8 @@ pub struct NodeHandle<O: Port> {
     request_sender: RequestSender<O>,
     indication_rx: Receiver<Vec<u8>>,
     shared: Arc<SharedState>,
+    me: NodeId,
+    nodes: u32,
     address: SocketAddr,
     drain_timeout: SimDuration,
 }
@@ -59,8 +63,8 @@ pub struct StoppedNode<O: Port> {
 
 impl<O: Port> NodeHandle<O> {
     /// Creates the handle and the matching listener for a node that has not started yet.
-    pub(super) fn connect(
-        host: &Host<'_>,
+    pub(super) fn connect<C>(
+        host: &Host<'_, C>,
         sockets: &BoundSockets,
     ) -> (NodeHandle<O>, ChannelListener) {
         let (request_tx, request_rx) = bounded(REQUESTS_MAX);
@@ -74,6 +78,8 @@ impl<O: Port> NodeHandle<O> {
             request_sender: RequestSender { request_tx, waker, port: PhantomData },
             indication_rx,
             shared,
+            me: host.me,
+            nodes: host.peers.nodes(),
             address: sockets.address(host.me).expect("the local node should have a socket"),
             drain_timeout: host.drain_timeout,
         };
@@ -102,6 +108,44 @@ impl<O: Port> NodeHandle<O> {
         self.request_sender.request(request)
     }
 
+    /// Submits a request without blocking.
+    ///
+    /// # Errors
+    /// Returns [`HostError::RequestQueueFull`] if [`REQUESTS_MAX`] requests are queued. Also fails if
+    /// the node has stopped.
+    pub fn try_request(&self, request: &Req<O>) -> Result<(), HostError> {
+        self.request_sender.try_request(request)
+    }
+
+    /// Fills an empty slot, or changes the address of a peer. `address` is an IP address or a host
+    /// name, with a port. The peer keeps its key, so its datagrams count only if it has that key.
+    ///
+    /// # Errors
+    /// Fails if `peer` is this node or not in the peer list, if the address is invalid, or if the
+    /// node has stopped.
+    pub fn set_peer(&self, peer: NodeId, address: impl fmt::Display) -> Result<(), HostError> {
+        if peer.0 >= self.nodes {
+            return Err(HostError::NoSuchNode { me: peer, nodes: self.nodes });
+        }
+        let address = parse_address(peer.index(), &address.to_string())?;
+        let invalid = |message: &str| {
+            let field = format!("peers[{}].address", peer.0);
+            Err(PeerFieldError { field, message: message.to_owned() }.into())
+        };
+        if peer == self.me {
+            return invalid("a node cannot change its own address; restart it");
+        }
+        if address.ip().is_some_and(|it| it.is_ipv4() != self.address.is_ipv4()) {
+            return invalid("cannot mix IPv4 and IPv6: this node uses the other version");
+        }
+        if self.is_finished() {
+            return Err(HostError::Stopped);
+        }
+        self.shared.new_addresses().push((peer, address));
+        self.request_sender.waker.wake();
+        Ok(())
+    }
+
     /// Returns a handle for sending requests from other threads.
     #[must_use]
     pub fn request_sender(&self) -> RequestSender<O> {
@@ -111,7 +155,7 @@ impl<O: Port> NodeHandle<O> {
     /// Returns a blocking iterator over the node's indications. The iterator ends when the node
     /// stops, and [`NodeHandle::stop`] returns the cause.
     pub fn indications(&mut self) -> impl Iterator<Item = Ind<O>> + '_ {
-        self.indication_rx.iter().map(|bytes| decode_indication::<O>(&bytes))
+        self.indication_rx.iter().map(|bytes| decode_indication(&bytes))
     }
 
     /// Waits for the next indication. Returns `None` if the timeout expires first.
@@ -121,7 +165,7 @@ impl<O: Port> NodeHandle<O> {
     /// cause.
     pub fn recv_timeout(&mut self, timeout: Duration) -> Result<Option<Ind<O>>, HostError> {
         match self.indication_rx.recv_timeout(timeout) {
-            Ok(bytes) => Ok(Some(decode_indication::<O>(&bytes))),
+            Ok(bytes) => Ok(Some(decode_indication(&bytes))),
             Err(RecvTimeoutError::Timeout) => Ok(None),
             Err(RecvTimeoutError::Disconnected) => Err(HostError::Stopped),
         }
@@ -133,7 +177,7 @@ impl<O: Port> NodeHandle<O> {
     /// Same as [`NodeHandle::recv_timeout`].
     pub fn try_recv(&mut self) -> Result<Option<Ind<O>>, HostError> {
         match self.indication_rx.try_recv() {
-            Ok(bytes) => Ok(Some(decode_indication::<O>(&bytes))),
+            Ok(bytes) => Ok(Some(decode_indication(&bytes))),
             Err(TryRecvError::Empty) => Ok(None),
             Err(TryRecvError::Disconnected) => Err(HostError::Stopped),
         }
@@ -145,7 +189,8 @@ impl<O: Port> NodeHandle<O> {
         self.address
     }
 
-    /// Returns the node's counters, which are at most one second old.
+    /// Returns the node's counters, the status of its peers, and the protocol's marks and gauges.
+    /// They are at most one second old.
     #[must_use]
     pub fn stats(&self) -> LoopStats {
         self.shared.stats().clone()
@@ -161,12 +206,13 @@ impl<O: Port> NodeHandle<O> {
     ///
     /// # Errors
     /// If the node had already failed, returns that error. Returns [`HostError::Unsent`] if the
-    /// timeout expires before every accepted request has been handled and transmitted.
+    /// timeout expires before every accepted request has been handled and transmitted. Messages to
+    /// an empty slot do not count.
     pub fn stop(mut self) -> Result<StoppedNode<O>, HostError> {
         self.send_command(LoopCommand::Drain(self.drain_timeout));
         // Keep reading indications during the shutdown so that the queue does not overflow.
         let remaining_indications =
-            self.indication_rx.iter().map(|bytes| decode_indication::<O>(&bytes)).collect();
+            self.indication_rx.iter().map(|bytes| decode_indication(&bytes)).collect();
         let FinalState { stats, unacknowledged } = self.join()?;
         Ok(StoppedNode { stats, unacknowledged, remaining_indications })
     }
@@ -203,6 +249,19 @@ impl<O: Port> RequestSender<O> {
             SendTimeoutError::Disconnected(_) => HostError::Stopped,
         })
     }
+
+    /// Submits a request without blocking, like [`NodeHandle::try_request`].
+    ///
+    /// # Errors
+    /// Fails if the queue is full or the node has stopped.
+    pub fn try_request(&self, request: &Req<O>) -> Result<(), HostError> {
+        let result = self.request_tx.try_send(wire::encode(request));
+        self.waker.wake();
+        result.map_err(|error| match error {
+            TrySendError::Full(_) => HostError::RequestQueueFull,
+            TrySendError::Disconnected(_) => HostError::Stopped,
+        })
+    }
 }
 
 impl<O> Clone for RequestSender<O> {
@@ -219,8 +278,4 @@ impl<O> fmt::Debug for RequestSender<O> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("RequestSender").finish_non_exhaustive()
     }
-}
-
-fn decode_indication<O: Port>(bytes: &[u8]) -> Ind<O> {
-    wire::decode(bytes).expect("an indication encoded by this port should decode")
 }

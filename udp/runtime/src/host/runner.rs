@@ -1,6 +1,6 @@
 //! The startup state and main function of a hosted node's thread.
 
-use engine::sim::{BootState, InstanceConfig, Limits, Setup, Sim, StopReason};
+use engine::sim::{BootState, DEFAULT_MTU, InstanceConfig, Limits, Setup, Sim, StopReason};
 use kernel::protocol::Node;
 use kernel::random::Delay;
 use kernel::time::SimDuration;
@@ -41,12 +41,14 @@ impl NodeRunner {
         let context = self.context;
         let mut runner =
             Sim::real_time(setup(context.nodes), self.instance, move |_| program(&context));
-        let mut event_loop = self.sockets.into_event_loop(&mut runner, Clock::start());
+        runner.event_log.enable_gauges(false);
+        let mut event_loop =
+            self.sockets.into_event_loop(&mut runner, Clock::start()).with_host_clock();
         if let Some(store) = self.store {
             event_loop = event_loop.with_store(store);
         }
         if let Some(recording) = self.recording {
-            event_loop = event_loop.with_recording(recording);
+            event_loop = event_loop.with_recording(recording).reporting_stalls();
         }
         let outcome = event_loop.run(&[self.boot_state], &mut self.listener)?;
         if let Some(payload) = outcome.panic {
@@ -58,12 +60,12 @@ impl NodeRunner {
         if outcome.stop_reason == StopReason::Memory {
             return Err(HostError::MemoryLimit);
         }
-        let queues = runner.send_queues();
+        let queues = outcome.queues;
         let requests = self.listener.waiting_requests();
         if requests + queues.waiting > 0 {
             return Err(HostError::Unsent { requests, messages: queues.waiting });
         }
-        Ok(FinalState { stats: outcome.stats, unacknowledged: queues.unacknowledged })
+        Ok(FinalState { stats: self.listener.stats(), unacknowledged: queues.unacknowledged })
     }
 }
 
@@ -74,6 +76,8 @@ pub(super) fn setup(nodes: u32) -> Setup {
     setup.network.default_channel.latency = Delay::Fixed(SimDuration::ZERO)
         .sampler()
         .expect("a zero delay should be a valid distribution");
+    // A reliable link splits a larger message.
+    setup.network.mtu = Some(DEFAULT_MTU);
     setup.limits = Limits {
         awaits_workload: false,
         max_time: SimDuration::from_nanos(u64::MAX / 2),

@@ -13,6 +13,7 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::peers::Peer;
+use crate::stats::LoopStats;
 
 /// A timeout that only a hung test reaches.
 const TIMEOUT: Duration = Duration::from_secs(100);
@@ -391,4 +392,134 @@ fn a_sender_without_a_state_file_can_restart() {
         numbers.clone().for_each(|number| sender.request(&unicast(1, number)).unwrap());
         numbers.for_each(|number| assert_eq!(next_indication(&mut receiver).msg, number));
     }
+}
+
+/// Waits until the counters of a node meet a condition.
+fn await_stats<O: Port>(node: &NodeHandle<O>, is_met: impl Fn(&LoopStats) -> bool) -> LoopStats {
+    let start = Instant::now();
+    while !is_met(&node.stats()) {
+        assert!(start.elapsed() < TIMEOUT, "{:?}", node.stats());
+        std::thread::park_timeout(Duration::from_millis(20));
+    }
+    node.stats()
+}
+
+#[test]
+fn an_empty_slot_blocks_nothing_and_gets_its_messages_later() {
+    const REQUESTS: u32 = 100_000;
+    let all = peers(2, &[]);
+    let one = Peers::new("test", None, &all.peers()[..1]).unwrap().with_empty_slot(None).unwrap();
+    for is_filled in [false, true] {
+        let node0 = Host::new(NodeId(0), &one).drain_timeout(SimDuration::from_secs(3));
+        let node0 = node0.start(reliable_link).unwrap();
+        for number in 0..REQUESTS {
+            node0.request(&unicast(1, number)).unwrap();
+        }
+        if is_filled {
+            let (sender, received) = crossbeam_channel::unbounded();
+            let node1 =
+                Host::new(NodeId(1), &all).on_indication(move |it| sender.send(it).unwrap());
+            let node1 = node1.start(reliable_link).unwrap();
+            node0.set_peer(NodeId(1), format!("localhost:{}", node1.address().port())).unwrap();
+            let numbers = (0..REQUESTS).map(|_| received.recv_timeout(TIMEOUT).unwrap().msg);
+            assert!(BTreeSet::from_iter(numbers).into_iter().eq(0..REQUESTS));
+        }
+        node0.stop().unwrap();
+    }
+}
+
+#[test]
+fn a_new_address_is_no_reason_to_trust_a_peer() {
+    let secrets = [(); 3].map(|()| SecretKey::generate().unwrap());
+    let [key0, key1, other] = secrets.each_ref().map(SecretKey::public_key);
+    let [secret0, secret1, other_secret] = secrets;
+    let list = peers(2, &[key0, key1]);
+    let mut node0 = Host::new(NodeId(0), &list).key(secret0).start(reliable_link).unwrap();
+    let moved = |key| {
+        let peer = Peer { key: Some(key), ..peers(2, &[]).peers()[1] };
+        Peers::new("test", None, &[list.peers()[0], peer]).unwrap()
+    };
+    let impostor =
+        Host::new(NodeId(1), &moved(other)).key(other_secret).start(reliable_link).unwrap();
+    node0.set_peer(NodeId(1), impostor.address()).unwrap();
+    impostor.request(&unicast(0, 1)).unwrap();
+    let stats = await_stats(&node0, |it| it.encryption.rejected() > 0);
+    assert_eq!((stats.messages.received, stats.peers[0].silence), (0, None));
+
+    let node1 = Host::new(NodeId(1), &moved(key1)).key(secret1).start(reliable_link).unwrap();
+    node0.set_peer(NodeId(1), node1.address()).unwrap();
+    node1.request(&unicast(0, 2)).unwrap();
+    assert_eq!(next_indication(&mut node0).msg, 2);
+    for (peer, address) in [(0, "127.0.0.1:1"), (2, "127.0.0.1:1"), (1, "[::1]:1"), (1, "n1")] {
+        assert!(node0.set_peer(NodeId(peer), address).is_err());
+    }
+}
+
+#[test]
+fn a_peer_whose_messages_do_not_decode_is_named() {
+    for size in [1, 100_000] {
+        let peers = peers(2, &[]);
+        let node0 = host(NodeId(0), &peers, reliable_link).unwrap();
+        let node1 = host(NodeId(1), &peers, |_| ReliableLink::<Text>::new(LINK)).unwrap();
+        let msg = Text::from("x".repeat(size).as_str());
+        node1.request(&Transmit { to: Group::One(NodeId(0)), msg }).unwrap();
+        let warning =
+            await_stats(&node0, |it| it.warnings().count() > 0).warnings().next().unwrap();
+        assert!(warning.starts_with(&format!("n1 at {} has sent", node1.address())), "{warning}");
+        if size == 1 {
+            await_stats(&node1, |it| it.marks.contains_key("link_retransmitted"));
+        }
+    }
+}
+
+/// Stores each request, and reports the time of its wall clock.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+struct Keeper<T>(std::marker::PhantomData<T>);
+
+impl<T: kernel::port::Payload + Default> Protocol for Keeper<T> {
+    type Offers = Link<i64, FairLoss>;
+    type Needs = Link<i64, FairLoss>;
+    type Timer = Never;
+    type Disk = kernel::disk::Persisted<T>;
+
+    fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
+        if let Event::Request(_) = event {
+            fx.persist(T::default());
+            fx.gauge("kept", 7);
+            let arrival = Arrival { from: fx.me(), msg: fx.now().as_nanos() };
+            fx.indicate(arrival);
+        }
+    }
+}
+
+#[test]
+fn a_host_has_gauges_and_a_wall_clock_and_refuses_another_disk() {
+    let directory = TempDir::new().unwrap();
+    let peers = peers(1, &[]);
+    let host = |mode| {
+        Host::new(NodeId(0), &peers).state(directory.path().join("s"), mode).protocol_name("k")
+    };
+    let mut node = host(OpenMode::Fresh).start(|_| Keeper::<u32>::default()).unwrap();
+    node.try_request(&Transmit { to: Group::Others, msg: 0 }).unwrap();
+    let time = Duration::from_nanos(next_indication(&mut node).msg.unsigned_abs());
+    assert!(std::time::UNIX_EPOCH.elapsed().unwrap().abs_diff(time) < TIMEOUT);
+    assert_eq!(node.stop().unwrap().stats.gauges["kept"], 7);
+    let error = host(OpenMode::Existing).start(|_| Keeper::<Pair>::default()).unwrap_err();
+    assert!(error.to_string().contains("decode"), "{error}");
+}
+
+#[macros::payload]
+#[derive(Default)]
+#[display("pair")]
+struct Pair(u32, u32);
+
+#[test]
+fn a_full_queue_does_not_block_try_request() {
+    let peers = peers(1, &[]);
+    let (release, gate) = crossbeam_channel::bounded::<()>(0);
+    let node = Host::new(NodeId(0), &peers).on_indication(move |_| _ = gate.recv());
+    let node = node.start(reliable_link).unwrap();
+    let error = (0..).find_map(|number| node.try_request(&unicast(0, number)).err());
+    assert!(matches!(error, Some(HostError::RequestQueueFull)));
+    drop(release);
 }

@@ -5,18 +5,21 @@
 //!     cluster: "demo",
 //!     peers: [
 //!         (id: 0, address: "10.0.0.1:4000"),
-//!         (id: 1, address: "10.0.0.2:4000"),
+//!         (id: 1, address: "db1.example.com:4000"),
+//!         (id: 2),
 //!     ],
 //! )"#;
 //! let peers = stormglass::udp::Peers::parse(text, "peers.ron".as_ref()).unwrap();
-//! assert_eq!(peers.peers().len(), 2);
+//! assert_eq!(peers.nodes(), 3);
 //! ```
+
+mod address;
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::fs::File;
 use std::io::{self, Read};
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use kernel::id::NodeId;
@@ -26,13 +29,25 @@ use serde::Deserialize;
 use crate::keys::{ParsePublicKeyError, PublicKey};
 use crate::text;
 
+pub use address::Address;
+
 /// The processes of a cluster. Their ids are `0..n`, their addresses belong to one address family,
-/// and either all or none of them have keys.
+/// and either all or none of them have keys. A process without an address is an *empty slot*.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Peers {
     cluster: String,
     multicast: Option<SocketAddr>,
+    /// All processes, indexed by node id.
+    slots: Vec<Slot>,
+    /// The slots that have an IP address.
     peers: Vec<Peer>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Slot {
+    id: NodeId,
+    address: Option<Address>,
+    key: Option<PublicKey>,
 }
 
 /// One process of a cluster.
@@ -98,9 +113,6 @@ const NAME_MAX: usize = 64;
 /// Length in characters at which parser error messages are truncated.
 const ERROR_LEN_MAX: usize = 200;
 
-/// A function that returns the addresses of `HOST:PORT`.
-type Resolver = dyn Fn(&str) -> io::Result<Vec<SocketAddr>>;
-
 /// The contents of the file before validation.
 #[derive(Deserialize)]
 #[serde(rename = "Peers", deny_unknown_fields)]
@@ -115,16 +127,17 @@ struct RawPeers {
 #[serde(rename = "Peer", deny_unknown_fields)]
 struct RawPeer {
     id: u32,
-    address: String,
+    #[serde(default)]
+    address: Option<String>,
     #[serde(default)]
     key: Option<String>,
 }
 
 impl Peers {
-    /// Reads and validates a peers file, and resolves its host names.
+    /// Reads and validates a peers file.
     ///
     /// # Errors
-    /// Fails if the file is unreadable or invalid, or if a name does not resolve.
+    /// Fails if the file is unreadable or invalid.
     pub fn read(path: &Path) -> Result<Peers, PeersError> {
         let io_error = |error: io::Error| PeersError::Io {
             path: path.to_owned(),
@@ -139,7 +152,7 @@ impl Peers {
             return Err(io_error(io::Error::new(io::ErrorKind::FileTooLarge, message)));
         }
         match std::str::from_utf8(&bytes) {
-            Ok(text) => Peers::parse_with(text, path, &|it| Ok(it.to_socket_addrs()?.collect())),
+            Ok(text) => Peers::parse(text, path),
             Err(error) => {
                 let valid_prefix = String::from_utf8_lossy(&bytes[..error.valid_up_to()]);
                 let last_line = valid_prefix.rsplit('\n').next().unwrap_or_default();
@@ -156,14 +169,8 @@ impl Peers {
     /// Parses and validates `text`. `path` is used only in error messages.
     ///
     /// # Errors
-    /// Fails on a syntax error or an invalid value. It does no I/O, so it also fails on a host name.
+    /// Fails on a syntax error or an invalid value.
     pub fn parse(text: &str, path: &Path) -> Result<Peers, PeersError> {
-        Peers::parse_with(text, path, &|_| {
-            Err(io::Error::other("only `Peers::read` looks up names"))
-        })
-    }
-
-    fn parse_with(text: &str, path: &Path, resolve: &Resolver) -> Result<Peers, PeersError> {
         let options = ron::Options::default().with_default_extension(Extensions::IMPLICIT_SOME);
         let raw: RawPeers = options.from_str(text).map_err(|error| PeersError::Syntax {
             path: path.to_owned(),
@@ -171,7 +178,7 @@ impl Peers {
             column: error.span.start.col,
             message: text::truncate_and_escape(&error.code.to_string(), ERROR_LEN_MAX),
         })?;
-        raw.validate(resolve)
+        raw.validate()
             .map_err(|field_error| PeersError::Invalid { path: path.to_owned(), field_error })
     }
 
@@ -184,14 +191,36 @@ impl Peers {
         multicast: Option<SocketAddr>,
         peers: &[Peer],
     ) -> Result<Peers, PeerFieldError> {
+        let slot =
+            |it: &Peer| Slot { id: it.id, address: Some(Address::Ip(it.address)), key: it.key };
+        Peers::from_slots(cluster, multicast, peers.iter().map(slot).collect())
+    }
+
+    fn from_slots(
+        cluster: &str,
+        multicast: Option<SocketAddr>,
+        mut slots: Vec<Slot>,
+    ) -> Result<Peers, PeerFieldError> {
         check_name(cluster)?;
-        check_peers(peers)?;
+        check_slots(&slots)?;
+        slots.sort_by_key(|slot| slot.id);
+        let peer =
+            |it: &Slot| Some(Peer { id: it.id, address: it.address.as_ref()?.ip()?, key: it.key });
+        let peers = Vec::from_iter(slots.iter().filter_map(peer));
         if let Some(group) = multicast {
-            check_group(group, peers)?;
+            check_group(group, &peers)?;
         }
-        let mut peers = peers.to_vec();
-        peers.sort_by_key(|peer| peer.id);
-        Ok(Peers { cluster: cluster.to_owned(), multicast, peers })
+        Ok(Peers { cluster: cluster.to_owned(), multicast, slots, peers })
+    }
+
+    /// Adds an empty slot with the next id. [`NodeHandle::set_peer`](crate::NodeHandle::set_peer)
+    /// fills it.
+    ///
+    /// # Errors
+    /// Fails unless either all processes or none have a key, or if the key is already used.
+    pub fn with_empty_slot(mut self, key: Option<PublicKey>) -> Result<Peers, PeerFieldError> {
+        self.slots.push(Slot { id: NodeId(self.nodes()), address: None, key });
+        Peers::from_slots(&self.cluster, self.multicast, self.slots)
     }
 
     /// Creates a cluster on 127.0.0.1 in which each process listens on `port` plus its id.
@@ -226,23 +255,36 @@ impl Peers {
         self.multicast
     }
 
-    /// Returns the processes, indexed by node id.
+    /// Returns the number of processes, including the empty slots.
+    #[must_use]
+    pub fn nodes(&self) -> u32 {
+        u32::try_from(self.slots.len()).unwrap_or(u32::MAX)
+    }
+
+    /// Returns the processes that have an IP address, in the order of their ids.
     #[must_use]
     pub fn peers(&self) -> &[Peer] {
         &self.peers
     }
 
-    /// Returns the addresses, indexed by node id.
+    /// Returns the IP addresses of [`Peers::peers`].
     #[must_use]
     pub fn addresses(&self) -> Vec<SocketAddr> {
         self.peers.iter().map(|peer| peer.address).collect()
     }
 
+    /// Returns the address of each process as it was written, indexed by node id.
+    #[doc(hidden)] // For `udp node`.
+    #[must_use]
+    pub fn address_table(&self) -> Vec<Option<Address>> {
+        self.slots.iter().map(|slot| slot.address.clone()).collect()
+    }
+
     /// Returns all public keys, or `None` if messages are not authenticated.
     #[must_use]
     pub fn keys(&self) -> Option<Vec<(NodeId, PublicKey)>> {
-        let key = |peer: &Peer| Some((peer.id, peer.key?));
-        self.peers.iter().map(key).collect()
+        let key = |slot: &Slot| Some((slot.id, slot.key?));
+        self.slots.iter().map(key).collect()
     }
 }
 
@@ -255,8 +297,11 @@ impl fmt::Display for Peers {
             writeln!(f, "    multicast: \"{group}\",")?;
         }
         writeln!(f, "    peers: [")?;
-        for Peer { id, address, key } in &self.peers {
-            write!(f, "        (id: {}, address: \"{address}\"", id.0)?;
+        for Slot { id, address, key } in &self.slots {
+            write!(f, "        (id: {}", id.0)?;
+            if let Some(address) = address {
+                write!(f, ", address: \"{address}\"")?;
+            }
             if let Some(key) = key {
                 write!(f, ", key: \"{key}\"")?;
             }
@@ -267,64 +312,32 @@ impl fmt::Display for Peers {
 }
 
 impl RawPeers {
-    fn validate(self, resolve: &Resolver) -> Result<Peers, PeerFieldError> {
-        let mut candidates = Vec::with_capacity(self.peers.len());
+    fn validate(self) -> Result<Peers, PeerFieldError> {
+        let mut slots = Vec::with_capacity(self.peers.len());
         for (index, peer) in self.peers.iter().enumerate() {
-            let error =
-                |it: String| field_error(index, "address", &with_quoted_value(&peer.address, &it));
-            candidates.push(addresses(&peer.address, resolve).map_err(error)?);
-        }
-        // A name can have addresses of both families, and all peers must use the same one.
-        let uses_ipv4 = candidates.iter().all(|it| it.iter().any(SocketAddr::is_ipv4));
-        let mut peers = Vec::with_capacity(self.peers.len());
-        for (index, (peer, addresses)) in self.peers.iter().zip(candidates).enumerate() {
+            let address = peer.address.as_deref().map(|text| parse_address(index, text));
             let key = peer.key.as_deref().map(|key| {
                 let key_error = |error: ParsePublicKeyError| {
                     field_error(index, "key", &with_quoted_value(key, &error.to_string()))
                 };
                 key.parse().map_err(key_error)
             });
-            peers.push(Peer {
+            slots.push(Slot {
                 id: NodeId(peer.id),
-                address: *addresses
-                    .iter()
-                    .find(|it| it.is_ipv4() == uses_ipv4)
-                    .unwrap_or(&addresses[0]),
+                address: address.transpose()?,
                 key: key.transpose()?,
             });
         }
         let multicast = self.multicast.as_deref();
         let multicast = multicast.map(group_address);
-        Peers::new(&self.cluster, multicast.transpose()?, &peers)
+        Peers::from_slots(&self.cluster, multicast.transpose()?, slots)
     }
 }
 
-/// Returns the addresses of a peer. There is at least one.
-fn addresses(text: &str, resolve: &Resolver) -> Result<Vec<SocketAddr>, String> {
-    if let Ok(address) = text.parse() {
-        return Ok(vec![address]);
-    }
-    // A resolver would read a malformed IP address such as `10.1` as another address.
-    let is_name = |host: &str| {
-        host.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.'))
-            && host.chars().any(|c| c.is_ascii_alphabetic())
-    };
-    if !text
-        .rsplit_once(':')
-        .is_some_and(|(host, port)| is_name(host) && port.parse::<u16>().is_ok())
-    {
-        return Err("expected an IP address or a host name, and a port, such as 10.0.0.1:4000, \
-            [fd00::1]:4000 or node0.example.com:4000"
-            .to_owned());
-    }
-    let reason = match resolve(text) {
-        Ok(addresses) if !addresses.is_empty() => return Ok(addresses),
-        Ok(_) => "it has no address".to_owned(),
-        Err(error) => error.to_string(),
-    };
-    Err(format!(
-        "cannot resolve the host name ({reason}); check its spelling, or write an IP address"
-    ))
+/// Parses the address of the peer at `index`, and checks that peers can send to it.
+pub(crate) fn parse_address(index: usize, text: &str) -> Result<Address, PeerFieldError> {
+    let address = text.parse().and_then(|it: Address| it.check().map(|()| it));
+    address.map_err(|message| field_error(index, "address", &with_quoted_value(text, message)))
 }
 
 fn group_address(text: &str) -> Result<SocketAddr, PeerFieldError> {
@@ -356,7 +369,7 @@ fn check_name(name: &str) -> Result<(), PeerFieldError> {
 
 /// Checks that the ids are contiguous, the addresses are valid, and no id, address or key is
 /// duplicated.
-fn check_peers(peers: &[Peer]) -> Result<(), PeerFieldError> {
+fn check_slots(peers: &[Slot]) -> Result<(), PeerFieldError> {
     let Some(first) = peers.first() else {
         return Err(PeerFieldError {
             field: "peers".to_owned(),
@@ -366,6 +379,7 @@ fn check_peers(peers: &[Peer]) -> Result<(), PeerFieldError> {
     let mut ids = BTreeMap::new();
     let mut addresses = BTreeMap::new();
     let mut keys = BTreeMap::new();
+    let mut first_ip = None;
     for (index, peer) in peers.iter().enumerate() {
         if peer.id.index() >= peers.len() {
             let max_id = peers.len() - 1;
@@ -380,17 +394,23 @@ fn check_peers(peers: &[Peer]) -> Result<(), PeerFieldError> {
             let message = format!("ID {} is already used by peers[{other}]", peer.id.0);
             return Err(field_error(index, "id", &message));
         }
-        check_address(peer.address).map_err(|message| {
-            field_error(index, "address", &with_quoted_value(&peer.address.to_string(), message))
-        })?;
-        if peer.address.is_ipv4() != first.address.is_ipv4() {
-            let message = "cannot mix IPv4 and IPv6: peers[0] uses the other version";
-            let message = with_quoted_value(&peer.address.to_string(), message);
-            return Err(field_error(index, "address", &message));
-        }
-        if let Some(other) = addresses.insert(peer.address, index) {
-            let message = format!("{} is already used by peers[{other}]", peer.address);
-            return Err(field_error(index, "address", &message));
+        if let Some(address) = &peer.address {
+            let error = |message: &str| {
+                field_error(index, "address", &with_quoted_value(&address.to_string(), message))
+            };
+            address.check().map_err(error)?;
+            if let Some(ip) = address.ip() {
+                let (other, other_ip) = *first_ip.get_or_insert((index, ip));
+                if ip.is_ipv4() != other_ip.is_ipv4() {
+                    return Err(error(&format!(
+                        "cannot mix IPv4 and IPv6: peers[{other}] uses the other version"
+                    )));
+                }
+            }
+            if let Some(other) = addresses.insert(address, index) {
+                let message = format!("{address} is already used by peers[{other}]");
+                return Err(field_error(index, "address", &message));
+            }
         }
         if peer.key.is_some() != first.key.is_some() {
             let (index_with_key, index_without_key) = match peer.key {
@@ -411,30 +431,12 @@ fn check_peers(peers: &[Peer]) -> Result<(), PeerFieldError> {
     Ok(())
 }
 
-/// Checks that `address` is a unicast address that peers can send to.
-fn check_address(address: SocketAddr) -> Result<(), &'static str> {
-    let ip = address.ip();
-    if address.port() == 0 {
-        return Err("port 0 is not allowed");
-    }
-    if ip.is_unspecified() {
-        return Err("peers cannot send to the unspecified address");
-    }
-    if ip.is_multicast() || ip == IpAddr::V4(Ipv4Addr::BROADCAST) {
-        return Err("expected a unicast address; put a multicast group in the `multicast` field");
-    }
-    if ip != ip.to_canonical() {
-        return Err("IPv4-mapped IPv6 addresses are not supported; use the IPv4 address");
-    }
-    Ok(())
-}
-
 fn check_group(group: SocketAddr, peers: &[Peer]) -> Result<(), PeerFieldError> {
     let message = if !group.ip().is_multicast() {
         "expected a multicast address: 224.0.0.0 to 239.255.255.255, or ff00::/8"
     } else if group.port() == 0 {
         "port 0 is not allowed"
-    } else if group.is_ipv4() != peers[0].address.is_ipv4() {
+    } else if peers.first().is_some_and(|it| it.address.is_ipv4() != group.is_ipv4()) {
         "cannot mix IPv4 and IPv6: the peers use the other version"
     } else {
         return Ok(());

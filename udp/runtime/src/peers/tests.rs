@@ -72,7 +72,7 @@ fn syntax_errors_have_a_location() {
         ("(cluster: \"a\", cluster: \"b\", peers: [])", "peers.ron:1:"),
         ("(cluster: \"d\", peers: [(id: -1, address: \"\")])", "peers.ron:1:"),
         ("(cluster: \"d\", peers: [(id: 4294967296, address: \"\")])", "peers.ron:1:"),
-        ("(cluster: \"d\", peers: [(id: 0)])", "peers.ron:1:"),
+        ("(cluster: \"d\", peers: [(address: \"\")])", "peers.ron:1:"),
         ("(cluster: \"d\", peers: []) 8", "peers.ron:1:"),
     ] {
         let message = error_message(text);
@@ -124,8 +124,8 @@ fn validation_errors_name_the_field() {
             "peers[1].address: `[fd00::1]:1`: cannot mix IPv4 and IPv6",
         ),
         (
-            address_error("localhost:1", valid_address),
-            "peers[0].address: `localhost:1`: cannot resolve the host name",
+            address_error("localhost:0", valid_address),
+            "peers[0].address: `localhost:0`: port 0 is not allowed",
         ),
         (
             address_error("1.1.1.1", valid_address),
@@ -205,32 +205,13 @@ proptest! {
 }
 
 #[test]
-fn names_resolve_to_one_address_family() {
-    let resolve = |name: &str| {
-        let all = match name {
-            "four:1" => "10.0.0.4:1",
-            "six:1" => "[fd00::6]:1",
-            "both:1" => "[fd00::1]:1 10.0.0.1:1",
-            _ => return Err(io::Error::other("unknown")),
-        };
-        Ok(all.split(' ').map(|it| it.parse().unwrap()).collect())
-    };
-    for (other, expected) in [
-        ("four:1", "10.0.0.1:1"),
-        ("10.0.0.9:1", "10.0.0.1:1"),
-        ("six:1", "[fd00::1]:1"),
-        ("[fd00::9]:1", "[fd00::1]:1"),
-        ("none:1", "peers[1].address: `none:1`: cannot resolve the host name (unknown)"),
-        ("10.1:1", "expected an IP address or a host name"),
-        ("four", "expected an IP address or a host name"),
-    ] {
-        let text = format!(
-            r#"(cluster: "c", peers: [(id: 0, address: "both:1"), (id: 1, address: "{other}")])"#
-        );
-        let actual = match Peers::parse_with(&text, Path::new("p.ron"), &resolve) {
-            Ok(peers) => peers.addresses()[0].to_string(),
-            Err(error) => error.to_string(),
-        };
-        assert!(actual.contains(expected), "{other}: {actual}");
+fn names_and_empty_slots_need_no_lookup() {
+    let text = r#"(cluster: "c", peers: [(id: 0, address: "a.invalid:1"), (id: 1)])"#;
+    let peers = parse(text).unwrap();
+    assert_eq!((peers.nodes(), peers.peers()), (2, &[][..]));
+    assert_eq!(parse(&peers.to_string()), Ok(peers));
+    for address in ["10.1:1", "four"] {
+        let error = parse(&text.replace("a.invalid:1", address)).unwrap_err().to_string();
+        assert!(error.contains("expected an IP address or a host name"), "{error}");
     }
 }

@@ -17,6 +17,8 @@ use rustix::net::sockopt::{
 };
 use socket2::Socket;
 
+use super::optional;
+
 /// The kernel's UDP socket tables for this thread's network namespace.
 const TABLES: [&str; 2] = ["/proc/thread-self/net/udp", "/proc/thread-self/net/udp6"];
 
@@ -52,11 +54,11 @@ pub(super) fn tune_socket(socket: &Socket, address: SocketAddr) -> io::Result<()
     // Use `PROBE` rather than `DO`, so that a forged ICMP "fragmentation needed" message cannot
     // block a sender.
     if address.is_ipv6() {
-        set_ipv6_mtu_discover(socket, Ipv6PathMtuDiscovery::PROBE)?;
-        socket.set_multicast_all_v6(false)
+        optional(set_ipv6_mtu_discover(socket, Ipv6PathMtuDiscovery::PROBE).map_err(Into::into))?;
+        optional(socket.set_multicast_all_v6(false))
     } else {
-        set_ip_mtu_discover(socket, Ipv4PathMtuDiscovery::PROBE)?;
-        socket.set_multicast_all_v4(false)
+        optional(set_ip_mtu_discover(socket, Ipv4PathMtuDiscovery::PROBE).map_err(Into::into))?;
+        optional(socket.set_multicast_all_v4(false))
     }
 }
 

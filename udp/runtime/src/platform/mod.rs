@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use mio::Poll;
 use mio::net::UdpSocket;
+use rustix::io::Errno;
 use socket2::{SockRef, Socket};
 
 /// On Linux, makes the enclosing function return `$result`. Does nothing if the portable fallbacks
@@ -83,9 +84,11 @@ pub(crate) fn bind_multicast(socket: &Socket, group: SocketAddr) -> io::Result<(
     socket.bind(&SocketAddr::new(wildcard, group.port()).into())
 }
 
-/// Returns the size of a socket's receive buffer in bytes, excluding the kernel's bookkeeping.
+/// Returns the size of a socket's receive buffer in bytes, excluding the kernel's bookkeeping, or 0
+/// if the system does not report it.
 pub(crate) fn receive_buffer_size(socket: &UdpSocket) -> io::Result<usize> {
-    let reported = SockRef::from(socket).recv_buffer_size()?;
+    let mut reported = 0;
+    optional(SockRef::from(socket).recv_buffer_size().map(|size| reported = size))?;
     // Linux reports twice the size that it granted (socket(7)).
     Ok(reported / if cfg!(target_os = "linux") { 2 } else { 1 })
 }
@@ -136,7 +139,20 @@ pub(crate) fn sync_directory(path: &Path) -> io::Result<()> {
     if cfg!(windows) {
         return Ok(());
     }
-    File::open(path)?.sync_all()
+    optional(File::open(path)?.sync_all())
+}
+
+/// Ignores the error with which an emulator, a sandbox or a file system lacks a call.
+pub(crate) fn optional(result: io::Result<()>) -> io::Result<()> {
+    let lacks_call = |error: &io::Error| {
+        let errno = Errno::from_io_error(error);
+        #[cfg(unix)]
+        if errno == Some(Errno::NOTSUP) {
+            return true;
+        }
+        [Errno::INVAL, Errno::OPNOTSUPP, Errno::NOPROTOOPT].map(Some).contains(&errno)
+    };
+    result.or_else(|error| if lacks_call(&error) { Ok(()) } else { Err(error) })
 }
 
 /// Raises the soft limit on open files to 10,240 if the hard limit allows it.
@@ -195,4 +211,19 @@ pub fn crash() -> ! {
         let _ = kill_process(getpid(), Signal::KILL);
     }
     std::process::exit(137)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_unsupported_call_is_ignored() {
+        for errno in [Errno::INVAL, Errno::OPNOTSUPP, Errno::NOPROTOOPT] {
+            assert!(optional(Err(errno.into())).is_ok());
+        }
+        for errno in [Errno::ACCESS, Errno::BADF, Errno::NOBUFS] {
+            assert!(optional(Err(errno.into())).is_err());
+        }
+    }
 }

@@ -13,11 +13,12 @@ use crate::clock_sync::Alignment;
 /// The start of the first line, which the version follows.
 const PREFIX: &str = "stormglass.recording/";
 
-/// A readable version of the format. Only the header differs, and the later one has more kinds of
+/// A readable version of the format. Only the header differs, and each later one has more kinds of
 /// entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Format {
     V3,
+    /// Version 4, or version 5, which has the same header.
     V4,
 }
 
@@ -28,8 +29,9 @@ impl Format {
             return Ok(Format::V4);
         }
         let kind = io::ErrorKind::InvalidData;
-        match UnreadableFormat::of_marker("recording", line, PREFIX, 4) {
+        match UnreadableFormat::of_marker("recording", line, PREFIX, 5) {
             Some(UnreadableFormat { found: 3, .. }) => Ok(Format::V3),
+            Some(UnreadableFormat { found: 4, .. }) => Ok(Format::V4),
             Some(unreadable) => Err(io::Error::new(kind, unreadable)),
             None => Err(io::Error::new(kind, "not a recording")),
         }

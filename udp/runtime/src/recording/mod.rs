@@ -16,6 +16,7 @@ mod heartbeat;
 mod migrate;
 mod replay;
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, BufWriter, Read, Write};
 use std::path::{Path, PathBuf};
@@ -24,7 +25,7 @@ use engine::sim::{BootState, InstanceConfig, Output, Packet, Stall, StopReason};
 use engine::trace::ModelChange;
 use engine::trace::frame::{FrameFormat, FrameRead};
 use kernel::id::NodeId;
-use kernel::time::SimTime;
+use kernel::time::{LocalTime, SimTime};
 use serde::{Deserialize, Serialize};
 
 use self::heartbeat::Heartbeat;
@@ -37,7 +38,7 @@ use crate::stats::LoopStats;
 pub use replay::{DivergenceKind, Replay, ReplayDivergence, ReplayResult, finish, replay};
 
 /// The first line of a recording, with the format name and version.
-const MAGIC: &[u8] = b"stormglass.recording/4\n";
+const MAGIC: &[u8] = b"stormglass.recording/5\n";
 /// After the heartbeat, the body of each frame is one postcard-encoded [`Entry`].
 const FRAMES: FrameFormat = FrameFormat { checksum: crc32fast::hash, body_max: u32::MAX };
 
@@ -67,6 +68,20 @@ pub struct Header {
     pub keys: Vec<(NodeId, String)>,
     /// The relation of the instance's clock to the time of the run, if it is known.
     pub alignment: Option<Alignment>,
+}
+
+impl Header {
+    /// Returns the text that takes the place of a hosted node's scenario.
+    #[must_use]
+    pub fn hosted_scenario(nodes: u32) -> String {
+        format!("hosted, {nodes} processes")
+    }
+
+    /// Returns whether a [hosted](crate::host()) node made the recording, which has no scenario.
+    #[must_use]
+    pub const fn is_hosted(&self) -> bool {
+        self.file.is_empty()
+    }
 }
 
 /// The way in which a recorded process was started.
@@ -111,6 +126,10 @@ pub enum Entry {
     Refused(SimTime, NodeId),
     /// The process has waited from the first time to the second for the reader of its indications.
     Blocked(SimTime, SimTime),
+    /// The reading of the nodes' wall clocks at the start time. It precedes [`Entry::Started`].
+    WallClock(LocalTime),
+    /// The peers that have no address from now on.
+    EmptySlots(BTreeSet<NodeId>),
 }
 
 impl Entry {
@@ -127,9 +146,12 @@ impl Entry {
             | Entry::Blocked(_, at)
             | Entry::Stalled(Stall { from: at, .. })
             | Entry::Counted(at, _) => Some(at),
-            Entry::Header(_) | Entry::Started(_) | Entry::WorkloadStopped | Entry::Ended(..) => {
-                None
-            }
+            Entry::Header(_)
+            | Entry::Started(_)
+            | Entry::WorkloadStopped
+            | Entry::Ended(..)
+            | Entry::WallClock(_)
+            | Entry::EmptySlots(_) => None,
         }
     }
 }
@@ -150,6 +172,18 @@ impl RecordingWriter {
     /// # Errors
     /// Returns I/O errors, annotated with the path. Fails if the file exists.
     pub fn create(path: &Path, header: Header) -> io::Result<RecordingWriter> {
+        RecordingWriter::with_heartbeat(path, header, SimTime::ZERO)
+    }
+
+    /// Like [`RecordingWriter::create`], for a process that existed until the time `heartbeat`.
+    ///
+    /// # Errors
+    /// Fails in the same cases.
+    pub fn with_heartbeat(
+        path: &Path,
+        header: Header,
+        heartbeat: SimTime,
+    ) -> io::Result<RecordingWriter> {
         let file = platform::private_file().open(path);
         let file = file.map_err(|error| error_with_path(path, &error))?;
         let mut recording = RecordingWriter {
@@ -158,7 +192,7 @@ impl RecordingWriter {
             bytes: Vec::new(),
             heartbeat: None,
         };
-        let prefix = [MAGIC, &heartbeat::encode(SimTime::ZERO)?].concat();
+        let prefix = [MAGIC, &heartbeat::encode(heartbeat)?].concat();
         recording.file.write_all(&prefix).map_err(|error| error_with_path(path, &error))?;
         recording.write(&Entry::Header(Box::new(header)))?;
         recording.flush()?;

@@ -104,7 +104,7 @@ fn new_socket(address: SocketAddr) -> io::Result<Socket> {
     set_buffer_size(|bytes| socket.set_recv_buffer_size(bytes));
     set_buffer_size(|bytes| socket.set_send_buffer_size(bytes));
     if address.is_ipv6() {
-        socket.set_only_v6(true)?;
+        platform::optional(socket.set_only_v6(true))?;
     }
     platform::tune_socket(&socket, address)?;
     Ok(socket)

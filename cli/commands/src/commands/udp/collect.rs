@@ -1,7 +1,8 @@
 //! `stormglass udp collect`: merges the recordings of separate nodes and checks them as one run.
 
 use std::fs::File;
-use std::path::PathBuf;
+use std::io;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
@@ -25,6 +26,7 @@ use run::storage::Unfinished;
 use run::storage::run_directory::RunDirectory;
 use udp::recording::Mode;
 
+use super::hosted;
 use super::report::{FinishedRun, saved_run_footer};
 use crate::runner::report_saving;
 use crate::signals;
@@ -35,6 +37,9 @@ pub struct CollectArgs {
     /// Recording files or directories
     #[arg(required = true, value_name = "RECORDING|DIR")]
     pub recordings: Vec<PathBuf>,
+    /// Scenario with the protocol, the links and the assertions, for recordings of hosted nodes
+    #[arg(long, value_name = "FILE")]
+    pub scenario: Option<PathBuf>,
     /// Print one JSON document
     #[arg(long)]
     pub json: bool,
@@ -56,6 +61,14 @@ pub(super) fn read_all(out: Console, paths: &[PathBuf]) -> Result<Vec<RecordingF
     Ok(recordings)
 }
 
+/// Converts the reason why a recording has no usable scenario.
+pub(super) fn scenario_error(error: io::Error) -> Error {
+    match error.kind() {
+        io::ErrorKind::InvalidInput => Error::usage(error),
+        _ => Error::io(error),
+    }
+}
+
 /// The recordings of separate nodes, checked as one run.
 pub(super) struct Collected {
     sources: Sources,
@@ -70,6 +83,21 @@ pub(super) fn check(
     received: Trust,
     recordings: &[RecordingFile],
 ) -> Result<Collected, Error> {
+    check_with(out, registry, received, recordings, &|error| match error {
+        ReplayError::Io(error) => Error::io(error),
+        unsent @ ReplayError::UnsentMessage { .. } => Error::usage(unsent),
+        divergence @ ReplayError::Divergence(..) => Error::new(Exit::Nondeterminism, divergence),
+    })
+}
+
+/// Like [`check`], with a function that describes the reason why a replay failed.
+pub(super) fn check_with(
+    out: Console,
+    registry: &Registry,
+    received: Trust,
+    recordings: &[RecordingFile],
+    describe: &dyn Fn(ReplayError) -> Error,
+) -> Result<Collected, Error> {
     let first = &recordings[0];
     let mismatch =
         recordings.iter().find(|recording| recording.header.scenario != first.header.scenario);
@@ -82,7 +110,7 @@ pub(super) fn check(
         return Err(Error::usage(message));
     }
     let mut sources = Sources::new();
-    let scenario = first.scenario(&mut sources, registry, received).map_err(Error::io)?;
+    let scenario = first.scenario(&mut sources, registry, received).map_err(scenario_error)?;
     require_program(&scenario)?;
     if let Some(message) = consistency_error(&scenario, recordings) {
         return Err(Error::usage(message));
@@ -95,12 +123,26 @@ pub(super) fn check(
     let options = CheckOptions { progress: Some(&mut report_progress), ..CheckOptions::default() };
     let checked = check_recordings(&scenario, recordings, options);
     progress.finish();
-    let checked = checked.map_err(|error| match error {
-        ReplayError::Io(error) => Error::io(error),
-        unsent @ ReplayError::UnsentMessage { .. } => Error::usage(unsent),
-        divergence @ ReplayError::Divergence(..) => Error::new(Exit::Nondeterminism, divergence),
-    })?;
-    Ok(Collected { sources, scenario, checked })
+    Ok(Collected { sources, scenario, checked: checked.map_err(describe)? })
+}
+
+/// Checks the recordings of `udp node` or `udp run`, and copies them to a new run directory.
+fn check_and_copy(
+    out: Console,
+    registry: &Registry,
+    received: Trust,
+    recordings: &[RecordingFile],
+    runs_dir: &Path,
+) -> Result<(Collected, RunDirectory, Unfinished), Error> {
+    let collected = check(out, registry, received, recordings)?;
+    let dir = RunDirectory::for_udp(runs_dir, &collected.scenario).map_err(Error::io)?;
+    let unfinished = Unfinished::adopt(&dir);
+    for (index, recording) in recordings.iter().enumerate() {
+        let file =
+            File::open(&recording.path).map_err(|error| Error::file(&recording.path, error))?;
+        dir.join(format!("{index}.recording")).write_new(file).map_err(Error::io)?.keep();
+    }
+    Ok((collected, dir, unfinished))
 }
 
 /// Merges and checks the recordings, and saves them with the result.
@@ -111,7 +153,10 @@ pub fn collect(
     args: &CollectArgs,
 ) -> Result<Exit, Error> {
     let recordings = read_all(out, &args.recordings)?;
-    let Collected { sources, scenario, checked } = check(out, registry, received, &recordings)?;
+    let (Collected { sources, scenario, checked }, dir, unfinished) = match &args.scenario {
+        Some(file) => hosted::check(out, registry, received, &recordings, file, &args.runs_dir)?,
+        None => check_and_copy(out, registry, received, &recordings, &args.runs_dir)?,
+    };
     let uncertainty = checked.clock_uncertainty;
     let clocks = match uncertainty {
         Some(it) => format!("their clocks agree within {}", it.rounded()),
@@ -119,14 +164,8 @@ pub fn collect(
     };
     let summary = format!("{} recordings merged; {clocks}", recordings.len());
     let path = |path: &PathBuf| shell_quote(&path.to_string_lossy());
-    let arguments: Vec<String> = args.recordings.iter().map(path).collect();
-    let dir = RunDirectory::for_udp(&args.runs_dir, &scenario).map_err(Error::io)?;
-    let unfinished = Unfinished::adopt(&dir);
-    for (index, recording) in recordings.iter().enumerate() {
-        let file =
-            File::open(&recording.path).map_err(|error| Error::file(&recording.path, error))?;
-        dir.join(format!("{index}.recording")).write_new(file).map_err(Error::io)?.keep();
-    }
+    let mut arguments: Vec<String> = args.recordings.iter().map(path).collect();
+    arguments.extend(args.scenario.iter().map(|file| format!("--scenario {}", path(file))));
     let _orderly = signals::finish_work();
     unfinished.keep();
     let finished_run = FinishedRun {

@@ -2,6 +2,7 @@
 
 mod child;
 mod collect;
+mod hosted;
 mod input;
 mod keygen;
 mod keys;

@@ -25,10 +25,11 @@ use registry::{LinkGuarantee, PortEvent, Registry};
 use run::EncodedObservation;
 use run::storage::OutputPath;
 use serde_json::{Value, json};
+use udp::address_book::{PeerStatus, wait_for_name};
 use udp::clock::Clock;
-use udp::clock_sync::{Alignment, MissingPeers, manual_clock};
+use udp::clock_sync::{Alignment, manual_clock};
 use udp::event_loop::{BoundSockets, Listener, LoopCommand, LoopError, LoopStatus};
-use udp::peers::Peers;
+use udp::peers::{Address, Peers};
 use udp::recording::Mode;
 use udp::stats::LoopStats;
 use udp::store::OpenMode;
@@ -125,12 +126,12 @@ pub fn node(
     }
     let peers = Peers::read(&args.peers).map_err(Error::usage)?;
     let scenario = &planned.scenario;
-    let nodes = scenario.nodes as usize;
-    if peers.addresses().len() != nodes {
+    let nodes = scenario.nodes;
+    if peers.nodes() != nodes {
         return Err(Error::usage(format!(
             "{} lists {} peers, but the scenario has {nodes} nodes",
             args.peers.display(),
-            peers.addresses().len()
+            peers.nodes()
         )));
     }
     if args.id >= scenario.nodes {
@@ -166,6 +167,9 @@ pub fn node(
         )));
     }
     let addresses = addresses_with_bind(&peers, args)?;
+    if let Some(own) = &addresses[id.index()] {
+        wait_for_own_name(out, own).map_err(Error::io)?;
+    }
     // The recording and the database hold decrypted payloads.
     OutputPath::named(&args.output_dir).private().create_dir().map_err(Error::io)?;
     let state = args.state.clone();
@@ -203,12 +207,17 @@ pub fn node(
 }
 
 /// Returns the addresses of the peers, with the node's own one as `--bind` states it.
-fn addresses_with_bind(peers: &Peers, args: &NodeArgs) -> Result<Vec<SocketAddr>, Error> {
-    let mut addresses = peers.addresses();
-    let own = &mut addresses[args.id as usize];
-    if let Some((ip, port)) = args.bind {
-        if ip.is_ipv4() != own.is_ipv4() {
-            let version = if own.is_ipv4() { 4 } else { 6 };
+fn addresses_with_bind(peers: &Peers, args: &NodeArgs) -> Result<Vec<Option<Address>>, Error> {
+    let mut addresses = peers.address_table();
+    if let Some(slot) = addresses.iter().position(Option::is_none) {
+        return Err(Error::usage(format!(
+            "{}: node {slot} has no address; only a hosted node can fill a slot later",
+            args.peers.display()
+        )));
+    }
+    if let (Some((ip, port)), Some(own)) = (args.bind, &mut addresses[args.id as usize]) {
+        if peers.addresses().first().is_some_and(|it| it.is_ipv4() != ip.is_ipv4()) {
+            let version = if ip.is_ipv4() { 6 } else { 4 };
             return Err(Error::usage(format!("--bind {ip}: the peers use IPv{version}")));
         }
         if port == Some(0) {
@@ -216,9 +225,23 @@ fn addresses_with_bind(peers: &Peers, args: &NodeArgs) -> Result<Vec<SocketAddr>
                 "--bind: peers cannot send to port 0; omit the port to use the one in the peer list",
             ));
         }
-        *own = SocketAddr::new(ip, port.unwrap_or(own.port()));
+        *own = Address::Ip(SocketAddr::new(ip, port.unwrap_or(own.port())));
     }
     Ok(addresses)
+}
+
+/// Waits until the address on which the node listens resolves.
+fn wait_for_own_name(out: Console, address: &Address) -> io::Result<()> {
+    let mut is_reported = false;
+    wait_for_name(address, |error| {
+        if !std::mem::replace(&mut is_reported, true) {
+            out.note(format_args!(
+                "waiting for this node's name {address} to resolve ({error}); to listen on another \
+                 address, pass --bind"
+            ));
+        }
+        Ok(())
+    })
 }
 
 /// Returns whether a scenario leaves all requests to standard input, and states no end.
@@ -241,7 +264,7 @@ fn run_standalone(
     out.note(format_args!(
         "{id} of {} at {}, cluster {:?}; recording in {}",
         deployment.addresses.len(),
-        deployment.addresses[id.index()],
+        deployment.addresses[id.index()].as_ref().map(Address::to_string).unwrap_or_default(),
         deployment.cluster,
         args.output_dir.display()
     ));
@@ -258,6 +281,7 @@ fn run_standalone(
         stop,
         prints_json: args.json,
         has_reported_rejection: false,
+        stats: LoopStats::default(),
     };
     let state_path = deployment.state_path.clone();
     let result = deployment.run(&mut listener, |sockets, previous| {
@@ -409,27 +433,26 @@ fn wait_for_peers(
     hash: u64,
     stop: &StopFlag,
 ) -> io::Result<(Clock, Alignment)> {
-    let mut reported = MissingPeers::default();
-    let (clock, alignment) = sockets.synchronize_clock(hash, |missing| {
-        if !missing.all.is_empty() && *missing != reported {
-            reported = missing.clone();
-            let name = |peer: &NodeId| {
-                if missing.mismatched.contains(peer) {
-                    format!("{peer} (it runs a different scenario; use the same file and options)")
-                } else if missing.unauthenticated.contains(peer) {
-                    format!(
-                        "{peer} (it has the wrong keys or cluster name; use the files from one \
-                         `udp keygen` on all hosts)"
-                    )
-                } else {
-                    peer.to_string()
-                }
-            };
-            let names: Vec<String> = missing.all.iter().map(name).collect();
+    let mut reported = String::new();
+    let (clock, alignment) = sockets.synchronize_clock(hash, |missing, statuses| {
+        let name = |peer: &PeerStatus| {
+            if missing.mismatched.contains(&peer.id) {
+                format!("{peer} (it runs a different scenario; use the same file and options)")
+            } else if missing.unauthenticated.contains(&peer.id) {
+                format!(
+                    "{peer} (it has the wrong keys or cluster name; use the files from one \
+                     `udp keygen` on all hosts)"
+                )
+            } else {
+                peer.to_string()
+            }
+        };
+        let names = Vec::from_iter(statuses.iter().map(name)).join(", ");
+        if !names.is_empty() && names != reported {
             out.note(format_args!(
-                "waiting for {}; to start without waiting, pass --start-time",
-                names.join(", ")
+                "waiting for {names}; to start without waiting, pass --start-time"
             ));
+            reported = names;
         }
         if stop.load(Ordering::Relaxed) { Err(io::ErrorKind::Interrupted.into()) } else { Ok(()) }
     })?;
@@ -456,6 +479,8 @@ struct StandaloneListener<'a> {
     stop: &'a StopFlag,
     prints_json: bool,
     has_reported_rejection: bool,
+    /// The latest counters, whose warnings have been printed.
+    stats: LoopStats,
 }
 
 impl StandaloneListener<'_> {
@@ -538,6 +563,10 @@ impl Listener for StandaloneListener<'_> {
     }
 
     fn on_metrics(&mut self, now: SimTime, counts: &LoopStats, counters: &Counters) {
+        for warning in counts.warnings_since(&self.stats) {
+            self.out.eprintln(format_args!("warning: {warning}"));
+        }
+        self.stats.clone_from(counts);
         self.supervisor.on_metrics(now, counts, counters);
     }
 }

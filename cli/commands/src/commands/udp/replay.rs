@@ -116,7 +116,9 @@ fn replay_run(
     let mut outputs = 0;
     for recording in &recordings {
         let mut sources = Sources::new();
-        let scenario = recording.scenario(&mut sources, registry, received).map_err(Error::io)?;
+        let scenario = recording
+            .scenario(&mut sources, registry, received)
+            .map_err(collect::scenario_error)?;
         require_program(&scenario)?;
         let part = &recording.header.instance;
         if let Some(node) = part.local_nodes.iter().find(|node| node.0 >= scenario.nodes) {

@@ -5,7 +5,7 @@ use std::fmt::Write;
 use std::hash::{Hash, Hasher};
 use std::rc::Rc;
 
-use kernel::driver::{LinkState, SendQueues, StatePart};
+use kernel::driver::{LinkState, PeerFilter, SendQueues, StatePart};
 use kernel::id::{NodeId, VersionId};
 use kernel::invariant::NodeLayer;
 use kernel::protocol::{Node, Protocol, StateSummary};
@@ -20,7 +20,7 @@ pub trait Nodes {
     fn link_state(&self, node: NodeId) -> Option<&dyn LinkState>;
 
     /// Returns the outgoing messages that the links of a node hold.
-    fn send_queues(&self, node: NodeId) -> SendQueues;
+    fn send_queues(&self, node: NodeId, peers: PeerFilter<'_>) -> SendQueues;
 
     /// Rolls back a node's send counter by `count`, so that the next sends reuse the ordinals of
     /// the discarded sends.
@@ -203,8 +203,8 @@ impl<P: Node> Nodes for TypedNodes<'_, P> {
         (self.link_state)(self.program(node))
     }
 
-    fn send_queues(&self, node: NodeId) -> SendQueues {
-        SendQueues::of(self.program(node))
+    fn send_queues(&self, node: NodeId, peers: PeerFilter<'_>) -> SendQueues {
+        SendQueues::of(self.program(node), peers)
     }
 
     fn roll_back_sends(&mut self, node: NodeId, count: u32) {

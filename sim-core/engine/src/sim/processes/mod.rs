@@ -11,10 +11,10 @@ mod overlap;
 
 use std::collections::BTreeMap;
 
-use kernel::time::LocalTime;
 use kernel::id::{NodeId, VersionId};
 use kernel::property::Moment;
 use kernel::random::{LazyDrawKey, Purpose};
+use kernel::time::LocalTime;
 use kernel::time::SimTime;
 
 use super::ids::node_id;
