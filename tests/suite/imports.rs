@@ -193,6 +193,7 @@ fn crates_depend_only_on_lower_layers() {
     check("sim-core/engine", "kernel");
     check("sim-core/stats", "kernel");
     check("sim-core/allocator", "");
+    check("sim-core/input", "");
     check("protocols/base", "kernel");
     check("protocols/clocks", "kernel");
     check("protocols/links", "kernel base");
@@ -202,7 +203,7 @@ fn crates_depend_only_on_lower_layers() {
     check("cli/builtin", &format!("kernel registry programs python {}", families().join(" ")));
     check("scenarios/library", "registry");
     check("extensions/history-checker", "kernel base");
-    check("scenarios/format", "kernel engine links registry");
+    check("scenarios/format", "kernel engine input links registry");
     check("scenarios/run", "kernel engine links registry format");
     check("scenarios/search", "kernel engine registry format run");
     check("scenarios/sweep", "kernel engine stats allocator registry format run");
@@ -211,16 +212,16 @@ fn crates_depend_only_on_lower_layers() {
     check("extensions/hosted-rust", "kernel engine");
     check("extensions/programs", "kernel base links hosted-rust supervisor");
     check("extensions/python", "kernel");
-    check("udp/runtime", "kernel engine links");
-    check("udp/cluster", "kernel engine registry format run udp");
-    check("viz", "kernel engine stats");
+    check("udp/runtime", "kernel engine input links");
+    check("udp/cluster", "kernel engine links registry format run udp");
+    check("viz", "kernel engine input stats");
     check("extensions/playground/backend", "kernel engine registry format run search sweep viz");
     check("extensions/playground/wasm", "format library builtin playground python");
     let tools = "registry format run search sweep history-checker";
-    check("cli/frontend", "kernel engine registry format run search");
+    check("cli/frontend", "kernel engine input links registry format run search");
     check(
         "cli/commands",
-        &format!("kernel engine stats {tools} frontend viz playground udp cluster programs"),
+        &format!("kernel engine input stats {tools} frontend viz playground udp cluster programs"),
     );
     for family in families() {
         check(&format!("protocols/{family}"), &format!("kernel {}", families().join(" ")));

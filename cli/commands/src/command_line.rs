@@ -279,7 +279,8 @@ fn exit_with_error(mut error: clap::Error, registry: &Registry) -> ! {
     }
     if frontend::files::is_scenario(registry, command) {
         exit_with_message(&format!(
-            "unknown command `{command}`: `stormglass run {command}` runs this scenario"
+            "unknown command `{command}`: `stormglass run {}` runs this scenario",
+            frontend::shell::shell_quote(command)
         ));
     }
     if Cli::try_parse_from(["stormglass", "list", command]).is_ok() {

@@ -238,9 +238,7 @@ pub fn sanitize(text: &str) -> Cow<'_, str> {
     if text.chars().all(is_printable) {
         return Cow::Borrowed(text);
     }
-    let escape =
-        |c: char| if is_printable(c) { c.to_string() } else { c.escape_unicode().to_string() };
-    Cow::Owned(text.chars().map(escape).collect())
+    Cow::Owned(kernel::text::sanitize(text, usize::MAX))
 }
 
 /// The role of a piece of text, which determines its color. The discriminant is the ANSI SGR

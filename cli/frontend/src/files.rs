@@ -2,20 +2,17 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::io::{self, Read};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use format::stored::migrate_file;
-use format::{FAILURES_EXTENSION, Trust, closest_match};
+use format::{BYTES_MAX, FAILURES_EXTENSION, Trust, closest_match};
 use registry::{LibraryFile, Registry};
 use run::storage::bundle::{MANIFEST_FILE, is_bundle, unpack};
 use run::storage::run_directory::{RESOLVED, resolve_latest};
 
 use crate::error::Error;
 use crate::exit::Exit;
-
-/// Maximum size of a scenario file.
-const MAX_FILE_SIZE: u64 = 64 << 20;
 
 /// The kind of a path on the command line.
 ///
@@ -123,7 +120,7 @@ pub fn needs_consent(path: &Path) -> bool {
 /// Returns whether a different file on disk would be read in place of a built-in scenario.
 fn is_shadowed(file: &LibraryFile) -> bool {
     let path = Path::new(file.path);
-    path.exists() && !(path.is_file() && fs::read_to_string(path).is_ok_and(|it| it == file.text))
+    path.exists() && !(path.is_file() && read_data(path).is_ok_and(|it| it == file.text))
 }
 
 /// Returns whether a path is the scenario of a run, or is inside a sweep or an unpacked bundle.
@@ -255,34 +252,32 @@ pub fn is_sweep_shard(path: &Path) -> bool {
 /// # Errors
 /// Returns a usage error for a missing or invalid file, and an I/O error if reading fails.
 pub fn read_scenario(registry: &Registry, path: &Path) -> Result<String, Error> {
-    let mut bytes = Vec::new();
-    let name = path.display();
-    let read_result = if path.as_os_str() == "-" {
-        io::stdin().lock().take(MAX_FILE_SIZE + 1).read_to_end(&mut bytes)
+    let limit = BYTES_MAX as u64;
+    let text = if path.as_os_str() == "-" {
+        input::read(io::stdin().lock(), limit)
     } else {
-        fs::File::open(path).and_then(|file| file.take(MAX_FILE_SIZE + 1).read_to_end(&mut bytes))
+        input::read_file(path, limit)
     };
-    match (read_result, find_in_library(registry, path)) {
-        (Ok(_), _) => (),
-        (Err(error), library_file) if error.kind() == io::ErrorKind::NotFound => {
-            let not_found_error = || Error::usage(not_found_message(registry, path));
-            return library_file.map(|file| file.text.to_owned()).ok_or_else(not_found_error);
+    let error = match text {
+        Ok(text) => return Ok(migrate_file(path, text)),
+        Err(error) => error,
+    };
+    match (error.kind(), find_in_library(registry, path)) {
+        (io::ErrorKind::NotFound, Some(file)) => Ok(file.text.to_owned()),
+        (io::ErrorKind::NotFound, None) => Err(Error::usage(not_found_message(registry, path))),
+        (io::ErrorKind::InvalidData | io::ErrorKind::FileTooLarge, _) => {
+            Err(Error::usage(format!("{}: {error}", path.display())))
         }
-        (Err(error), _) => return Err(Error::file(path, error)),
+        _ => Err(Error::file(path, error)),
     }
-    if bytes.len() as u64 > MAX_FILE_SIZE {
-        return Err(Error::usage(format!("{name}: larger than {} MiB", MAX_FILE_SIZE >> 20)));
-    }
-    let text = String::from_utf8(bytes).map_err(|error| {
-        let valid_len = error.utf8_error().valid_up_to();
-        let bytes = error.as_bytes();
-        let line = bytes[..valid_len].iter().filter(|byte| **byte == b'\n').count() + 1;
-        let start =
-            bytes[..valid_len].iter().rposition(|byte| *byte == b'\n').map_or(0, |index| index + 1);
-        let column = String::from_utf8_lossy(&bytes[start..valid_len]).chars().count() + 1;
-        Error::usage(format!("{name}:{line}:{column}: invalid UTF-8 (save the file as UTF-8)"))
-    })?;
-    Ok(migrate_file(path, text))
+}
+
+/// Reads a text file that a user may have edited.
+///
+/// # Errors
+/// Fails if the file is unreadable, too large or no text.
+pub fn read_data(path: &Path) -> io::Result<String> {
+    input::read_file(path, input::DATA_BYTES_MAX)
 }
 
 /// Returns the message for a name that is neither a file nor a built-in scenario.

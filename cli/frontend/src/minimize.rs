@@ -85,7 +85,7 @@ pub fn failure_path(
 
 /// Reads a saved failure in today's syntax, without its model version.
 fn read_failure(path: &Path) -> io::Result<String> {
-    let text = stored::migrate(fs::read_to_string(path)?);
+    let text = stored::migrate(crate::files::read_data(path)?);
     Ok(stored::split_model_version(&text).0.to_owned())
 }
 
@@ -153,7 +153,9 @@ impl FailureDirs {
                     // A minimized scenario with an original only explains the failure.
                     paths.retain(|path| !path.with_extension(ORIGINAL_EXTENSION).exists());
                     paths.sort();
-                    files.extend(paths.into_iter().map(|path| (fs::read_to_string(&path), path)));
+                    files.extend(
+                        paths.into_iter().map(|path| (crate::files::read_data(&path), path)),
+                    );
                     // Another shard may just have replaced a run with its minimized scenario.
                     files.retain(|(text, path)| text.is_ok() || path.symlink_metadata().is_ok());
                 }

@@ -1,5 +1,6 @@
 //! Loads and validates all scenario files, variants and overrides before anything runs.
 
+use kernel::summary::pluralize;
 use std::path::{Path, PathBuf};
 use std::thread::available_parallelism;
 
@@ -135,9 +136,28 @@ pub struct Messages {
     pub notes: Vec<String>,
     /// The errors for the CI reports.
     pub invalid: Vec<InvalidFile>,
+    /// The number of errors and warnings after the first screenful.
+    omitted: usize,
+}
+
+/// The number of lines after which no further diagnostic is shown.
+const SCREEN_LINES: usize = 60;
+
+fn more_problems(count: usize) -> String {
+    format!("... and {} after these\n", pluralize(count as u64, "more problem"))
 }
 
 impl Messages {
+    /// Adds an error or a warning, unless the earlier ones fill a screen and it is not the first error.
+    fn add(&mut self, is_first_error: bool, render: impl FnOnce() -> String) {
+        let lines: usize = self.diagnostics.iter().map(|it| it.lines().count()).sum();
+        if lines < SCREEN_LINES || is_first_error {
+            self.diagnostics.push(render())
+        } else {
+            self.omitted += 1
+        }
+    }
+
     /// Prints the diagnostics and the notes to standard error.
     pub fn print(&self, out: Console) {
         self.diagnostics.iter().for_each(|it| out.eprintln(it));
@@ -186,7 +206,7 @@ pub fn read_runs(
             Ok(text) => text,
             Err(error) if error.exit == Exit::Usage => {
                 errors.push((path.clone(), None, error.message.clone()));
-                messages.diagnostics.push(error.message + "\n");
+                messages.add(errors.len() == 1, || error.message + "\n");
                 continue;
             }
             Err(error) => return Err(error),
@@ -206,9 +226,11 @@ pub fn read_runs(
             for diagnostic in diagnostics {
                 // The same error appears in every variant of a file.
                 if !reported.contains(&diagnostic) {
-                    messages
-                        .diagnostics
-                        .push(render_diagnostic(sources, &diagnostic, style) + "\n");
+                    let is_first_error =
+                        diagnostic.severity == Severity::Error && errors.is_empty();
+                    messages.add(is_first_error, || {
+                        render_diagnostic(sources, &diagnostic, style) + "\n"
+                    });
                     if diagnostic.severity == Severity::Error {
                         let location = Location::of(sources, diagnostic.span);
                         errors.push((path.clone(), location, diagnostic.title.clone()));
@@ -234,6 +256,9 @@ pub fn read_runs(
                 load(&mut sources, Some(variant.name));
             }
         }
+    }
+    if messages.omitted > 0 {
+        messages.diagnostics.push(more_problems(messages.omitted));
     }
     if let Some(path) = needs_consent {
         return Err(consent_required(path.display()));
@@ -377,9 +402,16 @@ pub fn nothing_was_run(errors: usize) -> Error {
     Error::unlabeled(Exit::Usage, format!("nothing was run: {errors} error{plural}"))
 }
 
-/// Prints a diagnostic with its source excerpt to standard error.
-pub fn print_diagnostic(out: Console, sources: &Sources, diagnostic: &Diagnostic) {
-    out.eprintln(render_diagnostic(sources, diagnostic, diagnostic_style(out)) + "\n");
+/// Prints the first screenful of diagnostics to standard error.
+pub fn print_diagnostics(out: Console, sources: &Sources, diagnostics: &[Diagnostic]) {
+    let mut messages = Messages::default();
+    let first_error = diagnostics.iter().position(|it| it.severity == Severity::Error);
+    for (index, diagnostic) in diagnostics.iter().enumerate() {
+        let render = || render_diagnostic(sources, diagnostic, diagnostic_style(out)) + "\n";
+        messages.add(Some(index) == first_error, render);
+    }
+    messages.diagnostics.extend((messages.omitted > 0).then(|| more_problems(messages.omitted)));
+    messages.print(out);
 }
 
 /// Returns the style of diagnostics.

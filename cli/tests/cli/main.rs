@@ -25,6 +25,7 @@ mod pictures;
 mod prerequisites;
 #[cfg(unix)]
 mod received;
+mod saved_by_people;
 mod searches;
 mod server_searches;
 mod servers;

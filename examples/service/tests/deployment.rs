@@ -124,8 +124,9 @@ fn no_acknowledged_text_is_lost() {
     for id in 0..4 {
         cluster.nodes.remove(id);
         cluster.nodes.insert(id, Node::start(SECOND, id, &four, &[]));
-        // The first new node must be heard before the next text, which then belongs to the upgrade.
-        thread::sleep(Duration::from_millis(300));
+        // The old nodes must hear the new one first. A text right before that would still be open
+        // where the first release's recordings end.
+        thread::sleep(Duration::from_secs(1));
         cluster.add_at_every_node();
     }
     cluster.await_all_texts();
@@ -134,7 +135,7 @@ fn no_acknowledged_text_is_lost() {
     let before = collect(directory, &first_release);
     let report = String::from_utf8_lossy(&before.stdout);
     println!("{report}{}", String::from_utf8_lossy(&before.stderr));
-    assert!(before.status.success() && report.contains("n3 joined"));
+    assert!(before.status.success() && report.contains("only until"));
     let whole = collect(directory, &recordings(directory));
     let error = String::from_utf8_lossy(&whole.stderr);
     assert!(error.contains("recorded by another version of the protocol"), "{error}");

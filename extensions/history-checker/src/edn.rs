@@ -3,6 +3,9 @@
 //! * EDN, the Clojure notation that Jepsen writes:
 //!   `{:process 0, :type :invoke, :f :read, :value nil}`.
 //! * Jepsen log output, with one event per line.
+//!
+//! The crates `clojure-reader`, `edn-format` and `edn-rs` all reject `##Inf`, and overflow the stack
+//! on deep nesting.
 
 use std::iter::Peekable;
 use std::str::CharIndices;
@@ -13,13 +16,12 @@ use super::HistoryError;
 
 /// Parses all events and returns them with their line numbers.
 pub(super) fn parse_events(text: &str) -> Result<Vec<(usize, Value)>, HistoryError> {
-    let text = text.trim_start_matches('\u{feff}');
     let mut reader = Reader { text, chars: text.char_indices().peekable(), line: 1 };
     let mut events = Vec::new();
     // The line on which the enclosing list of events begins.
     let mut list_start_line = None;
     let has_edn_keys = text.contains(":process");
-    while reader.skip_whitespace() {
+    while reader.skip_ignored(0)? {
         let line = reader.line;
         let begin = reader.offset();
         let rest = &text[begin..];
@@ -34,12 +36,14 @@ pub(super) fn parse_events(text: &str) -> Result<Vec<(usize, Value)>, HistoryErr
             reader.next();
         } else {
             // JSON keys are quoted, unlike EDN keywords.
-            let is_json = !has_edn_keys
-                && rest
-                    .strip_prefix('{')
-                    .is_some_and(|inside| inside.trim_start().starts_with('"'));
+            let has_string_key =
+                rest.strip_prefix('{').is_some_and(|inside| inside.trim_start().starts_with('"'));
             let start = reader.chars.clone();
-            match if is_json { reader.parse_json() } else { reader.parse_value(0) } {
+            let event = match has_string_key.then(|| reader.parse_json()) {
+                Some(json) if json.is_ok() || !has_edn_keys => json,
+                _ => reader.parse_value(0),
+            };
+            match event {
                 Ok(event) => events.push((line, event)),
                 Err(error) => {
                     let end = begin + nemesis_event_len(rest).ok_or(error)?;
@@ -74,7 +78,7 @@ fn nemesis_event_len(text: &str) -> Option<usize> {
 pub(super) fn parse_value(text: &str) -> Result<Value, HistoryError> {
     let mut reader = Reader { text, chars: text.char_indices().peekable(), line: 1 };
     let value = reader.parse_value(0)?;
-    if reader.skip_whitespace() {
+    if reader.skip_ignored(0)? {
         return reader.error("expected a single value");
     }
     Ok(value)
@@ -108,6 +112,24 @@ impl Reader<'_> {
         let (_, c) = self.chars.next()?;
         self.line += usize::from(c == '\n');
         Some(c)
+    }
+
+    /// Skips whitespace, and the values that `#_` discards. Returns false at the end of the input.
+    fn skip_ignored(&mut self, depth: u32) -> Result<bool, HistoryError> {
+        let mut discards = 0_usize;
+        loop {
+            let has_more = self.skip_whitespace();
+            let offset = self.offset();
+            if self.text[offset..].starts_with("#_") {
+                self.advance_to(offset + 2);
+                discards += 1;
+            } else if discards > 0 {
+                self.parse_value(depth + 1)?;
+                discards -= 1;
+            } else {
+                return Ok(has_more);
+            }
+        }
     }
 
     /// Skips whitespace, commas and comments. Returns false at the end of the input.
@@ -174,7 +196,7 @@ impl Reader<'_> {
         if depth > DEPTH_MAX {
             return self.error("values are nested too deeply");
         }
-        self.skip_whitespace();
+        self.skip_ignored(depth)?;
         match self.chars.peek().map(|(_, c)| *c) {
             None => self.error("unexpected end of input"),
             Some('{') => {
@@ -204,7 +226,12 @@ impl Reader<'_> {
             Some('[') => Ok(Value::Array(self.parse_items(']', depth)?)),
             Some('(') => Ok(Value::Array(self.parse_items(')', depth)?)),
             Some('"') => self.parse_string(),
-            // `#` starts a set or a type tag. Tags are ignored.
+            Some('\\') => {
+                // The first character of the name can be a delimiter, as in `\(`.
+                let start = [self.next(), self.next()];
+                Ok((String::from_iter(start.into_iter().flatten()) + &self.parse_word()).into())
+            }
+            // `#` starts a set, a number such as `##Inf`, or a type tag. Tags are ignored.
             Some('#') => {
                 self.next();
                 if self.chars.peek().is_some_and(|(_, c)| *c == '{') {
@@ -214,8 +241,10 @@ impl Reader<'_> {
                     elements.sort_by_cached_key(Value::to_string);
                     return Ok(Value::Array(elements));
                 }
-                self.parse_word();
-                self.parse_value(depth + 1)
+                match self.parse_word() {
+                    name if name.starts_with('#') => Ok(format!("#{name}").into()),
+                    _ => self.parse_value(depth + 1),
+                }
             }
             Some('}' | ']' | ')') => self.error("unmatched closing bracket"),
             Some(_) => {
@@ -240,7 +269,7 @@ impl Reader<'_> {
         let begin = self.line;
         self.next();
         let mut items = Vec::new();
-        while self.skip_whitespace() {
+        while self.skip_ignored(depth)? {
             if self.chars.peek().is_some_and(|(_, c)| *c == close) {
                 self.next();
                 return Ok(items);
@@ -252,16 +281,45 @@ impl Reader<'_> {
     }
 
     fn parse_string(&mut self) -> Result<Value, HistoryError> {
-        let mut text = String::new();
+        let begin = self.line;
+        // An escape can be half of a surrogate pair.
+        let mut units: Vec<u16> = Vec::new();
         self.next();
         while let Some(c) = self.next() {
             match c {
-                '"' => return Ok(text.into()),
-                '\\' => text.extend(self.next()),
-                c => text.push(c),
+                '"' => {
+                    let text = String::from_utf16(&units).map(Value::from);
+                    return text
+                        .or_else(|_| self.error("this string has half of a surrogate pair"));
+                }
+                '\\' => units.push(self.parse_escape()?),
+                c => units.extend_from_slice(c.encode_utf16(&mut [0; 2])),
             }
         }
+        self.line = begin;
         self.error("this quote is never closed")
+    }
+
+    /// Parses the rest of an escape in a string, and returns its UTF-16 unit.
+    fn parse_escape(&mut self) -> Result<u16, HistoryError> {
+        let unit = match self.next() {
+            Some('u') => {
+                let digits = String::from_iter((0..4).filter_map(|_| self.next()));
+                u16::from_str_radix(&digits, 16).ok()
+            }
+            Some('n') => Some(0x0a),
+            Some('r') => Some(0x0d),
+            Some('t') => Some(0x09),
+            Some('b') => Some(0x08),
+            Some('f') => Some(0x0c),
+            Some('"') => Some(0x22),
+            Some('\\') => Some(0x5c),
+            _ => None,
+        };
+        unit.map_or_else(
+            || self.error("invalid escape in a string; write `\\\\` for a backslash"),
+            Ok,
+        )
     }
 
     fn parse_word(&mut self) -> String {

@@ -220,7 +220,7 @@ class Host:
         step = _step.current
         *details, headline = "".join(traceback.format_exception_only(type(error), error)).rstrip().split("\n")
         if not isinstance(error, SyntaxError):
-            headline, details = "\n    ".join([*details, headline]), []
+            headline, details = "\\n".join([*details, headline]), []
         frames = getattr(error, "frames", None) or traceback.extract_tb(error.__traceback__)
         if "event loop" in headline and _virtual.ASYNCIO_ADVICE not in headline and "asyncio" in sys.modules:
             headline += f"; {_virtual.ASYNCIO_ADVICE}"
@@ -231,7 +231,7 @@ class Host:
         cause = error.__cause__ or (None if error.__suppress_context__ else error.__context__)
         if cause is not None:
             lines += [f"while handling {cause!r}:", *_format_frames(traceback.extract_tb(cause.__traceback__))[1]]
-        lines += [f"printed: {line}" for line in (step.log if step else [])[-_REPORTED_LINES:]]
+        lines += ["printed: " + line.replace("\n", "\\n") for line in (step.log if step else [])[-_REPORTED_LINES:]]
         message = printable("\n    ".join([headline.replace("stormglass._virtual.", ""), *lines]))
         if "in_property" in vars(error):
             message += f"\n    in the property {vars(error)['in_property']}"

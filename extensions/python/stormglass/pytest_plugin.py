@@ -6,6 +6,7 @@ import contextlib
 import os
 import shlex
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
@@ -43,7 +44,9 @@ def pytest_configure(config: pytest.Config) -> None:
 def pytest_runtest_setup(item: pytest.Item) -> None:
     """Records the arguments that select this test again."""
     node = item.config.getoption("stormglass_node")
-    path, directory = item.path, item.config.invocation_params.dir
+    # This hook runs for every test of every project, and pytest 6 has no `item.path`.
+    path = item.path if hasattr(item, "path") else Path(item.fspath)
+    directory = item.config.invocation_params.dir
     path = path.relative_to(directory) if path.is_relative_to(directory) else path
     arguments = [
         f"{path.as_posix()}::{str(item.nodeid).partition('::')[2]}",

@@ -27,6 +27,7 @@ mod scenario;
 pub mod stored;
 mod sweep;
 mod syntax;
+mod table;
 mod values;
 mod workload;
 

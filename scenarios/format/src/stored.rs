@@ -37,7 +37,7 @@ pub fn migrate(text: String) -> String {
 /// Returns whether a text starts with the header of a saved failure, which identifies a copy too.
 #[must_use]
 pub fn is_saved_failure(text: &str) -> bool {
-    let header = text.trim_start_matches('\u{feff}').lines().next().unwrap_or_default();
+    let header = text.lines().next().unwrap_or_default();
     header.starts_with("// ") && header.contains(" that violates: ")
 }
 

@@ -15,6 +15,10 @@ pub(super) const UNFINISHED: &str = "unfinished";
 
 /// The suffix of the column with the failed or unfinished operations that a latency omits.
 pub(super) const OMITTED_SUFFIX: &str = "_ns_omitted";
+/// The latencies of the last delivery, in units other than time.
+pub(crate) const STEP_LATENCIES: [&str; 2] = ["rounds", "steps"];
+/// The fraction of the deliveries that those latencies omit.
+pub(crate) const RESIDUE: &str = "residue";
 
 /// An endless wait, or an end of a range that has no bound. Sums of it stay finite.
 pub(super) const UNBOUNDED: f64 = 1e19;

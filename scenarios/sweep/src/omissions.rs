@@ -8,7 +8,7 @@ use registry::metrics::{
 };
 use run::report::NoteCounts;
 
-use super::columns::{Column, OMITTED_SUFFIX};
+use super::columns::{Column, OMITTED_SUFFIX, RESIDUE, STEP_LATENCIES};
 use super::points::SweepPoint;
 use super::row::RunRow;
 
@@ -16,10 +16,6 @@ use super::row::RunRow;
 const PROTOCOL_COSTS: [&str; 3] = [MESSAGES_PER_REQUEST, WORKLOAD_SENDS, "sends"];
 /// The counts that include the traffic of the links.
 const LINK_COSTS: [&str; 4] = [LINK_OVERHEAD, BYTES_PER_REQUEST, "messages", "bytes"];
-/// The latencies of the last delivery, in units other than time.
-pub(super) const STEP_LATENCIES: [&str; 2] = ["rounds", "steps"];
-/// The fraction of the deliveries that these latencies omit.
-pub(super) const RESIDUE: &str = "residue";
 
 /// The evidence that the values of one point are partial.
 #[derive(Clone, Debug)]

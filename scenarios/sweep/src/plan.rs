@@ -16,8 +16,7 @@ use kernel::protocol_spec::ExternalProgram;
 use registry::RegistryEntry;
 use registry::metrics::MESSAGES_PER_REQUEST;
 
-use super::columns::metric_columns;
-use super::omissions::{RESIDUE, STEP_LATENCIES};
+use super::columns::{RESIDUE, STEP_LATENCIES, metric_columns};
 use super::theory;
 use description::describe;
 

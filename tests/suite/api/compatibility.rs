@@ -79,7 +79,6 @@ fn failure(directory: &Path) -> Option<String> {
 }
 
 #[test]
-#[expect(clippy::disallowed_methods, reason = "the test edits files in a temporary directory")]
 fn every_changed_or_missing_sample_fails_by_its_kind() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();

@@ -302,7 +302,7 @@ impl CheckedRun {
                 let at = summary.booted_at;
                 events.push((at, format!("{node} restarted at {}{skipped}{model}", at.rounded())));
             }
-            if let Some(at) = summary.interrupted_at {
+            if let (Some(at), None) = (summary.interrupted_at, summary.cut_by) {
                 events.push((at, format!("{node} was stopped at {}", at.rounded())));
             }
             if summary.end.is_none() {

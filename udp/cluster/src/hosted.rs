@@ -8,7 +8,7 @@ use std::io;
 use std::path::Path;
 
 use engine::sim::{BootState, Output, Packet, StopReason};
-use format::{Scenario, StopConditions, Timing};
+use format::{NetworkSpec, Scenario, StopConditions, Timing};
 use kernel::id::NodeId;
 use kernel::time::{SimDuration, SimTime};
 use links::LinkConfig;
@@ -23,7 +23,7 @@ pub struct HostedRun<'a> {
     /// The processes, in the order of their nodes and incarnations.
     processes: Vec<Process<'a>>,
     /// The time from which a recording is missing, and its node.
-    pub cut: Option<(SimTime, NodeId)>,
+    cut: Option<(SimTime, NodeId)>,
 }
 
 struct Process<'a> {
@@ -120,8 +120,7 @@ impl<'a> HostedRun<'a> {
         mut visit: impl FnMut(Entry) -> io::Result<()>,
     ) -> io::Result<()> {
         let summary = &process.recording.summary;
-        let cut = self.cut.map(|(at, _)| at);
-        if cut.is_some_and(|cut| cut <= SimTime::ZERO.after(process.shift)) {
+        if self.cut.is_some_and(|(cut, _)| cut <= SimTime::ZERO.after(process.shift)) {
             return Ok(());
         }
         for entry in process.recording.entries()? {
@@ -135,8 +134,10 @@ impl<'a> HostedRun<'a> {
             };
             let entry = self.shifted(entry, process.shift);
             let is_input = !matches!(entry, Entry::Outputs(..) | Entry::Refused(..));
-            if let Some(cut) = cut.filter(|cut| is_input && entry.time() >= Some(*cut)) {
-                visit(Entry::Interrupted(cut))?;
+            if let Some((cut, node)) =
+                self.cut.filter(|(cut, _)| is_input && entry.time() >= Some(*cut))
+            {
+                visit(Entry::Cut(cut, node))?;
                 return visit(Entry::Ended(StopReason::Time, None));
             }
             visit(entry)?;
@@ -166,6 +167,7 @@ impl<'a> HostedRun<'a> {
             | Entry::Interrupted(at)
             | Entry::Counted(at, _)
             | Entry::Refused(at, _)
+            | Entry::Cut(at, _)
             | Entry::Ended(_, Some(at)) => add(at),
             Entry::Stalled(stall) => [&mut stall.from, &mut stall.until].into_iter().for_each(add),
             Entry::Blocked(from, until) => [from, until].into_iter().for_each(add),
@@ -197,7 +199,7 @@ impl<'a> HostedRun<'a> {
             environment.workload.clear();
             environment.faults.clear();
             environment.interleaving = None;
-            environment.network.mtu = None;
+            environment.network = NetworkSpec::default();
             environment.timing = Timing::Asynchronous;
             environment.stop = StopConditions {
                 at: end.saturating_add(SimDuration::from_secs(1)),

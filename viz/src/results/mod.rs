@@ -29,7 +29,6 @@ pub use point::SampledPoint;
 pub use sweep_info::{Column, NumericValues, Parameter, SeriesCosts, SweepInfo, Theory};
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
 
@@ -63,7 +62,7 @@ impl Results {
     pub fn read_files(dir: &Path) -> Result<[String; 2], ResultsError> {
         let text = |name: &str| {
             let path = dir.join(name);
-            fs::read_to_string(&path).map_err(|error| match error.kind() {
+            input::read_file(&path, u64::MAX - 1).map_err(|error| match error.kind() {
                 ErrorKind::NotFound => ResultsError::NoSweep(dir.to_owned()),
                 _ => ResultsError::File { path, reason: error.to_string() },
             })

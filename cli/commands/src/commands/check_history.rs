@@ -1,12 +1,11 @@
 //! `stormglass check-history`: checks a recorded operation history for linearizability or an
 //! isolation level.
 
-use std::fs::File;
-use std::io::{self, Read};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
-use frontend::console::Console;
+use frontend::console::{Console, sanitize};
 use frontend::error::Error;
 use frontend::exit::Exit;
 use frontend::shell::shell_quote;
@@ -64,20 +63,13 @@ pub enum Model {
     Set,
 }
 
-/// Reads a history file of at most 256 MiB, or an example from the scenario library.
+/// Reads a history file, or an example from the scenario library.
 fn read_history_file(registry: &Registry, path: &Path) -> io::Result<String> {
-    const MAX_FILE_SIZE: u64 = 256 << 20;
     let mut library = registry.library().iter();
     if let Some(file) = library.find(|it| Path::new(it.path) == path && !path.exists()) {
         return Ok(file.text.to_owned());
     }
-    let mut file = File::open(path)?.take(MAX_FILE_SIZE + 1);
-    let mut text = String::new();
-    file.read_to_string(&mut text)?;
-    if file.limit() == 0 {
-        return Err(io::Error::other("the history is larger than 256 MiB; split it by key"));
-    }
-    Ok(text)
+    frontend::files::read_data(path)
 }
 
 /// Checks a history.
@@ -102,7 +94,7 @@ pub fn check_history(
         .max_by_key(|(_, level)| *level)
         .unwrap_or(strongest);
     match history_checker::check_transactions(&text, level)
-        .map_err(|error| Error::usage(format!("{path}, {error}")))?
+        .map_err(|error| Error::usage(format!("{path}, {}", sanitize(&error.to_string()))))?
     {
         Some(_) if args.model.is_some() || args.initial.is_some() || args.pairs.is_some() => {
             return Err(Error::usage(
@@ -138,7 +130,7 @@ pub fn check_history(
         memory: args.memory,
     };
     let result = history_checker::check(&text, &options)
-        .map_err(|error| Error::usage(format!("{path}, {error}")))?;
+        .map_err(|error| Error::usage(format!("{path}, {}", sanitize(&error.to_string()))))?;
     let (report, exit) = format_verdict(&result);
     out.print(report);
     Ok(exit)
@@ -150,7 +142,7 @@ fn print_transactions(out: Console, level: &str, report: &TransactionReport) -> 
         IsolationVerdict::Invalid(_) => (
             format!(
                 "FAIL   {level} is violated: {size}\n  ✘ {}",
-                report.explanation.join("\n    ")
+                Vec::from_iter(report.explanation.iter().map(|it| sanitize(it))).join("\n    ")
             ),
             Exit::Violated,
         ),
@@ -176,15 +168,17 @@ fn format_verdict(result: &HistoryReport) -> (String, Exit) {
     if let Some(violation) = &result.violation {
         let key_suffix = match violation.key.as_str() {
             "" => String::new(),
-            key => format!(" of {key}"),
+            key => format!(" of {}", sanitize(key)),
         };
-        let context = violation.context.join("\n       ");
+        let context =
+            Vec::from_iter(violation.context.iter().map(|it| sanitize(it))).join("\n       ");
         let mut text = format!(
             "FAIL   not linearizable: {size}\n  ✘ the history{key_suffix}: {}\n  why  {context}\n",
-            violation.description
+            sanitize(&violation.description)
         );
         if let Some(value) = &violation.unwritten_value {
-            let option = shell_quote(value);
+            let value = sanitize(value);
+            let option = shell_quote(&value);
             text += &format!(
                 "  hint {value} was never written; if it is the initial value, add `--initial \
                  {option}`\n"

@@ -14,7 +14,7 @@ use frontend::files::{self, ScenarioFile};
 use frontend::interrupt;
 use frontend::minimize::{failures_dir, scenario_dir};
 use frontend::overrides::OverrideArgs;
-use frontend::plan::{PlannedRun, plan_runs, print_diagnostic};
+use frontend::plan::{PlannedRun, plan_runs, print_diagnostics};
 use kernel::time::SimDuration;
 use registry::Registry;
 use run::storage::{OutputPath, run_directory};
@@ -177,7 +177,7 @@ fn explore_one(
     let (explored, report) = match explore_and_report(out, scenario, options, deadline) {
         Ok(result) => result,
         Err(diagnostic) => {
-            print_diagnostic(out, sources, &diagnostic);
+            print_diagnostics(out, sources, &[*diagnostic]);
             return Ok(Exit::Usage);
         }
     };

@@ -1,11 +1,12 @@
 //! `stormglass run --snapshot`: compares the trace of a run with a file in insta's snapshot format.
 
+use std::io;
 use std::path::Path;
-use std::{fs, io};
 
 use engine::trace::{MODEL_VERSION, ModelChange};
 use format::Scenario;
 use frontend::error::Error;
+use frontend::files::read_data;
 use frontend::plan::PlannedRun;
 use run::report::{RunReport, SnapshotMismatch};
 use run::snapshot::{END_OF_TRACE, Snapshot, stored_line};
@@ -27,7 +28,7 @@ pub(super) fn compare(
     let path = directory.join(&file_name);
     let pending_path = directory.join(format!("{file_name}.new"));
     let name = path.display();
-    let stored = match fs::read_to_string(&path) {
+    let stored = match read_data(&path) {
         Ok(text) => Some(StoredSnapshot::parse(&text).ok_or_else(|| {
             Error::usage(format!("{name}: not a snapshot file; move or delete it"))
         })?),
@@ -122,7 +123,7 @@ fn snapshot_location(planned: &PlannedRun) -> (OutputPath, String) {
     let origin = Origin::of(&planned.file, dir);
     let [plain, qualified] = [String::new(), format!(".{}", origin.name())]
         .map(|suffix| format!("{stem}{suffix}{variant}.snap").replace(['/', '\\', ':'], "-"));
-    let stored = fs::read_to_string(directory.join(&plain)).ok();
+    let stored = read_data(&directory.join(&plain)).ok();
     let is_taken = match stored.and_then(|it| StoredSnapshot::parse(&it)?.source) {
         Some(source) => Origin::of(&source, dir) != origin,
         None => origin != Origin::File("ron") && dir.join(format!("{stem}.ron")).exists(),

@@ -95,7 +95,7 @@ fn check_link<G: Guarantee, P: Node<Offers = Link<Text, G>>>(
         run_successfully(cluster.directory.path(), command);
     }
     let (report, code) =
-        cluster.collect(&format!(r#"protocol: {protocol}, expect: ["indications == 1"]"#));
+        cluster.collect(&format!(r#"protocol: {protocol}, expect: ["indications <= 1"]"#));
     assert_eq!(code, Some(1), "{protocol}: {report}");
 }
 

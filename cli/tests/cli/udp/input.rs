@@ -173,8 +173,11 @@ fn a_program_calls_a_server_by_its_host_name() {
         let command = format!("udp node rpc.ron --fresh --json -o out {options}");
         workspace.start(&Vec::from_iter(command.split(' ')))
     };
-    let unknown = start("--id 0 --peers unknown.ron").wait(COMMAND_TIMEOUT);
-    assert!(unknown.code == Some(2) && unknown.stderr.contains("cannot resolve"), "{unknown:?}");
+    let mut waiting = start("--id 1 --peers unknown.ron --state waiting.redb");
+    assert!(wait_until(COMMAND_TIMEOUT, || workspace.path("waiting.redb").exists()));
+    super::workspace::pause(std::time::Duration::from_secs(1));
+    let notes = waiting.kill_and_wait().stderr;
+    assert!(notes.contains("waiting for n0 at no-such-host.invalid:"), "{notes}");
 
     let _server = start("--id 0 --peers peers.ron");
     let mut client = start("--id 1 --peers peers.ron --bind 0.0.0.0");

@@ -168,7 +168,9 @@ fn decode(
     let response = &serde_json::from_str(body).map_err(|error| error.to_string())?;
     let kind: String = field(response, "type")?;
     if kind == "error" {
-        return Ok(match field(response, "code")? {
+        // Maelstrom's Go library omits the code of a timeout, which is 0.
+        let code = if response["code"].is_null() { 0 } else { field(response, "code")? };
+        return Ok(match code {
             KEY_DOES_NOT_EXIST if matches!(operation, Operation::Get(_)) => {
                 Outcome::Ok(Reply::Values(vec![None]))
             }

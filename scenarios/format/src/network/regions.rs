@@ -8,7 +8,6 @@ use serde::ser::SerializeStruct;
 use serde::{Serialize, Serializer};
 
 use crate::overlay::duration_from_nanos;
-use crate::overlay::file::row;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
 use crate::syntax::file::FileReference;
@@ -17,6 +16,7 @@ use crate::syntax::forms::{Form, list};
 use crate::syntax::message_text::sanitize_input;
 use crate::syntax::scalars::{flag, positive_time, text};
 use crate::syntax::serialize::{OptionalFields, unless};
+use crate::table::{LineError, Table, decimal_comma_error, find_delimiter};
 
 const DEFAULT_UNIT: SimDuration = SimDuration::from_millis(1);
 
@@ -31,7 +31,10 @@ pub(crate) fn parse_regions(f: &mut Fields<'_>) -> Option<Regions> {
     let unit = f.field("unit", positive_time().or(DEFAULT_UNIT), doc);
     let doc = "Region of each node in order, repeated as needed. By default, nodes are assigned \
         round-robin to all regions.";
-    let placement = f.optional("of", list(text().spanned()), doc);
+    let placement = f.optional("of", list(text().spanned()), doc).map(|names| {
+        let normalize = |(span, name): (_, String)| (span, input::normalized(&name).into_owned());
+        Vec::from_iter(names.into_iter().map(normalize))
+    });
     let path = &table.name.source_path;
     if f.is_describing() || path.is_empty() {
         return None;
@@ -98,7 +101,7 @@ pub(crate) fn parse_regions(f: &mut Fields<'_>) -> Option<Regions> {
 /// The region names, and the latencies in row-major order. An empty cell is `None`.
 type Matrix = (Vec<String>, Vec<Option<SimDuration>>);
 
-/// Parses a latency table. An error is a line number and a message.
+/// Parses a latency table.
 ///
 /// A region for which `is_used` returns `false` may lack its row or its column, and its cells may
 /// be invalid.
@@ -107,26 +110,26 @@ fn parse_matrix(
     unit: SimDuration,
     round_trip: bool,
     is_used: impl Fn(&str) -> bool,
-) -> Result<Matrix, (usize, String)> {
-    let text = text.trim_start_matches('\u{feff}');
-    let lines = (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty());
-    let first = lines.clone().next();
-    let delimiter = first.and_then(|(_, line)| row::find_delimiter(line, *b";\t,"));
-    let split = |(number, line)| match row::split_cells(line, delimiter.or(Some(b','))) {
-        Ok(cells) => Ok((number, cells)),
-        Err(error) => Err((number, error.to_owned())),
-    };
-    let mut rows: Vec<_> = lines.map(split).collect::<Result<_, _>>()?;
+) -> Result<Matrix, LineError> {
+    let text = input::normalized(text);
+    let table = Table::read(&text, find_delimiter(text.lines()).unwrap_or(','))?;
+    let is_latency =
+        |cell: &str| cell.is_empty() || parse_latency(cell, unit, round_trip).is_some();
+    for (line, cells) in table.rows() {
+        cells.into_iter().find_map(decimal_comma_error).map_or(Ok(()), |it| Err((line, it)))?;
+    }
+    let titles = count_titles(&table, is_latency);
+    let table = table.body(titles);
+    let mut rows = Vec::from_iter(table.rows());
     let Some((first_line, first)) = rows.first().cloned() else {
         return Err((1, "the file is empty".to_owned()));
     };
-    let is_latency =
-        |cell: &str| cell.is_empty() || parse_latency(cell, unit, round_trip).is_some();
+    let last_line = rows.last().map_or(first_line, |(line, _)| *line);
     let labels: Vec<String> = rows.iter().skip(1).map(|(_, row)| row[0].to_string()).collect();
     // Region names can be numbers, so a header can look like a row of latencies. Such a header is
     // recognized because it repeats the row labels in the first column.
-    let repeats_labels = !labels.is_empty() && first[1..].iter().eq(&labels);
-    let starts_with_latency = parse_latency(&first[0], unit, round_trip).is_some();
+    let repeats_labels = !labels.is_empty() && first[1..].iter().eq(labels.iter());
+    let starts_with_latency = parse_latency(first[0], unit, round_trip).is_some();
     let has_header =
         !first[1..].iter().all(|cell| is_latency(cell)) || repeats_labels && !starts_with_latency;
     let has_empty_diagonal = (0..)
@@ -157,14 +160,14 @@ fn parse_matrix(
     // allocate a huge matrix.
     let mut delays: Vec<Vec<Option<SimDuration>>> = vec![Vec::new(); names.len()];
     for (position, (line, row)) in rows.iter().enumerate() {
-        let (from, cells) = match indexes.get(&*row[0]) {
+        let (from, cells) = match indexes.get(row[0]) {
             _ if !has_labels => (position, &row[..]),
             Some(from) => (*from, &row[1..]),
-            None if !is_used(&row[0]) => continue,
+            None if !is_used(row[0]) => continue,
             None => {
                 return Err((
                     *line,
-                    format!("region `{}` is not in the header", sanitize_input(&row[0])),
+                    format!("region `{}` is not in the header", sanitize_input(row[0])),
                 ));
             }
         };
@@ -190,13 +193,28 @@ fn parse_matrix(
     let is_missing = |index: &usize| delays[*index].is_empty() && is_used(&names[*index]);
     if let Some(missing) = (0..names.len()).find(is_missing) {
         let error = format!("the row for `{}` is missing", sanitize_input(&names[missing]));
-        return Err((text.lines().count(), error));
+        return Err((last_line, error));
     }
     // Drop the columns that have no row.
     let kept: Vec<usize> = (0..names.len()).filter(|index| !delays[*index].is_empty()).collect();
     let delays = &delays;
     let cells = kept.iter().flat_map(|from| kept.iter().map(move |to| delays[*from][*to]));
     Ok((kept.iter().map(|index| names[*index].clone()).collect(), cells.collect()))
+}
+
+/// Counts the rows above the table. Each has text, but too few cells for a header.
+fn count_titles(table: &Table, is_latency: impl Fn(&str) -> bool) -> usize {
+    let filled = |cells: &[&str]| cells.iter().filter(|cell| !cell.is_empty()).count();
+    let width = table.rows().map(|(_, cells)| filled(&cells)).max().unwrap_or(0);
+    let is_title = |cells: &[&str]| match filled(cells) {
+        1 => {
+            !cells.iter().all(|cell| is_latency(cell))
+                && (width > 2 || width == 2 && !cells[0].is_empty())
+        }
+        // A header has a cell for each region, and a row of latencies has no text after its label.
+        count => count + 1 < width && !cells[1..].iter().all(|cell| is_latency(cell)),
+    };
+    table.rows().take_while(|(_, cells)| is_title(cells)).count()
 }
 
 #[expect(clippy::cast_precision_loss, reason = "a unit is far below 2^53 ns")]

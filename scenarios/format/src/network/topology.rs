@@ -128,6 +128,9 @@ pub(crate) fn build_overlay(
     }
     let result = match shape {
         TopologySpec::File { text, per_weight } => crate::overlay::read_file(text, Some(nodes))
+            .and_then(|file| {
+                per_weight.map_or(Ok(()), |it| file.check_per_weight(it)).map(|()| file)
+            })
             .map(|file| {
                 for note in &file.notes {
                     let diagnostic = Diagnostic::warning(Code::W203, span, note.clone());

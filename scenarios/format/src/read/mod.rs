@@ -380,14 +380,13 @@ fn find_field_path(name: &str) -> Option<String> {
     Some(matching_path.trim_start_matches("scenario.").to_owned())
 }
 
-/// Returns the top-level value of a file, without the byte order mark, leading attributes, and
-/// surrounding whitespace and comments.
+/// Returns the top-level value of a file, without leading attributes and surrounding
+/// whitespace and comments.
 pub(crate) fn file_value(sources: &Sources, file: SourceId) -> Result<RawRon<'_>, Box<Diagnostic>> {
     let text = sources.text(file);
-    let start = if text.starts_with('\u{feff}') { '\u{feff}'.len_utf8() } else { 0 };
-    parse_errors::check(file, &text[start..], start)?;
+    parse_errors::check(file, text, 0)?;
     // Skip attributes such as `#![type = ".."]`, which only editors use.
-    let mut start = start;
+    let mut start = 0;
     let is_attribute = |rest: &str| {
         let first = Tokens::new(rest).next();
         first.is_some_and(|(_, range)| rest[range].starts_with('#'))
@@ -413,6 +412,7 @@ fn trimmed_suffix(sources: &Sources, source: SourceId, start: usize, origin: Ori
     let range = trimmed_range(&text[start..]);
     let (start, end) = (start + range.start, start + range.end);
     RawRon { text: &text[start..end], span: SourceSpan { source, start, end }, origin }
+        .without_rust_syntax()
 }
 
 fn top_level_fields(raw: RawRon<'_>) -> Vec<Field<'_>> {

@@ -17,12 +17,13 @@ pub(super) fn parse_name(f: &mut Fields<'_>, variant: Option<&str>) -> String {
         }
         let title = format!("invalid scenario name `{}`", sanitize_input(&name));
         let diagnostic = Diagnostic::error(Code::S105, raw.span, title);
-        let label = reserved_name_label(&name).unwrap_or("not a valid directory name");
+        let label =
+            invalid_name_label(&name).unwrap_or_else(|| "not a valid directory name".to_owned());
         at.parent.cx.report(diagnostic.label(label).note(at.doc));
         None
     });
-    let doc = "Scenario name, also used as a directory name. May contain letters, digits, `-`, `_` \
-        and `.`.";
+    let doc = "Scenario name, also used as a directory name. May contain ASCII letters, digits, `-`, \
+        `_` and `.`.";
     f.field("name", name, doc)
 }
 
@@ -34,13 +35,17 @@ fn is_valid_scenario_name(name: &str) -> bool {
         && name.split('/').all(is_valid_directory_name)
 }
 
-/// Returns an error label if `name` is well formed but Windows does not allow it as a directory.
-pub(super) fn reserved_name_label(name: &str) -> Option<&'static str> {
+/// Returns an error label if `name` has a letter outside ASCII, or if it is well formed but Windows
+/// does not allow it as a directory.
+pub(super) fn invalid_name_label(name: &str) -> Option<String> {
+    if let Some(c) = input::normalized(name).chars().find(|c| !c.is_ascii()) {
+        return Some(format!("`{}` is not an ASCII letter", sanitize_input(&c.to_string())));
+    }
     let is_reserved =
         |component| has_valid_characters(component) && !is_portable_file_name(component);
     name.split('/')
         .any(is_reserved)
-        .then_some("Windows does not allow this directory name; choose another")
+        .then(|| "Windows does not allow this directory name; choose another".to_owned())
 }
 
 pub(super) fn is_valid_directory_name(component: &str) -> bool {

@@ -1,7 +1,7 @@
 //! Scenario variants: named sets of overrides in a scenario file.
 
 use super::OwnedOverride;
-use crate::read::name::{is_valid_directory_name, reserved_name_label};
+use crate::read::name::{invalid_name_label, is_valid_directory_name};
 use crate::syntax::context::Context;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::message_text::{join_names_or_none, sanitize_input};
@@ -62,7 +62,8 @@ pub(super) fn parse_variants<'s>(
                 Code::S105,
                 entry.key_span,
                 &title,
-                reserved_name_label(&entry.key)
+                invalid_name_label(&entry.key)
+                    .as_deref()
                     .unwrap_or("expected a string of letters, digits, `-`, `_` and `.`"),
             );
             continue;

@@ -7,12 +7,7 @@ use std::path::{Path, PathBuf};
 
 use kernel::canonical::StableHasher;
 
-use super::source_span::{Sources, normalize_newlines};
-use super::units::format_size;
-
-/// Maximum size in bytes. The limit applies to each file, and to the total of all files that a
-/// scenario references.
-const LENGTH_MAX: u64 = 256 << 20;
+use super::source_span::Sources;
 
 /// The file that marks a directory as an unpacked bundle.
 pub const BUNDLE_MANIFEST: &str = "stormglass.json";
@@ -156,15 +151,10 @@ pub(super) fn read_text_file(path: &Path) -> io::Result<String> {
     if cfg!(fuzzing) {
         return Err(io::ErrorKind::NotFound.into());
     }
-    let about = fs::metadata(path)?;
-    let reason = if !about.is_file() {
-        "not a regular file".to_owned()
-    } else if about.len() <= LENGTH_MAX {
-        return fs::read_to_string(path).map(normalize_newlines);
-    } else {
-        format!("file exceeds the size limit of {}", format_size(LENGTH_MAX))
-    };
-    Err(io::Error::other(reason))
+    if !fs::metadata(path)?.is_file() {
+        return Err(io::Error::other("not a regular file"));
+    }
+    input::read_file(path, input::DATA_BYTES_MAX)
 }
 
 /// Returns whether `file` exists below `directory`, after all links in both paths are resolved.

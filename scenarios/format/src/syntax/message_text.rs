@@ -106,6 +106,18 @@ pub(crate) fn join_names_or_none<S: AsRef<str>>(names: impl IntoIterator<Item = 
 
 const JOINED_NAMES_MAX: usize = 56;
 
+/// Returns the name of a character that word processors insert, and the one that it replaces.
+pub(crate) fn describe_typographic(c: char) -> Option<(String, &'static str)> {
+    let (name, plain) = match c {
+        '“' | '”' | '„' | '‘' | '’' | '‚' => ("curly quote", "\""),
+        '«' | '»' => ("angle quote", "\""),
+        '–' | '—' | '−' => ("dash", "-"),
+        '\u{a0}' | '\u{202f}' => ("no-break space", " "),
+        _ => return None,
+    };
+    Some((format!("{name} `{c}` (U+{:04X})", u32::from(c)), plain))
+}
+
 /// Truncates and sanitizes user input for use in a one-line message.
 pub fn sanitize_input(text: &str) -> String {
     sanitize(text, INPUT_BYTES_MAX)

@@ -8,6 +8,7 @@ use serde::de::IgnoredAny;
 use super::diagnostic::{Code, Diagnostic};
 use super::extensions::to_plain_ron;
 use super::hints;
+use super::message_text::{describe_typographic, sanitize_input};
 use super::source_span::{SourceId, SourceSpan};
 use super::tokens::{BracketError, Token, Tokens, check_brackets, closing_bracket};
 
@@ -64,6 +65,21 @@ fn diagnose_syntax_error(
     let previous = Tokens::new(text).take_while(|(_, range)| range.end <= at).last();
     let word = next.as_ref().map_or(at..at, |(_, range)| range.clone());
 
+    // Word processors replace several characters, and RON has them only in strings and comments.
+    let words = Tokens::new(text).filter(|(token, _)| *token == Token::Word).map(|(_, it)| it);
+    let typographic =
+        words.chain(text[at..].chars().next().map(|c| at..at + c.len_utf8())).find_map(|range| {
+            text[range.clone()].char_indices().find_map(|(offset, c)| {
+                let start = range.start + offset;
+                Some((start..start + c.len_utf8(), describe_typographic(c)?))
+            })
+        });
+    if let Some((range, (name, plain))) = typographic {
+        let edit = (to_span(range.clone()).range(), plain.to_owned());
+        return syntax_error(range, &format!("unexpected {name}"))
+            .label("not valid in RON")
+            .help(format!("write `{plain}` instead"), vec![edit]);
+    }
     if let Some(diagnostic) =
         hints::diagnose_foreign_syntax(text, &word, previous.as_ref(), to_span)
     {
@@ -131,7 +147,8 @@ fn diagnose_syntax_error(
             syntax_error(start..start, "unterminated string").label("missing closing quote")
         }
         (_, Error::UnexpectedChar(c)) => {
-            syntax_error(word, &format!("unexpected `{}`", c.escape_default())).label("unexpected")
+            syntax_error(word, &format!("unexpected `{}`", sanitize_input(&c.to_string())))
+                .label("unexpected")
         }
         (_, other) => {
             let mut message = other.to_string();

@@ -115,6 +115,29 @@ impl<'s> RawRon<'s> {
         RawRon { text, span, ..self }
     }
 
+    /// Removes `Some(..)` around the value, and the type after a number, as in `10u64`. A scenario
+    /// needs neither, but a program that writes RON can add both.
+    pub(crate) fn without_rust_syntax(self) -> RawRon<'s> {
+        const TYPES: [&str; 12] =
+            ["u8", "u16", "u32", "u64", "u128", "i8", "i16", "i32", "i64", "i128", "f32", "f64"];
+        if self.origin == Origin::Unquoted {
+            return self;
+        }
+        if let Some(rest) = self.text.strip_prefix("Some")
+            && matches!(Tokens::new(rest).next(), Some((Token::Open(b'('), _)))
+            && let ShallowValue::Tuple(_, items) = self.parse_children("Some")
+            && let [only] = items[..]
+        {
+            return only;
+        }
+        if !self.text.starts_with(|it: char| it.is_ascii_digit() || "+-.".contains(it)) {
+            return self;
+        }
+        let number = TYPES.iter().find_map(|it| self.text.strip_suffix(it));
+        let is_number = |it: &&str| it.replace('_', "").parse::<f64>().is_ok();
+        number.filter(is_number).map_or(self, |it| self.subvalue(it))
+    }
+
     /// Returns the span of bytes `start..end` of this value's text. If that range is out of bounds,
     /// returns the span of the whole value.
     pub(crate) fn subspan(self, start: usize, end: usize) -> SourceSpan {
@@ -175,10 +198,6 @@ impl<'s> RawRon<'s> {
                 match name {
                     "true" => ShallowValue::Bool(true),
                     "false" => ShallowValue::Bool(false),
-                    // The `ron` crate parses `Some(..)` as an `Option`, which scenarios do not
-                    // support. `None` needs no special case, because scenarios treat it as an
-                    // ordinary name.
-                    "Some" => ShallowValue::Other,
                     _ if is_non_finite_float(name) => ShallowValue::Other,
                     _ if word.end == self.text.len() => ShallowValue::Tuple(name, Vec::new()),
                     _ => self.parse_children(name),
@@ -197,7 +216,7 @@ impl<'s> RawRon<'s> {
         let mut depth = 0_usize;
         let mut key = None;
         let mut value = None::<Range<usize>>;
-        let part = |range: Range<usize>| self.subvalue(&self.text[range]);
+        let part = |range: Range<usize>| self.subvalue(&self.text[range]).without_rust_syntax();
         for (token, range) in Tokens::new(self.text) {
             match (depth, token) {
                 (0, _) => {}

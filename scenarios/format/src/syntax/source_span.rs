@@ -78,11 +78,6 @@ impl Source {
     }
 }
 
-/// Converts CRLF to LF, so that results do not depend on a file's line endings.
-pub(super) fn normalize_newlines(text: String) -> String {
-    if text.contains('\r') { text.replace("\r\n", "\n") } else { text }
-}
-
 impl Sources {
     /// Creates an empty set of sources.
     #[must_use]
@@ -92,7 +87,7 @@ impl Sources {
 
     /// Adds a source under the name shown in diagnostics: a file path or an option such as `--set`.
     ///
-    /// CRLF line endings are converted to LF. A scenario in this source cannot start a program.
+    /// Line endings are converted to LF. A scenario in this source cannot start a program.
     pub fn add(&mut self, name: impl Into<String>, text: impl Into<String>) -> SourceId {
         self.add_with_trust(name, text, Trust::default())
     }
@@ -106,7 +101,7 @@ impl Sources {
     ) -> SourceId {
         let id = SourceId(u32::try_from(self.texts.len()).unwrap_or(u32::MAX));
         let name = name.into();
-        let text = normalize_newlines(text.into());
+        let text = input::with_line_feeds(text.into().into());
         let line_breaks = OnceLock::new();
         self.texts.push(Arc::new(Source { name, text, trust, original_lines: None, line_breaks }));
         id

@@ -150,9 +150,9 @@ fn word_len(rest: &str) -> usize {
     end
 }
 
-/// Returns whether `c` is RON whitespace or a byte order mark.
+/// Returns whether `c` is RON whitespace.
 fn is_ron_whitespace(c: char) -> bool {
-    c.is_whitespace() || matches!(c, '\u{200e}' | '\u{200f}' | '\u{feff}')
+    c.is_whitespace() || matches!(c, '\u{200e}' | '\u{200f}')
 }
 
 /// Returns the range of `text` without leading and trailing whitespace and comments. The range may

@@ -238,7 +238,7 @@ pub enum Note {
         other_messages: u64,
     },
     #[display(
-        "{} came from standard input, which the simulation does not have{}",
+        "{} came from outside the workload, so the simulation does not have them{}",
         pluralize(*requests, "request"),
         if *has_equal_requests { "; checkers can only count equal requests, so a duplicate can hide a loss" } else { "" }
     )]

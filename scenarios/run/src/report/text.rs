@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use format::AssertionClass;
 use kernel::summary::pluralize;
+use kernel::text::sanitize;
 use kernel::time::{SimDuration, SimTime};
 use serde_json::Value;
 use textwrap::core::display_width;
@@ -94,9 +95,19 @@ impl Default for TextOptions<'_> {
 }
 
 /// Breaks a text into lines of at most [`WIDTH`] columns, at spaces if possible. The first line
-/// starts with `prefix`, and the others with `indent`. Each line ends with a newline.
+/// starts with `prefix`, and the others with `indent`. Each line ends with a newline. Control
+/// characters and line breaks in the text are escaped.
 #[must_use]
 pub fn wrap(prefix: &str, text: &str, indent: &str) -> String {
+    wrap_styled(prefix, &escaped(text), indent)
+}
+
+fn escaped(text: &str) -> String {
+    sanitize(text, usize::MAX)
+}
+
+/// Like [`wrap`], for a text with colors, whose other parts are already escaped.
+fn wrap_styled(prefix: &str, text: &str, indent: &str) -> String {
     let options = Options::new(WIDTH).word_splitter(WordSplitter::NoHyphenation);
     let options = options.initial_indent(prefix).subsequent_indent(indent);
     // A command or another piece of code stays on one line, if it fits.
@@ -263,8 +274,8 @@ impl Text<'_> {
     fn snapshot_mismatch(&self) -> String {
         let Some(mismatch) = &self.report.snapshot_mismatch else { return String::new() };
         let sign = self.emphasize(Emphasis::Failure, "✘");
-        let mut text = format!("{sign} {}\n", mismatch.reason);
-        text.extend(mismatch.excerpt.iter().map(|line| format!("  {line}\n")));
+        let mut text = format!("{sign} {}\n", escaped(&mismatch.reason));
+        text.extend(mismatch.excerpt.iter().map(|line| format!("  {}\n", escaped(line))));
         text + &self.note(Level::Note, "`--update-snapshots` accepts the new trace")
     }
 
@@ -274,13 +285,14 @@ impl Text<'_> {
         title += &format!("   seed {}", report.seed);
         for (index, (name, value)) in report.params.iter().enumerate() {
             let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+            let value = escaped(&value);
             title += &format!("{}{name}={value}", if index == 0 { "   " } else { " " });
         }
-        let protocol = format!("{} over {}", report.protocol_brief, report.links);
+        let protocol = escaped(&format!("{} over {}", report.protocol_brief, report.links));
         let mut text = if display_width(&title) + 3 + display_width(&protocol) <= WIDTH {
             format!("{title}   {protocol}\n")
         } else {
-            wrap("", &title, "  ") + &wrap("  ", &protocol, "    ")
+            wrap_styled("", &title, "  ") + &wrap("  ", &protocol, "    ")
         };
         text.extend(report.udp.iter().map(|udp| wrap("  udp: ", &udp.deployment, "       ")));
         text += &wrap("  ", &self.counts(), "    ");
@@ -316,7 +328,7 @@ impl Text<'_> {
     fn other_assertions(&self) -> String {
         let mut rows = Vec::new();
         for assertion in self.report.assertions.iter().filter(|it| !it.is_violated()) {
-            let mut detail = assertion.detail.clone();
+            let mut detail = escaped(&assertion.detail);
             let sign = match assertion.verdict {
                 AssertionStatus::Held => self.emphasize(Emphasis::Success, "✔"),
                 AssertionStatus::DoesNotApply => self.emphasize(Emphasis::Faint, "–"),
@@ -332,22 +344,26 @@ impl Text<'_> {
             {
                 detail += " (not required)";
             }
-            rows.push((sign, &assertion.expect, detail));
+            rows.push((sign, escaped(&assertion.expect), detail));
         }
         for skipped in &self.report.skipped {
             let sign = self.emphasize(Emphasis::Faint, "–");
-            rows.push((sign, &skipped.expect, format!("skipped: where {}", skipped.condition)));
+            rows.push((
+                sign,
+                escaped(&skipped.expect),
+                format!("skipped: where {}", escaped(&skipped.condition)),
+            ));
         }
         let widths = rows.iter().map(|(_, expect, _)| expect.chars().count());
         let width = widths.filter(|it| *it <= ASSERTION_WIDTH).max().unwrap_or(0);
-        let line = |(sign, expect, detail): (String, &String, String)| {
+        let line = |(sign, expect, detail): (String, String, String)| {
             let prefix = format!("{sign} {expect:width$}   ");
             if display_width(&prefix) + display_width(&detail) <= WIDTH {
                 format!("{}\n", (prefix + &detail).trim_end())
             } else if expect.chars().count() <= width {
-                wrap(&prefix, &detail, &" ".repeat(width + 5))
+                wrap_styled(&prefix, &detail, &" ".repeat(width + 5))
             } else {
-                wrap(&format!("{sign} "), expect, "  ") + &wrap("    ", &detail, "    ")
+                wrap(&format!("{sign} "), &expect, "  ") + &wrap_styled("    ", &detail, "    ")
             }
         };
         rows.into_iter().map(line).collect()
@@ -372,12 +388,12 @@ impl Text<'_> {
         let at = SimTime::from_nanos(panic.at_ns).rounded();
         let sign = self.emphasize(Emphasis::Failure, "✘");
         let mut text = format!("{sign} {} after event {}, at {at}\n", panic.origin, panic.event);
-        for line in panic.message.lines() {
-            // An indented line is part of a traceback, whose paths an editor must be able to open.
-            text +=
-                &if line.starts_with(' ') { format!("  {line}\n") } else { wrap("  ", line, "  ") };
-        }
-        text.extend(panic.location.iter().map(|location| format!("  at {location}\n")));
+        // An indented line is part of a traceback, whose paths an editor must be able to open. Any
+        // other line break belongs to a value.
+        let mut lines = panic.message.trim_end().split("\n ");
+        text.extend(lines.next().map(|headline| wrap("  ", headline, "  ")));
+        text.extend(lines.map(|line| format!("   {}\n", escaped(line))));
+        text.extend(panic.location.iter().map(|it| format!("  at {}\n", escaped(it))));
         Some(text)
     }
 
@@ -465,6 +481,7 @@ impl Text<'_> {
         let mut text = wrap(&prefix, first.unwrap_or(&row.text), &indent);
         let mut separator = if first.is_some() { "; " } else { " → " };
         for effect in effects {
+            let effect = &escaped(effect);
             let line = text.lines().last().unwrap_or_default();
             if display_width(line) + display_width(separator) + display_width(effect) <= WIDTH {
                 text.pop();
@@ -527,10 +544,10 @@ impl Text<'_> {
     fn verdict(&self) -> String {
         let (label, emphasis) = self.report.label();
         let fingerprint = format!("fingerprint {}", self.report.fingerprint);
-        let mut parts = vec![self.emphasize(emphasis, label), self.report.summary.clone()];
+        let mut parts = vec![self.emphasize(emphasis, label), escaped(&self.report.summary)];
         parts.retain(|it| !it.is_empty());
         parts.push(fingerprint.replace(' ', FIXED_SPACE));
-        wrap("", &parts.join("   "), "  ")
+        wrap_styled("", &parts.join("   "), "  ")
     }
 }
 

@@ -17,8 +17,7 @@ mod address;
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::fs::File;
-use std::io::{self, Read};
+use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
@@ -144,26 +143,7 @@ impl Peers {
             kind: error.kind(),
             message: error.to_string(),
         };
-        let mut bytes = Vec::new();
-        let file = File::open(path).map_err(io_error)?;
-        file.take(LEN_MAX + 1).read_to_end(&mut bytes).map_err(io_error)?;
-        if bytes.len() > usize::try_from(LEN_MAX).expect("the size limit should fit in a usize") {
-            let message = format!("a peers file must be at most {LEN_MAX} bytes");
-            return Err(io_error(io::Error::new(io::ErrorKind::FileTooLarge, message)));
-        }
-        match std::str::from_utf8(&bytes) {
-            Ok(text) => Peers::parse(text, path),
-            Err(error) => {
-                let valid_prefix = String::from_utf8_lossy(&bytes[..error.valid_up_to()]);
-                let last_line = valid_prefix.rsplit('\n').next().unwrap_or_default();
-                Err(PeersError::Syntax {
-                    path: path.to_owned(),
-                    line: valid_prefix.matches('\n').count() + 1,
-                    column: last_line.chars().count() + 1,
-                    message: "invalid UTF-8".to_owned(),
-                })
-            }
-        }
+        Peers::parse(&input::read_file(path, LEN_MAX).map_err(io_error)?, path)
     }
 
     /// Parses and validates `text`. `path` is used only in error messages.
@@ -176,7 +156,7 @@ impl Peers {
             path: path.to_owned(),
             line: error.span.start.line,
             column: error.span.start.col,
-            message: text::truncate_and_escape(&error.code.to_string(), ERROR_LEN_MAX),
+            message: kernel::text::sanitize(&error.code.to_string(), ERROR_LEN_MAX),
         })?;
         raw.validate()
             .map_err(|field_error| PeersError::Invalid { path: path.to_owned(), field_error })

@@ -130,6 +130,8 @@ pub enum Entry {
     WallClock(LocalTime),
     /// The peers that have no address from now on.
     EmptySlots(BTreeSet<NodeId>),
+    /// A conversion has removed the later entries, because the recordings of this node end earlier.
+    Cut(SimTime, NodeId),
 }
 
 impl Entry {
@@ -143,6 +145,7 @@ impl Entry {
             | Entry::Outputs(at, _)
             | Entry::Interrupted(at)
             | Entry::Refused(at, _)
+            | Entry::Cut(at, _)
             | Entry::Blocked(_, at)
             | Entry::Stalled(Stall { from: at, .. })
             | Entry::Counted(at, _) => Some(at),

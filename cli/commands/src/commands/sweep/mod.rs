@@ -272,11 +272,8 @@ impl<'a> Sweep<'a> {
             variants.extend(read_result.variants.into_iter().map(|variant| Some(variant.name)));
         }
         let planned = sweep::plan(&mut sources, file, &overrides, &variants, registry.entries());
-        let report = |diagnostics: &[Diagnostic]| {
-            for diagnostic in diagnostics {
-                plan::print_diagnostic(out, &sources, diagnostic);
-            }
-        };
+        let report =
+            |diagnostics: &[Diagnostic]| plan::print_diagnostics(out, &sources, diagnostics);
         let plan = match planned {
             Ok(plan) => plan,
             Err(diagnostics) => {

@@ -111,9 +111,10 @@ impl<'a> Sweep<'a> {
             };
             self.out.print(format_args!(
                 "{} runs of shard {}; {missing}\nsaved      {dir}\nnext       {program} merge \
-                 {dir}\n",
+                 {}\n",
                 rows.len(),
                 self.shard,
+                frontend::shell::shell_quote(&self.dir.to_string_lossy()),
             ));
             if reused > 0 {
                 let note = format!("note: {reused} of these runs were reused from earlier results");

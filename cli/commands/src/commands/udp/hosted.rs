@@ -9,11 +9,10 @@ use frontend::error::Error;
 use frontend::overrides::OverrideArgs;
 use frontend::plan;
 use registry::Registry;
-use run::report::Note;
 use run::storage::Unfinished;
 use run::storage::run_directory::RunDirectory;
 
-use super::collect::{Collected, check_with, scenario_error};
+use super::recordings::{Collected, check_with, scenario_error};
 
 /// Converts the recordings into a new run directory, and checks them against the scenario `file`.
 pub(super) fn check(
@@ -59,12 +58,6 @@ pub(super) fn check(
             divergence.time.rounded()
         )),
     };
-    let mut collected = check_with(out, registry, received, &converted, &describe)?;
-    collected.checked.notes.extend(run.cut.map(|(at, node)| Note::Lifecycle {
-        description: format!(
-            "the run is checked only until {}, because the later recordings of {node} are missing",
-            at.rounded()
-        ),
-    }));
+    let collected = check_with(out, registry, received, &converted, &describe)?;
     Ok((collected, dir, unfinished))
 }

@@ -102,7 +102,8 @@ impl Reader {
 
     /// Returns the encoded request of a line, or `None` if the line is empty or a comment.
     fn parse(&self, line: &[u8]) -> Result<Option<Vec<u8>>, String> {
-        let line = str::from_utf8(line).map_err(|_| "it is not valid UTF-8")?.trim();
+        let line = input::decode(line).map_err(|_| "it is not valid UTF-8")?;
+        let line = line.trim();
         if line.is_empty() || line.starts_with("//") {
             return Ok(None);
         }

@@ -8,6 +8,7 @@ mod keygen;
 mod keys;
 mod node;
 mod output;
+mod recordings;
 mod replay;
 mod report;
 mod run;

@@ -17,7 +17,7 @@ use run::storage::StoredReport;
 use run::storage::bundle::{has_recordings, is_bundle, unpack};
 use run::storage::run_directory::{REPORT, RESOLVED, RESULT};
 
-use super::collect;
+use super::recordings::{check, scenario_error};
 use crate::build_id::note_if_other_build;
 use crate::saved::bundle::{report_fingerprint_match, rerun_fingerprint};
 use crate::saved::directory::load_scenario;
@@ -116,9 +116,8 @@ fn replay_run(
     let mut outputs = 0;
     for recording in &recordings {
         let mut sources = Sources::new();
-        let scenario = recording
-            .scenario(&mut sources, registry, received)
-            .map_err(collect::scenario_error)?;
+        let scenario =
+            recording.scenario(&mut sources, registry, received).map_err(scenario_error)?;
         require_program(&scenario)?;
         let part = &recording.header.instance;
         if let Some(node) = part.local_nodes.iter().find(|node| node.0 >= scenario.nodes) {
@@ -162,7 +161,7 @@ fn replay_run(
             "note: of the saved results, only the verdicts are verified; the metrics, \
              explanations and trace are not",
         );
-        let run = collect::check(out, registry, received, &recordings)?.checked.run;
+        let run = check(out, registry, received, &recordings)?.checked.run;
         saved_result_difference(&path, &run, false)
     } else {
         None

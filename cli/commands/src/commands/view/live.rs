@@ -109,7 +109,7 @@ fn relative_name(scenario: &Path, file: &Path) -> String {
 
 /// Returns the files that the strings of a scenario name, which include its data files.
 fn quoted_files(scenario: &Path) -> Vec<PathBuf> {
-    let text = std::fs::read_to_string(scenario).unwrap_or_default();
+    let text = frontend::files::read_data(scenario).unwrap_or_default();
     let paths = text.split('"').map(|it| scenario.with_file_name("").join(it));
     paths.filter(|it| it.is_file()).collect()
 }
@@ -172,7 +172,7 @@ impl LiveServer {
             BTreeSet::from_iter(paths.iter().filter_map(|it| it.parent().map(Path::to_owned)));
         let mut files = Vec::new();
         while let Some(path) = paths.get(files.len()).cloned() {
-            let text = std::fs::read_to_string(&path).unwrap_or_default();
+            let text = frontend::files::read_data(&path).unwrap_or_default();
             let lines = text.lines().filter(|it| it.contains("import "));
             let is_separator = |it: char| !it.is_alphanumeric() && it != '_';
             let names = BTreeSet::from_iter(lines.flat_map(|it| it.split(is_separator)));

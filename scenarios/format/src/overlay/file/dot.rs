@@ -1,243 +1,295 @@
 //! Parser for Graphviz DOT: `graph { a -- b [weight=3] }`, `digraph { a -> b -> {c d} }`. A
-//! subgraph that is an endpoint of an edge stands for all of its nodes. Other subgraphs are
-//! flattened into the main graph.
+//! subgraph that is an endpoint of an edge stands for all of its nodes.
+//!
+//! The crate `graphviz-rust` rejects a group of nodes before an edge, and `dot-parser` needs
+//! exponential time for nested subgraphs. Both reject concatenated strings.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 
-use super::lexer::{Token, first_tokens, tokenize};
-use super::{ParsedGraph, TopologyError, edge_weight, line_error, sanitize, weight, weight_rank};
+use super::lexer::{DEPTH_MAX, Language, Lexer, Token};
+use super::{Edge, ParsedGraph, TopologyError, Weight, line_error, parse_weight, weight_rank};
 
 /// Maximum number of edges that statements such as `{a b} -- {c d}` may expand to in one file. The
 /// expansion is quadratic in the file size, so this limit is lower than the limit for individually
 /// listed edges.
 const EXPANDED_EDGES_MAX: usize = 1_000_000;
+/// The number of attributes with a weight whose defaults are kept.
+const DEFAULTS_MAX: usize = 16;
+const KEYWORDS: [&str; 6] = ["subgraph", "node", "edge", "graph", "digraph", "strict"];
+
+/// The weights that the attributes of an edge state, by their rank and name.
+type Weights = BTreeMap<(usize, Rc<str>), Option<Weight>>;
 
 /// Returns whether the text looks like DOT.
 pub(super) fn detect(text: &str) -> bool {
-    let tokens = first_tokens(text, 4);
-    let keyword_index = tokens.iter().position(|token| token.is("graph") || token.is("digraph"));
-    keyword_index.is_some_and(|index| {
-        let before = &tokens[..index];
-        let open = tokens[index + 1..].iter().take(2).any(|token| token.is("{"));
-        open && before.iter().all(|token| token.is("strict"))
-    })
+    Parser::new(text).header().is_ok()
 }
 
 /// Parses a DOT graph.
 pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
-    let tokens = tokenize(text);
-    let mut parsed = ParsedGraph {
-        directed: tokens.iter().any(|token| token.is("digraph")),
-        ..ParsedGraph::default()
-    };
-    let open = tokens.iter().position(|token| token.is("{")).unwrap_or(0);
-    let mut cursor = open + 1;
-    let mut depth = 1;
-    let source_groups = source_groups(&tokens);
-    let mut expanded_edges = 0;
-    while let Some(token) = tokens.get(cursor) {
-        cursor += 1;
-        if source_groups.contains(&(cursor - 1)) {
-            cursor -= 1;
-            parse_statement(&tokens, &mut cursor, &mut parsed, &mut expanded_edges)?;
-        } else if token.is("{") {
-            depth += 1;
-        } else if token.is("}") {
-            depth -= 1;
-            if depth == 0 {
-                return match tokens[cursor..].iter().find(|token| !token.is(";")) {
-                    Some(extra) => Err(line_error(
-                        extra.line,
-                        "text after the end of the graph; a file can hold only one graph",
-                    )),
-                    None => Ok(parsed),
-                };
-            }
-        } else if token.is("subgraph") {
-            // Skip the optional subgraph name, which is not a node.
-            cursor += usize::from(tokens.get(cursor).is_some_and(|next| !next.is("{")));
-        } else if token.is("graph") || token.is("node") || token.is("edge") {
-            let defaults = parse_attributes(&tokens, &mut cursor)?;
-            if !token.is("graph") {
-                parsed.ignore(defaults.iter().map(|(name, _)| name.as_str()));
-            }
-            if token.is("edge")
-                && defaults
-                    .iter()
-                    .any(|(key, text)| weight_rank(key).is_some() && weight(key, text).is_some())
-            {
-                return Err(line_error(
-                    token.line,
-                    "default edge weights are not supported; write the weight on each edge",
-                ));
-            }
-        } else if tokens.get(cursor).is_some_and(|next| next.is("=")) {
-            cursor += 2;
-        } else if !(token.is(";") || token.is(",")) {
-            cursor -= 1;
-            parse_statement(&tokens, &mut cursor, &mut parsed, &mut expanded_edges)?;
-        }
+    let mut parser = Parser::new(text);
+    parser.header()?;
+    parser.statements(1, Weights::new(), 0)?;
+    parser.lexer.accept(";")?;
+    match parser.lexer.peek()? {
+        Some(extra) => Err(line_error(
+            extra.line,
+            "text after the end of the graph; a file can hold only one graph",
+        )),
+        None => Ok(parser.graph),
     }
-    let line = tokens.last().map_or(1, |token| token.line);
-    Err(line_error(line, "unterminated graph, expected `}`"))
 }
 
-/// Parses a node or a chain of edges, with its attributes. `expanded_edges` is the running total
-/// that is checked against [`EXPANDED_EDGES_MAX`].
-fn parse_statement(
-    tokens: &[Token],
-    cursor: &mut usize,
-    parsed: &mut ParsedGraph,
-    expanded_edges: &mut usize,
-) -> Result<(), TopologyError> {
-    let start = *cursor;
-    let line = tokens[*cursor].line;
-    let mut chain = vec![parse_endpoint(tokens, cursor)?];
-    while tokens.get(*cursor).is_some_and(|token| token.is("--") || token.is("->")) {
-        if tokens[*cursor].is("->") != parsed.directed {
+struct Parser<'t> {
+    lexer: Lexer<'t>,
+    graph: ParsedGraph,
+    /// In a strict graph, the position of the edge between two nodes. A repetition updates it.
+    strict_edges: Option<BTreeMap<(usize, usize), usize>>,
+    /// The nodes and the edge defaults of each named subgraph, which a later block can extend.
+    subgraphs: BTreeMap<String, (BTreeSet<usize>, Weights)>,
+    expanded_edges: usize,
+}
+
+impl<'t> Parser<'t> {
+    fn new(text: &'t str) -> Parser<'t> {
+        Parser {
+            lexer: Lexer::new(text, Language::Dot),
+            graph: ParsedGraph::default(),
+            strict_edges: None,
+            subgraphs: BTreeMap::new(),
+            expanded_edges: 0,
+        }
+    }
+
+    /// Parses everything up to the opening brace.
+    fn header(&mut self) -> Result<(), TopologyError> {
+        self.strict_edges = self.lexer.accept("strict")?.then(BTreeMap::new);
+        self.graph.directed = self.lexer.accept("digraph")?;
+        if !self.graph.directed && !self.lexer.accept("graph")? {
+            return Err(line_error(1, "expected `graph` or `digraph`"));
+        }
+        self.open_block(1).map(drop)
+    }
+
+    /// Parses an optional name and `{`.
+    fn open_block(&mut self, line: u32) -> Result<Option<String>, TopologyError> {
+        const EXPECTED: &str = "`{` and the nodes of this subgraph";
+        if self.lexer.accept("{")? {
+            return Ok(None);
+        }
+        let name = self.lexer.next_or(line, &format!("expected {EXPECTED}"))?;
+        let name = self.identifier(name, EXPECTED)?;
+        if self.lexer.accept("{")? {
+            Ok(Some(name))
+        } else {
+            Err(line_error(line, format!("expected {EXPECTED}")))
+        }
+    }
+
+    /// Parses the statements of a block that opened on `line`. Returns its nodes and edge defaults.
+    fn statements(
+        &mut self,
+        line: u32,
+        mut defaults: Weights,
+        depth: u32,
+    ) -> Result<(BTreeSet<usize>, Weights), TopologyError> {
+        if depth > DEPTH_MAX {
+            let message = format!("subgraphs are nested more than {DEPTH_MAX} levels deep");
+            return Err(line_error(line, message));
+        }
+        let mut nodes = BTreeSet::new();
+        loop {
+            let token = self.lexer.next_or(line, "unterminated graph, expected `}`")?;
+            if token.is("}") {
+                return Ok((nodes, defaults));
+            } else if token.is("edge") {
+                let attributes = self.attributes()?;
+                defaults.extend(self.weights(&attributes, token.line)?);
+                // Only the first weights can apply, and each subgraph copies the defaults.
+                while defaults.len() > DEFAULTS_MAX {
+                    defaults.pop_last();
+                }
+            } else if token.is("node") {
+                let attributes = self.attributes()?;
+                self.graph.ignore(attributes.iter().map(|(name, _)| name.as_str()));
+            } else if token.is("graph") {
+                self.attributes()?;
+            } else if !token.is("{") && self.lexer.accept("=")? {
+                self.value(token.line)?;
+            } else if !token.is(";") && !token.is(",") {
+                nodes.extend(self.chain(token, &defaults, depth)?.into_iter().flatten());
+            }
+        }
+    }
+
+    /// Parses nodes or a chain of edges, with the attributes. Returns the nodes of each endpoint.
+    fn chain(
+        &mut self,
+        first: Token<'t>,
+        defaults: &Weights,
+        depth: u32,
+    ) -> Result<Vec<Vec<usize>>, TopologyError> {
+        let line = first.line;
+        let (operator, other) = if self.graph.directed { ("->", "--") } else { ("--", "->") };
+        let mut chain = vec![self.endpoint(first, defaults, depth)?];
+        while self.lexer.accept(operator)? {
+            let next = self.lexer.next_or(line, "an edge needs two endpoints, as in `a -- b`")?;
+            chain.push(self.endpoint(next, defaults, depth)?);
+        }
+        if self.lexer.accept(other)? {
             return Err(line_error(line, "use `--` in a `graph` and `->` in a `digraph`"));
         }
-        *cursor += 1;
-        chain.push(parse_endpoint(tokens, cursor)?);
-    }
-    let is_comma = |index: usize| tokens.get(index).is_some_and(|token| token.is(","));
-    let is_node_list = is_comma(start - 1) || is_comma(*cursor);
-    if chain.len() > 1 && is_node_list {
-        return Err(line_error(
-            line,
-            "a list of nodes next to an edge is not supported; write `{a b} -- c`, and separate \
-             statements with `;`",
-        ));
-    }
-    let attrs = parse_attributes(tokens, cursor)?;
-    let names = attrs.iter().map(|(name, _)| name.as_str());
-    match &chain[..] {
-        [nodes] => {
-            parsed.ignore(names);
-            for node in nodes {
-                parsed.add_node(node);
+        let attributes = self.attributes()?;
+        if chain.len() == 1 {
+            self.graph.ignore(attributes.iter().map(|(name, _)| name.as_str()));
+            return Ok(chain);
+        }
+        let own = self.weights(&attributes, line)?;
+        let inherited = defaults.iter().filter(|(key, _)| !own.contains_key(*key));
+        let stated = own.iter().chain(inherited).filter_map(|(key, it)| Some((key, (*it)?)));
+        let weight = stated.min_by_key(|(key, _)| *key).map(|(_, weight)| weight);
+        let has_own_weight = own.values().any(Option::is_some);
+        for ends in chain.windows(2) {
+            self.count_expansion(ends[0].len(), ends[1].len(), line)?;
+            for (&from, &to) in
+                ends[0].iter().flat_map(|from| ends[1].iter().map(move |to| (from, to)))
+            {
+                self.add_edge(Edge { from, to, weight }, has_own_weight);
             }
         }
-        chain => {
-            parsed.ignore_all_but_weight(names);
-            let weight = edge_weight(&attrs, line)?;
-            for ends in chain.windows(2) {
-                let sources = ends[0].len();
-                let targets = ends[1].len();
-                if sources > 1 && targets > 1 {
-                    *expanded_edges =
-                        expanded_edges.saturating_add(sources.saturating_mul(targets));
-                }
-                if *expanded_edges > EXPANDED_EDGES_MAX {
-                    let message = format!(
-                        "edges between groups (here {sources} × {targets} nodes) expand to more \
-                         than {EXPANDED_EDGES_MAX} edges; use smaller groups or list the edges \
-                         individually"
-                    );
-                    return Err(line_error(line, message));
-                }
-                parsed.add_all_edges(&ends[0], &ends[1], weight);
-            }
-        }
+        Ok(chain)
     }
-    Ok(())
-}
 
-/// Parses one endpoint of an edge, such as `a` or `{b c}`, and returns its nodes.
-fn parse_endpoint(tokens: &[Token], cursor: &mut usize) -> Result<Vec<String>, TopologyError> {
-    let missing_endpoint = |line| line_error(line, "an edge needs two endpoints, as in `a -- b`");
-    let mut next = || {
-        let token = tokens.get(*cursor);
-        *cursor += 1;
-        token.ok_or_else(|| missing_endpoint(tokens.last().map_or(1, |token| token.line)))
-    };
-    let mut first = next()?;
-    if first.is("subgraph") {
-        first = next()?;
-        if !first.is("{") {
-            first = next()?;
+    fn count_expansion(
+        &mut self,
+        sources: usize,
+        targets: usize,
+        line: u32,
+    ) -> Result<(), TopologyError> {
+        if sources > 1 && targets > 1 {
+            self.expanded_edges =
+                self.expanded_edges.saturating_add(sources.saturating_mul(targets));
         }
-        if !first.is("{") {
-            return Err(line_error(first.line, "expected `{` and the nodes of this subgraph"));
+        if self.expanded_edges <= EXPANDED_EDGES_MAX {
+            return Ok(());
         }
-    }
-    let mut nodes = Vec::new();
-    if first.is("{") {
-        loop {
-            match next()? {
-                token if token.is("}") => break,
-                token if token.is(";") || token.is(",") => (),
-                token => nodes.push(node_name(token)?),
-            }
-        }
-    } else {
-        nodes.push(node_name(first)?);
-    }
-    skip_port(tokens, cursor);
-    Ok(nodes)
-}
-
-/// Returns the index of every `{` whose matching `}` is followed by an edge operator.
-fn source_groups(tokens: &[Token]) -> BTreeSet<usize> {
-    let mut open = Vec::new();
-    let mut groups = BTreeSet::new();
-    for (index, token) in tokens.iter().enumerate() {
-        if token.is("{") {
-            open.push(index);
-        } else if token.is("}")
-            && let Some(start) = open.pop()
-            && let Some(next) = tokens.get(index + 1)
-            && (next.is("--") || next.is("->"))
-        {
-            groups.insert(start);
-        }
-    }
-    groups
-}
-
-fn node_name(token: &Token) -> Result<String, TopologyError> {
-    let is_punctuation = !token.is_quoted
-        && !token.text.starts_with(|c: char| c.is_alphanumeric() || "_-.".contains(c));
-    let is_keyword =
-        ["subgraph", "node", "edge", "graph", "--", "->"].iter().any(|keyword| token.is(keyword));
-    if is_keyword {
         let message = format!(
-            "`{}`, expected a node; a group at the end of an edge can only list nodes",
-            token.text
+            "edges between groups (here {sources} × {targets} nodes) expand to more than \
+             {EXPANDED_EDGES_MAX} edges; use smaller groups or list the edges individually"
         );
-        return Err(line_error(token.line, message));
+        Err(line_error(line, message))
     }
-    if is_punctuation {
-        Err(line_error(token.line, format!("`{}`, expected a node", sanitize(&token.text))))
-    } else {
-        Ok(token.text.clone())
-    }
-}
 
-/// Skips a port suffix: `a:port` refers to the node `a`.
-fn skip_port(tokens: &[Token], cursor: &mut usize) {
-    while tokens.get(*cursor).is_some_and(|token| token.is(":")) {
-        *cursor += 2;
-    }
-}
-
-/// Parses any attribute lists `[key=value, ..]` at the current position.
-fn parse_attributes(
-    tokens: &[Token],
-    cursor: &mut usize,
-) -> Result<Vec<(String, String)>, TopologyError> {
-    let mut pairs = Vec::new();
-    while tokens.get(*cursor).is_some_and(|token| token.is("[")) {
-        let begin = tokens[*cursor].line;
-        let close = tokens[*cursor..].iter().position(|token| token.is("]"));
-        let Some(close) = close else {
-            return Err(line_error(begin, "this bracket is never closed"));
-        };
-        let inside = &tokens[*cursor + 1..*cursor + close];
-        for triple in inside.windows(3).filter(|triple| triple[1].is("=")) {
-            pairs.push((triple[0].text.clone(), triple[2].text.clone()));
+    fn add_edge(&mut self, edge: Edge, has_own_weight: bool) {
+        let edges = &mut self.graph.edges;
+        let Edge { from, to, weight } = edge;
+        let ends = if self.graph.directed { (from, to) } else { (from.min(to), from.max(to)) };
+        let position = self.strict_edges.as_mut().map(|it| *it.entry(ends).or_insert(edges.len()));
+        match position.and_then(|it| edges.get_mut(it)) {
+            Some(earlier) if has_own_weight => earlier.weight = weight,
+            Some(_) => (),
+            None => edges.push(edge),
         }
-        *cursor += close + 1;
     }
-    Ok(pairs)
+
+    /// Parses one endpoint of an edge, such as `a`, `a, b` or `{b c}`, and returns its nodes.
+    fn endpoint(
+        &mut self,
+        mut token: Token<'t>,
+        defaults: &Weights,
+        depth: u32,
+    ) -> Result<Vec<usize>, TopologyError> {
+        let line = token.line;
+        if token.is("subgraph") || token.is("{") {
+            let name = if token.is("{") { None } else { self.open_block(line)? };
+            let earlier = name.as_ref().and_then(|it| self.subgraphs.remove(it));
+            let (mut nodes, defaults) =
+                earlier.unwrap_or_else(|| (BTreeSet::new(), defaults.clone()));
+            let (new_nodes, defaults) = self.statements(line, defaults, depth + 1)?;
+            nodes.extend(new_nodes);
+            // Each reference to a subgraph can stand for many nodes.
+            self.count_expansion(nodes.len(), 2 * usize::from(name.is_some()), line)?;
+            let endpoint = Vec::from_iter(nodes.iter().copied());
+            self.subgraphs.extend(name.map(|name| (name, (nodes, defaults))));
+            return Ok(endpoint);
+        }
+        let mut nodes = Vec::new();
+        loop {
+            let name = self.identifier(token, "a node")?;
+            nodes.push(self.graph.add_node(&name));
+            // `a:port` refers to the node `a`.
+            while self.lexer.accept(":")? {
+                self.value(line)?;
+            }
+            if !self.lexer.accept(",")? || self.lexer.peek()?.is_none_or(Token::is_punctuation) {
+                return Ok(nodes);
+            }
+            token = self.lexer.next_or(line, "expected a node")?;
+        }
+    }
+
+    /// Returns the identifier that starts with `token`. `+` joins quoted strings.
+    fn identifier(&mut self, token: Token<'t>, expected: &str) -> Result<String, TopologyError> {
+        let is_word = token
+            .text
+            .starts_with(|c: char| c.is_alphanumeric() || !c.is_ascii() || "_-.".contains(c));
+        if !token.is_quoted
+            && (!is_word || token.is_punctuation() || KEYWORDS.iter().any(|it| token.is(it)))
+        {
+            return Err(token.instead_of(expected));
+        }
+        let mut text = token.text.into_owned();
+        while token.is_quoted && self.lexer.accept("+")? {
+            text += &self.lexer.next_or(token.line, "expected a string after `+`")?.text;
+        }
+        Ok(text)
+    }
+
+    fn value(&mut self, line: u32) -> Result<String, TopologyError> {
+        let token = self.lexer.next_or(line, "expected a value")?;
+        self.identifier(token, "a value")
+    }
+
+    /// Parses any attribute lists `[key=value, ..]`.
+    fn attributes(&mut self) -> Result<Vec<(String, String)>, TopologyError> {
+        let mut pairs = Vec::new();
+        while let Some(line) = self.lexer.peek()?.filter(|it| it.is("[")).map(|it| it.line) {
+            self.lexer.accept("[")?;
+            loop {
+                let key = self.lexer.next_or(line, "this bracket is never closed")?;
+                if key.is("]") {
+                    break;
+                } else if key.is("}") {
+                    return Err(line_error(line, "this bracket is never closed"));
+                } else if key.is(",") || key.is(";") {
+                    continue;
+                }
+                let name = self.identifier(key.clone(), "the name of an attribute")?;
+                if self.lexer.accept("=")? {
+                    pairs.push((name, self.value(line)?));
+                } else if name.starts_with(|c: char| c.is_ascii_digit()) {
+                    return Err(key.instead_of("an attribute; write a decimal comma as a point"));
+                }
+            }
+        }
+        Ok(pairs)
+    }
+
+    /// Returns the weights among the attributes of an edge, and records the others as ignored.
+    fn weights(
+        &mut self,
+        attributes: &[(String, String)],
+        line: u32,
+    ) -> Result<Weights, TopologyError> {
+        self.graph.ignore_all_but_weight(attributes.iter().map(|(name, _)| name.as_str()));
+        let mut weights = Weights::new();
+        for (name, text) in attributes {
+            if let Some(rank) = weight_rank(name) {
+                let weight = parse_weight(name, text).map_err(|it| line_error(line, it))?;
+                weights.insert((rank, name.as_str().into()), weight);
+            }
+        }
+        Ok(weights)
+    }
 }

@@ -1,87 +1,137 @@
 //! Parser for GML, the Graph Modeling Language (Himsolt 1997):
 //! `graph [ node [ id 1 ] edge [ source 1 target 2 value 3 ] ]`.
+//!
+//! The crate `gml_parser` rejects comments and fractions.
 
-use super::lexer::{Token, tokenize};
-use super::{ParsedGraph, TopologyError, edge_weight, line_error};
+use std::collections::{BTreeMap, BTreeSet};
 
-/// Maximum nesting depth of lists inside `graph`. Bounds the parser's recursion.
-const DEPTH_MAX: u32 = 64;
+use super::lexer::{DEPTH_MAX, Language, Lexer, Token};
+use super::{ParsedGraph, TopologyError, Weight, edge_weight, line_error, node_numbers, sanitize};
 
-/// Returns whether the text looks like GML. Metadata such as `Creator` may precede the graph.
-pub(super) fn detect(text: &str) -> bool {
-    let start: String = text.chars().take(10_000).collect();
-    let tokens = tokenize(&start);
-    let graph = tokens.windows(2).find(|pair| pair[0].is("graph"));
-    graph.is_some_and(|pair| pair[1].is("["))
+/// The number of entries, such as `Creator`, that can precede the graph.
+const METADATA_MAX: usize = 32;
+
+/// The scalar fields of a list.
+type Fields = Vec<(String, String)>;
+
+enum Value {
+    Scalar(String),
+    List(Fields),
 }
 
-/// Parses a GML graph. Nodes are identified by `id`. Their labels are ignored.
-pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
-    let tokens = tokenize(text);
-    let mut parsed = ParsedGraph::default();
-    let begin = tokens.iter().position(|token| token.is("graph")).unwrap_or(0);
-    let mut cursor = begin + 2;
-    while let Some(token) = tokens.get(cursor) {
-        if token.is("]") {
-            return Ok(parsed);
+/// Returns whether the text looks like GML.
+pub(super) fn detect(text: &str) -> bool {
+    open_graph(&mut Lexer::new(text, Language::Gml)).is_ok()
+}
+
+/// Skips the metadata and `graph [`. Returns the line of that.
+fn open_graph(lexer: &mut Lexer<'_>) -> Result<u32, TopologyError> {
+    for _ in 0..=METADATA_MAX {
+        let key = lexer.next_or(1, "expected `graph`")?;
+        if key.is("graph") && lexer.accept("[")? {
+            return Ok(key.line);
         }
-        let fields = parse_entry(&tokens, &mut cursor, 0)?;
+        parse_value(lexer, &key, 0)?;
+    }
+    Err(line_error(1, "expected `graph`"))
+}
+
+/// Parses a GML graph.
+pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
+    let lexer = &mut Lexer::new(text, Language::Gml);
+    let line = open_graph(lexer)?;
+    let mut parsed = ParsedGraph::default();
+    let mut nodes: Vec<(String, Option<String>, u32)> = Vec::new();
+    let mut edges: Vec<([String; 2], Option<Weight>, u32)> = Vec::new();
+    while !lexer.accept("]")? {
+        let key = lexer.next_or(line, "unterminated graph, expected `]`")?;
+        let fields = match parse_value(lexer, &key, 0)? {
+            Value::List(fields) => fields,
+            Value::Scalar(text) => {
+                parsed.directed |= key.is("directed") && text == "1";
+                continue;
+            }
+        };
         let field = |name: &str| {
-            let mut entries = fields.iter();
-            entries.find(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, text)| text.clone())
+            let found = fields.iter().find(|(key, _)| key.eq_ignore_ascii_case(name));
+            let missing = || line_error(key.line, format!("{} is missing `{name}`", key.text));
+            found.map(|(_, text)| text.clone()).ok_or_else(missing)
         };
         let names = fields.iter().map(|(name, _)| name.as_str());
-        if token.is("directed") {
-            parsed.directed = fields.first().is_some_and(|(_, text)| text == "1");
-        } else if token.is("node") {
-            let id = field("id").ok_or_else(|| line_error(token.line, "node is missing `id`"))?;
-            parsed.add_node(&id);
+        if key.is("node") {
+            if field("isGroup").is_ok_and(|it| it == "1") {
+                return Err(line_error(
+                    key.line,
+                    "groups of nodes are not supported; ungroup them",
+                ));
+            }
+            nodes.push((field("id")?, field("label").ok(), key.line));
             parsed.ignore(names);
-        } else if token.is("edge") {
-            let endpoint = |name| {
-                field(name)
-                    .ok_or_else(|| line_error(token.line, format!("edge is missing `{name}`")))
-            };
+        } else if key.is("edge") {
             parsed.ignore_all_but_weight(names);
-            let weight = edge_weight(&fields, token.line)?;
-            parsed.add_edge(&endpoint("source")?, &endpoint("target")?, weight);
+            edges.push((
+                [field("source")?, field("target")?],
+                edge_weight(&fields, key.line)?,
+                key.line,
+            ));
         }
     }
-    let line = tokens.last().map_or(1, |token| token.line);
-    Err(line_error(line, "unterminated graph, expected `]`"))
+    while let Some(key) = lexer.peek()?.cloned() {
+        if key.is("graph") {
+            return Err(line_error(key.line, "a file can hold only one graph"));
+        }
+        lexer.next_or(key.line, "")?;
+        parse_value(lexer, &key, 0)?;
+    }
+
+    // NetworkX numbers the `id`s in order of appearance, and keeps each node's name in its label.
+    let labels =
+        Vec::from_iter(nodes.iter().map(|(_, label, _)| label.as_deref().unwrap_or_default()));
+    let uses_labels =
+        node_numbers(&labels).is_some() && BTreeSet::from_iter(&labels).len() == labels.len();
+    let mut names = BTreeMap::new();
+    for ((id, _, line), label) in nodes.iter().zip(labels) {
+        let name = if uses_labels { label } else { id.as_str() };
+        if names.insert(id, name).is_some() {
+            return Err(line_error(*line, format!("duplicate node `{}`", sanitize(id))));
+        }
+        parsed.add_node(name);
+    }
+    for (ends, weight, line) in &edges {
+        let [from, to] = ends.each_ref().map(|id| {
+            let unknown =
+                || line_error(*line, format!("`{}`, expected the id of a node", sanitize(id)));
+            // A file without any `node` is a plain list of edges.
+            names.get(id).copied().or(names.is_empty().then_some(id.as_str())).ok_or_else(unknown)
+        });
+        parsed.add_edge(from?, to?, *weight);
+    }
+    Ok(parsed)
 }
 
-/// Parses a key and its value. If the value is a scalar, returns that single key-value pair. If the
-/// value is a list, returns the list's scalar fields and skips its nested lists.
-fn parse_entry(
-    tokens: &[Token],
-    cursor: &mut usize,
-    depth: u32,
-) -> Result<Vec<(String, String)>, TopologyError> {
-    let key = &tokens[*cursor];
-    let Some(next) = tokens.get(*cursor + 1) else {
-        return Err(line_error(key.line, "key has no value"));
-    };
-    *cursor += 2;
-    if !next.is("[") {
-        return Ok(vec![(key.text.clone(), next.text.clone())]);
+/// Parses the value of a key. Of a list, returns the scalar fields and skips the nested lists.
+fn parse_value(lexer: &mut Lexer<'_>, key: &Token<'_>, depth: u32) -> Result<Value, TopologyError> {
+    if key.is(",") {
+        return Err(key.instead_of("a key; write a decimal comma as a point"));
+    } else if key.is_quoted || !key.text.starts_with(|c: char| c.is_alphabetic() || c == '_') {
+        return Err(key.instead_of("a key"));
     }
-    if depth == DEPTH_MAX {
+    let value = lexer.next_or(key.line, "key has no value")?;
+    if value.is_punctuation() && !value.is("[") {
+        return Err(line_error(key.line, "key has no value"));
+    } else if !value.is("[") {
+        return Ok(Value::Scalar(value.text.into_owned()));
+    } else if depth == DEPTH_MAX {
         let message =
             format!("lists are nested more than {DEPTH_MAX} levels deep; check for a missing `]`");
-        return Err(line_error(next.line, message));
+        return Err(line_error(value.line, message));
     }
     let mut fields = Vec::new();
-    while let Some(token) = tokens.get(*cursor) {
-        if token.is("]") {
-            *cursor += 1;
-            return Ok(fields);
-        }
-        let is_list = tokens.get(*cursor + 1).is_some_and(|next| next.is("["));
-        let inner = parse_entry(tokens, cursor, depth + 1)?;
-        if !is_list {
-            fields.extend(inner);
+    while !lexer.accept("]")? {
+        let key = lexer.next_or(value.line, "this bracket is never closed")?;
+        if let Value::Scalar(text) = parse_value(lexer, &key, depth + 1)? {
+            fields.push((key.text.into_owned(), text));
         }
     }
-    Err(line_error(next.line, "this bracket is never closed"))
+    Ok(Value::List(fields))
 }

@@ -4,9 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use roxmltree::{Document, Node};
 
-use super::{
-    ParsedGraph, TopologyError, WeightFormat, line_error, parse_weight, sanitize, weight_rank,
-};
+use super::{ParsedGraph, TopologyError, WeightFormat, line_error, sanitize, weight_rank};
 
 /// Maximum number of attributes on one element.
 const ATTRIBUTES_MAX: usize = 256;
@@ -37,8 +35,12 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
         return Err(line_error(line(second), "more than one `<graph>` element"));
     }
 
+    let default_is_directed = graph.attribute("edgedefault") == Some("directed");
+    let is_directed = |edge: Node| {
+        edge.attribute("directed").map_or(default_is_directed, |it| matches!(it, "true" | "1"))
+    };
     let mut parsed = ParsedGraph {
-        directed: graph.attribute("edgedefault") == Some("directed"),
+        directed: children(graph, "edge").any(is_directed),
         ..ParsedGraph::default()
     };
     let mut node_ids = BTreeSet::new();
@@ -51,24 +53,37 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
         parsed.add_node(name);
     }
 
-    if let Some(hyper) = children(graph, "hyperedge").next() {
-        let message = "`<hyperedge>` is not supported; use `<edge>`";
-        return Err(line_error(line(hyper), message));
+    let is_unsupported = |node: &Node| matches!(node.tag_name().name(), "hyperedge" | "locator");
+    if let Some(element) = graph.descendants().find(is_unsupported) {
+        let name = element.tag_name().name();
+        return Err(line_error(
+            line(element),
+            format!("`<{name}>` is not supported; use `<node>` and `<edge>`"),
+        ));
     }
-    // `<key id="d1" attr.name="weight"/>` declares the meaning of `<data key="d1">`.
-    let names =
-        root.children().filter_map(|key| Some((key.attribute("id")?, key.attribute("attr.name")?)));
-    // A key applies to all elements of its kind, so the declarations show what is ignored.
+    // `<key id="d1" attr.name="weight"/>` declares the meaning of `<data key="d1">`. It applies to
+    // all elements of its kind, so the declarations show what is ignored.
     let declared = |kind: &'static str| {
-        let keys =
-            children(root, "key").filter(move |key| key.attribute("for").unwrap_or("all") == kind);
-        keys.filter_map(|key| key.attribute("attr.name"))
+        children(root, "key").filter(move |key| key.attribute("for").unwrap_or("all") == kind)
     };
-    parsed.ignore(declared("node"));
-    let edge_attributes: Vec<&str> = declared("edge").chain(declared("all")).collect();
-    parsed.ignore_all_but_weight(edge_attributes.into_iter());
-    let weight_key = |name| Some((weight_rank(name)?, name, WeightFormat::from_name(name)));
-    let keys: BTreeMap<_, _> = names.map(|(id, name)| (id, weight_key(name))).collect();
+    parsed.ignore(declared("node").filter_map(|key| key.attribute("attr.name")));
+    let edge_keys = Vec::from_iter(declared("edge").chain(declared("all")));
+    parsed.ignore_all_but_weight(edge_keys.iter().filter_map(|key| key.attribute("attr.name")));
+    let mut keys = BTreeMap::new();
+    let mut defaults = BTreeMap::new();
+    for key in edge_keys {
+        let id = key.attribute("id").unwrap_or_default();
+        let name = key.attribute("attr.name").unwrap_or(id);
+        if let Some(rank) = weight_rank(name) {
+            let format = WeightFormat::from_name(name);
+            keys.insert(id, ((rank, name), format));
+            if let Some(default) = children(key, "default").next() {
+                let weight =
+                    format.read(&text_of(default)).map_err(|it| line_error(line(key), it))?;
+                defaults.extend(weight.map(|weight| ((rank, name), weight)));
+            }
+        }
+    }
     for edge in children(graph, "edge") {
         let endpoint = |attribute_name| -> Result<&str, TopologyError> {
             let name = attribute(edge, attribute_name)
@@ -80,17 +95,29 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
                 format!("{attribute_name} `{}`, expected the id of a `<node>`", sanitize(name));
             Err(line_error(line(edge), message))
         };
-        let content = children(edge, "data").filter_map(|data| {
-            let (rank, name, format) = (*keys.get(data.attribute("key")?)?)?;
-            Some((rank, name, data.text()?, format))
-        });
-        let preferred = content.min_by_key(|(rank, name, text, _)| (*rank, *name, *text));
-        let weight =
-            preferred.map_or(Ok(None), |(rank, _, text, format)| parse_weight(rank, format, text));
-        let weight = weight.map_err(|message| line_error(line(edge), message))?;
-        parsed.add_edge(endpoint("source")?, endpoint("target")?, weight);
+        let mut preferred = defaults.first_key_value().map(|(key, weight)| (*key, *weight));
+        for data in children(edge, "data") {
+            if let Some((key, format)) = data.attribute("key").and_then(|id| keys.get(id))
+                && preferred.is_none_or(|(best, _)| *key <= best)
+                && let Some(weight) =
+                    format.read(&text_of(data)).map_err(|it| line_error(line(edge), it))?
+            {
+                preferred = Some((*key, weight));
+            }
+        }
+        let weight = preferred.map(|(_, weight)| weight);
+        let (source, target) = (endpoint("source")?, endpoint("target")?);
+        parsed.add_edge(source, target, weight);
+        if parsed.directed && !is_directed(edge) {
+            parsed.add_edge(target, source, weight);
+        }
     }
     Ok(parsed)
+}
+
+/// Returns the text of an element, which comments can interrupt.
+fn text_of(element: Node<'_, '_>) -> String {
+    element.children().filter(Node::is_text).filter_map(|it| it.text()).collect()
 }
 
 /// Rejects documents on which `roxmltree` needs quadratic time or memory. `roxmltree` compares all

@@ -1,21 +1,11 @@
-//! Parser for edge lists: one `a b` per line, or a table delimited by commas, semicolons or tabs,
-//! with an optional header.
+//! Parser for edge lists: one `a b` per line, or a delimited table, with an optional header.
 
-use std::collections::BTreeSet;
-
-use super::{ParsedGraph, TopologyError, WeightFormat, line_error, row, sanitize, weight_rank};
-
-/// Header names that identify the source column.
-const SOURCE_HEADERS: [&str; 8] = ["source", "from", "src", "origin", "start", "node1", "a", "u"];
-const TARGET_HEADERS: [&str; 9] =
-    ["target", "to", "dst", "dest", "destination", "end", "node2", "b", "v"];
-
-/// Column indices of a table.
-struct Columns {
-    from: usize,
-    to: usize,
-    weight: Option<(usize, WeightFormat)>,
-}
+use super::header::{Columns, find_header};
+use super::{
+    ParsedGraph, TopologyError, Weight, WeightFormat, check_link_limit, line_error, sanitize,
+    weight_rank,
+};
+use crate::table::{LineError, Table, chars_outside_quotes, decimal_comma_error, find_delimiter};
 
 /// The widths of the header and the edges so far, each as a number of cells and a line number.
 /// Empty cells at the end of a row can stand for missing values or be padding.
@@ -53,74 +43,48 @@ impl RowWidths {
 /// Parses an edge list. A line with a single name declares a node, which may be isolated. A comment
 /// starts with `#` at the start of a word, or `%` at the start of a line.
 pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
+    check_link_limit(text.bytes().filter(|byte| *byte == b'\n').count() as u64)?;
+    let delimiter =
+        find_delimiter(text.lines().map(|line| split_attributes(without_comment(line)).0));
+    let table = match delimiter {
+        Some(delimiter) => {
+            let lines = text.lines().flat_map(|line| [without_comment(line), "\n"]);
+            Table::read(&String::from_iter(lines), delimiter)
+        }
+        None => split_words(text),
+    };
+    let table = table.map_err(|(line, message)| line_error(line, message))?;
+    let titles = find_header(&table)?;
+    let table = table.body(titles.unwrap_or(0));
+    let mut rows = table.rows();
     let mut parsed = ParsedGraph::default();
-    let mut columns = Columns { from: 0, to: 1, weight: Some((2, WeightFormat::from_name(""))) };
-    let first = text.lines().map(without_comment).find(|line| !line.trim().is_empty());
-    let separator_in = |line: &str| row::find_delimiter(split_attributes(line).0, *b",;\t");
-    let separator = first.and_then(separator_in);
-    let mut is_first = true;
-    let mut width = None;
     let mut widths = RowWidths::default();
-    for (line, content) in (1..).zip(text.lines()) {
-        let (content, attributes) = split_attributes(without_comment(content));
+    let mut columns = Columns::default();
+    if let Some((line, header)) = titles.and_then(|_| rows.next()) {
+        columns = Columns::of_header(&header).unwrap_or_default();
+        widths.check(&header, line)?;
+        let unused = header.iter().enumerate().filter(|(index, _)| !columns.uses(*index));
+        parsed.ignore(unused.map(|(_, name)| *name));
+    }
+    for (line, mut cells) in rows {
+        let attributes = take_attributes(&mut cells);
+        let attributes = split_attributes(&attributes).1;
         parsed.ignore_all_but_weight(attributes.iter().map(|(name, _)| *name));
-        let weights = attributes.into_iter().filter_map(|pair| Some((weight_rank(pair.0)?, pair)));
-        let weight_field = weights.min().map(|(_, pair)| pair);
-        let separator = separator.or_else(|| separator_in(content));
-        let cells =
-            row::split_cells(content, separator).map_err(|message| line_error(line, message))?;
-        let cells: Vec<&str> = cells.iter().map(AsRef::as_ref).collect();
-        if cells.iter().all(|cell| cell.is_empty()) {
-            continue;
-        }
-        if std::mem::take(&mut is_first)
-            && let Some(header_columns) = parse_header(&cells)
-            && !mentions_any(text.lines().skip(line as usize), &cells)
-        {
-            columns = header_columns;
-            width = Some(cells.len());
-            widths.check(&cells, line)?;
-            let used =
-                [Some(columns.from), Some(columns.to), columns.weight.map(|(index, _)| index)];
-            let unused =
-                cells.iter().enumerate().filter(|(index, _)| !used.contains(&Some(*index)));
-            parsed.ignore(unused.map(|(_, name)| *name));
-            continue;
-        }
-        if cells.iter().skip(width.unwrap_or(3)).any(|cell| !cell.is_empty()) {
-            let message = match width {
-                Some(_) => {
-                    "this row has more cells than the header; quote names that contain the \
-                     delimiter"
-                }
-                None => {
-                    "expected two nodes and at most a weight; for more columns add a header such \
-                     as `source,target,weight,label`"
-                }
-            };
-            return Err(line_error(line, message));
-        }
-        let cell =
-            |column_index: usize| cells.get(column_index).copied().filter(|cell| !cell.is_empty());
+        check_row(&cells, &columns, delimiter).map_err(|message| line_error(line, message))?;
+        let cell = |index: usize| cells.get(index).copied().filter(|cell| !cell.is_empty());
         match (cell(columns.from), cell(columns.to)) {
-            (Some(node), None) if cells.len() == 1 => {
-                parsed.add_node(node);
-            }
+            (Some(node), None) if cells.len() == 1 => _ = parsed.add_node(node),
             (Some(from), Some(to)) => {
                 widths.check(&cells, line)?;
-                let column = columns.weight.as_ref();
-                let column = column.and_then(|(index, format)| Some((*format, cell(*index)?)));
-                let weight_field = column.or_else(|| {
-                    weight_field.map(|(name, text)| (WeightFormat::from_name(name), text))
-                });
-                let weight = match weight_field {
-                    None => None,
-                    Some((format, text)) => Some(
-                        format
-                            .parse(text)
-                            .ok_or_else(|| line_error(line, invalid_weight(text, separator)))?,
-                    ),
-                };
+                let column =
+                    columns.weight.and_then(|(index, format)| Some((format, cell(index)?)));
+                let ranked = attributes.iter().filter_map(|it| Some((weight_rank(it.0)?, it)));
+                let attribute =
+                    ranked.min().map(|(_, (name, text))| (WeightFormat::from_name(name), *text));
+                let weight = column
+                    .or(attribute)
+                    .map(|(format, text)| parse_weight(format, text, delimiter));
+                let weight = weight.transpose().map_err(|message| line_error(line, message))?;
                 parsed.add_edge(from, to, weight);
             }
             _ => return Err(line_error(line, "an edge needs two endpoints, as in `0 1`")),
@@ -129,40 +93,107 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
     Ok(parsed)
 }
 
-/// Returns the error message for the weight `text` in a row whose cells `separator` delimits.
-fn invalid_weight(text: &str, separator: Option<u8>) -> String {
-    let mut message =
-        format!("invalid weight `{}`, expected a non-negative number or duration", sanitize(text));
-    if let Some(separator @ (',' | ';')) = separator.map(char::from)
-        && text.contains(char::is_whitespace)
-    {
-        message += &format!(
-            "; `{separator}` separates the cells of this row, so quote names that contain it, as \
-             in `\"a{separator}b\" c 1`"
-        );
+/// Splits each line at whitespace outside quotes.
+fn split_words(text: &str) -> Result<Table, LineError> {
+    let mut table = Table::default();
+    for (line, content) in (1..).zip(text.lines().map(without_comment)) {
+        if content.matches('"').count() % 2 == 1 {
+            return Err((line, "a quote is never closed".to_owned()));
+        }
+        let edge = split_attributes(content).0;
+        let spaces = chars_outside_quotes(edge).filter(|(_, c)| c.is_whitespace());
+        let mut start = 0;
+        let mut words = Vec::new();
+        for end in spaces.map(|(offset, _)| offset).chain([edge.len()]) {
+            let word = edge[start..end].trim();
+            start = end;
+            if words.len() < 2 && chars_outside_quotes(word).any(|(_, c)| matches!(c, ',' | ';')) {
+                let message = format!(
+                    "`{}` has a delimiter, but spaces separate the cells of this file; use one kind \
+                     of separator, and quote names that contain another",
+                    sanitize(word)
+                );
+                return Err((line, message));
+            }
+            let unquoted = word.strip_prefix('"').and_then(|it| it.strip_suffix('"'));
+            words
+                .extend((!word.is_empty()).then(|| unquoted.unwrap_or(word).replace("\"\"", "\"")));
+        }
+        let attributes = Some(content[edge.len()..].trim()).filter(|it| !it.is_empty());
+        table.push(line, words.iter().map(String::as_str).chain(attributes));
     }
-    message
+    Ok(table)
+}
+
+/// Rejects a row with too many cells, and one that a decimal comma may have split.
+fn check_row(cells: &[&str], columns: &Columns, delimiter: Option<char>) -> Result<(), String> {
+    let is_integer = |text: &str| text.parse::<u64>().is_ok();
+    if let (Some(','), [words, fraction]) = (delimiter, cells)
+        && let [_, _, .., whole] = Vec::from_iter(words.split_whitespace())[..]
+        && is_integer(whole)
+        && let Some(message) = decimal_comma_error(&format!("{whole},{fraction}"))
+    {
+        return Err(message);
+    }
+    let width = columns.width.unwrap_or(3);
+    if cells.iter().skip(width).all(|cell| cell.is_empty()) {
+        return Ok(());
+    }
+    let mut message = match columns.width {
+        Some(_) => {
+            "this row has more cells than the header; quote names that contain the delimiter"
+        }
+        None => {
+            "expected two nodes and at most a weight; for more columns add a header such as \
+             `source,target,weight,label`"
+        }
+    }
+    .to_owned();
+    if delimiter == Some(',') && cells[width - 1..].iter().all(|cell| is_integer(cell)) {
+        message += "; if the weight has a decimal comma, write a point";
+    }
+    Err(message)
+}
+
+fn parse_weight(
+    format: WeightFormat,
+    text: &str,
+    delimiter: Option<char>,
+) -> Result<Weight, String> {
+    format.parse(text).ok_or_else(|| {
+        let mut message = super::invalid_weight(text);
+        if let Some(delimiter @ (',' | ';')) = delimiter
+            && text.contains(char::is_whitespace)
+        {
+            message += &format!(
+                "; `{delimiter}` separates the cells of this row, so quote names that contain it, \
+                 as in `\"a{delimiter}b\" c 1`"
+            );
+        }
+        message
+    })
 }
 
 fn without_comment(line: &str) -> &str {
     if line.starts_with('%') {
         return "";
     }
+    if !line.contains('#') {
+        return line;
+    }
     let starts_word =
         |index: usize| line[..index].chars().next_back().is_none_or(char::is_whitespace);
-    let comment =
-        row::chars_outside_quotes(line).find(|(index, c)| *c == '#' && starts_word(*index));
+    let comment = chars_outside_quotes(line).find(|(index, c)| *c == '#' && starts_word(*index));
     comment.map_or(line, |(index, _)| &line[..index])
 }
 
-/// Returns whether any cell in `first`, the file's first row, appears again in `lines`. A cell that
-/// recurs is a node name, so the first row is an edge and not a header.
-fn mentions_any<'t>(lines: impl Iterator<Item = &'t str>, first: &[&str]) -> bool {
-    let first: BTreeSet<&str> = first.iter().copied().collect();
-    lines
-        .flat_map(|line| without_comment(line).split([',', ';', '\t', ' ']))
-        .map(strip_quotes)
-        .any(|cell| !cell.is_empty() && first.contains(cell))
+/// Removes the cells of NetworkX's attributes from the end of a row, and returns their text.
+fn take_attributes(cells: &mut Vec<&str>) -> String {
+    let start = cells.iter().position(|cell| cell.starts_with('{'));
+    match start.filter(|_| cells.last().is_some_and(|cell| cell.ends_with('}'))) {
+        Some(start) => cells.split_off(start).join(","),
+        None => String::new(),
+    }
 }
 
 /// Splits a NetworkX line such as `1 2 {'weight': 3}` into the text before the brace and the names
@@ -178,29 +209,4 @@ fn split_attributes(line: &str) -> (&str, Vec<(&str, &str)>) {
         (name.trim_matches(quotes), value.trim_matches(quotes))
     });
     (edge, pairs.collect())
-}
-
-fn strip_quotes(cell: &str) -> &str {
-    let cell = cell.trim();
-    let inner = cell.strip_prefix('"').and_then(|cell| cell.strip_suffix('"'));
-    inner.unwrap_or(cell)
-}
-
-/// Returns the column indices if `cells` is a header row.
-fn parse_header(cells: &[&str]) -> Option<Columns> {
-    let find = |names: &[&str]| {
-        let matches_name = |cell: &&str| names.contains(&cell.to_lowercase().as_str());
-        cells.iter().position(matches_name)
-    };
-    let from = find(&SOURCE_HEADERS)?;
-    let to = find(&TARGET_HEADERS)?;
-    let weights = cells.iter().enumerate();
-    let weights = weights.filter_map(|(index, cell)| Some((weight_rank(cell)?, index)));
-    // If there is exactly one column besides the endpoints, it is the weight, regardless of its
-    // name.
-    let remaining_column =
-        (0..cells.len()).find(|index| cells.len() == 3 && ![from, to].contains(index));
-    let weight = weights.min().map(|(_, index)| index).or(remaining_column);
-    let weight = weight.map(|index| (index, WeightFormat::from_name(cells[index])));
-    Some(Columns { from, to, weight })
 }

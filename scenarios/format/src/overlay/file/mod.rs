@@ -6,9 +6,10 @@
 mod dot;
 mod gml;
 mod graphml;
+mod header;
 mod lexer;
 mod list;
-pub(crate) mod row;
+mod weight;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +18,9 @@ use kernel::overlay::Overlay;
 use kernel::time::SimDuration;
 
 use super::{TopologyError, check_link_limit};
-use crate::syntax::message_text::is_printable;
+pub use weight::Weight;
+pub(crate) use weight::duration_from_nanos;
+use weight::{WeightFormat, edge_weight, invalid_weight, parse_weight, weight_rank};
 
 /// A graph read from a file, with its edge weights.
 #[derive(Clone, Debug, PartialEq)]
@@ -26,17 +29,10 @@ pub struct GraphFile {
     pub overlay: Overlay,
     /// The edge weights. An undirected edge has an entry for each direction.
     pub weights: BTreeMap<(NodeId, NodeId), Weight>,
+    /// Two nodes whose parallel edges have different weights without a unit, if there are any.
+    conflict: Option<String>,
     /// Notes for the user about ignored edges and attributes.
     pub notes: Vec<String>,
-}
-
-/// The weight of an edge.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Weight {
-    /// A number without a unit.
-    Unitless(f64),
-    /// A one-way message delay.
-    Delay(SimDuration),
 }
 
 /// The output of a parser, before node IDs are assigned.
@@ -52,7 +48,7 @@ struct ParsedGraph {
 
 /// An edge between two node indices. Edges store indices rather than names, because a short DOT
 /// file can use a long name in many edges, and copying the name would exhaust memory.
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 struct Edge {
     from: usize,
     to: usize,
@@ -65,7 +61,6 @@ struct Edge {
 /// Returns an error if the text is malformed, has too many edges or has the wrong node count.
 /// Syntax errors include the line number.
 pub fn read(text: &str, nodes: Option<u32>) -> Result<GraphFile, TopologyError> {
-    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let parsed = if text.trim_start().starts_with('<') {
         graphml::read(text)?
     } else if dot::detect(text) {
@@ -93,6 +88,17 @@ impl GraphFile {
         }
     }
 
+    /// Checks that each weight without a unit gives one latency.
+    pub(crate) fn check_per_weight(&self, per_weight: SimDuration) -> Result<(), TopologyError> {
+        if let Some(ends) = &self.conflict {
+            return Err(parallel_edges_error(ends));
+        }
+        if self.latencies(Some(per_weight)).len() < self.weights.len() {
+            return Err(file_error("a weight times `per_weight` is too long for a delay"));
+        }
+        Ok(())
+    }
+
     /// Returns the latency of each weighted channel. Weights without a unit are multiplied by
     /// `per_weight`. If `per_weight` is `None`, channels with such weights are omitted.
     #[must_use]
@@ -114,6 +120,7 @@ impl GraphFile {
 impl ParsedGraph {
     /// Adds a node unless it exists, and returns its index.
     fn add_node(&mut self, name: &str) -> usize {
+        let name = &*input::normalized(name);
         if let Some(index) = self.indices.get(name) {
             return *index;
         }
@@ -149,22 +156,6 @@ impl ParsedGraph {
         self.edges.push(Edge { from, to, weight });
     }
 
-    /// Adds an edge from every source to every target.
-    fn add_all_edges(&mut self, sources: &[String], targets: &[String], weight: Option<Weight>) {
-        let (Some(first), [_, ..]) = (sources.first(), targets) else {
-            return;
-        };
-        // Add the first source before the targets, so that nodes get the same indices as if the
-        // edges were listed one by one.
-        self.add_node(first);
-        let targets: Vec<usize> = targets.iter().map(|name| self.add_node(name)).collect();
-        for source in sources {
-            let from = self.add_node(source);
-            let edges = targets.iter().map(|&to| Edge { from, to, weight });
-            self.edges.extend(edges);
-        }
-    }
-
     fn into_graph_file(self, nodes: Option<u32>) -> Result<GraphFile, TopologyError> {
         check_link_limit(self.edges.len() as u64)?;
         let mut names = vec![""; self.indices.len()];
@@ -184,6 +175,9 @@ impl ParsedGraph {
         let mut duplicates = Vec::new();
         let mut pairs = BTreeSet::new();
         let mut weights = BTreeMap::new();
+        let mut conflict = None;
+        let describe =
+            |edge: &Edge| format!("{}-{}", sanitize(names[edge.from]), sanitize(names[edge.to]));
         for edge @ Edge { from, to, weight } in &self.edges {
             let a = numbers[*from];
             let b = numbers[*to];
@@ -194,7 +188,17 @@ impl ParsedGraph {
             let pair = if self.directed { (a, b) } else { (a.min(b), a.max(b)) };
             if !pairs.insert(pair) {
                 duplicates.push(edge);
-                continue;
+            }
+            match (weights.get(&(a, b)), weight) {
+                (Some(Weight::Unitless(first)), Some(Weight::Unitless(second)))
+                    if first != second =>
+                {
+                    conflict.get_or_insert_with(|| describe(edge));
+                }
+                (Some(first), Some(second)) if first != second => {
+                    return Err(parallel_edges_error(&describe(edge)));
+                }
+                _ => (),
             }
             if let Some(weight) = weight {
                 weights.insert((a, b), *weight);
@@ -215,12 +219,7 @@ impl ParsedGraph {
                 "a self-loop",
                 "self-loops",
             ),
-            ignored_edges_note(
-                &duplicates,
-                |edge| format!("{}-{}", sanitize(names[edge.from]), sanitize(names[edge.to])),
-                "a duplicate edge",
-                "duplicate edges",
-            ),
+            ignored_edges_note(&duplicates, describe, "a duplicate edge", "duplicate edges"),
             (!self.ignored.is_empty()).then(|| {
                 let names: Vec<&str> = self.ignored.iter().map(String::as_str).collect();
                 format!(
@@ -230,24 +229,35 @@ impl ParsedGraph {
                 )
             }),
         ];
-        Ok(GraphFile { overlay, weights, notes: notes.into_iter().flatten().collect() })
+        Ok(GraphFile { overlay, weights, conflict, notes: notes.into_iter().flatten().collect() })
     }
 }
 
-/// Returns the node ID for each name. If all names are integers (`0`), or all are `n` plus an
-/// integer (`n0`), the IDs follow numeric order. Otherwise they follow the order of appearance.
-fn assign_node_ids(names: &[&str]) -> Vec<NodeId> {
-    let mut order: Vec<usize> = (0..names.len()).collect();
-    for prefix in ["", "n"] {
-        let number = |name: &&str| -> Option<u64> {
+fn parallel_edges_error(ends: &str) -> TopologyError {
+    file_error(format!(
+        "the edges {ends} have different weights; keep one of them, or use a directed graph for \
+         the two directions"
+    ))
+}
+
+/// Returns the number in each name, if all are integers (`0`), or all are `n` and an integer (`n0`).
+fn node_numbers(names: &[&str]) -> Option<Vec<i128>> {
+    ["", "n"].into_iter().find_map(|prefix| {
+        let number = |name: &&str| -> Option<i128> {
             let digits = name.strip_prefix(prefix)?;
             // A name counts as an integer only in its canonical spelling, so `+1` and `01` do not.
-            digits.parse().ok().filter(|number: &u64| number.to_string() == digits)
+            digits.parse().ok().filter(|number: &i128| number.to_string() == digits)
         };
-        if let Some(numbers) = names.iter().map(number).collect::<Option<Vec<_>>>() {
-            order.sort_by_key(|index| numbers[*index]);
-            break;
-        }
+        names.iter().map(number).collect()
+    })
+}
+
+/// Returns the node ID for each name. The IDs follow the [numbers](node_numbers) of the names, or
+/// else the order of appearance.
+fn assign_node_ids(names: &[&str]) -> Vec<NodeId> {
+    let mut order: Vec<usize> = (0..names.len()).collect();
+    if let Some(numbers) = node_numbers(names) {
+        order.sort_by_key(|index| numbers[*index]);
     }
     let mut ids = vec![NodeId(0); names.len()];
     for (index, id) in order.into_iter().zip(0..) {
@@ -278,114 +288,17 @@ fn file_error(message: impl Into<String>) -> TopologyError {
     TopologyError::File { line: None, message: message.into() }
 }
 
-/// Prepares text from the file for an error message: truncates it and replaces unprintable
-/// characters, such as terminal escapes.
+/// Truncates and escapes text from the file for an error message.
 fn sanitize(word: &str) -> String {
-    const LENGTH_MAX: usize = 60;
-    let printable = |c: char| if is_printable(c) { c } else { '?' };
-    let mut truncated: String = word.chars().take(LENGTH_MAX).map(printable).collect();
-    if word.chars().nth(LENGTH_MAX).is_some() {
-        truncated.push('…');
-    }
-    truncated
-}
-
-/// The interpretation of the weights in a column or attribute. The format is derived from the
-/// column or attribute name once, rather than for each edge, because the name can be arbitrarily
-/// long.
-#[derive(Clone, Copy, Debug, PartialEq)]
-struct WeightFormat {
-    /// Nanoseconds per unit if the name ends in a unit, as `latency_ms` does.
-    unit: Option<f64>,
-    /// Whether the values are round-trip times. If so, the delay in each direction is half the
-    /// value.
-    round_trip: bool,
-}
-
-impl WeightFormat {
-    fn from_name(name: &str) -> WeightFormat {
-        let name = name.to_lowercase();
-        let unit = name.rsplit(['_', ' ', '(']).next().unwrap_or_default();
-        let unit = match unit.trim_end_matches(')') {
-            "ns" => Some(1.0),
-            "us" | "µs" => Some(1e3),
-            "ms" => Some(1e6),
-            "s" if name.len() > 1 => Some(1e9),
-            _ => None,
-        };
-        let round_trip = is_round_trip(&name);
-        WeightFormat { unit, round_trip }
-    }
-
-    /// Parses a non-negative number, or a duration with its own unit such as `12ms`.
-    fn parse(self, text: &str) -> Option<Weight> {
-        let text = text.trim();
-        let total = match text.parse::<SimDuration>() {
-            Ok(duration) => duration,
-            Err(_) => {
-                let number: f64 = text.parse().ok().filter(|number: &f64| *number >= 0.0)?;
-                match self.unit {
-                    Some(unit) => duration_from_nanos(number * unit)?,
-                    None => return Some(Weight::Unitless(number)),
-                }
-            }
-        };
-        let divisor = if self.round_trip { 2 } else { 1 };
-        Some(Weight::Delay(SimDuration::from_nanos(total.as_nanos() / divisor)))
-    }
-}
-
-/// Parses the value of the attribute `name` as a weight.
-fn weight(name: &str, text: &str) -> Option<Weight> {
-    WeightFormat::from_name(name).parse(text)
-}
-
-/// Returns the weight of the edge on `line`, given its attributes. Fails if the weight attribute
-/// has an invalid value.
-fn edge_weight(
-    attributes: &[(String, String)],
-    line: u32,
-) -> Result<Option<Weight>, TopologyError> {
-    let candidates =
-        attributes.iter().filter_map(|(key, text)| Some((weight_rank(key)?, key, text)));
-    candidates.min().map_or(Ok(None), |(rank, key, text)| {
-        parse_weight(rank, WeightFormat::from_name(key), text)
-            .map_err(|message| line_error(line, message))
-    })
-}
-
-/// Parses `text` as a weight. `rank` is the attribute's index in [`WEIGHT_PREFIXES`].
-fn parse_weight(rank: usize, format: WeightFormat, text: &str) -> Result<Option<Weight>, String> {
-    match format.parse(text) {
-        // `value` and `label` often hold free text, so an invalid weight in one of them is not an
-        // error.
-        None if !["value", "label"].contains(&WEIGHT_PREFIXES[rank]) => Err(format!(
-            "`{}` is not a valid weight; write a non-negative number, or a duration such as \
-             \"12ms\"",
-            sanitize(text)
-        )),
-        weight => Ok(weight),
-    }
-}
-
-/// Returns whether a column with this name holds round-trip times.
-fn is_round_trip(name: &str) -> bool {
-    let name = name.to_lowercase();
-    let mut words = name.split(|c: char| !c.is_alphanumeric());
-    words.any(|word| ["rtt", "ping", "round", "roundtrip"].contains(&word))
-}
-
-/// Converts a number of nanoseconds to a duration, with rounding.
-pub(crate) fn duration_from_nanos(number: f64) -> Option<SimDuration> {
-    let amount = crate::Amount { value: number, dimension: crate::Dimension::Time };
-    amount.to_u64().map(SimDuration::from_nanos)
+    kernel::text::sanitize(word, 60)
 }
 
 /// Maximum number of ignored attributes that a note lists.
 const IGNORED_MAX: usize = 32;
 
 /// Attributes that identify or draw an element, and do not describe the network.
-const COSMETIC_ATTRIBUTES: [&str; 19] = [
+const COSMETIC_ATTRIBUTES: [&str; 20] = [
+    "lp",
     "id",
     "source",
     "target",
@@ -406,16 +319,3 @@ const COSMETIC_ATTRIBUTES: [&str; 19] = [
     "width",
     "height",
 ];
-
-/// Name prefixes of attributes that hold an edge weight, in order of preference.
-const WEIGHT_PREFIXES: [&str; 11] = [
-    "latency", "delay", "rtt", "ping", "round", "weight", "length", "distance", "cost", "value",
-    "label",
-];
-
-/// Returns the index in [`WEIGHT_PREFIXES`] of the prefix that `name` starts with, or `None` if the
-/// attribute is not a weight.
-fn weight_rank(name: &str) -> Option<usize> {
-    let name = name.to_lowercase();
-    WEIGHT_PREFIXES.iter().position(|prefix| name.starts_with(prefix))
-}
