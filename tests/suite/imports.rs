@@ -207,11 +207,12 @@ fn crates_depend_only_on_lower_layers() {
     check("scenarios/run", "kernel engine links registry format");
     check("scenarios/search", "kernel engine registry format run");
     check("scenarios/sweep", "kernel engine stats allocator registry format run");
-    check("extensions/supervisor", "");
+    check("extensions/affinity", "");
+    check("extensions/supervisor", "affinity");
     check("extensions/libc-interposer", "kernel");
     check("extensions/hosted-rust", "kernel engine");
     check("extensions/programs", "kernel base links hosted-rust supervisor");
-    check("extensions/python", "kernel");
+    check("extensions/python", "kernel affinity");
     check("udp/runtime", "kernel engine input links");
     check("udp/cluster", "kernel engine links registry format run udp");
     check("viz", "kernel engine input stats");

@@ -30,12 +30,25 @@ pub fn select(reader: &mut dyn Reader) -> Option<ConfiguredProtocol> {
         }
         #[cfg(feature = "coordination")]
         PortName::MutualExclusion => bridge::<coordination::exclusion::Exclusion>,
+        #[cfg(feature = "rpc")]
+        PortName::Rpc => bridge::<rpc::Rpc<rpc::ExampleServices>>,
+        #[cfg(feature = "multicast")]
+        PortName::Clocked => {
+            bridge::<
+                multicast::clocked::Clocked<
+                    kernel::text::Text,
+                    clocks::AnyTime,
+                    multicast::BestEffort,
+                >,
+            >
+        }
         #[cfg(not(all(
             feature = "multicast",
             feature = "detectors",
             feature = "consensus",
             feature = "replication",
-            feature = "coordination"
+            feature = "coordination",
+            feature = "rpc"
         )))]
         port => {
             reader.error(

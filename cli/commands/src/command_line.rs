@@ -6,6 +6,7 @@ use std::path::Path;
 use std::process::exit;
 use std::sync::LazyLock;
 
+use crate::saved::search::SearchResults;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use engine::trace::MODEL_VERSION;
@@ -477,9 +478,15 @@ fn write_missing_documents(
         _ => (false, None),
     };
     if is_json && !Console::has_printed() {
-        let mut document = run::report::Document::new(&[]);
-        document.error = error.map(|it| it.message.as_str());
-        out.print(document.to_json());
+        if matches!(command, Command::Check(_)) {
+            let verdict = error.map_or(Exit::NothingToRun, |it| it.exit);
+            let message = error.map(|it| it.message.clone());
+            out.print(SearchResults::without_search(verdict, message).to_json());
+        } else {
+            let mut document = run::report::Document::new(&[]);
+            document.error = error.map(|it| it.message.as_str());
+            out.print(document.to_json());
+        }
     }
     let case = error.map(|it| TestCase::invalid(Path::new("stormglass"), None, it.message.clone()));
     ci.filter(|it| it.published.get().is_none())

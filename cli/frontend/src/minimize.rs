@@ -132,7 +132,11 @@ pub struct FailureDirs {
 impl FailureDirs {
     /// Returns the directories of a scenario. New failures go below `output`, if it is given.
     pub fn new(planned: &PlannedRun, output: Option<&Path>) -> FailureDirs {
-        let name = &planned.scenario.name;
+        FailureDirs::named(&planned.scenario.name, planned, output)
+    }
+
+    /// Like [`FailureDirs::new`], with another name than that of the scenario.
+    pub fn named(name: &str, planned: &PlannedRun, output: Option<&Path>) -> FailureDirs {
         let own = failures_dir(&scenario_dir(&planned.file), name);
         let output = output.map_or(own.clone(), |it| failures_dir(&OutputPath::named(it), name));
         FailureDirs { own, output }

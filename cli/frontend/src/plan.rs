@@ -94,9 +94,8 @@ impl PlannedRun {
         plan.jobs = cpu_count();
         plan.with_faults(faults).map_err(|error| {
             let exit = match error {
-                PlanError::Hosting(_) | PlanError::NoTime { .. } | PlanError::Contradictory => {
-                    Exit::Usage
-                }
+                PlanError::Hosting(_) => Exit::Inconclusive,
+                PlanError::NoTime { .. } | PlanError::Contradictory => Exit::Usage,
                 PlanError::NoFaults(_) => Exit::NothingToRun,
             };
             Error::new(exit, format_args!("{}: {error}", self.scenario.name))

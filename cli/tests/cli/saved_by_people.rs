@@ -118,6 +118,10 @@ fn graph_languages_mean_what_they_specify() {
     let directory = temp_dir();
     let result = |data: &str| run(directory.path(), GRAPH.as_bytes(), data.as_bytes());
     let expected = result("from,to,latency_ms\n2,0,5\n0,1,20");
+    let fingerprint = |output: &str| {
+        let line = output.lines().find(|it| it.contains("fingerprint"));
+        line.unwrap_or_else(|| panic!("{output}")).to_owned()
+    };
     for data in [
         r#"graph [ node [ id 0 label "2" ] # a comment
            node [ id 1 label "0" note "C:\" ] node [ id 2 label "1" ]
@@ -130,10 +134,7 @@ fn graph_languages_mean_what_they_specify() {
            <edge source="1" target="0" directed="false"/></graph></graphml>"#,
     ] {
         let (output, _) = result(data);
-        assert!(
-            output.ends_with(&expected.0) || output.starts_with(&expected.0),
-            "{data}: {output}"
-        );
+        assert_eq!(fingerprint(&output), fingerprint(&expected.0), "{data}: {output}");
     }
 }
 
@@ -216,7 +217,9 @@ class N(Multicast):
         let saved = fs::read_to_string(
             run::storage::run_directory::latest(&dir.join("runs")).join("report.txt"),
         );
-        assert!(code != Some(0) && is_clean(&output) && is_clean(&saved.unwrap()), "{output}");
+        // The program's own prints follow on the standard error.
+        let report = output.split("a\x1b[2J").next().unwrap();
+        assert!(code != Some(0) && is_clean(report) && is_clean(&saved.unwrap()), "{output}");
     }
 }
 

@@ -218,7 +218,7 @@ fn table_states_which_limit_ended_the_runs() {
     let directory = temp_dir();
     assert!(!sweep(directory.path(), &multicast(""), &[]).contains("note:"));
     for (limit, note) in [
-        (r#"stop.at="1001us""#, "1 of 1 run, `messages_per_request` omits work"),
+        (r#"stop.at="1001us""#, "1 of 1 run, `messages_per_request` omits the work"),
         ("stop.events=20", "1 of 1 run, `stop.events` was reached"),
         ("stop.events=20", " 10* "),
     ] {

@@ -268,8 +268,8 @@ fn dot_weights_are_valid_or_rejected() {
     for (attributes, code, fragment) in [
         ("weight=7", 0, "PASS"),
         ("label=<<b>x</b> [1] >", 2, "no edge has a weight"),
-        ("weight=-1", 2, "not a valid weight"),
-        ("weight=abc", 2, "not a valid weight"),
+        ("weight=-1", 2, "invalid weight"),
+        ("weight=abc", 2, "invalid weight"),
     ] {
         let graph = format!("{comment}graph {{ a -- b [{attributes}] }}");
         fs::write(directory.path().join("g.dot"), graph).expect("writing the file should succeed");

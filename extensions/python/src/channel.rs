@@ -3,6 +3,7 @@
 use std::panic::resume_unwind;
 use std::time::Duration;
 
+use affinity::PinnedThread;
 use kernel::protocol_spec::{ForeignPanic, HostingError};
 
 /// A way to call a host.
@@ -18,6 +19,9 @@ pub trait Channel: Send {
         limits: Limits,
         answer: &mut dyn FnMut(&[u8]) -> Vec<u8>,
     ) -> Result<Vec<u8>, Failure>;
+
+    /// Moves the host to the CPU of its caller, if it is another process.
+    fn follow(&mut self, _caller: &PinnedThread) {}
 }
 
 /// The resources that a host may use for one request.

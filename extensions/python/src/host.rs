@@ -1,8 +1,10 @@
 //! The requests and replies of `_host.py`, and the cache of the steps that a host has computed.
 
 use std::collections::BTreeMap;
+use std::rc::Rc;
 use std::sync::Arc;
 
+use affinity::{PinnedThread, pin_thread};
 use kernel::protocol_spec::Terminal;
 
 use crate::channel::{Channel, Failure, Limits};
@@ -12,6 +14,10 @@ use crate::step::Step;
 /// The size at which the cache is cleared, and the size of an entry without its strings, in bytes.
 const CACHE_BYTES_MAX: usize = 16 << 20;
 const ENTRY_BYTES: usize = 320;
+
+/// The period, in steps, at which a caller is unpinned for one step. The scheduler can then move it
+/// away from a CPU that other work uses.
+const PINNED_STEPS: u64 = 4096;
 
 /// The services that a handler can use while it runs.
 pub trait Callbacks {
@@ -74,15 +80,37 @@ pub struct Host {
     /// The instances that the next request deletes.
     pub dropped: Vec<u64>,
     last_id: u64,
+    /// The number of calls of [`Host::share_cpu`].
+    steps: u64,
 }
 
 impl Host {
     pub fn new(channel: Result<Box<dyn Channel>, Failure>) -> Host {
-        Host { channel, cache: BTreeMap::new(), cache_bytes: 0, dropped: Vec::new(), last_id: 0 }
+        Host {
+            channel,
+            cache: BTreeMap::new(),
+            cache_bytes: 0,
+            dropped: Vec::new(),
+            last_id: 0,
+            steps: 0,
+        }
     }
 
     pub const fn is_alive(&self) -> bool {
         self.channel.is_ok()
+    }
+
+    /// Prepares a step on the CPU of the calling thread. `pin` is the result of the previous call.
+    pub fn share_cpu(&mut self, pin: Option<Rc<PinnedThread>>) -> Option<Rc<PinnedThread>> {
+        self.steps += 1;
+        if self.steps.is_multiple_of(PINNED_STEPS) {
+            return None;
+        }
+        pin.or_else(|| {
+            let pin = pin_thread();
+            self.channel.as_mut().ok()?.follow(&pin);
+            Some(pin)
+        })
     }
 
     pub const fn new_id(&mut self) -> u64 {
@@ -167,10 +195,14 @@ fn answer(question: Reader<'_>, callbacks: &mut dyn Callbacks) -> Vec<u8> {
 
 /// Removes the color codes from printed text, and replaces its tabs.
 fn without_colors(text: &str) -> String {
+    if !text.bytes().any(|it| it.is_ascii_control()) {
+        return text.to_owned();
+    }
     anstream::adapter::strip_str(text).to_string().replace('\t', " ")
 }
 
-fn decode_reply(bytes: Vec<u8>) -> Result<Reply, Failure> {
+/// Decodes a reply of `_host.py`.
+pub fn decode_reply(bytes: Vec<u8>) -> Result<Reply, Failure> {
     // The common reply is only the list of effects.
     if bytes.first() == Some(&b'[') {
         return Ok(Reply { effects: bytes, ..Reply::default() });

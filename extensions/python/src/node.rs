@@ -284,6 +284,10 @@ impl<P: Port> Process<P> {
             .terminal
             .as_deref()
             .or(env.host.is_real_time.then_some(&StandardError));
+        // A node in real time sleeps between its events, and should wake on any free CPU.
+        if !env.host.is_real_time {
+            self.object.share_cpu();
+        }
         let (step, effects) =
             self.object.step(event, clocks, nodes, &mut Environment { env, terminal })?;
         env.host.reads.wall += u64::from(step.reads[0]);
@@ -296,6 +300,13 @@ impl<P: Port> Process<P> {
     fn execute(&mut self, action: Action, fx: &mut impl Effects<Self>) -> Result<(), Failure> {
         match action {
             Action::Send(groups, message) => {
+                if self.settings.program.description.observes_messages() {
+                    let receivers = receivers(&groups, fx.env());
+                    fx.indicate(Either::Right(Indication::Transmission(
+                        receivers,
+                        message.clone(),
+                    )));
+                }
                 groups.into_iter().for_each(|to| fx.send(to, message.clone()))
             }
             Action::Indicate(value) => {
@@ -329,6 +340,20 @@ impl<P: Port> Process<P> {
         );
         self.timers.insert(timer, schedule);
     }
+}
+
+/// Returns the members of the groups that an [`Action::Send`] can have.
+fn receivers(groups: &[Group], env: &Env) -> Vec<NodeId> {
+    let mut receivers = Vec::new();
+    for group in groups {
+        let all = (0..env.nodes).map(NodeId);
+        match group {
+            Group::One(node) => receivers.push(*node),
+            Group::Others => receivers.extend(all.filter(|it| *it != env.me)),
+            _ => receivers.extend(all),
+        }
+    }
+    receivers
 }
 
 fn boot_event(settings: &PythonSettings, boot: &Boot<Storage>, env: &Env) -> Vec<u8> {

@@ -64,6 +64,11 @@ impl Object {
         self.lease.program
     }
 
+    /// Keeps this thread and the interpreter on one CPU for the next step.
+    pub fn share_cpu(&self) {
+        self.lease.share_cpu();
+    }
+
     pub const fn has_started(&self) -> bool {
         self.last.is_some()
     }

@@ -46,6 +46,10 @@ pub enum Indication {
     /// incarnation.
     #[display("{_1} returned {_2}")]
     Response(u64, Message, Value),
+    /// A message that the node is about to send to these nodes. It is reported only if a property
+    /// observes messages.
+    #[display("sends {_1}")]
+    Transmission(Vec<NodeId>, Message),
 }
 
 /// An indication as `outputs` assertions see it: a variant that has the name of the output or of
@@ -77,7 +81,9 @@ impl Request {
 
 impl Indication {
     fn fields(&self) -> NamedFields {
-        let (Indication::Output(message) | Indication::Response(_, message, _)) = self;
+        let (Indication::Output(message) | Indication::Response(_, message, _)) = self else {
+            return NamedFields { kind: Name("#send"), fields: Fields(serde_json::Map::new()) };
+        };
         let mut fields = serde_json::Map::from_iter(
             shown_fields(&message.fields)
                 .iter()
@@ -195,7 +201,10 @@ impl<P: PortSpec> PortSpec for Extended<P> {
     }
 
     fn is_result(indication: &Self::Indication) -> bool {
-        left(indication).is_none_or(P::is_result)
+        match indication {
+            Either::Left(indication) => P::is_result(indication),
+            Either::Right(indication) => !matches!(indication, Indication::Transmission(..)),
+        }
     }
 
     fn output_fields(indication: &Self::Indication) -> impl Serialize {

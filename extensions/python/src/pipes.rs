@@ -7,9 +7,11 @@ use std::io::{self, BufReader, Read, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 
+use affinity::PinnedThread;
 use kernel::protocol_spec::Permit;
 
 use crate::channel::{Channel, Failure, Limits};
+use crate::host::decode_reply;
 use crate::marshal::{Reader, Writer};
 use crate::watchdog::Watchdog;
 
@@ -26,6 +28,9 @@ const MODULES: &[(&str, &str)] = modules!(
     "_guards",
     "_host",
     "_interpreter",
+    "_linearizability",
+    "_loops",
+    "_output",
     "_results",
     "_runtime",
     "_scenario",
@@ -35,9 +40,11 @@ const MODULES: &[(&str, &str)] = modules!(
     "_tasks",
     "_values",
     "_virtual",
+    "clocked",
     "node",
     "ports",
     "properties",
+    "rpc",
     "testing"
 );
 
@@ -115,12 +122,21 @@ impl Channel for Pipes {
         match (watchdog.end_request(), reply) {
             (None, Ok(reply)) => Ok(reply),
             (None, Err(_)) => Err(streams.describe_exit()),
-            // An interrupted interpreter sends its stack, if it still can.
-            (Some(reason), stack) => {
-                let stack = stack.unwrap_or_default();
-                Err(Failure::fatal(reason + Reader(&stack).text().unwrap_or_default()))
-            }
+            (Some(reason), reply) => match reply.map(decode_reply) {
+                // An exception or an endless loop does not depend on the speed of the machine.
+                Ok(Err(failure)) if !failure.is_fatal => {
+                    watchdog.reset();
+                    Err(failure)
+                }
+                // An interrupted interpreter sends its stack, if it still can.
+                Ok(Err(stack)) => Err(Failure { message: reason + &stack.message, ..stack }),
+                _ => Err(Failure::fatal(reason)),
+            },
         }
+    }
+
+    fn follow(&mut self, caller: &PinnedThread) {
+        caller.attract(self.watchdog.process());
     }
 }
 

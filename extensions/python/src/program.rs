@@ -1,11 +1,12 @@
 //! The user's Python code: its declarations, and the interpreters that have loaded it.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::path::PathBuf;
 use std::rc::{Rc, Weak};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
+use affinity::PinnedThread;
 use kernel::property::{Metric, PropertyInfo, PropertyKind};
 use kernel::protocol_spec::{Declarations, Permit};
 use kernel::settings::MarkInfo;
@@ -63,6 +64,10 @@ pub enum PortName {
     Register,
     /// Mutual exclusion.
     MutualExclusion,
+    /// Remote procedure calls.
+    Rpc,
+    /// Events with logical timestamps.
+    Clocked,
 }
 
 /// The declarations that `_describe.py` finds.
@@ -95,6 +100,13 @@ pub struct Description {
     pub interpreter_limit: Option<String>,
 }
 
+impl Description {
+    /// Returns whether a property needs the messages that nodes send.
+    pub fn observes_messages(&self) -> bool {
+        self.properties.iter().any(|it| it.observes_messages)
+    }
+}
+
 /// A method with `@operation`.
 #[derive(Debug, Deserialize)]
 pub struct Operation {
@@ -117,6 +129,8 @@ pub struct PropertyClass {
     is_cross_node: bool,
     /// The kinds of output for which the class has a handler.
     pub outputs: Vec<Name>,
+    /// Whether the class has a handler for the messages that nodes send.
+    pub observes_messages: bool,
 }
 
 impl PropertyClass {
@@ -180,7 +194,8 @@ impl Program {
     /// Returns the host of this thread, and starts an interpreter if none is idle. A failure is
     /// reported by the host's first request.
     pub fn lease(&'static self, permit: Option<Permit>) -> Rc<Lease> {
-        let new = |host| Rc::new(Lease { program: self, host: RefCell::new(host) });
+        let new =
+            |host| Rc::new(Lease { program: self, host: RefCell::new(host), pin: Cell::new(None) });
         let Some(permit) = permit else {
             let message = "a scenario from a received file cannot start a program without consent";
             return new(Host::new(Err(Failure::fatal(message.to_owned()))));
@@ -219,6 +234,14 @@ impl std::fmt::Debug for Program {
 pub struct Lease {
     pub program: &'static Program,
     pub host: RefCell<Host>,
+    pin: Cell<Option<Rc<PinnedThread>>>,
+}
+
+impl Lease {
+    /// Keeps this thread and the host on one CPU for the next step.
+    pub fn share_cpu(&self) {
+        self.pin.set(self.host.borrow_mut().share_cpu(self.pin.take()));
+    }
 }
 
 impl Drop for Lease {
@@ -266,7 +289,7 @@ fn declare(description: &'static Description, inherited: &Choices) -> Declaratio
         marks: Vec::from_iter(marks).leak(),
         metrics: Vec::from_iter(gauges.chain(samples)).leak(),
         operations: Some(Box::leak(Box::new(Choices { options, example: inherited.example }))),
-        has_own_outputs: description.has_own_outputs,
+        has_own_outputs: description.has_own_outputs || description.observes_messages(),
         has_disk: description.has_disk,
     }
 }

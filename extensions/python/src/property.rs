@@ -27,6 +27,8 @@ enum Finding {
     Checked,
     Violated(String),
     Inconclusive(String),
+    /// The reason why the events so far have no verdict, or `None` if they have one again.
+    Undecided(Option<String>),
     /// An obligation is open. Has its description, its source, and whether it is volatile.
     Required(Key, String, Option<NodeId>, bool),
     Met(Key),
@@ -44,6 +46,7 @@ impl Finding {
             "checked" => Finding::Checked,
             "violated" => Finding::Violated(reader.text()?.to_owned()),
             "inconclusive" => Finding::Inconclusive(reader.text()?.to_owned()),
+            "undecided" => Finding::Undecided(reader.optional(|it| it.text().map(str::to_owned))?),
             "required" => {
                 let key = key(reader)?;
                 let message = reader.text()?.to_owned();
@@ -71,6 +74,8 @@ struct Instance {
     is_exercised: bool,
     /// The reason why the property has given up.
     doubt: Option<String>,
+    /// The reason why the property needs further events for a verdict.
+    undecided: Option<String>,
     /// The failure of the `start` method.
     start_error: Option<String>,
 }
@@ -84,6 +89,7 @@ impl Checker {
             count: Ignored(0),
             is_exercised: false,
             doubt: None,
+            undecided: None,
             start_error: None,
         }))
     }
@@ -100,8 +106,9 @@ impl<P: Port> Property<Extended<P>> for Checker {
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let result = Property::<Extended<P>>::finish(&mut self.0, end);
-        let Instance { doubt, start_error, .. } = self.0.rule();
-        let doubt = doubt.as_ref().filter(|_| !matches!(result, CheckResult::Violated(_)));
+        let Instance { doubt, undecided, start_error, .. } = self.0.rule();
+        let doubt = doubt.as_ref().or(undecided.as_ref());
+        let doubt = doubt.filter(|_| !matches!(result, CheckResult::Violated(_)));
         start_error.as_ref().or(doubt).cloned().map_or(result, CheckResult::Pending)
     }
 
@@ -131,6 +138,7 @@ impl Instance {
                     // No handler will meet them, but those that are overdue stay violated.
                     ledger.withdraw_if(|_, _| true);
                 }
+                Finding::Undecided(reason) => self.undecided = reason,
                 Finding::Checked if self.class.is_liveness => (),
                 Finding::Checked => {
                     *self.count += 1;
@@ -209,6 +217,13 @@ impl<P: Port> Liveness<Extended<P>> for Instance {
                 if self.class.outputs.contains(&output.kind) =>
             {
                 call("output", node, output)
+            }
+            Observation::Indicated(node, Either::Right(Indication::Transmission(to, message)))
+                if self.class.observes_messages =>
+            {
+                let mut writer = about("sent", node, 3);
+                writer.integers(&Vec::from_iter(to.iter().map(|it| it.0)));
+                (node, writer.text(message.kind.0).fields(&message.fields).finish())
             }
             Observation::Crashed(node, kind) => {
                 (node, about("crashed", node, 1).flag(kind == CrashKind::Permanent).finish())

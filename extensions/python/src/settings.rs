@@ -29,7 +29,7 @@ struct Location {
     properties: Option<String>,
     /// Directory at which these paths start, relative to the scenario file.
     directory: PathBuf,
-    /// Maximum CPU time of one handler. More is reported as an endless loop.
+    /// CPU time of one handler after which its lines are counted, to find an endless loop.
     #[setting(default = "10s", positive)]
     busy_timeout: SimDuration,
 }

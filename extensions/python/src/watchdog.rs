@@ -1,4 +1,7 @@
 //! Enforces the [`Limits`] of an interpreter from outside, so that they also hold for code in C.
+//!
+//! Beyond a limit, SIGUSR2 makes the interpreter count the lines of its handler (`_loops.py`). If
+//! that decides nothing in time, SIGUSR1 asks for its stack, and then it is killed.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
@@ -9,6 +12,10 @@ use sysinfo::{Pid, Process, ProcessRefreshKind, ProcessesToUpdate, Signal, Syste
 use crate::channel::Limits;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// The CPU time for which an interpreter may count lines.
+const COUNTING_TIME: Duration = Duration::from_secs(10);
+/// The time without any use of the CPU after which an interpreter can count as blocked.
+const BLOCKED_TIME_MIN: Duration = Duration::from_secs(5);
 /// The number of polls for which an interrupted interpreter may still report its stack.
 const GRACE_POLLS: u32 = 50;
 
@@ -36,7 +43,20 @@ struct Request {
     has_been_polled: bool,
     /// The number of polls since the process last used the CPU.
     idle_polls: u32,
-    polls_since_violation: u32,
+    stage: Stage,
+}
+
+/// The progress of ending a request that has exceeded a limit.
+#[derive(Clone, Copy, Default)]
+enum Stage {
+    #[default]
+    Running,
+    Counting {
+        until: Duration,
+    },
+    Interrupted {
+        polls: u32,
+    },
 }
 
 fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
@@ -88,6 +108,18 @@ impl Watchdog {
         }
         state.violation.clone()
     }
+
+    /// Forgets the exceeded limit, and the memory that the process has taken so far.
+    pub fn reset(&self) {
+        let mut state = lock(&self.0);
+        state.violation = None;
+        state.baseline = Some(state.measure(false).map_or(0, Process::memory));
+    }
+
+    /// Returns the ID of the interpreter.
+    pub fn process(&self) -> u32 {
+        lock(&self.0).pid.as_u32()
+    }
 }
 
 #[expect(clippy::disallowed_methods, reason = "the limits are in real time")]
@@ -113,9 +145,8 @@ impl State {
         let process = self.measure(is_slow)?;
         let memory = process.memory();
         let cpu_time = Duration::from_millis(process.accumulated_cpu_time());
-        if self.violation.is_none()
-            && memory.saturating_sub(self.baseline.unwrap_or(memory)) > limits.memory
-        {
+        let growth = memory.saturating_sub(self.baseline.unwrap_or(memory));
+        if self.violation.is_none() && growth > limits.memory {
             self.violation = Some(format!(
                 "the Python nodes use more than {} MiB; look for state that keeps growing, or \
                  increase `stop.memory`",
@@ -124,22 +155,39 @@ impl State {
         }
         let request = self.request.as_mut()?;
         request.has_been_polled = true;
-        if is_slow && self.violation.is_none() {
-            self.violation = request.check_time(cpu_time, limits.busy_timeout);
+        if !is_slow {
+            return None;
         }
+        let timeout = request.check_time(cpu_time, limits.busy_timeout);
+        self.violation = self.violation.take().or(timeout);
         self.violation.as_ref()?;
         let process = self.system.process(self.pid)?;
-        request.polls_since_violation += 1;
-        match request.polls_since_violation {
-            1 => _ = process.kill_with(Signal::User1),
-            GRACE_POLLS => _ = process.kill(),
-            _ => (),
-        }
+        let can_count = request.idle_time() <= BLOCKED_TIME_MIN && growth / 2 <= limits.memory;
+        request.stage = match request.stage {
+            Stage::Running if can_count && process.kill_with(Signal::User2).is_some() => {
+                Stage::Counting { until: cpu_time + COUNTING_TIME }
+            }
+            Stage::Counting { until } if can_count && cpu_time < until => Stage::Counting { until },
+            Stage::Running | Stage::Counting { .. } => {
+                process.kill_with(Signal::User1);
+                Stage::Interrupted { polls: 1 }
+            }
+            Stage::Interrupted { polls } => {
+                if polls == GRACE_POLLS {
+                    process.kill();
+                }
+                Stage::Interrupted { polls: polls + 1 }
+            }
+        };
         Some(())
     }
 }
 
 impl Request {
+    fn idle_time(&self) -> Duration {
+        POLL_INTERVAL * self.idle_polls
+    }
+
     /// Returns the reason if the request takes too long. The load of the machine does not matter.
     fn check_time(&mut self, now: Duration, limit: Duration) -> Option<String> {
         let [first, latest] = self.cpu_times.get_or_insert([now; 2]);
@@ -150,7 +198,7 @@ impl Request {
             Some(format!(
                 "Python was busy for more than {shown} (`busy_timeout`); look for an endless loop"
             ))
-        } else if POLL_INTERVAL * self.idle_polls > limit.max(Duration::from_secs(5)) {
+        } else if self.idle_time() > limit.max(BLOCKED_TIME_MIN) {
             Some(format!(
                 "Python was blocked for more than {shown} (`busy_timeout`); a handler must not wait \
                  for a lock, a queue or a socket"

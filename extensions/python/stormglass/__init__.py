@@ -7,12 +7,15 @@ A protocol derives from `Node`, or from one of the ports such as `Multicast`. It
 from ._components import Component, Components
 from ._disk import Disk
 from ._tasks import CancelledError, Future, QuorumError
+from .clocked import Clocked
 from .node import Node, RequestId, operation
 from .ports import Consensus, FailureDetector, Link, Multicast, MutualExclusion, Register, ReplicatedLog
-from .properties import Inconclusive, Linearizability, Liveness, Property, Request, Safety
+from .properties import Inconclusive, Linearizability, Liveness, Message, Property, Request, Safety
+from .rpc import Rpc
 
 __all__ = [
     "CancelledError",
+    "Clocked",
     "Component",
     "Components",
     "Consensus",
@@ -23,6 +26,7 @@ __all__ = [
     "Linearizability",
     "Link",
     "Liveness",
+    "Message",
     "Multicast",
     "MutualExclusion",
     "Node",
@@ -32,6 +36,7 @@ __all__ = [
     "ReplicatedLog",
     "Request",
     "RequestId",
+    "Rpc",
     "Safety",
     "operation",
 ]

@@ -57,19 +57,25 @@ def serve(requests: IO[bytes]) -> None:
         return receive()
 
     def report_stack(_: int, frame: FrameType | None) -> None:
-        send(marshal.dumps(module.format_stack(frame), 2))
+        send(marshal.dumps(module.Fatal("", frame).reply(), 2))
         os._exit(1)
+
+    def count_lines(number: int, frame: FrameType | None) -> None:
+        if not host.count_lines(frame):
+            report_stack(number, frame)
 
     sys.meta_path.insert(0, Importer(marshal.loads(receive())))
     module = importlib.import_module("stormglass._host")
-    # The simulator handles requests to stop, and sends SIGUSR1 when a request exceeds a limit.
+    # The simulator handles requests to stop, and `watchdog.rs` sends the other signals.
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     signal.signal(signal.SIGTERM, signal.SIG_IGN)
     if hasattr(signal, "SIGUSR1"):
         signal.signal(signal.SIGHUP, signal.SIG_IGN)
         signal.signal(signal.SIGUSR1, report_stack)
+        signal.signal(signal.SIGUSR2, count_lines)
     send(marshal.dumps(os.getpid(), 2))
-    call = module.Host(ask).call
+    host = module.Host(ask)
+    call = host.call
     while True:
         send(call(receive()))
 

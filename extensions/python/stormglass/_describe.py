@@ -36,7 +36,7 @@ _LINKS = {
     "Authenticated": ("FairLoss", "Stubborn", "Reliable"),
 }
 _RESERVED_SETTINGS = ("links", "node", "groups", "properties", "directory", "busy_timeout")
-_PROPERTY_EVENTS = ("request", "response", "crash", "recover")
+_PROPERTY_EVENTS = ("request", "response", "crash", "recover", "send")
 _PORTS_WITH_TERMINATION = ("Consensus", "Register")
 _NESTING_MAX = 16
 _CONCRETE_TYPES: dict[Any, type] = {Sequence: list, Iterable: list, Mapping: dict}
@@ -535,4 +535,6 @@ def _describe_property(name: str, cls: type[Property], routes: _Routes) -> dict[
         "is_cross_node": issubclass(cls, Linearizability),
         "is_timed": bool(cls.timed),
         "outputs": list(routes.handlers),
+        # An output of that name keeps its handler.
+        "observes_messages": hasattr(cls, "on_send") and not {"send", "Send"} & routes.handlers.keys(),
     }

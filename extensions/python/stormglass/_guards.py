@@ -14,7 +14,7 @@ from copy import copy
 from types import CellType, FunctionType, ModuleType
 from typing import Any, ClassVar, NoReturn
 
-from . import _step
+from . import _output, _step
 from ._values import attributes, slots
 from ._virtual import NondeterminismError
 
@@ -79,6 +79,7 @@ def _call_pure(function: FunctionType, arguments: tuple[Any, ...], keywords: dic
     step = _step.current
     if step is None:
         return function(*arguments, **keywords)
+    _output.flush()
     probe = _step.current = _step.Step(step.clocks, reject)
     if step.runtime is not None:
         probe.runtime = copy(step.runtime)
@@ -86,6 +87,7 @@ def _call_pure(function: FunctionType, arguments: tuple[Any, ...], keywords: dic
     try:
         result = function(*arguments, **keywords)
     finally:
+        _output.flush()
         _step.current = step
     if probe.effects or True in probe.reads:
         reject()

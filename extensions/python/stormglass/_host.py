@@ -15,7 +15,7 @@ from marshal import dumps, loads
 from types import FrameType
 from typing import Any
 
-from . import _guards, _state, _step, _virtual
+from . import _guards, _loops, _output, _state, _step, _virtual
 from ._describe import LoadError, Program
 from ._runtime import Runtime
 from ._step import Step, printable
@@ -24,8 +24,7 @@ from ._values import PACKED, encode
 from .node import Node
 from .properties import _Cluster
 
-# The numbers of printed lines in one step, and in the report of its exception.
-_LOG_LINES_MAX = 10_000
+# The number of printed lines in the report of an exception.
 _REPORTED_LINES = 10
 # The number of frames at each end of a long traceback.
 _REPORTED_FRAMES = 8
@@ -39,8 +38,12 @@ class Fatal(BaseException):
     """An error after which the interpreter cannot be used. The report shows the stack of `frame`."""
 
     def __init__(self, message: str, frame: FrameType | None = None) -> None:
-        super().__init__(message + (format_stack(frame) if frame else ""))
+        super().__init__(message + (_format_stack(frame) if frame else ""))
         self.location = _format_frames(traceback.extract_stack(frame))[0] if frame else None
+
+    def reply(self) -> tuple[Any, ...]:
+        """Returns the reply that reports this error."""
+        return ("failed", printable(str(self)), self.location, True)
 
 
 class Host:
@@ -50,11 +53,11 @@ class Host:
         """`ask` passes a question to the simulator during a request, and returns the answer."""
         self.ask: Callable[[Any], Any] = lambda question: loads(ask(dumps(question, 2)))
         self.instances: dict[int, Any] = {}
-        self.is_loaded = self.is_attended = self.is_replaying = self.is_packed = False
-        self.partial_line = ""
-        self.import_output = ""
+        self.is_attended = self.is_replaying = self.is_packed = False
+        self.import_output: list[str] = []
         self.debugger: Any = None
-        sys.stdout = sys.stderr = _Stream(self.write)
+        self.counter: _loops.LineCounter | None = None
+        sys.stdout = sys.stderr = _output.stream
         sys.breakpointhook = self.set_trace
         # A warning that appeared only once would make the first run differ from the others.
         warnings.simplefilter("always")
@@ -74,16 +77,20 @@ class Host:
             if step.log or True in step.reads:
                 return dumps(("done", [], dumps(step.effects, 2), step.log, *step.reads, ""), 2)
             return dumps(step.effects, 2)
-        except (Fatal, LoadError) as error:
-            reply: tuple[Any, ...] = ("failed", printable(str(error)), getattr(error, "location", None), True)
+        except Fatal as error:
+            reply = error.reply()
+        except LoadError as error:
+            reply = Fatal(str(error)).reply()
         except BaseException as error:
             reply = self.describe_exception(error)
-        _step.current, self.partial_line = None, ""
+        _output.listen(None)
+        _step.current = None
         self.is_attended = self.is_replaying = False
         return dumps(reply, 2)
 
     def load(self, classes: list[str], properties: str | None) -> str:
         """Imports the user's code, and returns its declarations."""
+        _output.listen(self.import_output.append)
         self.program = Program(classes, properties)
         description = self.program.describe()
         _virtual.adapt_imported_modules()
@@ -92,7 +99,7 @@ class Host:
 
             pdb.set_trace = self.set_trace
         self.shared_state = _guards.SharedState()
-        self.is_loaded = True
+        _output.listen(None)
         gc.freeze()
         return json.dumps(description)
 
@@ -109,14 +116,22 @@ class Host:
         self.is_replaying = False
         step = Step((0, 0), self.ask)
         if new is not None:
-            self.is_attended = is_attended
-            if is_attended and self.import_output:
-                self.ask(self.import_output)
-                self.import_output = ""
-            step = self.step(key, *new)
-            self.is_attended = False
+            step = self.attended_step(key, new) if is_attended else self.step(key, *new)
         answer = self.answer(self.instances[key], query) if query else ""
+        _output.flush()
         return ("done", earlier, dumps(step.effects, 2), step.log, *step.reads, answer)
+
+    def attended_step(self, key: int, new: Any) -> Step:
+        """Handles an event while a user watches."""
+        if self.import_output:
+            self.ask("".join(self.import_output))
+            self.import_output.clear()
+        self.is_attended = True
+        _output.listen(self.ask)
+        step = self.step(key, *new)
+        _output.listen(None)
+        self.is_attended = False
+        return step
 
     def drop(self, key: int) -> None:
         """Deletes an instance. Whatever it does on the way has no effect."""
@@ -124,7 +139,8 @@ class Host:
         if type(instance) is Runtime:
             _step.current = Step((0, 0), lambda _: 0)
             instance.close()
-            _step.current, self.partial_line = None, ""
+            _output.flush()
+            _step.current = None
 
     def step(self, key: int, event: Sequence[Any], wall: int, monotonic: int, picks: Any = None) -> Step:
         """Handles one event. `picks` has the random choices if the step is a repetition."""
@@ -137,20 +153,37 @@ class Host:
                 instance._handle(*(self.program.namespace.unpack(event) if self.is_packed else event))
             else:
                 step.runtime = instance
+                if _loops.known and picks is None and self.debugger is None:
+                    self.counter = _loops.LineCounter(step)
                 if self.is_packed and event[0] != "boot":
                     event = instance.namespace.unpack(event)
                 _EVENTS[event[0]](instance, *event[1:])
                 if instance.ready or instance.conditions or instance.copies or instance.unawaited:
                     instance.finish_step()
         finally:
+            if self.counter is not None:
+                self.counter.stop()
+                self.counter = None
+            _output.flush()
             if not self.shared_state.is_unchanged():
                 self.check_shared_state()
         if step.error is not None:
             raise step.error
-        if self.partial_line:
-            self.write("\n")
         _step.current = None
         return step
+
+    def count_lines(self, frame: FrameType | None) -> bool:
+        """Starts to look for an endless loop in the running handler. Returns whether a count could decide the run."""
+        step = _step.current
+        if step is None:
+            # The request may just have ended.
+            return True
+        if step.runtime is None or self.is_replaying:
+            return False
+        if step.error is None:
+            step.error = Fatal("", frame)
+        self.counter = _loops.LineCounter(step, frame)
+        return True
 
     def create(self, key: int, event: str, *details: Any) -> Any:
         """Creates the node or the property whose first event this is."""
@@ -192,18 +225,6 @@ class Host:
             phase, detail, items = "error", f"`summary` raised {error!r}", []
         return json.dumps([printable(str(phase)), printable(str(detail)), items])
 
-    def write(self, text: str) -> None:
-        """Adds printed text to the trace, and shows it if a user watches."""
-        step, text = _step.current, printable(text)
-        if step is None:
-            if not self.is_loaded:
-                self.import_output += text
-        elif len(step.log) < _LOG_LINES_MAX:
-            *lines, self.partial_line = (self.partial_line + text).split("\n")
-            step.log += lines
-            if self.is_attended:
-                self.ask(text)
-
     def set_trace(self, *_: Any, **__: Any) -> None:
         """Starts the debugger in the caller's frame, unless this execution is a search or a repetition."""
         if self.is_attended and os.environ.get("PYTHONBREAKPOINT") != "0":
@@ -221,7 +242,7 @@ class Host:
         *details, headline = "".join(traceback.format_exception_only(type(error), error)).rstrip().split("\n")
         if not isinstance(error, SyntaxError):
             headline, details = "\\n".join([*details, headline]), []
-        frames = getattr(error, "frames", None) or traceback.extract_tb(error.__traceback__)
+        frames = vars(error).get("frames", traceback.extract_tb(error.__traceback__))
         if "event loop" in headline and _virtual.ASYNCIO_ADVICE not in headline and "asyncio" in sys.modules:
             headline += f"; {_virtual.ASYNCIO_ADVICE}"
         location, lines = _format_frames(frames)
@@ -231,7 +252,8 @@ class Host:
         cause = error.__cause__ or (None if error.__suppress_context__ else error.__context__)
         if cause is not None:
             lines += [f"while handling {cause!r}:", *_format_frames(traceback.extract_tb(cause.__traceback__))[1]]
-        lines += ["printed: " + line.replace("\n", "\\n") for line in (step.log if step else [])[-_REPORTED_LINES:]]
+        if step is not None and not isinstance(error, _loops.EndlessLoop):
+            lines += [f"printed: {line}" for line in step.log[-_REPORTED_LINES:]]
         message = printable("\n    ".join([headline.replace("stormglass._virtual.", ""), *lines]))
         if "in_property" in vars(error):
             message += f"\n    in the property {vars(error)['in_property']}"
@@ -295,7 +317,7 @@ class _Stream(io.TextIOBase):
         return self._read_line()
 
 
-def format_stack(frame: FrameType | None) -> str:
+def _format_stack(frame: FrameType | None) -> str:
     """Returns the frames of the user's code, as further lines of an error."""
     return printable("".join(f"\n    {line}" for line in _format_frames(traceback.extract_stack(frame))[1]))
 

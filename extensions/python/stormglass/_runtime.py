@@ -264,6 +264,7 @@ class Runtime(Scheduler):
         # The `__init__` of a dataclass would assign the defaults.
         parameters = [it.name for it in getattr(node, "__dataclass_fields__", {}).values() if it.init]
         settings = {name: it for name, it in self._settings_of(node._context.part).items() if name in parameters}
+        node._recover_port()
         call_handler(type(node).__init__, node, **settings)
         self.run(call_handler(type(node).start, node))
 

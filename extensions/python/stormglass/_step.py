@@ -24,7 +24,7 @@ class Step:
         self.log: list[str] = []
         self.runtime: Runtime | None = None
         # An error that was found where no exception can be raised.
-        self.error: Exception | None = None
+        self.error: BaseException | None = None
 
     def read_clock(self, index: int) -> int:
         """Returns the wall clock (0) or the monotonic clock (1), in nanoseconds."""
@@ -55,6 +55,15 @@ def emit(effect: tuple[Any, ...]) -> None:
     if len(effects) > EFFECTS_MAX:
         raise RuntimeError(f"one handler has had more than {EFFECTS_MAX} effects; look for an endless loop")
     effects.append(effect)
+
+
+def emit_before_sends(report: tuple[Any, ...]) -> None:
+    """Inserts the report of an event before the messages that the step has just sent, so that no crash can hide it."""
+    effects = running().effects
+    position = len(effects)
+    while position > 0 and effects[position - 1][0].startswith("send"):
+        position -= 1
+    effects.insert(position, report)
 
 
 def printable(text: str) -> str:

@@ -333,6 +333,9 @@ class Node:
             raise ValueError(f"expected a number between -1e18 and 1e18, but got {value!r}")
         emit(("sample", name, float(value)))
 
+    def _recover_port(self) -> None:
+        """Restores the state of a built-in port, before `start`."""
+
     def _handle_request(self, request: Any) -> None:
         """Handles a request of a built-in port."""
         raise TypeError(f"node {self.id} has the class `{type(self).__name__}`, which does not derive from the port")
@@ -426,6 +429,13 @@ def snake_case(name: str) -> str:
 def _check_count(value: Any) -> int:
     if type(value) is not int or not 0 <= value < 2**63:
         raise ValueError(f"expected an integer that is not negative, but got {value!r}")
+    return value
+
+
+def _check_text(value: Any) -> str:
+    if type(value) is not str:
+        raise TypeError(f"this port carries strings, but got {value!r}")
+    value.encode()
     return value
 
 

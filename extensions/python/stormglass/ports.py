@@ -10,8 +10,9 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from typing import Any
 
+from . import clocked, rpc
 from ._step import emit
-from .node import Handled, Node, _check_count
+from .node import Handled, Node, _check_count, _check_text
 
 
 class Link(Node, ABC):
@@ -201,6 +202,8 @@ class MutualExclusion(Node, ABC):
 
 def parse_request(port: str, request: Any) -> tuple[str, dict[str, Any]]:
     """Returns the operation and the arguments of a request of a built-in port, as a property sees them."""
+    if port in ("Clocked", "Rpc"):
+        return clocked.parse_request(request) if port == "Clocked" else rpc.parse_request(request)
     if port == "Link":
         if request["to"] == "All":
             return "SendToAll", {"payload": request["msg"]}
@@ -214,8 +217,10 @@ def parse_request(port: str, request: Any) -> tuple[str, dict[str, Any]]:
     return name, {} if name == "Compact" else {parameter: argument}
 
 
-def parse_indication(port: str, indication: Any) -> tuple[str, list[Any]]:
+def parse_indication(port: str, indication: Any, nodes: int) -> tuple[str, list[Any]]:
     """Returns the kind and the arguments of a port's indication, as the parent of a component gets them."""
+    if port in ("Clocked", "Rpc"):
+        return clocked.parse_indication(indication, nodes) if port == "Clocked" else rpc.parse_indication(indication)
     if port == "Link":
         return "deliver", [indication["from"], indication["msg"]]
     if port == "Multicast":
@@ -234,10 +239,3 @@ def parse_indication(port: str, indication: Any) -> tuple[str, list[Any]]:
     if name == "Value":
         return "read_return", [it[0], it[1][0] if it[1] else None]
     return "write_return" if name == "Wrote" else name.lower(), [it]
-
-
-def _check_text(value: Any) -> str:
-    if type(value) is not str:
-        raise TypeError(f"this port carries strings, but got {value!r}")
-    value.encode()
-    return value

@@ -6,14 +6,17 @@ import functools
 import traceback
 from abc import ABC, abstractmethod
 from collections.abc import Hashable, Sequence
-from dataclasses import dataclass, field, fields, is_dataclass
-from typing import Any, ClassVar, NamedTuple
+from dataclasses import dataclass, field
+from typing import Any, ClassVar, NamedTuple, NoReturn, cast
 
+from ._linearizability import History, Undecided, freeze, require_hashable
 from ._runtime import Handler, Operation, call_handler
 from ._step import emit, printable, running
 from ._values import encode
 from .node import RequestId, _provided
 from .ports import parse_indication, parse_request
+
+_TOO_MANY = "{} requests for one object overlap, which is too many to check"
 
 
 @dataclass(frozen=True)
@@ -37,6 +40,16 @@ class Request:
         """Formats the request like a call."""
         arguments = ", ".join(f"{name}={value!r}" for name, value in self.arguments.items())
         return f"{self.operation}({arguments}) at node {self.node}"
+
+
+class Message(dict[str, Any]):
+    """The fields of a message that a node sends. A reply to a call has the field `value`."""
+
+    def __init__(self, kind: str, fields: dict[str, Any]) -> None:
+        """Omits the fields that the runtime has added."""
+        super().__init__({name: it for name, it in fields.items() if not name.startswith("#")})
+        self.kind = kind
+        """The kind that the node has passed to `send`, or the name of the message's class."""
 
 
 class Inconclusive(Exception):
@@ -69,11 +82,12 @@ class _Cluster:
 
 
 class Property:
-    """An observer of requests, responses, outputs and crashes. It never sees the attributes of a node.
+    """An observer of requests, responses, outputs, messages and crashes. It never sees the attributes of a node.
 
     The class `NoDuplicates` is the property `no_duplicates`, and each run has its own instance. The method
     `on_view(self, node, members)` observes `output("view", members=..)`, and `on_deliver(self, node, origin, payload)`
-    the deliveries of a port. The events of Byzantine nodes are omitted.
+    the deliveries of a port. `on_send(self, node, to, message)` observes each `Message`, once for each receiver. The
+    events of Byzantine nodes are omitted.
     """
 
     __slots__ = ("__dict__", "_cluster", "_routes")
@@ -173,8 +187,12 @@ class Property:
             handler = routes.handlers[details[0]]
             _require_no_result(handler.function, handler.call(self, (node,), details[1]))
             emit(("checked",))
+        elif event == "sent":
+            for to in details[0]:
+                self._call(cast(Any, cls).on_send, node, to, Message(details[1], details[2]))
+            emit(("checked",))
         elif event == "port_output":
-            kind, arguments = parse_indication(routes.port, details[0])
+            kind, arguments = parse_indication(routes.port, details[0], len(cluster.nodes))
             if method := getattr(cls, f"on_{kind}", None):
                 self._call(method, node, *arguments)
                 emit(("checked",))
@@ -264,22 +282,26 @@ class Termination(Liveness):
         self.meet(request.node, request.id)
 
 
-class _Configuration(NamedTuple):
-    """One state that an object can be in. Each set has pairs of an open request and a response."""
+class _Identified(BaseException):
+    """Raised when a specification asks which request it is applying."""
 
-    state: Hashable
-    applied: frozenset[tuple[RequestId, Hashable]]
-    """The requests that have changed the state."""
-    observed: frozenset[tuple[RequestId, Hashable]]
-    """The responses that the other requests could have had without changing it."""
+
+class _AnonymousRequest(Request):
+    """A request that stands for all those with its operation and arguments."""
+
+    def __init__(self, request: Request) -> None:
+        vars(self).update(operation=request.operation, arguments=request.arguments)
+
+    @property
+    def id(self) -> NoReturn:
+        raise _Identified
 
 
 class Linearizability(Safety, ABC):
     """Each request seems to take effect at one instant before its response (Herlihy and Wing 1990).
 
-    A subclass supplies the sequential specification. The checker keeps all states that the object can be in, as in the
-    just-in-time algorithm of Lowe 2017, "Testing for linearizability". A request without a response may take effect
-    at any later time, or never.
+    A subclass supplies the sequential specification. A request without a response may take effect at any later time,
+    or never.
     """
 
     initial: Hashable = None
@@ -289,7 +311,7 @@ class Linearizability(Safety, ABC):
     """The operations that the specification does not cover, such as `["Size"]`. They must not change an object."""
 
     configurations_max: ClassVar[int] = 20_000
-    """The number of states beyond which a run is inconclusive."""
+    """The number of failed explanations of one response beyond which a run is inconclusive."""
 
     @abstractmethod
     def apply(self, state: Any, request: Request) -> tuple[Hashable, Any]:
@@ -303,7 +325,7 @@ class Linearizability(Safety, ABC):
         return request.operation in self.ignored
 
     @functools.cached_property
-    def _objects(self) -> dict[Hashable, tuple[list[Request], set[_Configuration]]]:
+    def _objects(self) -> dict[Hashable, History]:
         return {}
 
     def on_request(self, request: Request) -> None:
@@ -315,67 +337,37 @@ class Linearizability(Safety, ABC):
                 f"`{request.operation}` is an operation of a port, so it has no response to check; "
                 "use the port's own properties, or list it in `ignored` if it changes no object"
             )
-        initial = _Configuration(_require_hashable(self.initial), frozenset(), frozenset())
-        waiting, configurations = self._objects.get(self.key(request), ([], {initial}))
-        self._objects[self.key(request)] = [*waiting, request], configurations
+        key = self.key(request)
+        if key not in self._objects:
+            self._objects[key] = History(require_hashable(self.initial), self.configurations_max)
+        self._objects[key].invoke(request, (request.operation, freeze(request.arguments), repr(request.arguments)))
 
     def on_response(self, request: Request, value: Any) -> None:
-        """Keeps the configurations in which the request has taken effect with this response."""
-        waiting, configurations = self._objects[self.key(request)]
-        answerable = {it.id for it in waiting if it == request or self._cluster.requests[it.node].get(it.id[2]) == it}
-        target, kept, seen = (request.id, _freeze(value)), set(), set()
-        legal: set[Hashable] = set()
+        """Finds an order in which the request has taken effect with this response."""
+        history = self._objects[self.key(request)]
+        was_undecided = history.is_undecided
+        history.respond(request, freeze(value))
+        open_count = sum(map(self._is_open, history.waiting))
+        try:
+            is_violated = self._is_violated(history, open_count)
+        except Undecided:
+            raise Inconclusive(_TOO_MANY.format(history.overlap)) from None
+        if is_violated and was_undecided:
+            raise AssertionError(f"no order of the requests explains their responses, up to {request} with {value!r}")
+        if is_violated:
+            legal = " or ".join(map(repr, history.legal_responses(self.apply))) or "another value"
+            raise AssertionError(f"{request} returned {value!r} instead of {legal}")
+        if history.is_undecided != was_undecided:
+            reasons = (_TOO_MANY.format(it.overlap) for it in self._objects.values() if it.is_undecided)
+            emit(("undecided", next(reasons, None)))
 
-        @functools.cache
-        def transitions(state: Hashable) -> list[tuple[RequestId, Hashable, Hashable]]:
-            results = ((it.id, *self.apply(state, it)) for it in waiting)
-            return [(key, _require_hashable(after), _freeze(response)) for key, after, response in results]
+    def _is_open(self, request: Request) -> bool:
+        return self._cluster.requests[request.node].get(request.id[2]) == request
 
-        # The flag is set if a kept predecessor can reach the configuration later.
-        stack = [(it, False) for it in configurations]
-        while stack:
-            (state, applied, observed), is_implied = stack.pop()
-            done = dict(applied)
-            moves = [it for it in transitions(state) if it[0] not in done]
-            observed |= {(key, response) for key, after, response in moves if after == state and key in answerable}
-            if (state, applied, observed, is_implied) in seen:
-                continue
-            seen.add((state, applied, observed, is_implied))
-            if len(seen) > self.configurations_max:
-                raise Inconclusive(f"{len(waiting)} requests for one object overlap, which is too many to check")
-            legal.update(response for key, response in applied | observed if key == request.id)
-            if target in applied or (target in observed and not is_implied):
-                kept.add(_Configuration(state, _without(applied, request.id), _without(observed, request.id)))
-            for key, after, response in moves if request.id not in done else ():
-                if after != state:
-                    entry = (key, response if key in answerable else None)
-                    stack.append(
-                        (_Configuration(after, applied | {entry}, _without(observed, key)), target in observed)
-                    )
-        self._objects[self.key(request)] = [it for it in waiting if it != request], kept
-        if not kept:
-            raise AssertionError(f"{request} returned {value!r} instead of {' or '.join(sorted(map(repr, legal))[:5])}")
-
-
-def _require_hashable(state: Hashable) -> Hashable:
-    try:
-        hash(state)
-    except TypeError:
-        raise TypeError(f"the state {state!r} must be immutable; use tuples and frozensets, or a `repr`") from None
-    return state
-
-
-def _without(pairs: frozenset[tuple[RequestId, Hashable]], request: RequestId) -> frozenset[tuple[RequestId, Hashable]]:
-    return frozenset(it for it in pairs if it[0] != request)
-
-
-def _freeze(value: Any) -> Hashable:
-    """Returns a hashable value that is equal for equal responses."""
-    if isinstance(value, dict):
-        return frozenset((key, _freeze(item)) for key, item in value.items())
-    if is_dataclass(value):
-        compared = {it.name: getattr(value, it.name) for it in fields(value) if it.compare}
-        return (type(value).__name__, _freeze(compared))
-    if isinstance(value, (list, tuple)):
-        return tuple(map(_freeze, value))
-    return frozenset(value) if isinstance(value, set) else value
+    def _is_violated(self, history: History, open_count: int) -> bool:
+        if history.has_twins:
+            try:
+                return history.is_violated(lambda state, it: self.apply(state, _AnonymousRequest(it)), open_count)
+            except _Identified:
+                history.has_twins = False
+        return history.is_violated(self.apply, open_count)

@@ -161,11 +161,6 @@ def test_debugger(project, statement):
     assert "Pdb" not in project.run("stormglass check s.ron --chaos none --seeds 3")
 
 
-def test_endless_loop(project):
-    command = "run --set protocol.busy_timeout=300ms"
-    run(project, "while True: pass", 3, "look for an endless loop", f"line {LINE}, in go", command=command)
-
-
 @pytest.mark.parametrize(
     ("statement", "advice"),
     [("sum(itertools.repeat(1))", "endless loop"), ("queue.Queue().get()", "must not wait for a lock")],

@@ -169,6 +169,54 @@ def test_linearizability_agrees_with_brute_force(monkeypatch):
     assert sum(verdicts) / len(verdicts) == pytest.approx(0.5, abs=0.45)
 
 
+def is_explained(calls, apply, state=0):
+    """Like `is_linearizable`, for any specification. A call is (start, end, request, response)."""
+    if all(end is None for _, end, *_ in calls):
+        return True
+    for index, (start, end, request, response) in enumerate(calls):
+        if all(other[1] is None or other[1] > start for other in calls):
+            after, result = apply(state, request)
+            if (end is None or result == response) and is_explained(calls[:index] + calls[index + 1 :], apply, after):
+                return True
+    return False
+
+
+@pytest.mark.parametrize("seed", range(40))
+def test_equal_requests_are_interchangeable_unless_the_specification_tells_them_apart(monkeypatch, seed):
+    rng = random.Random(seed)
+    # A random automaton. In some of them, one transition depends on the node.
+    table = {it: (rng.randrange(3), rng.randrange(2)) for it in itertools.product(range(3), range(2), range(2))}
+    personal = (rng.randrange(6), rng.randrange(2))
+
+    class Automaton(Linearizability):
+        initial = 0
+
+        def apply(self, state, request):
+            parity = request.node % 2 if (state, request["input"]) == personal else 0
+            return table[state, request["input"], parity]
+
+    for _ in range(150):
+        checker, step = Automaton(), _step.Step((0, 0), int)
+        monkeypatch.setattr(_step, "current", step)
+        checker._cluster = _Cluster(7)
+        checker._routes = _Routes("Open", {}, {"Step": Operation(None, False, dict, None)})
+        checker._handle("watch")
+        calls, waiting = [], []
+        for time in range(13):
+            if len(calls) < 7 and (not waiting or rng.random() < 0.7):
+                checker._handle("requested", len(calls), "Step", {"input": rng.randrange(2)})
+                waiting.append(len(calls))
+                calls.append([time, None, checker._cluster.requests[len(calls)][0], None])
+            elif waiting:
+                node = waiting.pop(rng.randrange(len(waiting)))
+                calls[node][1], calls[node][3] = time, rng.randrange(2)
+                checker._handle("responded", node, 0, calls[node][3])
+                is_violated = step.effects[-1][0] == "violated"
+                assert is_violated != is_explained(calls, checker.apply)
+                if is_violated:
+                    break
+
+
 def test_an_operation_in_a_string_cannot_change_other_fields():
     for text in ['Put("a)]\\"", [1])', 'Put(r#"{"a": 1}"#)', "Read"]:
         assert literal(text, "do") == text

@@ -250,3 +250,73 @@ def test_a_budget_ends_an_exploration_at_the_same_state_and_names_the_attribute(
     command = "stormglass explore -q s.ron --states 20000"
     assert project.run(command, 0, "SEARCHED", "reached the budget", "`history` has the most") == project.run(command)
     project.run(f"{command} --prove", 3, "INCONCLUSIVE")
+
+
+def test_a_property_observes_each_message_once_per_receiver(project):
+    project.write(
+        "node.py",
+        """
+        from stormglass import Node, Safety, operation
+
+        class Sender(Node):
+            omits_clock = False
+
+            @operation
+            async def go(self):
+                self.send(self.peers, "data", clock=1)
+                self.send(self.nodes, "data", **({} if self.omits_clock else {"clock": 2}))
+                await self.call(2, "data", clock=3)
+
+            def on_data(self, sender, clock=None):
+                return clock if clock == 3 else None
+
+        class InOrder(Safety):
+            def start(self):
+                clocks = {1: [1, 2], 2: [0, 1, 2], 3: [2]}
+                self.expected = [(0, to, "data", {"clock": it}) for it, nodes in clocks.items() for to in nodes]
+                self.expected.append((2, 0, "data_reply", {"value": 3}))
+
+            def on_send(self, node, to, message):
+                assert (node, to, message.kind, message) == self.expected.pop(0), f"{node} sent {message}"
+        """,
+    )
+    project.scenario('workload: [(at: "1ms", node: 0, do: Go)], expect: ["always in_order"]', 3)
+    project.run("stormglass run s.ron", 0, "4 outputs")
+    project.run("stormglass run s.ron --set protocol.omits_clock=true", 1, "0 sent {}")
+
+
+@pytest.mark.parametrize("amount", ["1", "self.id"])
+def test_a_counter_with_many_concurrent_clients(project, amount):
+    project.write(
+        "node.py",
+        f"""
+        from stormglass import Linearizability, Node, operation
+
+        class Server(Node):
+            loses = -1
+
+            def start(self):
+                self.value = self.count = 0
+
+            @operation
+            async def add(self):
+                return await self.call(0, "add", amount={amount})
+
+            def on_add(self, sender, amount):
+                self.count += 1
+                result = self.value + amount
+                self.value = self.value if self.count == self.loses else result
+                return result
+
+        class Counter(Linearizability):
+            initial = 0
+
+            def apply(self, state, request):
+                return (state + {amount.replace("self.id", "request.node")},) * 2
+        """,
+    )
+    fields = """network: (latency: Uniform(min: "1ms", max: "9ms")), expect: ["always counter"],
+        workload: [(at: "1ms", node: 1..=64, do: Add)]"""
+    project.scenario(fields, 65)
+    project.run("stormglass run s.ron", 0)
+    project.run("stormglass run s.ron --set protocol.loses=30", 1)

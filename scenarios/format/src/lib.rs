@@ -63,7 +63,8 @@ pub(crate) use read::file_value;
 pub use read::invalid::InvalidScenario;
 pub use read::protocol_settings::parse_settings;
 pub use read::{
-    Overrides, ReadResult, Variant, describe, includes_point, read, validate, with_default_settings,
+    Overrides, ReadResult, Variant, describe, includes_point, read, read_axes, validate,
+    with_default_settings,
 };
 pub use scenario::environment::{Environment, steps_without_node};
 pub use scenario::stop::{StopConditions, StopWhen};

@@ -17,7 +17,7 @@ use crate::runner::Checks;
 use crate::stated_model::exceeds_stated_model;
 use crate::steps::run_without_explanations;
 use crate::trial::is_goal;
-use crate::{SavedFailure, ScenarioLoader, Search};
+use crate::{Failure, SavedFailure, ScenarioLoader, Search};
 
 /// The result of running a scenario that an earlier search saved.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -26,6 +26,9 @@ pub struct KnownFailure {
     pub file: String,
     /// The result.
     pub status: KnownStatus,
+    /// The [property](Failure::property) that is violated, if the failure remains.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub property: Option<String>,
     /// The first line of the violation or the panic, if the failure remains.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
@@ -127,7 +130,14 @@ impl KnownFailure {
         let (mut scenario, replacement) = match load(loader, current, saved) {
             Ok(loaded) => loaded,
             Err(status) => {
-                return KnownFailure { file, status, message: None, deviation: None, model_change };
+                return KnownFailure {
+                    file,
+                    status,
+                    property: None,
+                    message: None,
+                    deviation: None,
+                    model_change,
+                };
             }
         };
         let mut run = run_without_explanations(&scenario, false);
@@ -157,7 +167,16 @@ impl KnownFailure {
             if status.is_failure() { failure_message(&run, |it| !is_goal(it)) } else { None };
         let is_explained = status.is_failure() || status == KnownStatus::Skipped;
         let model_change = if is_explained { None } else { model_change };
-        KnownFailure { file, status, message: message.map(str::to_owned), deviation, model_change }
+        let failure = Failure::from_results(&run, results(&run)).into_iter().next();
+        let property = failure.filter(|_| status.is_failure()).map(|it| it.property);
+        KnownFailure {
+            file,
+            status,
+            property,
+            message: message.map(str::to_owned),
+            deviation,
+            model_change,
+        }
     }
 
     /// Returns the warning about a result that may not show whether the bug is fixed.

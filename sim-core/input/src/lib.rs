@@ -63,8 +63,7 @@ pub fn decode(bytes: &[u8]) -> io::Result<String> {
 }
 
 /// Converts the line ends CRLF and CR to LF.
-#[must_use]
-pub fn with_line_feeds(text: Cow<'_, str>) -> String {
+fn with_line_feeds(text: Cow<'_, str>) -> String {
     if text.contains('\r') {
         text.replace("\r\n", "\n").replace('\r', "\n")
     } else {

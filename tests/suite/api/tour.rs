@@ -76,20 +76,20 @@ fn guide_matches_hosting_example() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let read =
         |file: &str| fs::read_to_string(root.join(file)).expect("the file should be readable");
-    let page = read("docs/udp.md");
+    let page = read("docs/hosting.md");
     let example = read("cli/examples/embed.rs");
     let strip_indentation =
         |text: &str| -> String { text.lines().map(|line| line.trim().to_owned() + "\n").collect() };
     let page = page.replace("\r\n", "\n");
     let excerpt = page
-        .split("## Host a protocol in your program")
+        .split("# Shipping a protocol in a service")
         .nth(1)
         .and_then(|rest| rest.split("```rust\n").nth(1))
         .and_then(|rest| rest.split("```").next())
         .expect("the guide should have a hosting example");
     assert!(
         strip_indentation(&example).contains(&strip_indentation(excerpt)),
-        "docs/udp.md does not match cli/examples/embed.rs"
+        "docs/hosting.md does not match cli/examples/embed.rs"
     );
 }
 

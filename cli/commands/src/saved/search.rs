@@ -19,7 +19,7 @@ use crate::output::ci::{Annotation, TestCase};
 pub const SCHEMA: &str = "stormglass.check/1";
 
 /// The results of one command, or of all merged shards.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct SearchResults {
     pub schema: String,
     /// Checksum of the scenarios and of the options that select the runs. All shards of a search
@@ -38,6 +38,9 @@ pub struct SearchResults {
     /// The shards whose results are complete and included, starting at 1.
     pub completed_shards: Vec<u32>,
     pub verdict: Exit,
+    /// The error that ended the command before any search, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
     pub scenarios: Vec<ScenarioResult>,
 }
 
@@ -45,6 +48,9 @@ pub struct SearchResults {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct ScenarioResult {
     pub file: String,
+    /// The values of `-s`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub values: Vec<VariedValue>,
     /// The verdict of `search`, unless `error_exit` is worse.
     pub verdict: Exit,
     /// The sentence that follows the verdict in the report.
@@ -65,6 +71,13 @@ pub struct ScenarioResult {
     pub next: Option<NextStep>,
     /// The text report.
     pub report: String,
+}
+
+/// One value of a parameter or a field that `-s` varies.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct VariedValue {
+    pub name: String,
+    pub value: String,
 }
 
 /// A command that may find a bug that a search has missed.
@@ -94,6 +107,18 @@ pub struct FoundFailure {
 }
 
 impl SearchResults {
+    /// Returns the results of a command that ended before any search.
+    pub fn without_search(verdict: Exit, error: Option<String>) -> SearchResults {
+        SearchResults {
+            schema: SCHEMA.to_owned(),
+            model_version: engine::trace::MODEL_VERSION,
+            shards: 1,
+            verdict,
+            error,
+            ..SearchResults::default()
+        }
+    }
+
     /// Returns the directory of this search's shard files.
     pub fn directory(&self, runs_dir: &Path) -> OutputPath {
         OutputPath::named(runs_dir).join(format!("check-{}", self.id))

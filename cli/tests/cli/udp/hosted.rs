@@ -94,9 +94,8 @@ fn check_link<G: Guarantee, P: Node<Offers = Link<Text, G>>>(
     for command in [&["udp", "replay", "latest"][..], &["view", "latest", "-o", "v.html"]] {
         run_successfully(cluster.directory.path(), command);
     }
-    let (report, code) =
-        cluster.collect(&format!(r#"protocol: {protocol}, expect: ["indications <= 1"]"#));
-    assert_eq!(code, Some(1), "{protocol}: {report}");
+    let outputs = report.lines().find(|it| it.trim_start().starts_with("outputs"));
+    assert!(outputs.is_some_and(|it| it.ends_with(" 20")), "{protocol}: {report}");
 }
 
 #[test]

@@ -2,7 +2,6 @@
 
 #![allow(non_upper_case_globals)] // `libc` spells system call numbers like `SYS_read`.
 
-mod affinity;
 mod contention;
 mod cpuid;
 mod durations;

@@ -18,20 +18,28 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
         "characterizes_causality" => true,
         _ => return None,
     };
-    let is_send_of =
+    // Returns whether the timestamps agree, if `a` sends the message that `b` receives.
+    let compare_send =
         |a: &Event<ClockIndication>, b: &Event<ClockIndication>| match (&a.value, &b.value) {
             (
                 Indication::Multicast(timed) | Indication::Sent(timed),
                 Indication::Delivered { message, sent_at, .. }
                 | Indication::Received { message, sent_at, .. },
-            ) => (a.node, &timed.payload, &timed.at) == (message.origin, &message.payload, sent_at),
-            _ => false,
+            ) if (a.node, &timed.payload) == (message.origin, &message.payload) => {
+                Some(timed.at == *sent_at)
+            }
+            _ => None,
         };
     // `past[b][a]`: event `a` happened before event `b`.
     let mut past = vec![vec![false; events.len()]; events.len()];
     for b in 0..events.len() {
         let previous = (0..b).rfind(|a| events[*a].node == events[b].node);
-        let sent_at = (0..b).find(|a| is_send_of(&events[*a], &events[b]));
+        let sends =
+            Vec::from_iter((0..b).filter_map(|a| Some((a, compare_send(&events[a], &events[b])?))));
+        let sent_at = match sends[..] {
+            [(only, _)] if !h.is_byzantine(events[only].node, events[only].index) => Some(only),
+            _ => sends.iter().find(|(_, agrees)| *agrees).map(|(a, _)| *a),
+        };
         for direct in previous.into_iter().chain(sent_at) {
             past[b] =
                 (0..events.len()).map(|a| a == direct || past[direct][a] || past[b][a]).collect();

@@ -299,7 +299,8 @@ mod tests {
 
     #[test]
     fn a_wide_header_does_not_allocate_the_matrix() {
-        let header: String = (0..500_000).map(|index| format!(",r{index}")).collect();
+        let regions: String = (0..500_000).map(|index| format!(",r{index}")).collect();
+        let header = format!("from{regions}");
         let error =
             parse_matrix(&header, SimDuration::from_millis(1), false, |_| true).unwrap_err();
         assert_eq!(error, (1, "the row for `r0` is missing".to_owned()));

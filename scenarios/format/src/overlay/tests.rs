@@ -431,11 +431,14 @@ fn edge_lists_are_read() {
     let too_few_nodes =
         "the file has 2 nodes, but `nodes` is 3: omit `nodes` to use the node count from the file";
     for (text, expected) in [
-        ("0 1\n1,", "line 2: an edge needs two endpoints, as in `0 1`"),
-        ("0 1 far", "line 1: invalid weight `far`, expected a non-negative number or duration"),
+        ("0,1\n1,", "line 2: an edge needs two endpoints, as in `0 1`"),
+        (
+            "0 1 far",
+            "line 1: invalid weight `far`, expected a finite, non-negative number or a duration such as 12ms",
+        ),
         (
             "0 1 \u{1b}[2J",
-            "line 1: invalid weight `?[2J`, expected a non-negative number or duration",
+            "line 1: invalid weight `?[2J`, expected a finite, non-negative number or a duration such as 12ms",
         ),
         ("0 1", too_few_nodes),
     ] {
@@ -540,7 +543,7 @@ fn graphml_is_read() {
         ),
         (
             format!("{three_nodes}<hyperedge/>"),
-            "line 6: `<hyperedge>` is not supported; use `<edge>`",
+            "line 6: `<hyperedge>` is not supported; use `<node>` and `<edge>`",
         ),
         (format!("{three_nodes}<graph/>"), "line 6: more than one `<graph>` element"),
         (format!("{three_nodes}<edge"), "line 7: malformed XML: invalid name token"),
@@ -656,10 +659,10 @@ fn gml_nesting_is_limited() {
 }
 
 #[test]
-fn deeply_nested_dot_and_graphml_are_read() {
+fn deep_nesting_is_refused() {
     let nested = |open: &str, close: &str| open.repeat(200_000) + &close.repeat(200_000);
     let dot = format!("graph {{ {} a -- b }}", nested("{", "}"));
-    assert_eq!(parse_edges(&dot).0, [(0, 1)]);
+    assert_eq!(file_error(&dot), "line 1: subgraphs are nested more than 64 levels deep");
     let graphml = format!("<graphml><graph>{}</graph></graphml>", nested("<a>", "</a>"));
     assert_eq!(parse_edges(&graphml).0, []);
 }
@@ -680,10 +683,10 @@ fn dot_group_expansion_is_limited() {
 }
 
 #[test]
-fn dot_groups_number_nodes_like_individual_edges() {
+fn dot_numbers_nodes_in_the_order_of_their_first_mention() {
     assert_eq!(
         parse_edges("digraph { {a b} -> {c d}; {} -> e }"),
-        parse_edges("digraph { a -> c; a -> d; b -> c; b -> d }")
+        parse_edges("digraph { a; b; a -> c; a -> d; b -> c; b -> d; e }")
     );
 }
 

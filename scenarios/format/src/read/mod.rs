@@ -19,6 +19,7 @@ use registry::RegistryEntry;
 
 use crate::faults::FaultKind;
 use crate::scenario::Scenario;
+use crate::sweep::{SweepAxis, axis};
 use crate::syntax::context::Context;
 use crate::syntax::diagnostic::{Code, Diagnostic, Severity};
 use crate::syntax::expr::Value;
@@ -180,6 +181,31 @@ pub fn includes_point(
         Some(Value::Bool(value)) if diagnostics.is_empty() => Ok(value),
         _ => Err(diagnostics),
     }
+}
+
+/// Parses the axes in `overrides` alone. Of the file, only the parameters need to be valid.
+///
+/// # Errors
+/// Returns the diagnostics if an axis or a parameter is invalid.
+pub fn read_axes(
+    sources: &Sources,
+    file: SourceId,
+    overrides: &Overrides,
+) -> Result<Vec<SweepAxis>, Vec<Diagnostic>> {
+    let cx = Context::new(sources, file, false);
+    let raw = file_value(sources, file).map_err(|diagnostic| vec![*diagnostic])?;
+    let mut fields = Fields::open_top_level(&cx, Node::from_raw(raw), raw.span, STRUCT_NAME);
+    crate::syntax::params::parse_params(&mut fields);
+    let mut axes = Vec::new();
+    for id in &overrides.axes {
+        let (mut path, raw) = parse_axis(sources, *id).map_err(|diagnostic| vec![*diagnostic])?;
+        let Some(Segment { name, span }) = path.pop() else { continue };
+        let is_field = cx.params.borrow().get(&name).is_none();
+        let values = axis::parse_values(&cx, raw, &name);
+        axes.extend(values.map(|values| SweepAxis { name, is_field, values, span }));
+    }
+    let diagnostics = cx.diagnostics.into_inner();
+    if has_no_errors(&diagnostics) { Ok(axes) } else { Err(diagnostics) }
 }
 
 /// Reads one variant. If it is invalid, this also reports the errors that the first ones hide.

@@ -101,9 +101,19 @@ impl SweepAxis {
             Value::Text(text) if !self.is_field => {
                 format!("{}={}", self.name, RonValue::text(text).to_line())
             }
+            Value::Text(text) if is_file_name_with_brackets(text) => {
+                format!("{}={}", self.target(), RonValue::text(text).to_line())
+            }
             other => format!("{}={other}", self.target()),
         }
     }
+}
+
+/// Returns whether a text is like `answer (1).py`. Any other text with brackets or quotes is RON.
+fn is_file_name_with_brackets(text: &str) -> bool {
+    let is_extension = |it: &str| !it.is_empty() && it.chars().all(char::is_alphabetic);
+    text.contains(['(', '[', '{', ')', ']', '}', '"', '\''])
+        && text.rsplit_once('.').is_some_and(|(_, extension)| is_extension(extension))
 }
 
 /// The seeds of the runs, which are the same at every point (common random numbers).

@@ -101,7 +101,9 @@ impl Sources {
     ) -> SourceId {
         let id = SourceId(u32::try_from(self.texts.len()).unwrap_or(u32::MAX));
         let name = name.into();
-        let text = input::with_line_feeds(text.into().into());
+        // A text from `include_str!` is still as it was saved. The parser reports what is no text.
+        let text: String = text.into();
+        let text = input::decode(text.as_bytes()).unwrap_or(text);
         let line_breaks = OnceLock::new();
         self.texts.push(Arc::new(Source { name, text, trust, original_lines: None, line_breaks }));
         id

@@ -93,7 +93,7 @@ fn unsupported_formats_are_rejected_with_a_fix() {
     let rocketfuel = "North,+AA1 South,+BB2 200";
     for (graph, expected) in [
         (topohub, "attribute named `weight`"),
-        (inet, "line 2: this row has 3 cells, but line 1 has 2; give every edge the same columns"),
+        (inet, "line 1: `2 1` could be a header or a title"),
         (rocketfuel, "quote names that contain it"),
     ] {
         let errors = errors(graph);

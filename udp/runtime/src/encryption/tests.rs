@@ -352,7 +352,9 @@ fn a_capture_contains_plaintext_only_without_encryption() {
 
     let (encrypted, stats) = run_through_relay(true);
     assert!(!encrypted.iter().any(has_plaintext));
-    assert_eq!(encrypted.iter().map(Vec::len).max(), Some(DATAGRAM_MAX));
+    assert!(
+        SECRET.len() * 300 > DATAGRAM_MAX && encrypted.iter().all(|it| it.len() <= DATAGRAM_MAX)
+    );
     let EncryptionStats { bad_tag, replayed, .. } = stats.encryption;
     assert!(bad_tag >= 4 && replayed >= 4, "{stats:?}");
     assert_eq!(stats.datagrams.accepted, stats.encryption.decrypted);

@@ -177,7 +177,7 @@ fn unreadable_files_are_errors() {
     assert!(error_message(&path).contains("(os error 2)"));
     assert!(error_message(directory.path()).contains("directory"));
     std::fs::write(&path, b"(\n  cluster: \"\xff").unwrap();
-    assert!(error_message(&path).ends_with(":2:13: invalid UTF-8"), "{}", error_message(&path));
+    assert!(error_message(&path).contains("line 2 is not valid UTF-8"), "{}", error_message(&path));
     std::fs::write(&path, vec![b' '; 2 << 20]).unwrap();
     assert!(error_message(&path).ends_with("at most 1048576 bytes"));
     let peers = Peers::local("demo", 41000, &[(NodeId(0), None)]).unwrap();

@@ -19,9 +19,13 @@ pub struct CheckArgs {
     /// Overrides
     #[command(flatten)]
     pub overriding: OverrideArgs,
+    /// Search each value of a parameter or a field, and end with a table: `-s
+    /// protocol.node=first.py,second.py`
+    #[arg(short = 's', long, value_name = "PATH=VALUES")]
+    pub vary: Vec<String>,
     /// Instead of searching, shrink the failure of a saved run [default: latest]
     #[arg(long, value_name = "RUN", num_args = 0..=1, default_missing_value = "latest")]
-    #[arg(conflicts_with_all = ["files", "OverrideArgs", "seeds", "long", "max_inconclusive", "keep_going", "only", "chaos"])]
+    #[arg(conflicts_with_all = ["files", "OverrideArgs", "vary", "seeds", "long", "max_inconclusive", "keep_going", "only", "chaos"])]
     #[arg(conflicts_with_all = ["faulty", "vary_settings", "check_determinism", "shard", "jobs", "verbose", "json", "CiArgs"])]
     pub shrink: Option<String>,
     /// Number of runs per scenario, or their seeds: `--seeds 1001..=5000`, `--seeds 1,5,9` [default:

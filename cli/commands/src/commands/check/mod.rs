@@ -5,6 +5,7 @@ mod next_step;
 mod profiler;
 mod shard;
 mod shrink;
+mod subjects;
 mod table;
 
 use std::collections::BTreeMap;
@@ -14,7 +15,7 @@ use std::time::Duration;
 use engine::trace::MODEL_VERSION;
 use format::{Sources, Trust};
 use frontend::budget::{Budget, Deadline};
-use frontend::console::Console;
+use frontend::console::{Console, sanitize};
 use frontend::error::Error;
 use frontend::exit::Exit;
 use frontend::minimize::FailureDirs;
@@ -40,7 +41,8 @@ use crate::saved::search::{SCHEMA, ScenarioResult, SearchResults};
 use crate::signals;
 use profiler::Profiler;
 use shard::{save_shard, search_id};
-use table::format_summary_table;
+use subjects::{Point, Subject, Unloaded};
+use table::{format_summary_table, format_verdict_table};
 
 pub use args::CheckArgs;
 
@@ -55,8 +57,8 @@ pub fn check(
         return shrink::shrink(out, registry, received, run, args);
     }
     let found = files::find_scenario_files(registry, received, Some(&args.runs), &args.files)?;
-    let (sources, planned) = args.ci.plan_runs(out, registry, &found, &args.overriding)?;
-    if planned.is_empty() {
+    let subjects = subjects::load(out, registry, &found, args)?;
+    if subjects.is_empty() {
         return Err(files::nothing_to_check(&args.files));
     }
     let shard = resolve_shard(args.shard.as_deref(), args.shards)?;
@@ -70,27 +72,34 @@ pub fn check(
         out.eprintln(format_args!("random seed: --seed {}", seed.value));
     }
     let _orderly = signals::finish_work();
-    let checks = Vec::from_iter(planned.iter().enumerate().map(|(index, planned_run)| {
+    let checks = Vec::from_iter(subjects.iter().enumerate().map(|(index, subject)| {
+        let Subject { point, scenario } = subject;
+        let (sources, planned_run) = scenario.as_ref().map_err(|it| (it, point))?;
         let arguments = SearchArguments {
-            scenario: selecting_arguments(planned_run, None, &args.overriding),
+            scenario: selecting_arguments(planned_run, None, &point.overriding),
             faults: args.fault_arguments(),
         };
-        let remaining = planned.len() - index;
-        ScenarioCheck {
+        let remaining = subjects.len() - index;
+        Ok(ScenarioCheck {
             registry,
-            sources: &sources,
+            sources,
             planned_run,
+            point,
             remaining,
             arguments,
             args,
             shard,
-        }
+        })
     }));
     if let Some(number) = args.only {
         let checks = checks.iter().take_while(|_| !interrupt::is_requested());
-        let exits = checks.map(|it| it.show_run(out, number).unwrap_or_else(|it| out.report(it)));
+        let exits = checks.map(|check| match check {
+            Ok(check) => check.show_run(out, number).unwrap_or_else(|it| out.report(it)),
+            Err((unloaded, point)) => Unloaded::report(unloaded, out, point).verdict,
+        });
         return Ok(exits.fold(Exit::Success, Exit::worst));
     }
+    let planned = Vec::from_iter(checks.iter().flatten().map(|it| it.planned_run));
     let is_saved = args.json || args.shard.is_some();
     let programs =
         Programs::from_iter(planned.iter().flat_map(|it| it.scenario.protocol.programs()));
@@ -102,6 +111,13 @@ pub fn check(
         if !scenarios.is_empty() && !args.json && !interrupt::is_requested() {
             out.print("\n");
         }
+        let check = match check {
+            Ok(check) => check,
+            Err((unloaded, point)) => {
+                scenarios.push(unloaded.report(out, point));
+                continue;
+            }
+        };
         let budget = deadline.share(check.remaining);
         let (mut result, report) = out.record(args.json, |out| check.run(out, budget));
         result.report = report;
@@ -109,6 +125,9 @@ pub fn check(
             deadline.excuse_overrun(budget);
         }
         scenarios.push(result);
+        if !args.vary.is_empty() {
+            registry.clean_up();
+        }
     }
     let is_interrupted = interrupt::is_requested();
     let verdicts = scenarios.iter().map(|result| result.verdict).chain(interrupt::exit());
@@ -123,10 +142,13 @@ pub fn check(
         shards: shard.count,
         completed_shards: (!is_interrupted).then_some(shard.index).into_iter().collect(),
         verdict: worst_exit,
+        error: None,
         scenarios,
     };
     if args.json {
         out.print(results.to_json());
+    } else if !args.vary.is_empty() {
+        out.print(format_args!("\n{}\n", format_verdict_table(&results.scenarios)));
     } else if planned.len() > 1 && !is_interrupted {
         out.print(format_args!("\n{}\n", format_summary_table(&results.scenarios)));
     }
@@ -146,6 +168,7 @@ struct ScenarioCheck<'c> {
     registry: &'c Registry,
     sources: &'c Sources,
     planned_run: &'c PlannedRun,
+    point: &'c Point,
     /// The number of scenarios that are left, including this one.
     remaining: usize,
     arguments: SearchArguments,
@@ -154,6 +177,10 @@ struct ScenarioCheck<'c> {
 }
 
 impl ScenarioCheck<'_> {
+    fn title(&self) -> String {
+        self.point.title(&self.planned_run.scenario.name)
+    }
+
     fn plan(&self) -> Result<SearchPlan<'_>, Error> {
         let args = self.args;
         let seed = args.overriding.seed;
@@ -197,13 +224,17 @@ impl ScenarioCheck<'_> {
     fn run(&self, out: Console, budget: Option<Budget>) -> ScenarioResult {
         let mut result = ScenarioResult {
             file: self.planned_run.file.clone(),
+            values: self.point.values.clone(),
             arguments: self.arguments.clone(),
             locations: self.locations(),
             ..ScenarioResult::default()
         };
-        result.search.name = self.planned_run.scenario.name.clone();
+        result.search.name = self.title();
         let plan = || run::interruptible(interrupt::is_requested, || self.plan());
         let has_started = !interrupt::is_requested();
+        if has_started && !self.point.values.is_empty() {
+            out.print(format_args!("== {}\n", sanitize(&result.search.name)));
+        }
         let plan = has_started.then(plan);
         match plan.filter(|_| !interrupt::is_requested()) {
             None => {
@@ -233,7 +264,8 @@ impl ScenarioCheck<'_> {
     ) {
         let scenario = &self.planned_run.scenario;
         self.note_varied_settings(out);
-        let dirs = FailureDirs::new(self.planned_run, self.args.out.as_deref());
+        let name = self.point.file_name(&scenario.name);
+        let dirs = FailureDirs::named(&name, self.planned_run, self.args.out.as_deref());
         let (saved_failures, errors) = dirs.read();
         plan.saved_failures = saved_failures;
         let exits = Mutex::new(Vec::from_iter(errors.into_iter().map(|it| out.report(it))));
@@ -252,6 +284,7 @@ impl ScenarioCheck<'_> {
                     .showing_runs(&dirs.output),
             )
         });
+        result.search.name = self.title();
         let exits = exits.into_inner().unwrap_or_else(PoisonError::into_inner);
         result.error_exit = exits.into_iter().fold(Exit::Success, Exit::worst);
         // The samples of a search with a failure include its minimization.

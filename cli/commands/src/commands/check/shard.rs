@@ -14,7 +14,7 @@ use super::args::CheckArgs;
 use crate::saved::search::{SCHEMA, SearchResults};
 
 /// Returns a checksum of everything that the shards of one search have in common.
-pub(super) fn search_id(planned: &[PlannedRun], args: &CheckArgs, shard: Shard) -> String {
+pub(super) fn search_id(planned: &[&PlannedRun], args: &CheckArgs, shard: Shard) -> String {
     let mut hasher = crc32fast::Hasher::new();
     hasher.update(format!("{SCHEMA} {MODEL_VERSION}").as_bytes());
     for PlannedRun { scenario, .. } in planned {
@@ -81,6 +81,7 @@ mod tests {
             shards: 2,
             completed_shards: completed_shards.to_vec(),
             verdict: Exit::Success,
+            error: None,
             scenarios: Vec::new(),
         };
         assert!(is_more_complete(&shard("a", &[1]), &shard("a", &[])));

@@ -1,15 +1,69 @@
-//! The summary table of a search over several scenarios.
+//! The tables that end a search over several scenarios or values.
 
 use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
+use frontend::console::sanitize;
+use frontend::exit::Exit;
 use run::report::Level;
 
 use crate::saved::search::ScenarioResult;
 
-/// Formats the table.
-pub(super) fn format_summary_table(summaries: &[ScenarioResult]) -> String {
+fn new_table() -> Table {
     let mut table = Table::new();
     table.load_style(presets::NOTHING);
     table.set_content_arrangement(ContentArrangement::Disabled);
+    table
+}
+
+/// Formats the verdict for each value of `-s`.
+pub(super) fn format_verdict_table(results: &[ScenarioResult]) -> String {
+    let values = results.first().map_or(&[][..], |it| &it.values);
+    // The values alone identify the rows of a single scenario.
+    let has_names = results.iter().filter(|it| it.values == values).count() > 1;
+    let mut header = Vec::from_iter(values.iter().map(|it| it.name.as_str()));
+    if has_names {
+        header = vec!["scenario"];
+    }
+    let mut table = new_table();
+    table.set_header([header, vec!["verdict", "cause", "saved failure"]].concat());
+    for result in results {
+        let mut row = Vec::from_iter(result.values.iter().map(|it| it.value.as_str()));
+        if has_names {
+            row = vec![&result.search.name];
+        }
+        let (cause, file) = cause_and_file(result);
+        row.extend([verdict_name(result.verdict), cause, file.unwrap_or_default()]);
+        table.add_row(row.into_iter().map(sanitize));
+    }
+    table.trim_fmt()
+}
+
+const fn verdict_name(verdict: Exit) -> &'static str {
+    match verdict {
+        Exit::Success => "PASS",
+        Exit::Violated | Exit::Panicked | Exit::Nondeterminism => "FAIL",
+        Exit::Usage => "INVALID",
+        Exit::Io | Exit::Internal => "ERROR",
+        Exit::Inconclusive | Exit::NothingToRun | Exit::Interrupted | Exit::Terminated => {
+            "INCONCLUSIVE"
+        }
+    }
+}
+
+/// Returns the violated assertion with its saved failure, or else the reason for the verdict.
+fn cause_and_file(result: &ScenarioResult) -> (&str, Option<&str>) {
+    let found = result.failures.first().map(|it| match &it.minimized {
+        Some(minimized) => (minimized.failure.property.as_str(), minimized.file.as_deref()),
+        None => (it.failure.property.as_str(), None),
+    });
+    let mut known = result.search.known_failures.iter();
+    let known = known.find_map(|it| Some((it.property.as_deref()?, Some(it.file.as_str()))));
+    let reason = if result.verdict == Exit::Success { None } else { result.reason.lines().next() };
+    found.or(known).unwrap_or((reason.unwrap_or_default(), None))
+}
+
+/// Formats the numbers of runs and failures of each scenario.
+pub(super) fn format_summary_table(summaries: &[ScenarioResult]) -> String {
+    let mut table = new_table();
     let mut header = vec!["scenario", "runs", "fail", "first", "messages", "violates"];
     let has_notes = summaries.iter().any(|summary| !summary.search.report.notes.is_empty());
     if has_notes {

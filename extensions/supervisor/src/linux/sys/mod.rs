@@ -9,7 +9,7 @@ pub mod vdso;
 use std::ffi::{c_int, c_long, c_uint};
 use std::fs::File;
 use std::io;
-use std::mem::{size_of, zeroed};
+use std::mem::zeroed;
 use std::os::fd::OwnedFd;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{Command, ExitStatus};
@@ -237,32 +237,6 @@ pub fn nonblocking(pipe: impl Into<OwnedFd>) -> File {
 pub fn cpuid(leaf: u32, subleaf: u32) -> std::arch::x86_64::CpuidResult {
     // SAFETY: Every x86-64 processor has the instruction.
     unsafe { std::arch::x86_64::__cpuid_count(leaf, subleaf) }
-}
-
-/// Returns the CPUs on which the calling thread may run, starting with the current one.
-pub fn allowed_cpus() -> Vec<usize> {
-    // SAFETY: The set consists of integers, the call writes at most its size, and all indices are
-    // within the set.
-    unsafe {
-        let mut set: libc::cpu_set_t = zeroed();
-        libc::sched_getaffinity(0, size_of::<libc::cpu_set_t>(), &raw mut set);
-        let all = 0..libc::CPU_SETSIZE as usize;
-        let mut cpus: Vec<usize> = all.filter(|cpu| libc::CPU_ISSET(*cpu, &set)).collect();
-        let current = libc::sched_getcpu() as usize;
-        cpus.sort_by_key(|cpu| *cpu != current);
-        cpus
-    }
-}
-
-/// Restricts the calling thread and its future children to some of the [`allowed_cpus`].
-pub fn set_allowed_cpus(cpus: &[usize]) {
-    // SAFETY: The set consists of integers, `CPU_SET` checks its index, and the call reads at most
-    // the size of the set.
-    unsafe {
-        let mut set: libc::cpu_set_t = zeroed();
-        cpus.iter().for_each(|cpu| libc::CPU_SET(*cpu, &mut set));
-        libc::sched_setaffinity(0, size_of::<libc::cpu_set_t>(), &raw const set);
-    }
 }
 
 /// Configures `command` to stop before its first instruction, traced by the calling thread.

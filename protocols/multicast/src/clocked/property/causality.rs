@@ -2,6 +2,7 @@
 //! (Mattern 1989, §7). It shares no code with the clock under test.
 
 use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
 
 use clocks::Timestamp;
 use kernel::id::NodeId;
@@ -17,9 +18,24 @@ pub(super) type Past = BTreeMap<NodeId, u32>;
 pub(super) struct Causality<P, T> {
     /// The past of each process's latest event.
     latest: BTreeMap<NodeId, Past>,
-    /// The past of each send event, keyed by the fields that identify it in a receipt: sender,
-    /// payload and timestamp.
-    sends: BTreeMap<(NodeId, P, T), Past>,
+    /// The send events, by their sender and their payload.
+    sends: BTreeMap<(NodeId, P), Vec<SendEvent<T>>>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct SendEvent<T> {
+    timestamp: T,
+    is_counted: bool,
+    past: Past,
+}
+
+/// Returns the send event of a receipt. A clock under test may report a timestamp that its message
+/// does not carry, which must not hide the dependency.
+fn find_send<'s, T: Timestamp>(sends: &'s [SendEvent<T>], sent_at: &T) -> Option<&'s SendEvent<T>> {
+    match sends {
+        [only] if only.is_counted => Some(only),
+        _ => sends.iter().rfind(|it| it.timestamp == *sent_at),
+    }
 }
 
 impl<P: Payload, T: Timestamp> Causality<P, T> {
@@ -41,12 +57,15 @@ impl<P: Payload, T: Timestamp> Causality<P, T> {
         match indication {
             Indication::Local(_) => (),
             Indication::Multicast(timed) | Indication::Sent(timed) => {
-                self.sends.insert((node, timed.payload.clone(), timed.at.clone()), past.clone());
+                let send =
+                    SendEvent { timestamp: timed.at.clone(), is_counted, past: past.clone() };
+                self.sends.entry((node, timed.payload.clone())).or_default().push(send);
             }
             Indication::Delivered { message, sent_at, .. }
             | Indication::Received { message, sent_at, .. } => {
-                let key = (message.origin, message.payload.clone(), sent_at.clone());
-                for (process, count) in self.sends.get(&key).into_iter().flatten() {
+                let sends = self.sends.get(&(message.origin, message.payload.clone()));
+                let send = sends.and_then(|it| find_send(it, sent_at));
+                for (process, count) in send.into_iter().flat_map(|it| &it.past) {
                     let known = past.entry(*process).or_default();
                     *known = (*known).max(*count);
                 }

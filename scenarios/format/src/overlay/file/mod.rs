@@ -164,13 +164,6 @@ impl ParsedGraph {
         }
         let numbers = assign_node_ids(&names);
         let count = u32::try_from(numbers.len()).unwrap_or(u32::MAX);
-        if let Some(nodes) = nodes.filter(|nodes| *nodes != count) {
-            let plural_suffix = if count == 1 { "" } else { "s" };
-            let help = "omit `nodes` to use the node count from the file";
-            return Err(file_error(format!(
-                "the file has {count} node{plural_suffix}, but `nodes` is {nodes}: {help}"
-            )));
-        }
         let mut loops = Vec::new();
         let mut duplicates = Vec::new();
         let mut pairs = BTreeSet::new();
@@ -229,6 +222,14 @@ impl ParsedGraph {
                 )
             }),
         ];
+        // Any other error comes first, because it leaves a scenario without the count of the file.
+        if let Some(nodes) = nodes.filter(|nodes| *nodes != count) {
+            let plural_suffix = if count == 1 { "" } else { "s" };
+            let help = "omit `nodes` to use the node count from the file";
+            return Err(file_error(format!(
+                "the file has {count} node{plural_suffix}, but `nodes` is {nodes}: {help}"
+            )));
+        }
         Ok(GraphFile { overlay, weights, conflict, notes: notes.into_iter().flatten().collect() })
     }
 }
