@@ -14,6 +14,13 @@ def lose_replies(sim):
     return sim.inject(f"Degrade(from: {SERVER}, loss: 1)")
 
 
+def restart(sim, node):
+    crash = sim.crash(node)
+    sim.run_for(0.05)
+    sim.end(crash)
+    sim.run_for(0.05)
+
+
 def test_all_calls_succeed_despite_loss():
     check(SCENARIO, seeds=30, chaos=False, expect=["success_ratio == 1"])
 
@@ -38,8 +45,7 @@ def test_server_restarts_before_a_retry(sim):
     loss = lose_replies(sim)
     add(sim, 1)
     sim.run_for(0.5)
-    sim.crash(SERVER)
-    sim.recover(SERVER)
+    restart(sim, SERVER)
     sim.end(loss)
 
 
@@ -49,8 +55,7 @@ def test_client_restarts(sim):
     for _ in range(2):
         add(sim, 1)
         sim.run_for(1)
-        sim.crash(1)
-        sim.recover(1)
+        restart(sim, 1)
 
 
 @simulate(SCENARIO, variant="scripted", seeds=1)
