@@ -16,7 +16,7 @@ LATE = """
 """
 
 
-@pytest.mark.parametrize("page", ["python.md", "python-layers.md", "python-tests.md", "upgrades.md"])
+@pytest.mark.parametrize("page", ["python.md", "scripted-tests.md", "upgrades.md"])
 def test_commands(project, repository, monkeypatch, page):
     text, count = (repository / "docs" / page).read_text(encoding="utf-8"), 0
     for before, language, block in re.findall(r"([^\n]*)\n\n```(\w+)\n(.*?)```", text, re.DOTALL):
@@ -25,7 +25,7 @@ def test_commands(project, repository, monkeypatch, page):
                 command, _, remark = line.partition("   # ")
                 project.run(command, {"fails": 1, "raises an exception": 5}.get(remark, 0))
                 count += 1
-        elif language == "text":
+        elif language in ("text", "rust"):
             continue
         elif (project.path / (name := re.findall("`([^`]+)`:$", before)[0])).exists():
             assert block in (project.path / name).read_text()
@@ -34,7 +34,7 @@ def test_commands(project, repository, monkeypatch, page):
     assert count > 0
     project.write("late.py", LATE)
     monkeypatch.setenv("MYPYPATH", str(repository / "extensions/python"))
-    files = " ".join(it.name for it in project.path.glob("*.py"))
+    files = " ".join(it.relative_to(project.path).as_posix() for it in project.path.rglob("*.py"))
     project.run(f"python -m mypy --cache-dir=.cache {files}")
 
 
