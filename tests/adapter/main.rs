@@ -44,7 +44,7 @@ fn lines(run: &Run, pattern: &str) -> Vec<String> {
     lines.filter(|line| line.contains(pattern)).collect()
 }
 
-/// Every `rust` block in these guide pages is an excerpt of code that is compiled.
+/// Every `rust` block in this guide page is an excerpt of code that is compiled.
 #[test]
 fn guide_matches_the_source() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
@@ -52,12 +52,11 @@ fn guide_matches_the_source() {
     let sources =
         ["examples/foca/src/lib.rs", "examples/foca/src/main.rs", "tests/adapter/paxos.rs"];
     let sources = sources.map(read).concat();
-    for page in ["docs/existing-code.md", "docs/async.md"].map(read) {
-        let blocks: Vec<&str> = page.split("```rust\n").skip(1).collect();
-        assert!(blocks.len() > 1);
-        for block in blocks {
-            let (code, _) = block.split_once("```").unwrap();
-            assert!(sources.contains(code), "the source does not contain:\n{code}");
-        }
+    let page = read("docs/existing-code.md");
+    let blocks: Vec<&str> = page.split("```rust\n").skip(1).collect();
+    assert!(blocks.len() > 1);
+    for block in blocks {
+        let (code, _) = block.split_once("```").unwrap();
+        assert!(sources.contains(code), "the source does not contain:\n{code}");
     }
 }

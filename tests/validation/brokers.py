@@ -1,6 +1,6 @@
 """Runs random experiments on RabbitMQ and Mosquitto, and compares the results with the recordings in `recordings`.
 
-`protocols/messaging/tests/brokers.rs` replays the recordings against `Queue` and `Topics`. See docs/messaging-validation.md.
+`protocols/messaging/tests/brokers.rs` replays the recordings against `Queue` and `Topics`. See docs/results.md.
 
 A recording has one experiment per line: its name, the equivalent protocol settings, and its steps, separated by tabs.
 Steps are separated by spaces and have the form `operation>outcome`. Messages are numbered in publishing order.

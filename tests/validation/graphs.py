@@ -72,7 +72,7 @@ def load(binary: Path, directory: Path) -> Edges:
     subprocess.run(export, cwd=directory, check=True, capture_output=True)
     events = map(json.loads, (directory / "trace.jsonl").read_text().splitlines())
     arrivals = (it for it in events if it.get("kind") == "recv" and it["from"] != it["node"])
-    return {(it["from"], it["node"]): it["at_ns"] for it in arrivals}
+    return {(it["from"], it["node"]): it["t"] for it in arrivals}
 
 
 def main() -> None:

@@ -1,7 +1,7 @@
 """Compares the predictions of the `Services` protocol with HAProxy and Redis on this machine.
 
 Each experiment applies an open-loop Poisson load to a real server, and simulates the corresponding scenario with several
-seeds. Prints a Markdown table, and exits with status 1 if a result is unexpected. See docs/services-validation.md.
+seeds. Prints a Markdown table, and exits with status 1 if a result is unexpected. See docs/results.md.
 """
 
 import argparse

@@ -126,17 +126,27 @@ fn command() -> clap::Command {
          {groups}{heading}Options:{heading:#}\n\
          {{options}}{{after-help}}"
     );
-    let shorten = |argument: clap::Arg| {
-        let is_common =
-            argument.is_positional() || COMMON_RUN_OPTIONS.contains(&argument.get_id().as_str());
-        argument.hide_short_help(!is_common)
-    };
-    command.help_template(template).mut_subcommand("run", |run| run.mut_args(shorten))
+    let mut command = command.help_template(template);
+    for (name, common) in COMMON_OPTIONS {
+        let shorten = |argument: clap::Arg| {
+            let is_common =
+                argument.is_positional() || common.contains(&argument.get_id().as_str());
+            argument.hide_short_help(!is_common)
+        };
+        command = command.mut_subcommand(name, |it| it.mut_args(shorten));
+    }
+    command
 }
 
-/// The options that `run -h` shows. `run --help` shows all.
-const COMMON_RUN_OPTIONS: [&str; 8] =
-    ["params", "set", "seed", "variant", "all_variants", "measure", "snapshot", "json"];
+/// The options that `-h` shows, for the subcommands with many. `--help` shows all.
+const COMMON_OPTIONS: [(&str, &[&str]); 3] = [
+    ("run", &["params", "set", "seed", "variant", "all_variants", "measure", "snapshot", "json"]),
+    (
+        "check",
+        &["params", "set", "variant", "vary", "seeds", "long", "keep_going", "chaos", "json"],
+    ),
+    ("sweep", &["sweep", "seeds", "plot", "y", "params", "set", "variant", "all_variants", "json"]),
+];
 
 /// Subcommand names that users may try by mistake, each with a hint about the correct command.
 const COMMAND_HINTS: &[(&str, &str)] = &[

@@ -9,8 +9,8 @@ use trycmd::TestCases;
 
 use crate::common::{BUILD_ID, add_library, repository_root, run_combined, temp_dir};
 
-/// The scenario that the README shows.
-const EXAMPLE: &str = "examples/hello.ron";
+/// The scenarios that the README shows.
+const EXAMPLES: [&str; 2] = ["examples/hello.ron", "examples/outage.ron"];
 
 /// Reads a page, with LF line endings.
 fn read_page(page: &Path) -> String {
@@ -30,12 +30,13 @@ fn list_pages(directory: &str) -> Vec<PathBuf> {
 }
 
 /// Copies the README and the guide. For trycmd, each page gets a separate working directory that
-/// contains only the scenario library and [`EXAMPLE`].
+/// contains only the scenario library and the [`EXAMPLES`].
 fn copy_guide(directory: &Path) -> Vec<PathBuf> {
     let root = repository_root();
-    fs::create_dir(directory.join("docs")).expect("creating the directory should succeed");
+    fs::create_dir_all(directory.join("docs/reference"))
+        .expect("creating the directory should succeed");
     let mut guide = vec![root.join("README.md")];
-    guide.extend(list_pages("docs"));
+    guide.extend(["docs", "docs/reference"].into_iter().flat_map(list_pages));
     for page in &mut guide {
         let copy_path =
             directory.join(page.strip_prefix(&root).expect("the page should be in the repository"));
@@ -45,7 +46,10 @@ fn copy_guide(directory: &Path) -> Vec<PathBuf> {
         add_library(&working_dir);
         fs::create_dir(working_dir.join("examples"))
             .expect("creating the directory should succeed");
-        fs::copy(root.join(EXAMPLE), working_dir.join(EXAMPLE)).expect("the example should exist");
+        for example in EXAMPLES {
+            fs::copy(root.join(example), working_dir.join(example))
+                .expect("the example should exist");
+        }
         *page = copy_path;
     }
     guide
@@ -158,13 +162,45 @@ fn slow_documented_commands_match_their_output() {
 
 #[test]
 fn the_fix_in_the_readme_makes_its_example_pass() {
-    let example = read_page(&repository_root().join(EXAMPLE));
-    assert!(read_page(&repository_root().join("README.md")).contains(&example));
+    let [example, second] = EXAMPLES.map(|it| read_page(&repository_root().join(it)));
+    let readme = read_page(&repository_root().join("README.md"));
+    assert!(readme.contains(&example) && readme.contains(&second));
     let directory = temp_dir();
     let fixed = example.replace("BestEffortMulticast", "EagerMulticast");
     fs::write(directory.path().join("hello.ron"), fixed).unwrap();
     let (output, code) = run_combined(directory.path(), &["run", "hello.ron", "--strict"]);
     assert_eq!(code, Some(0), "{output}");
+}
+
+/// The tests above compare the output, so this one checks only that no name is missing.
+#[test]
+fn the_reference_has_every_command_and_error_code() {
+    let directory = temp_dir();
+    let help =
+        |command: &[&str]| run_combined(directory.path(), &[command, &["--help"]].concat()).0;
+    let subcommands = |command: &[&str]| -> Vec<String> {
+        let text = help(command);
+        let listing = text.lines().take_while(|it| !["Options:", "Arguments:"].contains(it));
+        let names = listing.filter_map(|it| it.strip_prefix("  ")?.split(' ').next());
+        names.filter(|it| !["", "help"].contains(it)).map(str::to_owned).collect()
+    };
+    let mut expected = Vec::from_iter(format::Code::ALL.map(|code| format!("explain {code}")));
+    for command in subcommands(&[]) {
+        let inner = subcommands(&[&command]);
+        expected.extend(inner.is_empty().then(|| format!("{command} --help")));
+        expected.extend(inner.iter().map(|it| format!("{command} {it} --help")));
+    }
+    assert!(expected.contains(&"udp run --help".to_owned()));
+    let reference = String::from_iter(list_pages("docs/reference").iter().map(|it| read_page(it)));
+    expected.retain(|it| !reference.contains(&format!("$ stormglass {it}\n")));
+    assert!(expected.is_empty(), "{expected:#?}");
+}
+
+#[test]
+fn the_guide_does_not_link_to_test_data() {
+    for page in list_pages("docs") {
+        assert!(!read_page(&page).contains("](../cli/tests"), "{}", page.display());
+    }
 }
 
 /// `tests/api` compiles and tests the code of the front page.
@@ -197,8 +233,16 @@ fn anchor(heading: &str) -> String {
 /// Detects broken links after a file or heading is renamed.
 #[test]
 fn links_resolve_to_files_and_headings() {
-    let directories =
-        ["", "protocols", "extensions", "examples", "tests/bench", "docs", "cli/tests/commands"];
+    let directories = [
+        "",
+        "protocols",
+        "extensions",
+        "examples",
+        "tests/bench",
+        "docs",
+        "docs/reference",
+        "cli/tests/commands",
+    ];
     let mut broken_links = Vec::new();
     let groups = ["protocols", "scenarios", "sim-core"].map(|it| repository_root().join(it));
     let crates = groups.into_iter().flat_map(|it| fs::read_dir(it).unwrap());

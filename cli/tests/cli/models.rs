@@ -10,8 +10,8 @@ use crate::common::{repository_root, run_combined, temp_dir};
 fn each_behavior_breaks_a_wrong_algorithm() {
     let docs = repository_root().join("docs");
     let page = fs::read_to_string(docs.join("models.md")).expect("the page should be readable");
-    let rows: Vec<&str> = page.lines().filter(|line| line.contains("cli/tests/models/")).collect();
-    let files = fs::read_dir(repository_root().join("cli/tests/models"));
+    let rows: Vec<&str> = page.lines().filter(|line| line.contains("examples/models/")).collect();
+    let files = fs::read_dir(repository_root().join("examples/models"));
     assert_eq!(rows.len(), files.expect("the directory should be readable").count());
     for row in rows {
         let cells: Vec<&str> = row.split('|').map(|cell| cell.trim().trim_matches('`')).collect();

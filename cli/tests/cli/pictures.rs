@@ -280,12 +280,14 @@ fn guide_images_match_their_commands() {
 #[test]
 #[ignore = "slow: repeats the commands of the tutorials"]
 fn tutorial_images_match_their_commands() {
-    let tutorials = "snapshots complexity links multicast gossip clocks byzantine rpc".split(' ');
-    for page in tutorials.map(|it| format!("tutorial-{it}")).chain(["first-scenario".to_owned()]) {
+    let tutorials = "links multicast gossip clocks byzantine rpc".split(' ');
+    for page in tutorials.map(|it| format!("tutorial-{it}")).chain(["tutorial".to_owned()]) {
         let directory = temp_dir();
         let page = fs::read_to_string(repository_root().join(format!("docs/{page}.md")))
             .expect("the page should be readable");
-        for line in page.lines().filter_map(|line| line.strip_prefix("$ stormglass ")) {
+        // A run over UDP never gives the same picture twice.
+        let lines = page.lines().take_while(|line| *line != "## Switching to real UDP");
+        for line in lines.filter_map(|line| line.strip_prefix("$ stormglass ")) {
             let words = shlex::split(line).expect("the quotes should be balanced");
             let words: Vec<&str> = words.iter().map(String::as_str).collect();
             run_in(directory.path(), &words);

@@ -99,6 +99,7 @@ fn an_ambiguous_file_is_refused_with_its_cause() {
         (GRAPH, b"from;to;km\na;b;1,5", "decimal comma"),
         (GRAPH, b"from,to,km\na,b,1,5", "decimal comma"),
         (GRAPH, b"graph { a -- b [weight=1,5] }", "decimal comma"),
+        (GRAPH, b"```csv\nfrom,to\na,b\n```", "line 4: an edge needs two endpoints"),
         (GRAPH, b"from,to,km\na,b,inf", "finite"),
         (GRAPH, b"from,to,rtt_ms\na,b,4\nb,a,6", "different weights"),
         (GRAPH, b"from,to\r\nOslo,Troms\xf8", "line 2 is not valid UTF-8; save"),

@@ -45,8 +45,8 @@ def main():
         theirs = [bench, "python-peer", HERE / "peer.py", name, runs, multicasts]
         with tempfile.TemporaryDirectory() as directory:
             rates = [[runs / cpu_seconds(command, directory) for command in (ours, theirs)] for _ in range(ROUNDS)]
-        medians = [f"{statistics.median(column):,.0f}" for column in zip(*rates)]
-        print(f"| `{name}` | {20 * multicasts} | {' | '.join(medians)} | {statistics.median(a / b for a, b in rates):.2f} |")
+        ours, theirs = (statistics.median(column) for column in zip(*rates))
+        print(f"| `{name}` | {20 * multicasts} | {ours:,.0f} | {theirs:,.0f} | {ours / theirs:.2f} |")
 
 
 if __name__ == "__main__":

@@ -176,7 +176,7 @@ impl Results {
             cells.map(|cell| Some(median(cell?.ns()).round())).collect()
         };
         let heat_map = HeatMap {
- marked: Vec::new(),
+            marked: Vec::new(),
             columns: subjects.iter().map(|it| it.name().to_owned()).collect(),
             rows: workloads
                 .iter()

@@ -38,6 +38,7 @@ fn protocol_tutorial_works() {
         text.replace("\r\n", "\n")
     };
     let page = read("../docs/writing-a-protocol.md");
+    let (page, _) = page.split_once("## Stacking protocols").expect("the section should exist");
     for (fence, file) in [("```rust\n", "tour/acked.rs"), ("```ron\n", "tour/acked.ron")] {
         let blocks = page.split(fence).skip(1).filter_map(|it| it.split("```").next());
         assert_eq!(blocks.collect::<Vec<_>>().join("\n"), read(file));
@@ -55,8 +56,10 @@ fn tutorials_quote_their_templates() {
             .expect("the file should be readable")
             .replace("\r\n", "\n")
     };
-    for (page, port) in [("tutorial-layers", "consensus"), ("custom-ports", "custom")] {
-        let page = read(&format!("docs/{page}.md"));
+    let page = read("docs/writing-a-protocol.md");
+    let (_, rest) = page.split_once("## Stacking protocols").expect("the section should exist");
+    let (layers, ports) = rest.split_once("## Custom requests").expect("the section should exist");
+    for (page, port) in [(layers, "consensus"), (ports, "custom")] {
         let template = read(&format!("cli/commands/template/ports/{port}/lib.rs"));
         for block in page.split("```rust\n").skip(1).filter_map(|it| it.split("```").next()) {
             assert!(template.contains(block), "the template lacks:\n{block}");

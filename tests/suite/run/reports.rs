@@ -1,4 +1,4 @@
-//! The rules of `docs/reports.md`, checked on the library and on generated runs. The references are
+//! The rules of `docs/debugging.md`, checked on the library and on generated runs. The references are
 //! the run's own trace, and the scenario with faults deleted.
 
 #![expect(clippy::unwrap_used, reason = "a failure in a helper fails its test")]

@@ -18,7 +18,7 @@ const EXERCISE: &str = "volatile-deduplication";
 fn documented_words() -> BTreeSet<String> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let pages = fs::read_dir(root.join("docs")).expect("the guide should exist").flatten();
-    let tutorials = pages.filter(|it| it.file_name().to_string_lossy().starts_with("tutorial-"));
+    let tutorials = pages.filter(|it| it.file_name().to_string_lossy().starts_with("tutorial"));
     let mut words = BTreeSet::new();
     for path in tutorials.map(|it| it.path()).chain([root.join("README.md")]) {
         let text = fs::read_to_string(path).expect("the page should be readable");

@@ -177,7 +177,7 @@ fn two_terminal_demo_passes() {
 /// Runs the tutorial's chat, and types its operation in the first terminal.
 #[test]
 fn three_terminal_chat_passes() {
-    let page = fs::read_to_string(repository_root().join("docs/tutorial-udp.md"));
+    let page = fs::read_to_string(repository_root().join("docs/tutorial.md"));
     let page = page.expect("the tutorial should be readable").replace("\r\n", "\n");
     let (_, section) = page.split_once("## A chat").expect("the tutorial should have a chat");
     let blocks = section.split("```").skip(1).step_by(2);

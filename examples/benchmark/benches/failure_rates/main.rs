@@ -1,4 +1,4 @@
-//! Prints the table of `docs/search-results.md`: how often a default search finds each known bug.
+//! Prints how often a default search finds each known bug.
 
 #![expect(clippy::disallowed_types, reason = "the benchmark measures real time")]
 

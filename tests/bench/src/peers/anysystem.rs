@@ -110,11 +110,21 @@ pub fn run(load: Load) -> Sample {
     })
 }
 
-/// Runs eager multicast in Python on five nodes, once for each seed, and checks the number of
-/// deliveries.
+/// A local message of `python/peer.py`.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, serde::Deserialize)]
+struct Delivery {
+    origin: String,
+    payload: String,
+}
+
+/// Runs eager multicast in Python on five nodes, once for each seed, and checks the properties of
+/// `python/eager.ron`: each node delivers exactly the multicast payloads, each once and in time.
 pub fn search_python(file: &str, class: &str, runs: u64, multicasts: u32) {
     let factory = PyProcessFactory::new(file, class);
     let names = ["0", "1", "2", "3", "4"];
+    let delivery = |number| Delivery { origin: "0".to_owned(), payload: format!("m {number}") };
+    let mut expected = Vec::from_iter((0..multicasts).map(delivery));
+    expected.sort();
     for seed in 0..runs {
         let mut system = System::new(seed);
         system.network().set_delays(0.001, 0.005);
@@ -128,6 +138,15 @@ pub fn search_python(file: &str, class: &str, runs: u64, multicasts: u32) {
             system.step_for_duration(0.01);
         }
         system.step_until_no_events();
-        assert!(names.iter().all(|it| system.read_local_messages(it).len() == multicasts as usize));
+        assert!(system.time() <= 0.01 * f64::from(multicasts) + 1.0);
+        for name in names {
+            let deliveries = system.read_local_messages(name);
+            let parse = |it: &Message| {
+                serde_json::from_str::<Delivery>(&it.data).expect("a delivery should be JSON")
+            };
+            let mut delivered = Vec::from_iter(deliveries.iter().map(parse));
+            delivered.sort();
+            assert_eq!(delivered, expected);
+        }
     }
 }

@@ -1,5 +1,6 @@
 //! `stormglass new`: creates a scenario, a protocol crate or a Python node from a template.
 
+mod dependency;
 #[cfg(feature = "python")]
 mod node;
 mod protocol;

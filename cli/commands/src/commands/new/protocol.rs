@@ -1,14 +1,12 @@
 //! `stormglass new protocol`: generates a crate with a protocol, a scenario and a passing test.
 
-use std::path::{Path, PathBuf};
-use std::{env, fs};
-
 use format::is_portable_file_name;
 use frontend::console::Console;
 use frontend::error::Error;
 use frontend::exit::Exit;
 use registry::Registry;
 
+use super::dependency::DependencySource;
 use crate::output::write::create_project;
 
 /// A file of the crate `cli/commands/template`.
@@ -122,7 +120,7 @@ pub fn create_protocol_crate(
                  `--stormglass PATH` or a Git URL"
             ))
         })?,
-        None => find_checkout().unwrap_or_else(|| {
+        None => DependencySource::find().unwrap_or_else(|| {
             out.note(
                 "note: no checkout was found, so the crate needs this version of Stormglass on \
                  crates.io; see `--stormglass`",
@@ -138,54 +136,6 @@ pub fn create_protocol_crate(
                  edit     src/lib.rs\n"
     ));
     Ok(Exit::Success)
-}
-
-/// The location of the Stormglass dependency.
-enum DependencySource {
-    /// A local directory.
-    Path(PathBuf),
-    /// A Git repository.
-    Git(String),
-    /// The published crate with the version of this program.
-    Registry,
-}
-
-impl DependencySource {
-    /// Parses `--stormglass`. Returns `None` unless `location` is a Git URL or the path of a
-    /// checkout.
-    fn parse(location: &str) -> Option<DependencySource> {
-        if location.contains("://") || location.starts_with("git@") {
-            return Some(DependencySource::Git(location.to_owned()));
-        }
-        let dir = dunce::canonicalize(location).ok()?;
-        is_checkout(&dir).then_some(DependencySource::Path(dir))
-    }
-
-    /// Returns the dependency as it appears in `Cargo.toml`.
-    fn manifest_entry(&self) -> String {
-        match self {
-            DependencySource::Path(dir) => {
-                format!("path = {:?}", dir.join("cli").display().to_string())
-            }
-            DependencySource::Git(url) => format!("git = {url:?}"),
-            DependencySource::Registry => format!("version = {:?}", env!("CARGO_PKG_VERSION")),
-        }
-    }
-}
-
-/// Returns the checkout that contains the current directory, this program or the source of this
-/// program.
-fn find_checkout() -> Option<DependencySource> {
-    let here = env::current_dir().ok();
-    let program = env::current_exe().and_then(dunce::canonicalize).ok();
-    let source = PathBuf::from(env!("CARGO_MANIFEST_DIR"));
-    let ancestors = here.iter().chain(&program).chain([&source]).flat_map(|path| path.ancestors());
-    ancestors.map(Path::to_owned).find(|dir| is_checkout(dir)).map(DependencySource::Path)
-}
-
-fn is_checkout(dir: &Path) -> bool {
-    fs::read_to_string(dir.join("cli/Cargo.toml"))
-        .is_ok_and(|manifest| manifest.contains("name = \"stormglass\""))
 }
 
 /// Reserved crate names: the dependencies, Rust's keywords and Cargo's build directories.
@@ -246,11 +196,7 @@ impl CrateNames {
             files.push((path.replace("crate0", &self.package), text));
         }
         // Copy the lock file to use the dependency versions that Stormglass is tested with.
-        if let DependencySource::Path(checkout_dir) = source
-            && let Ok(lock) = fs::read_to_string(checkout_dir.join("Cargo.lock"))
-        {
-            files.push(("Cargo.lock".to_owned(), lock));
-        }
+        files.extend(source.lock_file().map(|it| ("Cargo.lock".to_owned(), it)));
         create_project(&self.package, &files)
     }
 }

@@ -73,7 +73,10 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
         check_row(&cells, &columns, delimiter).map_err(|message| line_error(line, message))?;
         let cell = |index: usize| cells.get(index).copied().filter(|cell| !cell.is_empty());
         match (cell(columns.from), cell(columns.to)) {
-            (Some(node), None) if cells.len() == 1 => _ = parsed.add_node(node),
+            // A line of punctuation is a rule or a fence, and no isolated node.
+            (Some(node), None) if cells.len() == 1 && node.contains(char::is_alphanumeric) => {
+                parsed.add_node(node);
+            }
             (Some(from), Some(to)) => {
                 widths.check(&cells, line)?;
                 let column =
