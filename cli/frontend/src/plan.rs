@@ -232,7 +232,11 @@ pub fn read_runs(
                     });
                     if diagnostic.severity == Severity::Error {
                         let location = Location::of(sources, diagnostic.span);
-                        errors.push((path.clone(), location, diagnostic.title.clone()));
+                        let title = match &diagnostic.code_location {
+                            Some(place) => format!("{place}: {}", diagnostic.title),
+                            None => diagnostic.title.clone(),
+                        };
+                        errors.push((path.clone(), location, title));
                     }
                     reported.push(diagnostic);
                 }
@@ -267,8 +271,12 @@ pub fn read_runs(
         messages.invalid = errors;
         return Err(nothing_was_run(messages.invalid.len()));
     }
-    let scenarios = planned.iter().map(|planned| &planned.scenario);
-    for scenario in scenarios.filter(|scenario| scenario.expect.is_empty()) {
+    // A saved exception or panic fails without an assertion.
+    let cannot_fail = |planned: &&PlannedRun| {
+        planned.scenario.expect.is_empty()
+            && !format::stored::is_saved_failure(sources.text(planned.source))
+    };
+    for PlannedRun { scenario, .. } in planned.iter().filter(cannot_fail) {
         messages.notes.push(format!(
             "warning: {}: the scenario has no `expect`, so it cannot fail (see `{} list \
              properties`)",

@@ -100,6 +100,16 @@ fn an_ambiguous_file_is_refused_with_its_cause() {
         (GRAPH, b"from,to,km\na,b,1,5", "decimal comma"),
         (GRAPH, b"graph { a -- b [weight=1,5] }", "decimal comma"),
         (GRAPH, b"```csv\nfrom,to\na,b\n```", "line 4: an edge needs two endpoints"),
+        (GRAPH, b"a b\nc d\nd e", "could be a header"),
+        (GRAPH, b"Backbone\nparis,rome,5ms\nrome,oslo,7ms", "could be a header or a title"),
+        (GRAPH, b"Backbone 2024\n0 1\n1 2", "could be a title or a footer"),
+        (GRAPH, b"from,to\n0,1\n1,2\nTotal", "could be a title or a footer"),
+        (GRAPH, b"from,to\n0,1.0\n1,2.0", "also written without `.0`"),
+        (GRAPH, b"\"0,1\"\n\"1,2\"", "an edge needs two endpoints"),
+        (GRAPH, b"graph { 0 -- 1 [label=\"2,5ms\"] }", "decimal comma"),
+        (GRAPH, b"graph [ edge [ source 0 target 1 delay [ mean 1 ] ] ]", "invalid weight"),
+        (GRAPH, b"graph [ edge [ source 0 target 1 delay 9 delay 10 ] ]", "several values"),
+        (GRAPH, b"graph [ directed true edge [ source 0 target 1 ] ]", "must be 0 or 1"),
         (GRAPH, b"from,to,km\na,b,inf", "finite"),
         (GRAPH, b"from,to,rtt_ms\na,b,4\nb,a,6", "different weights"),
         (GRAPH, b"from,to\r\nOslo,Troms\xf8", "line 2 is not valid UTF-8; save"),
@@ -124,6 +134,11 @@ fn graph_languages_mean_what_they_specify() {
         line.unwrap_or_else(|| panic!("{output}")).to_owned()
     };
     for data in [
+        "start,end,source,target,latency_stddev_ms,latency_max_ms,latency_ms\n7,8,2,0,1,9,5\n7,9,0,1,1,30,20",
+        "#,from,to,latency_ms\n1,2,0,5\n#,from,to,latency_ms\n2,0,1,20",
+        "from,to,latency_ms\nRack #0,Rack #1,20\n# a comment\nRack #2,Rack #0,5",
+        "a b 20ms\nc a 5ms",
+        "strict graph { 2 -- 0 [latency_ms=5]; 0 -- 1 [latency_ms=20]; 0 -- 1 [weight=2] }",
         r#"graph [ node [ id 0 label "2" ] # a comment
            node [ id 1 label "0" note "C:\" ] node [ id 2 label "1" ]
            edge [ source 0 target 1 latency_ms 5 ] edge [ source 1 target 2 latency_ms 2.0E1 ] ]"#,
@@ -136,6 +151,18 @@ fn graph_languages_mean_what_they_specify() {
     ] {
         let (output, _) = result(data);
         assert_eq!(fingerprint(&output), fingerprint(&expected.0), "{data}: {output}");
+    }
+}
+
+#[test]
+fn a_rate_or_a_spread_is_no_delay() {
+    let directory = temp_dir();
+    for column in ["Mbit/s", "bandwidth (MB/s)", "jitter_ms", "latency_stddev_ms"] {
+        let table = format!("from,to,{column}\n0,1,100");
+        let (output, _) = run(directory.path(), GRAPH.as_bytes(), table.as_bytes());
+        let (plain, _) = run(directory.path(), GRAPH.as_bytes(), b"0 1");
+        let time = |it: &str| it.lines().find(|it| it.contains("virtual time")).unwrap().to_owned();
+        assert!(time(&output) == time(&plain) && output.contains("ignored attributes"), "{output}");
     }
 }
 

@@ -64,6 +64,11 @@ def serve(requests: IO[bytes]) -> None:
         if not host.count_lines(frame):
             report_stack(number, frame)
 
+    def end_if_orphaned(*_: object) -> None:
+        if os.getppid() != parent:
+            os._exit(1)
+
+    parent = os.getppid()
     sys.meta_path.insert(0, Importer(marshal.loads(receive())))
     module = importlib.import_module("stormglass._host")
     # The simulator handles requests to stop, and `watchdog.rs` sends the other signals.
@@ -73,6 +78,9 @@ def serve(requests: IO[bytes]) -> None:
         signal.signal(signal.SIGHUP, signal.SIG_IGN)
         signal.signal(signal.SIGUSR1, report_stack)
         signal.signal(signal.SIGUSR2, count_lines)
+        # An endless loop never reads the pipe, so it would outlive a simulator that is killed.
+        signal.signal(signal.SIGPROF, end_if_orphaned)
+        signal.setitimer(signal.ITIMER_PROF, 1, 1)
     send(marshal.dumps(os.getpid(), 2))
     host = module.Host(ask)
     call = host.call

@@ -16,9 +16,9 @@ from typing import Any
 from ._guards import is_user_file
 from ._step import Step
 
-LINES_MAX = 5_000_000
+LINES_MAX = 2_000_000
 # The last lines of the count show which loop is the endless one.
-_LOCATING_LINES = 1_000_000
+_LOCATING_LINES = 500_000
 # The period, in seconds of CPU time, at which the exception is repeated if a handler catches it.
 _REPETITION_PERIOD = 0.001
 

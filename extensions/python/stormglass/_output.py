@@ -18,7 +18,7 @@ class _Sink(io.RawIOBase):
     """Splits the output into lines."""
 
     def __init__(self) -> None:
-        self.partial_line = ""
+        self.partial_line: list[str] = []
         # The function that also receives the text.
         self.listener: Callable[[str], object] | None = None
 
@@ -30,11 +30,17 @@ class _Sink(io.RawIOBase):
         if step is None or len(step.log) < _LOG_LINES_MAX:
             text = bytes(data).decode(errors="backslashreplace")
             if step is not None:
-                *lines, self.partial_line = (self.partial_line + text).split("\n")
-                step.log += lines[: _LOG_LINES_MAX - len(step.log)]
-            if self.listener is not None:
+                self._append(step.log, text)
+            if self.listener is not None and len(self.partial_line) < _LOG_LINES_MAX:
                 self.listener(text)
         return len(data)
+
+    def _append(self, log: list[str], text: str) -> None:
+        self.partial_line.append(text)
+        if "\n" in text:
+            *lines, rest = "".join(self.partial_line).split("\n")
+            log += lines[: _LOG_LINES_MAX - len(log)]
+            self.partial_line = [rest] if rest else []
 
 
 _sink: Any = _Sink()
@@ -52,4 +58,4 @@ def flush() -> None:
     stream.flush()
     if _sink.partial_line:
         _sink.write(b"\n")
-        _sink.partial_line = ""
+        _sink.partial_line.clear()

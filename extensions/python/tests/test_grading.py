@@ -21,9 +21,11 @@ class Submission(Multicast):
 DELIVER = "self.deliver(sender, payload)"
 # Each file has its statement, its verdict in the table and in JSON, and the cause.
 SUBMISSIONS = {
-    "class/typo.py": ("if:", "INVALID", "usage", "SyntaxError"),
+    "class/typo.py": ("if:", "INVALID", "usage", "class/typo.py:11: SyntaxError"),
     "class/o'neil (1).py": (DELIVER, "PASS", "pass", ""),
     "class/twice.py": (f"{DELIVER}; {DELIVER}", "FAIL", "fail", "no_duplication"),
+    "class/a b.py": ("[][sender]", "FAIL", "panicked", "exception"),
+    "class/a-b.py": (f"{DELIVER}; {DELIVER}", "FAIL", "fail", "no_duplication"),
     "class/raises.py": ("{}[sender]", "FAIL", "panicked", "exception"),
     "class/exits.py": ("pass\nraise SystemExit", "INVALID", "usage", "SystemExit"),
     "class/missing.py": (None, "INVALID", "usage", "there is no Python file"),
@@ -66,3 +68,8 @@ def test_json_and_junit_have_the_same_rows(project, command):
 @pytest.mark.parametrize("arguments", ["s.ron", "absent.ron", "s.ron -s protocol.node=[]"])
 def test_json_has_the_schema_of_check_after_an_error(project, command, arguments):
     project.run(f"stormglass check {arguments} --json", 2, '"schema": "stormglass.check/1"', '"verdict": "usage"')
+
+
+def test_a_built_in_scenario_finds_a_class_in_the_current_directory(project, command):
+    node = 'protocol=Python("class/twice.py")'
+    project.run(f"stormglass run best-effort --set '{node}'", 1, "no_duplication")

@@ -37,6 +37,7 @@ def write(project, body):
     ("body", "line"),
     [
         ("while sender == 0: pass", 0),
+        ("while sender == 0:\n    print('.', end='')", 0),
         ("while sender == 0:\n    helper(1000)\n    print(id(object()))", 0),
         ("for _ in range(3):\n    while sender == 0:\n        helper(1)", 1),
         ("while sender == 0:\n    for _ in range(100_000):\n        pass", 0),

@@ -165,3 +165,103 @@ def test_a_parameter_is_never_mistaken_for_a_string(project, hint, argument, res
     else:
         project.run("stormglass run s.ron", 0)
         project.run("stormglass trace latest", 0, result)
+
+
+SERVICES = """
+from stormglass import Rpc, Safety
+
+class Services(Rpc):
+    call_deadline = 1.0
+
+    def start(self):
+        self.versions, self.values, self.money = {}, {}, {"ann": 0, "bob": 0}
+
+    async def submit(self, key, request):
+        reply = self.on_request(0, key, request) if self.id == 0 else await self.call(0, "request", key=key, request=request)
+        self.succeed(key, reply)
+
+    def on_request(self, sender, key, request):
+        reply = self.execute(*request)
+        self.report_execution(key, request, reply)
+        return reply
+
+    def execute(self, name, key, *arguments):
+        version = self.versions.get(key, 0)
+        if name == "Get":
+            return ("Value", self.values[key], version) if version else ("Absent",)
+        if name == "CompareAndSet" and arguments[0] != version:
+            return ("VersionMismatch", version)
+        if name in ("Put", "CompareAndSet"):
+            self.values[key], self.versions[key] = arguments[-1], version + 1
+            return ("Stored", version + 1)
+        if name in ("Withdraw", "Transfer") and self.money[key] < arguments[-1]:
+            return ("InsufficientFunds", self.money[key])
+        if name != "Balance":
+            self.money[key] += arguments[-1] * (1 if name == "Deposit" else -1)
+        if name == "Transfer":
+            self.money[arguments[0]] += arguments[1]
+        return ("Balance", self.money[key])
+
+class SeesTheSameValues(Safety):
+    def start(self):
+        self.calls = {}
+
+    def on_call(self, node, key, request):
+        self.calls[key] = request
+
+    def on_execution(self, node, key, request, reply):
+        assert self.calls[key] == request
+        self.calls[key] = reply
+
+    def on_success(self, node, key, reply):
+        assert self.calls.pop(key) == reply
+"""
+
+
+def test_every_procedure_reaches_the_checkers_of_rpc(project):
+    project.write("node.py", SERVICES)
+    procedures = ['Get("k")', 'Put("k", "v")', 'CompareAndSet(key: "k", version: 2, value: "w")', 'Balance("bob")']
+    procedures += ['Deposit("ann", 5)', 'Withdraw("ann", 3)', 'Transfer("ann", "bob", 4)']
+    workload = ", ".join(f'(every: "7ms", count: 3, node: All, do: Call({it}))' for it in procedures)
+    safety = ["at_most_once_effect", "honest_outcome", "linearizability", "deadline_respected", "sees_the_same_values"]
+    expect = [*(f"always {it}" for it in safety), "eventually exactly_once_effect within 1s", "success_ratio == 1"]
+    project.scenario(f"{NETWORK} workload: [{workload}], expect: {json.dumps(expect)}")
+    project.run("stormglass check s.ron --chaos none --seeds 20", 0)
+
+
+def test_an_integer_is_a_lamport_timestamp(project):
+    project.write(
+        "node.py",
+        """
+        from stormglass import Clocked, Safety
+
+        class Lamport(Clocked):
+            time = 0
+
+            def tick(self, seen=0):
+                self.time = max(self.time, seen) + 1
+                return self.time
+
+            def local(self, label):
+                self.report_local(label, self.tick())
+
+            def transmit(self, to, payload):
+                self.report_transmit(payload, self.tick())
+                self.send(to, "data", payload=payload, at=self.time)
+
+            def multicast(self, payload):
+                pass
+
+            def on_data(self, sender, payload, at):
+                self.receive(sender, payload, self.tick(at), at)
+
+        class Later(Safety):
+            def on_receive(self, node, sender, payload, timestamp, sent_at):
+                assert (node, sender, payload, timestamp, sent_at) == (1, 0, "a", 3, 1)
+        """,
+    )
+    workload = '(at: "0s", node: 0, do: Send(1, "a")), (at: "0s", node: 1, do: Local("b")), '
+    workload += '(at: "0s", node: 1, do: Local("c"))'
+    project.scenario(f'workload: [{workload}], expect: ["always consistent_with_causality", "always later"]')
+    project.run("stormglass run s.ron", 0)
+    project.run("stormglass run s.ron --expect 'always characterizes_causality'", 1, "are concurrent")

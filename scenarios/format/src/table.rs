@@ -5,7 +5,7 @@ use std::ops::Range;
 use csv::{ReaderBuilder, StringRecord, Trim};
 
 /// The delimiters, in order of preference. A comma is last, because it can also be a decimal mark.
-const DELIMITERS: [char; 4] = ['\t', ';', '|', ','];
+pub(crate) const DELIMITERS: [char; 4] = ['\t', ';', '|', ','];
 /// The number of lines that determine the delimiter.
 const SAMPLE_LINES: usize = 100;
 

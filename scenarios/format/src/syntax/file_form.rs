@@ -37,7 +37,9 @@ pub(crate) fn file() -> Leaf<LoadedFile> {
 
 /// Returns a form for the path of a directory, relative to `base`. The default is `base`.
 pub(crate) fn directory(base: &Path) -> Leaf<FileReference> {
-    let base = Path::new(".").join(base);
+    // A built-in scenario has no directory outside a checkout.
+    let is_built_in = base.starts_with("scenarios/library") && !base.is_dir();
+    let base = Path::new(".").join(if is_built_in { Path::new("") } else { base });
     let reference = move |source_path: String| FileReference {
         location: FileLocation::Directory(base.join(&source_path)),
         source_path,

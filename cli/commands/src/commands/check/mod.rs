@@ -15,7 +15,7 @@ use std::time::Duration;
 use engine::trace::MODEL_VERSION;
 use format::{Sources, Trust};
 use frontend::budget::{Budget, Deadline};
-use frontend::console::{Console, sanitize};
+use frontend::console::Console;
 use frontend::error::Error;
 use frontend::exit::Exit;
 use frontend::minimize::FailureDirs;
@@ -114,7 +114,7 @@ pub fn check(
         let check = match check {
             Ok(check) => check,
             Err((unloaded, point)) => {
-                scenarios.push(unloaded.report(out, point));
+                scenarios.push(out.record(args.json, |out| unloaded.report(out, point)).0);
                 continue;
             }
         };
@@ -233,7 +233,7 @@ impl ScenarioCheck<'_> {
         let plan = || run::interruptible(interrupt::is_requested, || self.plan());
         let has_started = !interrupt::is_requested();
         if has_started && !self.point.values.is_empty() {
-            out.print(format_args!("== {}\n", sanitize(&result.search.name)));
+            subjects::print_heading(out, &result.search.name);
         }
         let plan = has_started.then(plan);
         match plan.filter(|_| !interrupt::is_requested()) {

@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use format::{Overrides, Sources, SweepAxis};
-use frontend::console::Console;
+use frontend::console::{Console, sanitize};
 use frontend::error::Error;
 use frontend::files::{self, ScenarioFile};
 use frontend::overrides::OverrideArgs;
@@ -135,12 +135,19 @@ impl Point {
         scenario.to_owned() + &values.collect::<String>()
     }
 
-    /// Returns the name of a scenario at this point, for the directory of its failures.
+    /// Returns the name of a scenario at this point, for the directory of its failures. A checksum
+    /// separates the values that would have one name, such as `a b` and `A-b`.
     pub fn file_name(&self, scenario: &str) -> String {
         let mut name = String::new();
         for VariedValue { value, .. } in &self.values {
             let words = value.split(|it: char| !it.is_alphanumeric() && !"_.".contains(it));
             name.extend(words.filter(|it| !it.is_empty()).map(|it| format!("-{it}")));
+        }
+        let is_plain =
+            |it: char| it.is_ascii_lowercase() || it.is_ascii_digit() || "_./".contains(it);
+        let is_unique = self.values.iter().all(|it| it.value.chars().all(is_plain));
+        if !is_unique || name.len() > FILE_NAME_MAX {
+            name += &format!("-{:08x}", crc32fast::hash(self.title("").as_bytes()));
         }
         // The end of a path tells it from its siblings.
         let mut endings = name.char_indices().map(|(start, _)| &name[start..]);
@@ -148,9 +155,16 @@ impl Point {
     }
 }
 
+/// Starts the report for one point.
+pub(super) fn print_heading(out: Console, title: &str) {
+    out.print(format_args!("== {}\n", sanitize(title)));
+}
+
 impl Unloaded {
     /// Prints the errors, and returns them as the result of a search.
     pub fn report(&self, out: Console, point: &Point) -> ScenarioResult {
+        let name = point.title(&self.file);
+        print_heading(out, &name);
         self.messages.print(out);
         let reason = match self.messages.invalid.first() {
             Some((_, Some(Location { file, line }), title)) => format!("{file}:{line}: {title}"),
@@ -167,7 +181,7 @@ impl Unloaded {
             error_exit: self.error.exit,
             ..ScenarioResult::default()
         };
-        result.search.name = point.title(&self.file);
+        result.search.name = name;
         result.summarize();
         result
     }

@@ -4,6 +4,7 @@ use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
 use frontend::console::sanitize;
 use frontend::exit::Exit;
 use run::report::Level;
+use search::FailureKind;
 
 use crate::saved::search::ScenarioResult;
 
@@ -24,14 +25,15 @@ pub(super) fn format_verdict_table(results: &[ScenarioResult]) -> String {
         header = vec!["scenario"];
     }
     let mut table = new_table();
-    table.set_header([header, vec!["verdict", "cause", "saved failure"]].concat());
+    table.set_header([header, vec!["verdict", "runs", "cause", "saved failure"]].concat());
     for result in results {
         let mut row = Vec::from_iter(result.values.iter().map(|it| it.value.as_str()));
         if has_names {
             row = vec![&result.search.name];
         }
         let (cause, file) = cause_and_file(result);
-        row.extend([verdict_name(result.verdict), cause, file.unwrap_or_default()]);
+        let runs = result.search.report.runs.to_string();
+        row.extend([verdict_name(result.verdict), &runs, &cause, file.unwrap_or_default()]);
         table.add_row(row.into_iter().map(sanitize));
     }
     table.trim_fmt()
@@ -50,15 +52,22 @@ const fn verdict_name(verdict: Exit) -> &'static str {
 }
 
 /// Returns the violated assertion with its saved failure, or else the reason for the verdict.
-fn cause_and_file(result: &ScenarioResult) -> (&str, Option<&str>) {
-    let found = result.failures.first().map(|it| match &it.minimized {
-        Some(minimized) => (minimized.failure.property.as_str(), minimized.file.as_deref()),
-        None => (it.failure.property.as_str(), None),
-    });
+fn cause_and_file(result: &ScenarioResult) -> (String, Option<&str>) {
+    if let Some(found) = result.failures.first() {
+        let minimized = found.minimized.as_ref();
+        let failure = minimized.map_or(&found.failure, |it| &it.failure);
+        let cause = match &failure.kind {
+            FailureKind::Panic(Some(place)) => format!("{} at {place}", failure.property),
+            _ => failure.property.clone(),
+        };
+        return (cause, minimized.and_then(|it| it.file.as_deref()));
+    }
     let mut known = result.search.known_failures.iter();
-    let known = known.find_map(|it| Some((it.property.as_deref()?, Some(it.file.as_str()))));
+    if let Some((property, file)) = known.find_map(|it| Some((it.property.clone()?, &it.file))) {
+        return (property, Some(file));
+    }
     let reason = if result.verdict == Exit::Success { None } else { result.reason.lines().next() };
-    found.or(known).unwrap_or((reason.unwrap_or_default(), None))
+    (reason.unwrap_or_default().to_owned(), None)
 }
 
 /// Formats the numbers of runs and failures of each scenario.

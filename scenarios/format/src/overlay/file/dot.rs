@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use super::lexer::{DEPTH_MAX, Language, Lexer, Token};
+use super::weight::WeightRank;
 use super::{Edge, ParsedGraph, TopologyError, Weight, line_error, parse_weight, weight_rank};
 
 /// Maximum number of edges that statements such as `{a b} -- {c d}` may expand to in one file. The
@@ -19,7 +20,7 @@ const DEFAULTS_MAX: usize = 16;
 const KEYWORDS: [&str; 6] = ["subgraph", "node", "edge", "graph", "digraph", "strict"];
 
 /// The weights that the attributes of an edge state, by their rank and name.
-type Weights = BTreeMap<(usize, Rc<str>), Option<Weight>>;
+type Weights = BTreeMap<(WeightRank, Rc<str>), Option<Weight>>;
 
 /// Returns whether the text looks like DOT.
 pub(super) fn detect(text: &str) -> bool {
@@ -186,8 +187,12 @@ impl<'t> Parser<'t> {
         let Edge { from, to, weight } = edge;
         let ends = if self.graph.directed { (from, to) } else { (from.min(to), from.max(to)) };
         let position = self.strict_edges.as_mut().map(|it| *it.entry(ends).or_insert(edges.len()));
+        let is_delay = |weight: Option<Weight>| matches!(weight, Some(Weight::Delay(_)));
         match position.and_then(|it| edges.get_mut(it)) {
-            Some(earlier) if has_own_weight => earlier.weight = weight,
+            // Graphviz adds the new attributes to the earlier ones, so a delay stays.
+            Some(earlier) if has_own_weight && (is_delay(weight) || !is_delay(earlier.weight)) => {
+                earlier.weight = weight;
+            }
             Some(_) => (),
             None => edges.push(edge),
         }

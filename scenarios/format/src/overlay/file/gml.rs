@@ -6,7 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::lexer::{DEPTH_MAX, Language, Lexer, Token};
-use super::{ParsedGraph, TopologyError, Weight, edge_weight, line_error, node_numbers, sanitize};
+use super::{
+    ParsedGraph, TopologyError, Weight, edge_weight, line_error, node_numbers, sanitize,
+    weight_rank,
+};
 
 /// The number of entries, such as `Creator`, that can precede the graph.
 const METADATA_MAX: usize = 32;
@@ -47,6 +50,9 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
         let key = lexer.next_or(line, "unterminated graph, expected `]`")?;
         let fields = match parse_value(lexer, &key, 0)? {
             Value::List(fields) => fields,
+            Value::Scalar(text) if key.is("directed") && !["0", "1"].contains(&text.as_str()) => {
+                return Err(line_error(key.line, "`directed` must be 0 or 1"));
+            }
             Value::Scalar(text) => {
                 parsed.directed |= key.is("directed") && text == "1";
                 continue;
@@ -129,8 +135,13 @@ fn parse_value(lexer: &mut Lexer<'_>, key: &Token<'_>, depth: u32) -> Result<Val
     let mut fields = Vec::new();
     while !lexer.accept("]")? {
         let key = lexer.next_or(value.line, "this bracket is never closed")?;
-        if let Value::Scalar(text) = parse_value(lexer, &key, depth + 1)? {
-            fields.push((key.text.into_owned(), text));
+        match parse_value(lexer, &key, depth + 1)? {
+            Value::Scalar(text) => fields.push((key.text.into_owned(), text)),
+            // A list is no valid weight, but must not pass for a missing one.
+            Value::List(_) if weight_rank(&key.text).is_some() && !key.is("LabelGraphics") => {
+                fields.push((key.text.into_owned(), "[..]".to_owned()));
+            }
+            Value::List(_) => (),
         }
     }
     Ok(Value::List(fields))

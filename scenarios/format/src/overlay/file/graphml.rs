@@ -69,6 +69,7 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
     parsed.ignore(declared("node").filter_map(|key| key.attribute("attr.name")));
     let edge_keys = Vec::from_iter(declared("edge").chain(declared("all")));
     parsed.ignore_all_but_weight(edge_keys.iter().filter_map(|key| key.attribute("attr.name")));
+    let key_ids = BTreeSet::from_iter(children(root, "key").filter_map(|it| it.attribute("id")));
     let mut keys = BTreeMap::new();
     let mut defaults = BTreeMap::new();
     for key in edge_keys {
@@ -97,6 +98,10 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
         };
         let mut preferred = defaults.first_key_value().map(|(key, weight)| (*key, *weight));
         for data in children(edge, "data") {
+            if let Some(id) = data.attribute("key").filter(|it| !key_ids.contains(it)) {
+                let message = format!("no `<key>` declares `{}`", sanitize(id));
+                return Err(line_error(line(data), message));
+            }
             if let Some((key, format)) = data.attribute("key").and_then(|id| keys.get(id))
                 && preferred.is_none_or(|(best, _)| *key <= best)
                 && let Some(weight) =
@@ -106,7 +111,8 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
             }
         }
         let weight = preferred.map(|(_, weight)| weight);
-        let (source, target) = (endpoint("source")?, endpoint("target")?);
+        let source = endpoint("source")?;
+        let target = endpoint("target")?;
         parsed.add_edge(source, target, weight);
         if parsed.directed && !is_directed(edge) {
             parsed.add_edge(target, source, weight);

@@ -1,11 +1,13 @@
 //! Parser for edge lists: one `a b` per line, or a delimited table, with an optional header.
 
-use super::header::{Columns, find_header};
+use super::header::{Columns, check_margins, find_header};
 use super::{
     ParsedGraph, TopologyError, Weight, WeightFormat, check_link_limit, line_error, sanitize,
     weight_rank,
 };
-use crate::table::{LineError, Table, chars_outside_quotes, decimal_comma_error, find_delimiter};
+use crate::table::{
+    DELIMITERS, LineError, Table, chars_outside_quotes, decimal_comma_error, find_delimiter,
+};
 
 /// The widths of the header and the edges so far, each as a number of cells and a line number.
 /// Empty cells at the end of a row can stand for missing values or be padding.
@@ -45,37 +47,39 @@ impl RowWidths {
 pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
     check_link_limit(text.bytes().filter(|byte| *byte == b'\n').count() as u64)?;
     let delimiter =
-        find_delimiter(text.lines().map(|line| split_attributes(without_comment(line)).0));
+        find_delimiter(text.lines().map(|line| split_attributes(without_table_comment(line)).0));
     let table = match delimiter {
         Some(delimiter) => {
-            let lines = text.lines().flat_map(|line| [without_comment(line), "\n"]);
+            let lines = text.lines().flat_map(|line| [without_table_comment(line), "\n"]);
             Table::read(&String::from_iter(lines), delimiter)
         }
         None => split_words(text),
     };
     let table = table.map_err(|(line, message)| line_error(line, message))?;
-    let titles = find_header(&table)?;
+    let titles = find_header(&table, delimiter.is_some())?;
     let table = table.body(titles.unwrap_or(0));
     let mut rows = table.rows();
     let mut parsed = ParsedGraph::default();
     let mut widths = RowWidths::default();
     let mut columns = Columns::default();
-    if let Some((line, header)) = titles.and_then(|_| rows.next()) {
-        columns = Columns::of_header(&header).unwrap_or_default();
-        widths.check(&header, line)?;
+    let header = titles.and_then(|_| rows.next());
+    if let Some((line, header)) = &header {
+        columns = Columns::of_header(header).unwrap_or_default();
+        widths.check(header, *line)?;
         let unused = header.iter().enumerate().filter(|(index, _)| !columns.uses(*index));
         parsed.ignore(unused.map(|(_, name)| *name));
     }
-    for (line, mut cells) in rows {
+    // Concatenated exports repeat their header.
+    let is_edge = |(_, cells): &(u32, Vec<&str>)| header.as_ref().is_none_or(|it| it.1 != *cells);
+    for (line, mut cells) in rows.filter(is_edge) {
         let attributes = take_attributes(&mut cells);
         let attributes = split_attributes(&attributes).1;
         parsed.ignore_all_but_weight(attributes.iter().map(|(name, _)| *name));
         check_row(&cells, &columns, delimiter).map_err(|message| line_error(line, message))?;
         let cell = |index: usize| cells.get(index).copied().filter(|cell| !cell.is_empty());
         match (cell(columns.from), cell(columns.to)) {
-            // A line of punctuation is a rule or a fence, and no isolated node.
-            (Some(node), None) if cells.len() == 1 && node.contains(char::is_alphanumeric) => {
-                parsed.add_node(node);
+            (Some(node), None) if cells.len() == 1 && is_lone_node(node) => {
+                _ = parsed.add_node(node)
             }
             (Some(from), Some(to)) => {
                 widths.check(&cells, line)?;
@@ -93,7 +97,15 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
             _ => return Err(line_error(line, "an edge needs two endpoints, as in `0 1`")),
         }
     }
+    check_margins(table.rows().filter(is_edge), &columns)?;
     Ok(parsed)
+}
+
+/// Returns whether the only cell of a row is a name, and not a rule, a fence or a quoted edge.
+fn is_lone_node(cell: &str) -> bool {
+    let is_quoted_edge =
+        cell.split([',', ';']).filter(|it| it.trim().parse::<f64>().is_ok()).count() > 1;
+    cell.contains(char::is_alphanumeric) && !is_quoted_edge
 }
 
 /// Splits each line at whitespace outside quotes.
@@ -178,6 +190,20 @@ fn parse_weight(
 }
 
 fn without_comment(line: &str) -> &str {
+    before_comment(line, |_| true)
+}
+
+/// In a table, `#` can also be the name of a column, or part of a name such as `Rack #1`.
+fn without_table_comment(line: &str) -> &str {
+    before_comment(line, |index| {
+        let rest = &line[index + 1..];
+        let is_numbering = index > 0 && rest.starts_with(|c: char| c.is_ascii_digit());
+        !is_numbering && !rest.starts_with(DELIMITERS)
+    })
+}
+
+/// `is_comment` receives the position of each `#` that starts a word.
+fn before_comment(line: &str, is_comment: impl Fn(usize) -> bool) -> &str {
     if line.starts_with('%') {
         return "";
     }
@@ -186,8 +212,8 @@ fn without_comment(line: &str) -> &str {
     }
     let starts_word =
         |index: usize| line[..index].chars().next_back().is_none_or(char::is_whitespace);
-    let comment = chars_outside_quotes(line).find(|(index, c)| *c == '#' && starts_word(*index));
-    comment.map_or(line, |(index, _)| &line[..index])
+    let mut signs = chars_outside_quotes(line).filter(|(_, c)| *c == '#').map(|(index, _)| index);
+    signs.find(|it| starts_word(*it) && is_comment(*it)).map_or(line, |index| &line[..index])
 }
 
 /// Removes the cells of NetworkX's attributes from the end of a row, and returns their text.

@@ -162,6 +162,13 @@ impl ParsedGraph {
         for (name, index) in &self.indices {
             names[*index] = name;
         }
+        let is_twin =
+            |name: &&&str| name.strip_suffix(".0").is_some_and(|it| self.indices.contains_key(it));
+        if let Some(name) = names.iter().find(is_twin) {
+            let name = sanitize(name);
+            let message = format!("`{name}` is also written without `.0`; give each node one name");
+            return Err(file_error(message));
+        }
         let numbers = assign_node_ids(&names);
         let count = u32::try_from(numbers.len()).unwrap_or(u32::MAX);
         let mut loops = Vec::new();

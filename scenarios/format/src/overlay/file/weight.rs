@@ -12,6 +12,25 @@ const WEIGHT_PREFIXES: [&str; 11] = [
     "label",
 ];
 
+/// Words in the name of a quantity that is no length and no delay, such as `latency_stddev_ms`.
+const OTHER_QUANTITIES: [&str; 15] = [
+    "jitter",
+    "stddev",
+    "stdev",
+    "std",
+    "variance",
+    "loss",
+    "bandwidth",
+    "capacity",
+    "rate",
+    "throughput",
+    "speed",
+    "bps",
+    "kbps",
+    "mbps",
+    "gbps",
+];
+
 /// The weight of an edge.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Weight {
@@ -76,10 +95,10 @@ impl WeightFormat {
     /// Parses the value of an attribute, which can be empty.
     pub(super) fn read(self, text: &str) -> Result<Option<Weight>, String> {
         let is_infinite = text.trim().parse().is_ok_and(f64::is_infinite);
+        let has_decimal_comma = text.trim().replace(',', ".").parse::<SimDuration>().is_ok();
+        let is_text = self.allows_text && !is_infinite && !has_decimal_comma;
         match self.parse(text) {
-            None if is_infinite || !self.allows_text && !text.trim().is_empty() => {
-                Err(invalid_weight(text))
-            }
+            None if !is_text && !text.trim().is_empty() => Err(invalid_weight(text)),
             weight => Ok(weight),
         }
     }
@@ -108,16 +127,31 @@ pub(super) fn edge_weight(
 ) -> Result<Option<Weight>, TopologyError> {
     let candidates =
         attributes.iter().filter_map(|(key, text)| Some((weight_rank(key)?, key, text)));
-    let weight = candidates.min().map_or(Ok(None), |(_, key, text)| parse_weight(key, text));
+    let weight = match candidates.clone().min() {
+        Some((_, key, text)) if candidates.clone().any(|it| it.1 == key && it.2 != text) => {
+            Err(format!("this edge has several values of `{}`; keep one", sanitize_input(key)))
+        }
+        Some((_, key, text)) => parse_weight(key, text),
+        None => Ok(None),
+    };
     weight.map_err(|message| TopologyError::File { line: Some(line), message })
 }
 
-/// Returns the index in [`WEIGHT_PREFIXES`] of the prefix that `name` starts with, or `None` if the
-/// attribute is not a weight.
-pub(super) fn weight_rank(name: &str) -> Option<usize> {
+/// The position of a name's prefix in [`WEIGHT_PREFIXES`], and its length. The lowest is the best.
+pub(super) type WeightRank = (usize, usize);
+
+/// Returns the rank of an attribute, or `None` if it is not a weight.
+pub(super) fn weight_rank(name: &str) -> Option<WeightRank> {
     let has_prefix =
         |it: &&str| name.get(..it.len()).is_some_and(|start| start.eq_ignore_ascii_case(it));
-    WEIGHT_PREFIXES.iter().position(has_prefix)
+    let prefix = WEIGHT_PREFIXES.iter().position(has_prefix)?;
+    (!is_other_quantity(name)).then_some((prefix, name.len()))
+}
+
+/// Returns whether a name is that of a rate, a loss or a spread.
+pub(super) fn is_other_quantity(name: &str) -> bool {
+    let is_listed = |word: &str| OTHER_QUANTITIES.iter().any(|it| it.eq_ignore_ascii_case(word));
+    name.contains("/s") || name.split(|c: char| !c.is_alphanumeric()).any(is_listed)
 }
 
 /// Converts a number of nanoseconds to a duration, with rounding.
