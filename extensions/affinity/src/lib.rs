@@ -3,8 +3,11 @@
 //!
 //! Only Linux supports this. A failure costs nothing but time, so none is reported.
 
-#[cfg_attr(target_os = "linux", path = "linux.rs")]
-#[cfg_attr(not(target_os = "linux"), path = "unsupported.rs")]
+#[cfg(target_os = "linux")]
+#[path = "linux.rs"]
+mod system;
+#[cfg(not(target_os = "linux"))]
+#[path = "unsupported.rs"]
 mod system;
 
 use std::cell::RefCell;

@@ -107,8 +107,10 @@ impl<P: Port> Property<Extended<P>> for Checker {
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let result = Property::<Extended<P>>::finish(&mut self.0, end);
         let Instance { doubt, undecided, start_error, .. } = self.0.rule();
-        let doubt = doubt.as_ref().or(undecided.as_ref());
-        let doubt = doubt.filter(|_| !matches!(result, CheckResult::Violated(_)));
+        let doubt = match result {
+            CheckResult::Violated(_) => None,
+            _ => doubt.as_ref().or(undecided.as_ref()),
+        };
         start_error.as_ref().or(doubt).cloned().map_or(result, CheckResult::Pending)
     }
 

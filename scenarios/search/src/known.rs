@@ -168,7 +168,7 @@ impl KnownFailure {
         let is_explained = status.is_failure() || status == KnownStatus::Skipped;
         let model_change = if is_explained { None } else { model_change };
         let failure = Failure::from_results(&run, results(&run)).into_iter().next();
-        let property = failure.filter(|_| status.is_failure()).map(|it| it.property);
+        let property = if status.is_failure() { failure.map(|it| it.property) } else { None };
         KnownFailure {
             file,
             status,

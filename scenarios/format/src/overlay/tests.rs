@@ -438,7 +438,7 @@ fn edge_lists_are_read() {
         ),
         (
             "0 1 \u{1b}[2J",
-            "line 1: invalid weight `?[2J`, expected a finite, non-negative number or a duration such as 12ms",
+            "line 1: invalid weight `\\u{1b}[2J`, expected a finite, non-negative number or a duration such as 12ms",
         ),
         ("0 1", too_few_nodes),
     ] {

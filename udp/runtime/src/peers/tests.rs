@@ -179,7 +179,7 @@ fn unreadable_files_are_errors() {
     std::fs::write(&path, b"(\n  cluster: \"\xff").unwrap();
     assert!(error_message(&path).contains("line 2 is not valid UTF-8"), "{}", error_message(&path));
     std::fs::write(&path, vec![b' '; 2 << 20]).unwrap();
-    assert!(error_message(&path).ends_with("at most 1048576 bytes"));
+    assert!(error_message(&path).ends_with("larger than the limit of 1 MiB"));
     let peers = Peers::local("demo", 41000, &[(NodeId(0), None)]).unwrap();
     std::fs::write(&path, peers.to_string()).unwrap();
     assert_eq!(Peers::read(&path), Ok(peers));

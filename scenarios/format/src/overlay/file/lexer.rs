@@ -88,7 +88,8 @@ impl<'t> Lexer<'t> {
     fn lex(&mut self) -> Result<Option<Token<'t>>, TopologyError> {
         loop {
             self.advance(self.rest.len() - self.rest.trim_start().len());
-            let (rest, line) = (self.rest, self.line);
+            let rest = self.rest;
+            let line = self.line;
             let unclosed = |what: &str| line_error(line, format!("this {what} is never closed"));
             let (text, length, is_quoted) = if rest.is_empty() {
                 return Ok(None);

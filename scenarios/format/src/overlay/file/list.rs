@@ -219,9 +219,10 @@ fn before_comment(line: &str, is_comment: impl Fn(usize) -> bool) -> &str {
 /// Removes the cells of NetworkX's attributes from the end of a row, and returns their text.
 fn take_attributes(cells: &mut Vec<&str>) -> String {
     let start = cells.iter().position(|cell| cell.starts_with('{'));
-    match start.filter(|_| cells.last().is_some_and(|cell| cell.ends_with('}'))) {
-        Some(start) => cells.split_off(start).join(","),
-        None => String::new(),
+    let is_closed = cells.last().is_some_and(|cell| cell.ends_with('}'));
+    match start {
+        Some(start) if is_closed => cells.split_off(start).join(","),
+        _ => String::new(),
     }
 }
 
