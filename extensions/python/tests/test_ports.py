@@ -177,7 +177,10 @@ class Services(Rpc):
         self.versions, self.values, self.money = {}, {}, {"ann": 0, "bob": 0}
 
     async def submit(self, key, request):
-        reply = self.on_request(0, key, request) if self.id == 0 else await self.call(0, "request", key=key, request=request)
+        if self.id == 0:
+            reply = self.on_request(0, key, request)
+        else:
+            reply = await self.call(0, "request", key=key, request=request)
         self.succeed(key, reply)
 
     def on_request(self, sender, key, request):
