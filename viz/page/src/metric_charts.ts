@@ -75,10 +75,12 @@ export function drawCharts(run: Run, palette: Palette, seek: (time: number) => v
     canvas.onclick = (click) => seek((click.offsetX / width) * end);
     const ticks = valueTicks(max);
     drawSeries(canvas, run, series, ticks, x, width, palette);
+    // Such a label would not fit beside the chart, and the heading has the unit.
+    const tickUnit = series.unit === "per second" ? "" : series.unit;
     const valueAxis = el(
       "div",
       { class: "value-axis" },
-      ...ticks.map((it) => el("span", {}, it === 0 ? "0" : formatValue(it, series.unit))),
+      ...ticks.map((it) => el("span", {}, it === 0 ? "0" : formatValue(it, tickUnit))),
     );
     return el(
       "div",
