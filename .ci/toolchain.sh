@@ -1,9 +1,6 @@
 # shellcheck shell=bash
 # Shared helpers for the scripts in this directory. Source this file from the repository root.
 
-# conda-forge's Rust version, used for cross targets when rustup cannot provide them.
-CONDA_RUST=1.94.0
-
 # Installs conda-forge packages into target/tools/NAME and prepends that directory to PATH.
 # Usage: conda_install NAME PACKAGE...
 conda_install() {
@@ -20,26 +17,9 @@ conda_install() {
   PATH="$prefix/bin:$PATH"
 }
 
-# Puts a toolchain with the standard library for a target on PATH. Prefers rustup.
-# Usage: use_target TRIPLE
-use_target() {
-  rustup target add "$1" >/dev/null 2>&1 || conda_install "rust-$1" "rust=$CONDA_RUST" "rust-std-$1=$CONDA_RUST"
-}
-
-# Provides the source of the standard library for the toolchain that `use_target` has selected.
-use_library_source() {
-  [ -d "$(rustc --print sysroot)/lib/rustlib/src" ] || rustup component add rust-src >/dev/null 2>&1 ||
-    conda_install rust-wasm-source "rust=$CONDA_RUST" "rust-std-wasm32-unknown-unknown=$CONDA_RUST" "rust-src=$CONDA_RUST"
-}
-
-# Selects a Rust version such as 1.89. Prefers rustup.
-# Usage: use_rust VERSION
-use_rust() {
-  if rustup toolchain install "$1" --profile minimal --no-self-update >/dev/null 2>&1; then
-    export RUSTUP_TOOLCHAIN="$1"
-  else
-    conda_install "rust-$1" "rust=$1.*"
-  fi
+# Puts Node.js 26 on PATH, unless it has that version or a later one. Distributions ship older ones.
+use_node() {
+  node -e 'process.exit(parseInt(process.versions.node) < 26 ? 1 : 0)' 2>/dev/null || conda_install node nodejs=26
 }
 
 # Installs Debian packages unless a command already exists.

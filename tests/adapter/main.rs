@@ -1,7 +1,5 @@
 //! Tests of hosted state machines, `async` protocols, the interposer and `Check`.
 
-#![expect(clippy::unwrap_used, reason = "the helpers of tests may panic too")]
-
 mod check;
 mod entropy;
 mod hosting;

@@ -38,7 +38,7 @@ impl<M: StateMachine> Packet<M> {
     /// Panics if the message cannot be decoded again. Dropping it instead would look like a network
     /// fault.
     pub(crate) fn encode(message: &M::Message) -> Packet<M> {
-        let bytes = postcard::to_allocvec(message).ok();
+        let bytes = postcard::to_vec(message).ok();
         bytes.and_then(Packet::from_bytes).unwrap_or_else(|| {
             panic!(
                 "postcard cannot encode and decode this `{}`; encode it with another format, such \

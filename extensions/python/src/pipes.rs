@@ -98,7 +98,8 @@ impl Pipes {
         streams.send(IMPORTER.as_bytes());
         streams.send(&modules.0);
         let (_, greeting) = streams.receive().map_err(|_| streams.describe_exit())?;
-        let watchdog = Watchdog::start(streams.child.id(), Reader(&greeting).integer()?);
+        let watchdog = Watchdog::start(streams.child.id(), Reader(&greeting).integer()?)
+            .map_err(|error| Failure::fatal(format!("cannot watch the interpreter: {error}")))?;
         Ok(Pipes { watchdog, streams })
     }
 }

@@ -65,9 +65,9 @@ fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
 
 impl Watchdog {
     /// Watches a child, or the interpreter that it has started if it is only a launcher.
-    pub fn start(child: u32, interpreter: u32) -> Watchdog {
+    pub fn start(child: u32, interpreter: u32) -> Result<Watchdog, sysinfo::Error> {
         let mut state = State {
-            system: System::new(),
+            system: System::new()?,
             pid: Pid::from_u32(interpreter),
             baseline: None,
             limits: None,
@@ -81,7 +81,7 @@ impl Watchdog {
         let state = Arc::new(Mutex::new(state));
         let weak = Arc::downgrade(&state);
         std::thread::spawn(move || watch(&weak));
-        Watchdog(state)
+        Ok(Watchdog(state))
     }
 
     pub fn begin_request(&self, limits: Limits) {

@@ -18,7 +18,7 @@ use core::fmt;
 use core::hash::{Hash, Hasher};
 
 use ed25519_dalek::{Signer as _, SigningKey, VerifyingKey};
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit, Mac};
 use kernel::id::NodeId;
 use kernel::wire::encode;
 use serde::{Deserialize, Serialize};
@@ -195,7 +195,7 @@ fn derive_key(secret: &[u8; 32], node: NodeId) -> [u8; 32] {
 
 fn hmac(key: &[u8; 32], data: &[u8]) -> [u8; 32] {
     let mut tag =
-        <Hmac<Sha256> as Mac>::new_from_slice(key).expect("HMAC should accept keys of any length");
+        Hmac::<Sha256>::new_from_slice(key).expect("HMAC should accept keys of any length");
     tag.update(data);
     tag.finalize().into_bytes().into()
 }

@@ -23,7 +23,7 @@
 use alloc::vec::Vec;
 use core::marker::PhantomData;
 
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit, Mac};
 use kernel::prelude::*;
 use kernel::wire::encode;
 use macros::payload;
@@ -146,7 +146,7 @@ fn compute_mac<M: Payload>(key: &[u8; 32], from: NodeId, to: NodeId, msg: &M) ->
 }
 
 fn new_hmac(key: &[u8]) -> Hmac<Sha256> {
-    <Hmac<Sha256> as Mac>::new_from_slice(key).expect("HMAC should accept keys of any length")
+    Hmac::<Sha256>::new_from_slice(key).expect("HMAC should accept keys of any length")
 }
 
 #[cfg(test)]

@@ -108,8 +108,8 @@ fn keys_for_peer(keys: &[(NodeId, PairKeys)], peer: NodeId) -> Option<&PairKeys>
 fn derive_pair_key(master: &DrawKey, from: NodeId, to: NodeId) -> [u8; 32] {
     let draws = master.at(u64::from(from.0), u64::from(to.0));
     let mut key = [0; 32];
-    for (lane, bytes) in (0..).zip(key.chunks_exact_mut(8)) {
-        bytes.copy_from_slice(&draws.word(lane).to_le_bytes());
+    for (lane, bytes) in (0..).zip(key.as_chunks_mut().0) {
+        *bytes = draws.word(lane).to_le_bytes();
     }
     key
 }

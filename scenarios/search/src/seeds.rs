@@ -33,7 +33,8 @@ impl SearchSeeds {
     #[must_use]
     pub fn unsharded(first: u64, last: u64) -> SearchSeeds {
         assert!(first <= last, "a search needs at least one seed");
-        SearchSeeds { ranges: vec![first..=last], shard: Shard::default() }
+        let range = first..=last;
+        SearchSeeds { ranges: vec![range], shard: Shard::default() }
     }
 
     /// Returns the number of seeds in this shard.

@@ -14,6 +14,9 @@
 //! assert_eq!(decode::<u32>(&bytes), Some(300));
 //! ```
 
+use std::convert::Infallible;
+
+use postcard::SerializerError;
 use postcard::ser_flavors::Flavor;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -57,22 +60,16 @@ pub fn split_string(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
 /// Decodes a value. Returns `None` if the encoding is invalid or has trailing bytes.
 #[must_use]
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
-    match postcard::take_from_bytes(bytes) {
-        Ok((value, [])) => Some(value),
-        _ => None,
-    }
+    postcard::from_bytes_exact(bytes).ok()
 }
 
 /// Appends the encoding of `value` to `bytes`, if present, and returns its size.
 fn write<T: Serialize + ?Sized>(value: &T, bytes: Option<&mut Vec<u8>>) -> usize {
-    let output = Output { bytes, size: 0 };
-    let mut serializer = postcard::Serializer { output };
-    assert_serialized(value.serialize(&mut serializer));
-    serializer.output.size
+    expect_size(postcard::serialize_with_flavor(value, Output { bytes, size: 0 }))
 }
 
-fn assert_serialized(result: postcard::Result<()>) {
-    result.expect("payload serialization should not fail");
+fn expect_size(result: Result<usize, SerializerError<Infallible, Infallible>>) -> usize {
+    result.expect("payload serialization should not fail")
 }
 
 /// A sink that counts bytes and optionally stores them. Every type's `Serialize` implementation is
@@ -83,15 +80,17 @@ struct Output<'a> {
 }
 
 impl Flavor for Output<'_> {
-    type Output = ();
+    type Output = usize;
+    type PushError = Infallible;
+    type FinalizeError = Infallible;
 
     #[inline]
-    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
+    fn try_push(&mut self, byte: u8) -> Result<(), Infallible> {
         self.try_extend(&[byte])
     }
 
     #[inline]
-    fn try_extend(&mut self, data: &[u8]) -> postcard::Result<()> {
+    fn try_extend(&mut self, data: &[u8]) -> Result<(), Infallible> {
         self.size += data.len();
         if let Some(bytes) = &mut self.bytes {
             bytes.extend_from_slice(data);
@@ -99,8 +98,8 @@ impl Flavor for Output<'_> {
         Ok(())
     }
 
-    fn finalize(self) -> postcard::Result<()> {
-        Ok(())
+    fn finalize(self) -> Result<usize, Infallible> {
+        Ok(self.size)
     }
 }
 

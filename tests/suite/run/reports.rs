@@ -1,8 +1,6 @@
 //! The rules of `docs/debugging.md`, checked on the library and on generated runs. The references are
 //! the run's own trace, and the scenario with faults deleted.
 
-#![expect(clippy::unwrap_used, reason = "a failure in a helper fails its test")]
-
 use builtin::builtin_registry;
 use engine::trace::{Trace, TraceEventKind as Kind};
 use format::{Scenario, Sources, StopWhen};

@@ -46,11 +46,12 @@ export class RunAnimation {
   private targets: Target[] = [];
   /** The ID of the requested frame, or 0 while paused. */
   private frame = 0;
+  readonly run: Run;
+  private readonly host: AnimationHost;
 
-  constructor(
-    readonly run: Run,
-    private readonly host: AnimationHost,
-  ) {
+  constructor(run: Run, host: AnimationHost) {
+    this.run = run;
+    this.host = host;
     this.timeline = timelineOf(run);
     this.positions = layout(this.timeline);
     byId("play").onclick = () => (this.frame ? this.pause() : this.play());

@@ -8,8 +8,10 @@ const BLOCK = 256;
 export class Arrows {
   /** For each block of events, the earliest start of an arrow that ends in the block, or 0 if not yet computed. */
   private readonly earliest: Int32Array;
+  private readonly run: Run;
 
-  constructor(private readonly run: Run) {
+  constructor(run: Run) {
+    this.run = run;
     this.earliest = new Int32Array(Math.ceil(run.count / BLOCK));
   }
 

@@ -86,13 +86,13 @@ export class Diagram {
   private paddingBottom = 40;
   palette = readPalette();
   private isRenderScheduled = false;
+  private readonly name: string;
+  private readonly actions: Actions;
 
   /** `name` prefixes the row IDs, which keeps them unique across diagrams. */
-  constructor(
-    root: HTMLElement,
-    private readonly name: string,
-    private readonly actions: Actions,
-  ) {
+  constructor(root: HTMLElement, name: string, actions: Actions) {
+    this.name = name;
+    this.actions = actions;
     [this.scroll, this.spacer, this.lines, this.names] = [
       ".scroll",
       ".spacer",

@@ -30,8 +30,10 @@ export function historyOf(run: Run): History {
 class History {
   private readonly statusChanges = new Map<string, StatusChange[]>();
   private readonly states = new Map<number, StateChange[]>();
+  private readonly run: Run;
 
-  constructor(private readonly run: Run) {
+  constructor(run: Run) {
+    this.run = run;
     for (const change of run.metadata.status_changes)
       add(this.statusChanges, change.assertion, change);
     for (const state of run.metadata.states) add(this.states, state.node, state);

@@ -27,8 +27,10 @@ export class Overview {
   readonly height: number;
   /** A short description of the overview. */
   readonly caption: string;
+  private readonly run: Run;
 
-  constructor(private readonly run: Run) {
+  constructor(run: Run) {
+    this.run = run;
     this.height = height(run);
     this.caption = `Event density ${run.metadata.window ? "in the excerpt" : "over time"}: ${formatCount(run.nodes)} nodes, one per row`;
   }

@@ -17,13 +17,13 @@ export class OverviewWidget {
   private run: Run | null = null;
   private overview: Overview | null = null;
   private rows: Rows | null = null;
+  private readonly diagram: () => Diagram;
+  private readonly load?: (time: number) => void;
 
   /** `add` is called with the clicked node, to give that node a lane. `load` requests the events at a time outside the excerpt. */
-  constructor(
-    private readonly diagram: () => Diagram,
-    add: (node: number) => void,
-    private readonly load?: (time: number) => void,
-  ) {
+  constructor(diagram: () => Diagram, add: (node: number) => void, load?: (time: number) => void) {
+    this.diagram = diagram;
+    this.load = load;
     const { map } = this;
     map.addEventListener("pointerdown", (pointer) => {
       map.setPointerCapture(pointer.pointerId);

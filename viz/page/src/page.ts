@@ -57,11 +57,12 @@ export class Page {
   tab: Tab = "diagram";
   /** The animation of the active run, if it is shown. */
   private animation: RunAnimation | null = null;
+  private readonly runs: Run[];
+  private readonly host?: PageHost;
 
-  constructor(
-    private readonly runs: Run[],
-    private readonly host?: PageHost,
-  ) {
+  constructor(runs: Run[], host?: PageHost) {
+    this.runs = runs;
+    this.host = host;
     this.actions.inspect = host?.inspect;
     this.initialViews = runs.map(initialView);
     this.views = [...this.initialViews];

@@ -49,8 +49,10 @@ export class Timeline {
   /** The median latency and the time of the last event, in nanoseconds. Both are positive. */
   readonly latency: number;
   readonly duration: number;
+  readonly run: Run;
 
-  constructor(readonly run: Run) {
+  constructor(run: Run) {
+    this.run = run;
     // An excerpt does not determine how many outputs a node has made.
     const summaries = run.metadata.summaries ?? (run.metadata.window && []);
     this.changes = Array.from({ length: run.nodes }, () => []);

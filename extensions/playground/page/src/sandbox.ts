@@ -21,8 +21,10 @@ class Sandbox {
   private readonly channel = new MessageChannel();
   private receive = (_: Reply) => {};
   isClosed = false;
+  readonly link: ReceivedLink | null;
 
-  constructor(readonly link: ReceivedLink | null) {
+  constructor(link: ReceivedLink | null) {
+    this.link = link;
     this.frame.addEventListener(
       "load",
       () => this.frame.contentWindow?.postMessage(null, "*", [this.channel.port2]),

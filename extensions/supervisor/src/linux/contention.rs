@@ -88,7 +88,7 @@ fn waits_for_semaphore(thread: &Thread, [set, index, command, ..]: [u64; 6]) -> 
         return false;
     }
     let operations = thread.id.read(address, count as usize * size_of::<sembuf>());
-    operations.chunks_exact(size_of::<sembuf>()).any(|bytes| {
+    operations.as_chunks::<{ size_of::<sembuf>() }>().0.iter().any(|bytes| {
         let semaphore = c_ushort::from_ne_bytes([bytes[0], bytes[1]]);
         let change = c_short::from_ne_bytes([bytes[2], bytes[3]]);
         let is_counted = if command as c_int == GETZCNT { change == 0 } else { change < 0 };
@@ -106,7 +106,7 @@ fn copy_operations(thread: &Thread, address: u64, count: u64) -> Option<bool> {
     const FLAGS: usize = std::mem::offset_of!(sembuf, sem_flg);
     let mut bytes = thread.id.read(address, count as usize * size_of::<sembuf>());
     let mut blocking = 0;
-    for operation in bytes.chunks_exact_mut(size_of::<sembuf>()) {
+    for operation in bytes.as_chunks_mut::<{ size_of::<sembuf>() }>().0 {
         let flags = c_short::from_ne_bytes([operation[FLAGS], operation[FLAGS + 1]]);
         blocking += u64::from(flags & IPC_NOWAIT as c_short == 0);
         operation[FLAGS..].copy_from_slice(&(flags | IPC_NOWAIT as c_short).to_ne_bytes());

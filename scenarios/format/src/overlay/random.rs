@@ -240,7 +240,7 @@ pub(super) fn scale_free(nodes: u32, m: u32, key: DrawKey) -> Result<Overlay, To
             endpoints.extend([target, node]);
         }
     }
-    let edges = endpoints.chunks_exact(2).map(|link| (NodeId(link[0]), NodeId(link[1])));
+    let edges = endpoints.as_chunks().0.iter().map(|&[from, to]| (NodeId(from), NodeId(to)));
     Ok(Overlay::from_edges(nodes, edges))
 }
 

@@ -56,7 +56,7 @@ impl StateDiff {
 /// Returns the length in bytes and the number of the parts with which both texts start.
 fn common_parts(old: &[u8], new: &[u8]) -> (usize, usize) {
     const CHUNK: usize = 256;
-    let chunks = old.chunks_exact(CHUNK).zip(new.chunks_exact(CHUNK));
+    let chunks = old.as_chunks::<CHUNK>().0.iter().zip(new.as_chunks::<CHUNK>().0);
     let start = CHUNK * chunks.take_while(|(one, other)| one == other).count();
     let rest = old[start..].iter().zip(&new[start..]).take_while(|(one, other)| one == other);
     let common = &old[..start + rest.count()];

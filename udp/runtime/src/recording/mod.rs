@@ -215,7 +215,7 @@ impl RecordingWriter {
     /// Returns I/O errors, annotated with the path.
     pub fn write(&mut self, entry: &Entry) -> io::Result<()> {
         FRAMES.begin(&mut self.bytes);
-        self.bytes = postcard::to_extend(entry, std::mem::take(&mut self.bytes))
+        postcard::to_extend(entry, &mut self.bytes)
             .map_err(|error| error_with_path(&self.path, &io::Error::other(error)))?;
         let result = FRAMES.seal(&mut self.bytes).and_then(|()| self.file.write_all(&self.bytes));
         result.map_err(|error| error_with_path(&self.path, &error))
@@ -299,9 +299,9 @@ impl RecordingReader {
         if !self.read_frame()? {
             return Ok(None);
         }
-        match postcard::take_from_bytes(&self.body) {
-            Ok((entry, [])) => Ok(Some(entry)),
-            _ => Err(self.error(io::ErrorKind::InvalidData, CORRUPTED)),
+        match postcard::from_bytes_exact(&self.body) {
+            Ok(entry) => Ok(Some(entry)),
+            Err(_) => Err(self.error(io::ErrorKind::InvalidData, CORRUPTED)),
         }
     }
 

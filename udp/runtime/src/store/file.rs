@@ -11,7 +11,7 @@ use std::thread;
 use std::time::Duration;
 
 use redb::backends::FileBackend;
-use redb::{Builder, Database, StorageBackend};
+use redb::{BackendError, Builder, Database, StorageBackend};
 
 use super::error::{InternalError, InternalResult};
 use crate::platform;
@@ -30,11 +30,8 @@ pub(super) fn create(path: &Path) -> InternalResult<File> {
 
 /// Initializes a database in an empty file.
 pub(super) fn initialize(file: File) -> InternalResult<Database> {
-    // Wait until the lock is available, then release it so that the backend can acquire it. See
-    // `open` for why both cannot hold it.
     lock(&file)?;
-    file.unlock()?;
-    with_backend(FileBackend::new(file)?)
+    with_backend(FileBackend::new(file))
 }
 
 /// Opens the database in `backend`, or creates one if the backend is empty.
@@ -57,14 +54,13 @@ pub(super) fn open(
         _ => InternalError::Io(error),
     })?;
     lock(&file)?;
-    let result = verify(&file, validate);
-    // Release the lock explicitly, because `verify` may leak a handle that shares it. The backend
-    // locks the file itself, and Windows rejects a second lock even from the handle that holds the
-    // first.
-    file.unlock()?;
-    result?;
+    if let Err(error) = verify(&file, validate) {
+        // Closing the file is not enough, because `verify` may leak a handle that shares the lock.
+        file.unlock()?;
+        return Err(error);
+    }
     platform::make_private(&file);
-    catch_corruption(|| with_backend(FileBackend::new(file)?))
+    catch_corruption(|| with_backend(FileBackend::new(file)))
 }
 
 /// Checks a locked database file without modifying it.
@@ -110,7 +106,8 @@ fn builder() -> Builder {
     builder
 }
 
-/// Locks the file, so that no other process modifies it during verification.
+/// Locks the file until it is closed, so that no other process uses it. redb's own locks would begin
+/// only after the verification, and on Linux they do not exclude a node of an earlier release.
 ///
 /// Waits up to half a second for the lock. A child process inherits its parent's open files until
 /// it has started, so it can briefly hold the lock on a file that the parent has already closed.
@@ -173,32 +170,34 @@ fn validate_header(mut file: &File) -> InternalResult<()> {
 /// When the file grows, redb writes the new length to its header and then syncs both changes
 /// together. If a crash persisted the header but not the new length, redb would consider the file
 /// truncated.
+///
+/// It omits the methods for locks, because [`lock`] has locked the file.
 #[derive(Debug)]
 struct SyncOnResize<B>(B);
 
 impl<B: StorageBackend> StorageBackend for SyncOnResize<B> {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         self.0.len()
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         self.0.read(offset, out)
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         self.0.set_len(len)?;
         self.0.sync_data()
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         self.0.sync_data()
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         self.0.write(offset, data)
     }
 
-    fn close(&self) -> io::Result<()> {
+    fn close(&self) -> Result<(), BackendError> {
         self.0.close()
     }
 }
@@ -268,16 +267,16 @@ fn split_by_page(
 }
 
 impl StorageBackend for Overlay {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         Ok(self.changes().len)
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let changes = self.changes();
         let end = offset
             .checked_add(u64::try_from(out.len()).expect("the buffer length should fit in a u64"));
         if end.is_none_or(|end| end > changes.len) {
-            return Err(io::ErrorKind::UnexpectedEof.into());
+            return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into());
         }
         for (number, in_page, in_buffer) in split_by_page(offset, out.len()) {
             match changes.pages.get(&number) {
@@ -288,16 +287,16 @@ impl StorageBackend for Overlay {
         Ok(())
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         self.changes().len = len;
         Ok(())
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         Ok(())
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         let mut changes = self.changes();
         for (number, in_page, in_buffer) in split_by_page(offset, data.len()) {
             let page = match changes.pages.entry(number) {

@@ -186,7 +186,8 @@ impl Store {
     /// Fails if the file cannot be read.
     pub fn run(&self) -> Result<Option<RunRecord>, StoreError> {
         let read = || -> InternalResult<_> {
-            let bytes = self.database.begin_read()?.open_table(META)?.get(RUN)?;
+            let table = self.database.begin_read()?.open_table(META)?;
+            let bytes = table.get(RUN)?;
             let invalid = || InternalError::corrupted("the run record is invalid");
             bytes.map(|it| decode(it.value()).ok_or_else(invalid)).transpose()
         };
@@ -398,8 +399,8 @@ fn read_disk(
     metadata: &NodeMetadata,
 ) -> InternalResult<BootState> {
     let transaction = database.begin_read()?;
-    let snapshot = transaction.open_table(SNAPSHOTS)?.get(node.0)?;
-    let snapshot = snapshot.map(|bytes| bytes.value().to_vec());
+    let snapshots = transaction.open_table(SNAPSHOTS)?;
+    let snapshot = snapshots.get(node.0)?.map(|bytes| bytes.value().to_vec());
     let mut writes = Vec::new();
     let table = transaction.open_table(WRITES)?;
     for entry in table.range((node.0, metadata.first_write)..(node.0, metadata.next_write))? {

@@ -1,6 +1,6 @@
 //! Datagram tags, which detect corruption and separate clusters.
 
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
 
 /// Length of a tag in bytes.
@@ -42,5 +42,5 @@ impl Cluster {
 }
 
 fn new_hmac(key: &[u8]) -> Hmac<Sha256> {
-    <Hmac<Sha256> as Mac>::new_from_slice(key).expect("HMAC takes keys of any length")
+    Hmac::<Sha256>::new_from_slice(key).expect("HMAC takes keys of any length")
 }

@@ -74,7 +74,7 @@ impl<'a> Frame<'a> {
     pub fn write(&self, buffer: &mut [u8]) -> Option<usize> {
         match postcard::to_slice(self, buffer) {
             Ok(written) => Some(written.len()),
-            Err(postcard::Error::SerializeBufferFull) => None,
+            Err(postcard::SerializerError::PushError(postcard::BufferFull)) => None,
             Err(error) => {
                 unreachable!("encoding a frame can fail only if the buffer is full: {error}")
             }

@@ -39,8 +39,10 @@ export class Interpreter {
     globalThis.fetch = fetch;
     return new Interpreter(pyodide);
   }
+  private readonly pyodide: PyodideAPI;
 
-  private constructor(private readonly pyodide: PyodideAPI) {
+  private constructor(pyodide: PyodideAPI) {
+    this.pyodide = pyodide;
     const globals = pyodide.toPy({
       sources: PACKAGE,
       ask: (question: Uint8Array) => this.answer(question),

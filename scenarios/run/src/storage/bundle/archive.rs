@@ -73,6 +73,7 @@ pub fn read(bytes: &[u8]) -> Result<Vec<Entry>, ZipError> {
     let mut input_left = bytes.len() as u64;
     for index in 0..archive.len() {
         let mut file = archive.by_index(index).map_err(|_| ZipError::Corrupted)?;
+        let name = file.name().map_err(|_| ZipError::Corrupted)?.into_owned();
         let size = file.size();
         content_left = content_left.checked_sub(size).ok_or(ZipError::TooLarge)?;
         // Reject the archive if the compressed sizes add up to more than its length. Such entries
@@ -81,7 +82,7 @@ pub fn read(bytes: &[u8]) -> Result<Vec<Entry>, ZipError> {
         // Request one extra byte, because the checksum is verified only at the end of the entry.
         let mut content = Vec::new();
         match file.by_ref().take(size + 1).read_to_end(&mut content) {
-            Ok(length) if length as u64 == size => entries.push((file.name().to_owned(), content)),
+            Ok(length) if length as u64 == size => entries.push((name, content)),
             _ => return Err(ZipError::Corrupted),
         }
     }

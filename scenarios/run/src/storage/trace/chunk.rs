@@ -4,6 +4,8 @@
 //! deltas take one or two bytes. Deltas use wrapping arithmetic, so any pair of values can be
 //! encoded.
 
+use std::convert::Infallible;
+
 use engine::trace::{EVENTS_PER_CHUNK, StringId, Trace, TraceEvent, TraceEventKind};
 use kernel::id::NodeId;
 use kernel::time::SimTime;
@@ -105,8 +107,8 @@ impl ChunkEncoder {
         &mut self,
         events: &[TraceEvent],
         strings: &[String],
-        out: Vec<u8>,
-    ) -> postcard::Result<Vec<u8>> {
+        out: &mut Vec<u8>,
+    ) -> Result<(), postcard::SerializerError<Infallible, Infallible>> {
         if self.local_ids.len() < strings.len() {
             self.local_ids.resize(strings.len(), 0);
         }
@@ -117,17 +119,16 @@ impl ChunkEncoder {
             if let Some(text) = encoded.kind.string_id_mut() {
                 *text = self.intern(*text);
             }
-            self.encoded_events =
-                postcard::to_extend(&encoded, std::mem::take(&mut self.encoded_events))?;
+            postcard::to_extend(&encoded, &mut self.encoded_events)?;
         }
-        let mut out = postcard::to_extend(&(self.used_strings.len() as u64), out)?;
+        postcard::to_extend(&(self.used_strings.len() as u64), out)?;
         for text in self.used_strings.drain(..) {
-            out = postcard::to_extend(strings.get(text).map_or("", String::as_str), out)?;
+            postcard::to_extend(strings.get(text).map_or("", String::as_str), out)?;
             self.local_ids[text] = 0;
         }
-        out = postcard::to_extend(&(events.len() as u64), out)?;
+        postcard::to_extend(&(events.len() as u64), out)?;
         out.extend_from_slice(&self.encoded_events);
-        Ok(out)
+        Ok(())
     }
 
     /// Returns the chunk-local ID of a string, adding the string to the table if needed. If the

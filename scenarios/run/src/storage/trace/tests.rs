@@ -307,8 +307,8 @@ proptest! {
         FRAMES.begin(&mut chunk);
         chunk.push(CHUNK);
         let body = chunk.len();
-        let mut chunk = super::chunk::ChunkEncoder::default()
-            .encode(&trace.events, &trace.strings, chunk)
+        super::chunk::ChunkEncoder::default()
+            .encode(&trace.events, &trace.strings, &mut chunk)
             .expect("encoding should succeed for any events");
         chunk.truncate(body + 1 + cut.index(2 * (chunk.len() - body)));
         for (position, byte) in changes {

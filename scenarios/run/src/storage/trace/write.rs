@@ -109,16 +109,14 @@ impl<W: Write + Send> TraceWriter<W> {
     fn write_value_frame(&mut self, kind: u8, value: &impl Serialize) -> io::Result<()> {
         FRAMES.begin(&mut self.frame);
         self.frame.push(kind);
-        self.frame = postcard::to_extend(value, std::mem::take(&mut self.frame))
-            .map_err(io::Error::other)?;
+        postcard::to_extend(value, &mut self.frame).map_err(io::Error::other)?;
         self.write_frame()
     }
 
     fn write_chunk_frame(&mut self, events: &[TraceEvent], strings: &[String]) -> io::Result<()> {
         FRAMES.begin(&mut self.frame);
         self.frame.push(CHUNK);
-        let frame = std::mem::take(&mut self.frame);
-        self.frame = self.encoder.encode(events, strings, frame).map_err(io::Error::other)?;
+        self.encoder.encode(events, strings, &mut self.frame).map_err(io::Error::other)?;
         self.write_frame()
     }
 
