@@ -28,6 +28,9 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - run: rustup update stable --no-self-update
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 26
       - uses: Swatinem/rust-cache@v2
       - run: .ci/run
 
@@ -45,6 +48,9 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - run: rustup update stable --no-self-update
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 26
       - run: .ci/${{ matrix.script }}
 
   audit:
