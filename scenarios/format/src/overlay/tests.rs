@@ -557,7 +557,7 @@ fn graphml_is_read() {
     ] {
         assert_eq!(build_error(&file(text.to_owned()), 3), expected);
     }
-    let deep = format!("{}{}", "<a>".repeat(200_000), "</a>".repeat(200_000));
+    let deep = format!("{}{}", "<a>".repeat(60_000), "</a>".repeat(60_000));
     assert_eq!(build_error(&file(deep), 3), "line 1: `<a>`, expected `<graphml>`");
 }
 
@@ -664,7 +664,7 @@ fn deep_nesting_is_refused() {
     let dot = format!("graph {{ {} a -- b }}", nested("{", "}"));
     assert_eq!(file_error(&dot), "line 1: subgraphs are nested more than 64 levels deep");
     let graphml = format!("<graphml><graph>{}</graph></graphml>", nested("<a>", "</a>"));
-    assert_eq!(parse_edges(&graphml).0, []);
+    assert_eq!(file_error(&graphml), "elements are nested more than 65535 levels deep");
 }
 
 #[test]

@@ -18,6 +18,11 @@ const PREFIXES_MAX: usize = 64;
 pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
     check_limits(text)?;
     let document = Document::parse(text).map_err(|error| {
+        // This error has no position.
+        if error == roxmltree::Error::NodesLimitReached {
+            let message = format!("elements are nested more than {} levels deep", u16::MAX);
+            return TopologyError::File { line: None, message };
+        }
         let content = error.to_string();
         let position = format!(" at {}", error.pos());
         let content = content.strip_suffix(&position).unwrap_or(&content);

@@ -157,6 +157,8 @@ mod tests {
             bomb.extend(&start[directory..start.len() - 1]);
             bomb.push(name);
         }
+        let directory_size = u32::try_from(bomb.len() - directory).unwrap();
+        end[12..16].copy_from_slice(&directory_size.to_le_bytes());
         bomb.extend(end);
         assert_eq!(ZipArchive::new(Cursor::new(&bomb)).unwrap().len(), 26);
         assert_eq!(read(&bomb), Err(ZipError::Corrupted));
