@@ -22,13 +22,17 @@ const LINK_COSTS: [&str; 4] = [LINK_OVERHEAD, BYTES_PER_REQUEST, "messages", "by
 pub struct Omissions<'p> {
     point: &'p SweepPoint<'p>,
     notes: NoteCounts,
+    /// Whether a run reached the time limit.
+    has_timed_out: bool,
 }
 
 impl<'p> Omissions<'p> {
     /// Collects the evidence from the runs of a point.
     #[must_use]
     pub fn of(point: &'p SweepPoint<'p>) -> Omissions<'p> {
-        Omissions { point, notes: RunRow::notes(point.rows.iter().copied()) }
+        let notes = RunRow::notes(point.rows.iter().copied());
+        let has_timed_out = point.rows.iter().any(|it| it.stop_reason() == Some(StopReason::Time));
+        Omissions { point, notes, has_timed_out }
     }
 
     /// Returns whether the value of some run omits failed or unfinished work.
@@ -63,11 +67,11 @@ impl<'p> Omissions<'p> {
             && !SPLIT_METRICS.contains(&metric);
         let has_fixed_end = [" before ", " between "].iter().any(|it| column.name.contains(it));
         // A run with `when: Never` has no note that it is still active.
+        let has_background = || self.point.numbers(BACKGROUND_SENDS).iter().any(|it| *it > 0.0);
         let counts_endless_traffic = || {
-            let has_background = self.point.numbers(BACKGROUND_SENDS).iter().any(|it| *it > 0.0);
             (metric == "sends" || counts_retransmissions(metric))
-                && self.point.rows.iter().any(|it| it.stop_reason() == Some(StopReason::Time))
-                && (has_background || has_note("counted_until_results"))
+                && self.has_timed_out
+                && (has_note("counted_until_results") || has_background())
         };
         is_count && !has_fixed_end && (has_note("still_active") || counts_endless_traffic())
     }

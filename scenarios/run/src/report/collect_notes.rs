@@ -334,14 +334,21 @@ fn cost_notes(scenario: &Scenario, run: &Run) -> Vec<Note> {
         first_with(Coverage::UntilResults).map(|metric| Note::CountedUntilResults { metric }),
     );
     notes.extend(first_with(Coverage::Unfinished).map(|metric| Note::UnfinishedCost { metric }));
+    if split.sends.is_some() {
+        notes.extend(mixed_operations(scenario));
+    }
+    notes
+}
+
+fn mixed_operations(scenario: &Scenario) -> Option<Note> {
+    if scenario.workload.len() < 2 || !scenario.uses_metric(MESSAGES_PER_REQUEST) {
+        return None;
+    }
     let operations = scenario.workload.iter().map(|it| &it.operation);
     let counted =
         operations.filter(|it| scenario.protocol.spec.operation_start(it.index).is_some());
     let names = Vec::from_iter(BTreeSet::from_iter(counted.map(|it| it.name.to_string())));
-    if names.len() > 1 && split.sends.is_some() && scenario.uses_metric(MESSAGES_PER_REQUEST) {
-        notes.push(Note::MixedOperations { operations: names.join(", ") });
-    }
-    notes
+    (names.len() > 1).then(|| Note::MixedOperations { operations: names.join(", ") })
 }
 
 fn cut_off_note(scenario: &Scenario, run: &Run) -> Option<Note> {

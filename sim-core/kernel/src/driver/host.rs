@@ -56,7 +56,7 @@ impl Default for HostEnv {
 }
 
 /// Counts of the faults that stop a node's application while the node stays up. The node's
-/// [lifecycle timer](super::Hooks::lifecycle_timer) fires when one changes.
+/// [lifecycle timer](crate::protocol::Hooks::lifecycle_timer) fires when one changes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Kills {
     /// The number of faults that have begun.
