@@ -11,7 +11,9 @@ if (role === "serve") {
   const session = role === "2" && http2.connect("http://10.0.0.2:8002");
   const call = (size, body) => new Promise((resolve) => {
     const finish = (response) => response.resume().on("end", () => resolve((performance.now() - start) / 1000));
-    const request = session ? finish(session.request({ ":method": "POST", ":path": `/${size}` })) : http.request(`http://10.0.0.2:8001/${size}`, { method: "POST" }, finish);
+    // Node.js interleaves responses, as the model does, only if they are incremental (RFC 9218).
+    const headers = { ":method": "POST", ":path": `/${size}`, priority: "i" };
+    const request = session ? finish(session.request(headers)) : http.request(`http://10.0.0.2:8001/${size}`, { method: "POST" }, finish);
     request.end(Buffer.alloc(Number(body)));
     const start = performance.now();
   });
