@@ -5,8 +5,21 @@ const [http, http2] = [require("node:http"), require("node:http2")];
 const [role, download, upload, pingAt] = process.argv.slice(2);
 
 if (role === "serve") {
-  const respond = (request, response) => request.resume().on("end", () => response.end(Buffer.alloc(Number(request.url.slice(1)))));
-  http.createServer(respond).listen(8001, "0.0.0.0", () => http2.createServer(respond).listen(8002, "0.0.0.0", () => console.log("ready")));
+  const body = (path) => Buffer.alloc(Number(path.slice(1)));
+  const http1Server = http.createServer((request, response) => {
+    request.resume().on("end", () => response.end(body(request.url)));
+  });
+  // The compatibility API ends each response with an empty frame in place of trailers. That frame waits for the connection's window a
+  // second time, and the model's responses have no trailers.
+  const http2Server = http2.createServer().on("stream", (stream, headers) => {
+    // The client of the small call exits during its download.
+    stream.on("error", () => {});
+    stream.resume().on("end", () => {
+      stream.respond();
+      stream.end(body(headers[":path"]));
+    });
+  });
+  http1Server.listen(8001, "0.0.0.0", () => http2Server.listen(8002, "0.0.0.0", () => console.log("ready")));
 } else {
   const session = role === "2" && http2.connect("http://10.0.0.2:8002");
   const call = (size, body) => new Promise((resolve) => {
