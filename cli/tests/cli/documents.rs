@@ -70,9 +70,8 @@ fn run_cases(pages: &[PathBuf], extra_cases: &[&str]) {
     cases.run();
 }
 
-/// Converts the output of each command in the `console` blocks of a page. `convert` also receives
-/// whether the command is the last of its block.
-fn map_commands(page: &str, convert: fn(&str, bool) -> String) -> String {
+/// Converts the output of each command in the `console` blocks of a page.
+fn map_commands(page: &str, convert: fn(&str) -> String) -> String {
     let mut blocks = page.split("```console\n");
     let mut result = blocks.next().unwrap_or_default().to_owned();
     for block in blocks {
@@ -82,7 +81,7 @@ fn map_commands(page: &str, convert: fn(&str, bool) -> String) -> String {
         while let Some(command) = lines.next() {
             let output = String::from_iter(from_fn(|| lines.next_if(|it| !it.starts_with("$ "))));
             result += command;
-            result += &convert(&output, lines.peek().is_none());
+            result += &convert(&output);
         }
         result += "```";
         result += rest;
@@ -96,20 +95,19 @@ fn implied_exit_code(output: &str) -> &'static str {
 }
 
 /// Converts an output from the notation of the guide to that of trycmd.
-fn to_trycmd(output: &str, is_last: bool) -> String {
+fn to_trycmd(output: &str) -> String {
     let stated = output.strip_prefix("(exit code ").and_then(|it| it.split_once(")\n"));
     let (code, output) = stated.unwrap_or((implied_exit_code(output), output));
-    // trycmd takes the last line break of a block for a part of the fence.
-    let end = if is_last && !output.is_empty() && !output.ends_with("...\n") { "\n" } else { "" };
+    // trycmd drops the last line break of each expected output.
+    let end = if !output.is_empty() && !output.ends_with("...\n") { "\n" } else { "" };
     format!("? {code}\n{}{end}", output.replace('…', "[..]"))
 }
 
 /// Reverses [`to_trycmd`].
-fn from_trycmd(output: &str, is_last: bool) -> String {
+fn from_trycmd(output: &str) -> String {
     let stated = output.strip_prefix("? ").and_then(|it| it.split_once('\n'));
     let (code, output) = stated.filter(|it| it.0.parse::<u8>().is_ok()).unwrap_or(("0", output));
-    let output =
-        if is_last && output.ends_with("\n\n") { &output[..output.len() - 1] } else { output };
+    let output = if output.ends_with("\n\n") { &output[..output.len() - 1] } else { output };
     let output = output.replace("[..]", "…");
     if code == implied_exit_code(&output) {
         output
