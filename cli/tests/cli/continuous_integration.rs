@@ -137,7 +137,9 @@ fn snapshot_fails_until_it_is_accepted() {
     let directory = project();
     let path = directory.path().join("snapshots/cast.snap");
     let pending_path = path.with_extension("snap.new");
-    assert_eq!(run(&directory, "run cast.ron --snapshot").1, Some(1));
+    let (output, code) = run(&directory, "run cast.ron --snapshot");
+    assert_eq!(code, Some(1));
+    assert!(output.contains("FAIL   snapshot missing") && !output.contains("mismatch"), "{output}");
     let pending = insta::Snapshot::from_file(&pending_path).expect("insta should read the file");
     let contents = pending.as_text().expect("the snapshot should be text").to_string();
     assert!(contents.starts_with("cast  seed 0") && contents.contains("<&>"), "{contents}");

@@ -57,9 +57,9 @@ pub(super) fn compare(
         return Ok(Some(format!("{name} {status}")));
     }
     write(&pending_path)?;
-    let reason = match &stored {
-        Some(_) => format!("the trace differs from {name}"),
-        None => format!("there is no snapshot {name}"),
+    let (summary, reason) = match &stored {
+        Some(_) => ("snapshot mismatch", format!("the trace differs from {name}")),
+        None => ("snapshot missing", format!("there is no snapshot {name}")),
     };
     let mut excerpt = Vec::new();
     if let Some(stored) = stored {
@@ -67,7 +67,7 @@ pub(super) fn compare(
         excerpt.extend(change.map(|change| format!("{change}, which may be the cause")));
         excerpt.extend(first_difference(scenario, &snapshot, &stored.contents));
     }
-    report.reject(SnapshotMismatch { reason, excerpt });
+    report.reject(summary, SnapshotMismatch { reason, excerpt });
     report.reproduce += " --snapshot";
     Ok(None)
 }

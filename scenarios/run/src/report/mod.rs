@@ -297,11 +297,11 @@ impl RunReport {
         }
     }
 
-    /// Fails the run, because it differs from its snapshot.
-    pub fn reject(&mut self, mismatch: SnapshotMismatch) {
+    /// Fails the run, because its snapshot differs or is missing. `summary` states which.
+    pub fn reject(&mut self, summary: &str, mismatch: SnapshotMismatch) {
         if self.verdict < Verdict::Fail {
             self.verdict = Verdict::Fail;
-            self.summary = "snapshot mismatch".to_owned();
+            self.summary = summary.to_owned();
         }
         self.snapshot_mismatch = Some(mismatch);
     }
