@@ -31,7 +31,6 @@ SUPERLINEAR = {
     "Crdt": "a message carries the whole state",
     "ReplicatedService, burst": "calls time out in the backlog, and their retries add to it",
     "ReplicatedService, outage": "calls time out in the backlog, and their retries add to it",
-    "RetryRpc, burst": "the server rejects the calls beyond its table of keys, and the template retries them until the end",
     "RetryRpc, outage": "each pending request is retried until the outage ends",
     "RumorMongering, burst": "each message scans the rumors that are hot at the same time",
     "RumorMongering, outage": "each message scans the rumors that are hot at the same time",

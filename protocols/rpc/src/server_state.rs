@@ -115,14 +115,15 @@ impl<S: Service> ServerState<S> {
         self.last_executed.as_ref()
     }
 
-    /// Returns `true` if the client has fewer than `max_per_client` records. If the client is at
-    /// the limit, first discards acknowledged and expired records.
+    /// Returns `true` if the call may add a completion record. If its client is at the limit, first
+    /// discards acknowledged and expired records.
     pub fn has_capacity(&mut self, commit: &CommitRecord<S::Request>, max_per_client: u32) -> bool {
         let client = commit.key.client;
         if self.client_record_count(client) >= max_per_client as usize {
             self.collect_garbage(commit);
         }
-        self.client_record_count(client) < max_per_client as usize
+        let records = self.client_record_count(client);
+        admits(&commit.key, commit.first_incomplete, records, max_per_client)
     }
 
     /// Returns the total number of completion records.
@@ -143,6 +144,20 @@ impl<S: Service> ServerState<S> {
         self.acknowledge(&commit.key, commit.first_incomplete);
         self.sessions.expire(commit.cutoff);
     }
+}
+
+/// Returns `true` if a call may add a completion record to the `records` of its client.
+///
+/// Only the client's oldest calls raise its watermark, which frees the records of later ones. If a
+/// full table rejected them, no call would complete until the records expire. The `limit` calls from
+/// `first_incomplete` on are therefore always admitted, so the table covers up to twice as many.
+pub(crate) fn admits(
+    key: &IdempotencyKey,
+    first_incomplete: u32,
+    records: usize,
+    limit: u32,
+) -> bool {
+    records < limit as usize || key.seq.saturating_sub(first_incomplete) < limit
 }
 
 // A derived implementation would add an unnecessary `S: Default` bound.
@@ -175,7 +190,8 @@ pub struct DedupRetention {
     /// Retention time of a cached reply, on the server's wall clock.
     #[setting(default = "60s", positive, vary = ["100ms", "1s"], forfeits = EXECUTION_PROPERTIES)]
     pub ttl: SimDuration,
-    /// Maximum number of cached replies per client; further calls are rejected.
+    /// Number of cached replies per client at which a call is rejected, unless it is within that
+    /// many calls of the client's oldest pending one.
     #[setting(name = "table", default = 1024, range = 1..=MAX_COUNT, vary = [1, 2])]
     #[setting(forfeits = EXECUTION_PROPERTIES)]
     pub max_per_client: u32,

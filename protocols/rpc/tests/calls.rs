@@ -477,3 +477,24 @@ fn check_bounded_memory(calls: u64) {
     // In-flight messages and armed timers never exceeded a few hundred entries.
     assert!(outcome.counters.peak_pending < 1_000, "{}", outcome.counters.peak_pending);
 }
+
+/// Only the completion of a client's oldest call frees its records, so a table that later calls
+/// have filled must not reject that call.
+#[test]
+fn every_call_of_a_burst_completes_with_any_table_size() {
+    for seed in 0..24 {
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
+        let protocol = if seed % 2 == 0 { "RetryRpc" } else { "ReplicatedService" };
+        let table = rng.random_range(1..=8);
+        let calls = table * rng.random_range(2..=5);
+        let loss = rng.random_range(0..=5);
+        let text = format!(
+            r#"Scenario(name: "burst", seed: {seed}, nodes: 4,
+                network: (latency: Uniform(min: "1ms", max: "5ms"), loss: 0.0{loss}),
+                protocol: {protocol}(retries: 1000, idempotency: Keys(ttl: "24h", table: {table})),
+                workload: [(at: "1s", every: "1us", count: {calls}, node: 3, do: Call(Add))],
+                expect: ["always at_most_once_effect", "eventually exactly_once_effect within 30s"])"#
+        );
+        assert_eq!(run(&text).verdict, Verdict::Pass, "{text}");
+    }
+}

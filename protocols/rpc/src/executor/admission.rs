@@ -11,7 +11,7 @@ use super::{Executor, Job, JobTiming, ServerStatus, Span};
 use crate::caller::PoolMode;
 use crate::layer::{MessageOf, ServerLayer};
 use crate::message::{CallId, CallResult, Deadline, Message, StreamId, Waiter};
-use crate::server_state::{CallStatus, DedupRetention};
+use crate::server_state::{CallStatus, DedupRetention, admits};
 use crate::{IdempotencyKey, Service};
 
 /// A connection that the server has accepted.
@@ -136,7 +136,7 @@ impl<S: Service, T: Clone> Executor<S, T> {
                 waiters.push(waiter);
                 return fx.mark("duplicate_suppressed");
             }
-            is_full |= self.is_table_full(&retention, key.client);
+            is_full |= self.is_table_full(&retention, &job);
         }
         if is_full {
             fx.mark("load_shed");
@@ -180,15 +180,19 @@ impl<S: Service, T: Clone> Executor<S, T> {
         }
     }
 
-    /// Returns `true` if `client` has reached its limit on completion records. Calls in progress
-    /// count toward the limit.
-    fn is_table_full(&self, retention: &DedupRetention, client: NodeId) -> bool {
+    /// Returns `true` if there is no room for the job's completion record. Calls in progress count
+    /// toward the limit.
+    fn is_table_full(&self, retention: &DedupRetention, job: &Job<S, T>) -> bool {
+        if self.caller.has_edges() {
+            return false;
+        }
+        let client = job.key.client;
         let first_key =
             |client| IdempotencyKey { client: NodeId(client), incarnation: 0, seq: 0, subcall: 0 };
         let client_keys = first_key(client.0)..first_key(client.0.saturating_add(1));
-        !self.caller.has_edges()
-            && self.state.client_record_count(client) + self.in_flight.range(client_keys).count()
-                >= retention.max_per_client as usize
+        let records =
+            self.state.client_record_count(client) + self.in_flight.range(client_keys).count();
+        !admits(&job.key, job.first_incomplete, records, retention.max_per_client)
     }
 
     /// Handles a cancellation. Drops the job if it has no other waiters and is waiting for a thread
