@@ -5,6 +5,7 @@ mod exhaustive;
 mod fault_model;
 mod interleavings;
 mod livelocks;
+mod losses;
 mod proofs;
 mod rediscovery;
 mod scripts;

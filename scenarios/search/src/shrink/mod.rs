@@ -6,6 +6,7 @@
 //! shrunk in turn.
 
 mod constraints;
+mod losses;
 mod minimized;
 mod pin;
 mod requests;
@@ -32,6 +33,7 @@ use crate::fault_class::{fails_for_same_reason, remaining_needs};
 use crate::policy::Policy;
 use crate::steps::{run_without_explanations, with_taken_steps};
 use constraints::Constraints;
+use losses::Losses;
 use undisturbed::UndisturbedRun;
 
 pub use minimized::{MinimizedScenario, ShrinkObstacle};
@@ -241,6 +243,11 @@ impl Shrinker<'_> {
             current = smaller;
             self.reduce(&mut current);
         }
+        // This comes late, because nodes are easier to remove while the losses are random.
+        if let Some(listed) = self.with_listed_losses(&current) {
+            current = listed;
+            self.reduce(&mut current);
+        }
         if self.constraints.policy.uses_only_timed_faults {
             self.replace_crashes_by_kills(&mut current);
         }
@@ -271,7 +278,7 @@ impl Shrinker<'_> {
             current = self.without_seed(&current).unwrap_or(current);
         }
         let needs = self.failure.needs.clone();
-        if let Some(listed) = self.as_interleaving(&current) {
+        if let Some(listed) = self.as_interleaving(&current, Losses::Random) {
             let is_kept =
                 is_small && needs == self.failure.needs && self.is_plainer(&current, &listed);
             return if is_kept { current } else { listed };

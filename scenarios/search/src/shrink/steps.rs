@@ -15,6 +15,7 @@ use kernel::env::ChoiceValue;
 use kernel::time::{SimDuration, SimTime};
 use run::Run;
 
+use super::losses::{Losses, without_random_loss};
 use super::requests::expand_workload;
 use super::{NODES_MAX, Shrinker};
 use crate::fault_class::remaining_needs;
@@ -108,7 +109,11 @@ pub fn as_interleavings(
 
 impl Shrinker<'_> {
     /// Returns the scenario with a short interleaving, or `None` if that loses the failure.
-    pub(super) fn as_interleaving(&mut self, current: &Scenario) -> Option<Scenario> {
+    pub(super) fn as_interleaving(
+        &mut self,
+        current: &Scenario,
+        losses: Losses,
+    ) -> Option<Scenario> {
         let policy = self.constraints.policy;
         if !self.constraints.allows_interleaving
             || policy.uses_only_timed_faults
@@ -117,7 +122,7 @@ impl Shrinker<'_> {
             return None;
         }
         let needs = self.failure.needs.clone();
-        let listed = self.convert(current).and_then(|mut listed| {
+        let listed = self.convert(current, losses).and_then(|mut listed| {
             self.reduce_steps(&mut listed);
             self.try_walks(&mut listed);
             let is_too_long = policy.limits_steps && listed.steps.len() > LIMITED_STEPS_MAX;
@@ -134,12 +139,17 @@ impl Shrinker<'_> {
     }
 
     /// Repeats a run as an interleaving.
-    fn convert(&mut self, current: &Scenario) -> Option<Listed> {
+    fn convert(&mut self, current: &Scenario, losses: Losses) -> Option<Listed> {
         let mut original = current.clone();
         // The later restarts show which crashes are temporary.
         original.environment.stop.at = original.stop.at.max(self.duration);
         let run = record(&original);
-        let until = self.last_relevant_event(&run)?;
+        let mut until = self.last_relevant_event(&run)?;
+        if losses == Losses::Listed {
+            let (lossless, last_loss) = without_random_loss(&original, &run)?;
+            original = lossless;
+            until = until.max(last_loss);
+        }
         let is_program = self.constraints.policy.has_processes;
         let steps_max = if is_program { LIMITED_STEPS_MAX } else { STEPS_MAX };
         as_interleavings(&original, run.trace.as_ref()?, until).find_map(|mut scenario| {
