@@ -143,7 +143,7 @@ export function describe(run: Run, event: number): Description {
     case "crash":
       return nodeEvent("crashes", run.faultOf(event), "");
     case "recover":
-      return nodeEvent("restarts", run.faultOf(event), "");
+      return nodeEvent("restarts", run.fault[event] === NONE ? "" : run.faultOf(event), "");
     case "absent":
       return nodeEvent(describeAbsence(run, event), run.faultOf(event), "");
     case "join":

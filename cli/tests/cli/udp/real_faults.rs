@@ -184,6 +184,8 @@ fn a_restart_of_all_nodes_continues_the_run() {
     let run = collect(&workspace, nodes);
     assert_eq!(run["verdict"], "pass", "{run}");
     assert_eq!(run["metrics"]["recoveries"], 3, "{run}");
+    let trace = workspace.run(&["trace", "latest"]).stdout;
+    assert_eq!(trace.matches("RECOVER    a new process").count(), 3, "{trace}");
 
     let later = workspace.run(&[
         "udp",

@@ -54,6 +54,7 @@ impl TraceEventKind {
             | TraceEventKind::Hold { msg, to, text, fault } => {
                 EventFields { fault: Some(fault), ..message(msg, to, text) }
             }
+            TraceEventKind::Recover(FaultNumber::UNCOUNTED) => EventFields::default(),
             TraceEventKind::Crash(fault)
             | TraceEventKind::Recover(fault)
             | TraceEventKind::Fault(fault)

@@ -4,7 +4,7 @@ use std::fmt::{self, Display};
 
 use kernel::id::NodeId;
 
-use super::{DropReason, Trace, TraceEvent, TraceEventKind};
+use super::{DropReason, FaultNumber, Trace, TraceEvent, TraceEventKind};
 
 /// Formats one event without its ID: the time in milliseconds, the node, the kind and the details.
 #[must_use]
@@ -118,6 +118,7 @@ impl Display for Line<'_> {
                 }
                 f.write_str(")")
             }
+            TraceEventKind::Recover(FaultNumber::UNCOUNTED) => f.write_str("a new process"),
             TraceEventKind::Crash(fault)
             | TraceEventKind::Recover(fault)
             | TraceEventKind::Fault(fault)
