@@ -50,9 +50,12 @@ fn open(specimen: &Project, kind: &str) {
         "udp-node-rust" => {
             specimen.prints(0, "udp replay node", "SAME");
             specimen.prints(0, "udp collect node", "PASS");
-            let arguments = "raft.ron --start-time 1h --set protocol.heartbeat_every=20ms";
+            specimen.run_node("raft.ron --start-time 1h", "", r#""command":"b""#);
+            specimen.prints(0, "udp collect node", "PASS");
+            let arguments = "raft.ron --start-time 2h --set protocol.heartbeat_every=20ms";
             let log = specimen.run_node(arguments, "", r#""command":"b""#);
             assert!(log.contains(r#""command":"a""#), "{log}");
+            specimen.run(2, "udp collect node");
         }
         "udp-node-python" => {
             let arguments = "counter.ron --start-time 1h --set protocol.step=5";

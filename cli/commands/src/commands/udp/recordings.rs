@@ -1,5 +1,6 @@
 //! Reads the recordings of a real run, and checks them as one run.
 
+use std::cmp::Reverse;
 use std::io;
 use std::path::PathBuf;
 
@@ -47,6 +48,35 @@ pub(super) struct Collected {
     pub(super) cut: Option<(SimTime, NodeId)>,
 }
 
+/// Returns the scenario that all recordings share, as the latest release among them resolved it.
+fn common_scenario(
+    sources: &mut Sources,
+    registry: &Registry,
+    received: Trust,
+    recordings: &[RecordingFile],
+) -> Result<Scenario, Error> {
+    let newest = recordings.iter().min_by_key(|it| Reverse(it.header.model_version));
+    let newest = newest.expect("a run should have a recording");
+    let scenario = newest.scenario(sources, registry, received).map_err(scenario_error)?;
+    for other in recordings.iter().filter(|it| it.header.scenario != newest.header.scenario) {
+        // Each release chooses its own `stop.at` for a file that states none.
+        if other.header.model_version < newest.header.model_version {
+            let earlier = other.scenario(&mut Sources::new(), registry, received);
+            let mut earlier = earlier.map_err(scenario_error)?;
+            earlier.environment.stop.at = scenario.stop.at;
+            if earlier.text() == scenario.text() {
+                continue;
+            }
+        }
+        return Err(Error::usage(format!(
+            "{} and {} belong to different scenarios; collect one run at a time",
+            newest.path.display(),
+            other.path.display()
+        )));
+    }
+    Ok(scenario)
+}
+
 /// Merges the recordings of one run and checks its assertions.
 pub(super) fn check(
     out: Console,
@@ -69,19 +99,8 @@ pub(super) fn check_with(
     recordings: &[RecordingFile],
     describe: &dyn Fn(ReplayError) -> Error,
 ) -> Result<Collected, Error> {
-    let first = &recordings[0];
-    let mismatch =
-        recordings.iter().find(|recording| recording.header.scenario != first.header.scenario);
-    if let Some(mismatch) = mismatch {
-        let message = format!(
-            "{} and {} belong to different scenarios; collect one run at a time",
-            first.path.display(),
-            mismatch.path.display()
-        );
-        return Err(Error::usage(message));
-    }
     let mut sources = Sources::new();
-    let scenario = first.scenario(&mut sources, registry, received).map_err(scenario_error)?;
+    let scenario = common_scenario(&mut sources, registry, received, recordings)?;
     require_program(&scenario)?;
     if let Some(message) = consistency_error(&scenario, recordings) {
         return Err(Error::usage(message));
