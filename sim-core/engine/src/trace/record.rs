@@ -111,8 +111,8 @@ pub enum TraceEventKind {
     Skip(StringId),
     /// The node crashed because of the given fault.
     Crash(FaultNumber),
-    /// The node recovered from the given crash fault. A new process does not know what stopped its
-    /// predecessor, and records [`FaultNumber::UNCOUNTED`].
+    /// The node recovered from the given crash fault. In a new process of a real run, the number is
+    /// [`FaultNumber::UNCOUNTED`].
     Recover(FaultNumber),
     /// A fault other than a crash fired. For a partition, the node is [`NodeId::ALL`], or the node
     /// that a mark selected.
