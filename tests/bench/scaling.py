@@ -31,6 +31,7 @@ SUPERLINEAR = {
     "Crdt": "a message carries the whole state",
     "ReplicatedService, burst": "calls time out in the backlog, and their retries add to it",
     "ReplicatedService, outage": "calls time out in the backlog, and their retries add to it",
+    "RetryRpc, burst": "the calls beyond the table of keys are rejected and retried until earlier ones complete",
     "RetryRpc, outage": "each pending request is retried until the outage ends",
     "RumorMongering, burst": "each message scans the rumors that are hot at the same time",
     "RumorMongering, outage": "each message scans the rumors that are hot at the same time",
