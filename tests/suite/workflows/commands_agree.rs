@@ -2,7 +2,8 @@
 //! the same notes. `explore` proves nothing that a run within its bounds violates.
 //!
 //! The Python package tests the part of pytest. A sweep measures more than a run, so it can have
-//! further notes about its metrics, but no further warnings.
+//! further notes about its metrics. Its only further warning is that such a metric is unfinished,
+//! as the overhead of a link that retransmits forever is.
 
 use std::collections::BTreeSet;
 
@@ -59,9 +60,14 @@ fn compare(project: &mut Project, mistake: &str, has_nodes: bool) -> Result<(), 
         return Ok(());
     }
     let warning = Some("warning");
-    expect_equal("the warnings of `sweep`", kinds(&sweep, warning), kinds(&run, warning))?;
+    let expected = kinds(&run, warning);
+    let mut of_sweep = kinds(&sweep, warning);
+    if !expected.contains("unfinished_cost") && run["stop_reason"] == "time" {
+        of_sweep.remove("unfinished_cost");
+    }
+    expect_equal("the warnings of `sweep`", &of_sweep, &expected)?;
     expect_notes("the report of `sweep`", text(&sweep["report"]), &check)?;
-    if !kinds(&run, warning).is_empty() {
+    if !expected.is_empty() {
         project.pass(&["plot", text(&sweep["saved"]), "-y=events", "--output=chart.svg"])?;
         let warnings = notes(&sweep).filter(|it| it["level"] == "warning").count();
         let shown = project.read("chart.svg").matches("Warning:").count();
