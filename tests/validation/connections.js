@@ -9,8 +9,8 @@ if (role === "serve") {
   const http1Server = http.createServer((request, response) => {
     request.resume().on("end", () => response.end(body(request.url)));
   });
-  // The compatibility API ends each response with an empty frame in place of trailers. That frame waits for the connection's window a
-  // second time, and the model's responses have no trailers.
+  // The compatibility API ends each response with an empty frame in place of trailers. That frame
+  // waits for the connection's window a second time, and the model's responses have no trailers.
   const http2Server = http2.createServer().on("stream", (stream, headers) => {
     // The client of the small call exits during its download.
     stream.on("error", () => {});
