@@ -36,6 +36,7 @@ mod policy;
 mod port;
 mod port_spec;
 pub mod property;
+mod reply_storage;
 mod retry_spec;
 mod server;
 mod server_state;
@@ -58,6 +59,7 @@ pub use port::{
     Call, CallEvent, CallOutcome, ClientPort, EffectNumber, ErrorCause, Executed, FailureCause,
     IdempotencyKey, Rpc, ServerPort,
 };
+pub use reply_storage::ReplyStorage;
 pub use retry_spec::RetryRpcSettings;
 pub use server::{Backends, FanOut, Server};
 pub use server_state::{

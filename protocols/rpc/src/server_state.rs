@@ -20,7 +20,7 @@ use macros::payload;
 use serde::{Deserialize, Serialize, Serializer};
 
 use super::policy::EXECUTION_PROPERTIES;
-use crate::{EffectNumber, Executed, IdempotencyKey, Service};
+use crate::{EffectNumber, Executed, IdempotencyKey, ReplyStorage, Service};
 
 /// The state of a service and the completion records of its calls. A server keeps one copy in
 /// memory and one on disk.
@@ -89,7 +89,7 @@ impl<S: Service> ServerState<S> {
         let reply = S::apply(&mut self.state, &commit.request, commit.executed_at);
         self.effect_count += 1;
         self.collect_garbage(&commit);
-        if commit.store_reply {
+        if commit.store_reply != ReplyStorage::Off {
             let record = CompletionRecord { reply: reply.clone(), executed_at: commit.executed_at };
             self.sessions.insert(&commit.key, record);
         }
@@ -122,8 +122,8 @@ impl<S: Service> ServerState<S> {
         if self.client_record_count(client) >= max_per_client as usize {
             self.collect_garbage(commit);
         }
-        let records = self.client_record_count(client);
-        admits(&commit.key, commit.first_incomplete, records, max_per_client)
+        commit.store_reply != ReplyStorage::WithinLimit
+            || self.client_record_count(client) < max_per_client as usize
     }
 
     /// Returns the total number of completion records.
@@ -144,20 +144,6 @@ impl<S: Service> ServerState<S> {
         self.acknowledge(&commit.key, commit.first_incomplete);
         self.sessions.expire(commit.cutoff);
     }
-}
-
-/// Returns `true` if a call may add a completion record to the `records` of its client.
-///
-/// Only the client's oldest calls raise its watermark, which frees the records of later ones. If a
-/// full table rejected them, no call would complete until the records expire. The `limit` calls from
-/// `first_incomplete` on are therefore always admitted, so the table covers up to twice as many.
-pub(crate) fn admits(
-    key: &IdempotencyKey,
-    first_incomplete: u32,
-    records: usize,
-    limit: u32,
-) -> bool {
-    records < limit as usize || key.seq.saturating_sub(first_incomplete) < limit
 }
 
 // A derived implementation would add an unnecessary `S: Default` bound.
@@ -215,7 +201,7 @@ pub enum LateRetry {
 
 /// One state change, which is applied identically in memory and on disk.
 #[payload]
-#[display("Commit{{{key} {request}{}}}", if *store_reply { " with reply" } else { "" })]
+#[display("Commit{{{key} {request}{}}}", if *store_reply == ReplyStorage::Off { "" } else { " with reply" })]
 pub struct CommitRecord<Q> {
     /// Idempotency key of the call.
     pub key: IdempotencyKey,
@@ -224,7 +210,7 @@ pub struct CommitRecord<Q> {
     /// Execution time, on the server's wall clock.
     pub executed_at: LocalTime,
     /// Whether to store a completion record.
-    pub store_reply: bool,
+    pub store_reply: ReplyStorage,
     /// The client's watermark. The client no longer needs the replies to calls with lower sequence
     /// numbers.
     pub first_incomplete: u32,
@@ -251,6 +237,27 @@ impl DedupRetention {
         ExpiryCutoff {
             keep_since: LocalTime::from_nanos(now.as_nanos().saturating_sub(ttl)),
             report_expired: self.late_retry == LateRetry::Expired,
+        }
+    }
+
+    /// Returns how a call stores its reply if its client can have `records` records by then.
+    ///
+    /// Only the client's oldest calls raise its watermark, which frees the records of later ones. If
+    /// a full table rejected them, no call would complete until the records expire. The
+    /// `max_per_client` calls from `first_incomplete` on may therefore exceed the limit, so a table
+    /// covers up to twice as many.
+    #[must_use]
+    pub fn reply_storage(
+        &self,
+        key: &IdempotencyKey,
+        first_incomplete: u32,
+        records: usize,
+    ) -> ReplyStorage {
+        let is_among_oldest = key.seq.saturating_sub(first_incomplete) < self.max_per_client;
+        if is_among_oldest && records >= self.max_per_client as usize {
+            ReplyStorage::BeyondLimit
+        } else {
+            ReplyStorage::WithinLimit
         }
     }
 }

@@ -369,7 +369,7 @@ fn executed_effect(number: u32, value: i64, effect: u64) -> Effect<TestServer> {
 
 fn stores_reply(effects: &[Effect<TestServer>]) -> Option<bool> {
     effects.iter().find_map(|effect| match effect {
-        Effect::Persist(commit) => Some(commit.store_reply),
+        Effect::Persist(commit) => Some(commit.store_reply != crate::ReplyStorage::Off),
         _ => None,
     })
 }

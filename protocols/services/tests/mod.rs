@@ -2,3 +2,4 @@
 
 mod graphs;
 pub mod reference;
+mod replicated;

@@ -57,6 +57,7 @@ fn open(specimen: &Project, kind: &str) {
             assert!(log.contains(r#""command":"a""#), "{log}");
             specimen.run(2, "udp collect node");
         }
+        "udp-node-service" => replay_service_log(specimen),
         "udp-node-python" => {
             let arguments = "counter.ron --start-time 1h --set protocol.step=5";
             let output = specimen.run_node(arguments, "Get\n", "count=");
@@ -75,6 +76,24 @@ fn open_key(specimen: &Project) {
         r#"Scenario(name: "idle", nodes: 1, protocol: Raft, stop: (at: "1ms"))"#,
     );
     specimen.run(0, "udp node idle.ron --peers peers.ron --key node-0.key --id 0 --fresh");
+}
+
+/// The log also has calls that were rejected for a full table, which must stay without an effect.
+fn replay_service_log(specimen: &Project) {
+    let effects = |output: &str| {
+        let events = output.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+        let executed = events.filter(|event| event["kind"] == "Executed");
+        Vec::from_iter(executed.map(|event| event["value"].clone()))
+    };
+    specimen.write("peers.ron", &loopback_peers("demo", 1));
+    let output = specimen.run(
+        0,
+        r#"-q udp node table.ron --peers peers.ron --id 0 -o node --json --start-time 1h
+        --set nodes=1 --set workload=[] --set 'stop.at="3603s"'"#,
+    );
+    let original = effects(&specimen.read("server.jsonl"));
+    assert!((2..10).contains(&original.len()), "{original:?}");
+    assert_eq!(effects(&output), original);
 }
 
 fn open_run(specimen: &Project, run: &str) {

@@ -11,8 +11,8 @@ use super::{Executor, Job, JobTiming, ServerStatus, Span};
 use crate::caller::PoolMode;
 use crate::layer::{MessageOf, ServerLayer};
 use crate::message::{CallId, CallResult, Deadline, Message, StreamId, Waiter};
-use crate::server_state::{CallStatus, DedupRetention, admits};
-use crate::{IdempotencyKey, Service};
+use crate::server_state::{CallStatus, DedupRetention};
+use crate::{IdempotencyKey, ReplyStorage, Service};
 
 /// A connection that the server has accepted.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -192,7 +192,8 @@ impl<S: Service, T: Clone> Executor<S, T> {
         let client_keys = first_key(client.0)..first_key(client.0.saturating_add(1));
         let records =
             self.state.client_record_count(client) + self.in_flight.range(client_keys).count();
-        !admits(&job.key, job.first_incomplete, records, retention.max_per_client)
+        let storage = retention.reply_storage(&job.key, job.first_incomplete, records);
+        storage == ReplyStorage::WithinLimit && records >= retention.max_per_client as usize
     }
 
     /// Handles a cancellation. Drops the job if it has no other waiters and is waiting for a thread

@@ -9,6 +9,7 @@ use super::{Action, Executor, Handler, Job, JobContext, ServerStatus, Span};
 use crate::caller::NewCall;
 use crate::layer::ServerLayer;
 use crate::message::{CallResult, Message, Timer};
+use crate::reply_storage::ReplyStorage;
 use crate::server_state::{CommitRecord, DedupRetention, LateRetry, Storage};
 use crate::{Executed, IdempotencyKey, Service};
 
@@ -213,14 +214,16 @@ impl<S: Service, T: Clone> Executor<S, T> {
                 key,
                 request,
                 executed_at: now,
-                store_reply: self.retention.is_some(),
+                store_reply: self
+                    .retention
+                    .map_or(ReplyStorage::Off, |_| ReplyStorage::WithinLimit),
                 first_incomplete,
                 cutoff: self.retention.unwrap_or(no_retention).cutoff(now),
             };
             match self.storage {
                 Storage::Durable => fx.persist(commit.clone()),
                 Storage::VolatileTable => {
-                    fx.persist(CommitRecord { store_reply: false, ..commit.clone() })
+                    fx.persist(CommitRecord { store_reply: ReplyStorage::Off, ..commit.clone() })
                 }
                 Storage::Volatile => (),
             }

@@ -26,7 +26,7 @@ use kernel::prelude::*;
 use kernel::wire;
 use rpc::{
     CallResult, CallStatus, CommitRecord, DedupRetention, EffectNumber, Executed, ExpiryCutoff,
-    IdempotencyKey, LateRetry, Message, ServerPort, ServerState, Service, Waiter,
+    IdempotencyKey, LateRetry, Message, ReplyStorage, ServerPort, ServerState, Service, Waiter,
 };
 
 /// One replica of a server for the service `S`, over links with the guarantee `Q`.
@@ -138,17 +138,17 @@ impl<S: Service, Q: AtLeast<FairLoss>> ReplicatedServer<S, Q> {
         if let Some(result) = self.check_duplicate(&key, &cutoff, fx) {
             return reply(waiter, key, result, fx);
         }
+        // Any pending write can add a record before this one is applied.
+        let records = self.state.client_record_count(key.client) + self.pending_writes.len();
         if self.pending_writes.insert(key, waiter).is_some() {
             return fx.mark("duplicate_suppressed");
         }
-        let commit = CommitRecord {
-            key,
-            request,
-            executed_at: now,
-            store_reply: self.retention.is_some(),
-            first_incomplete,
-            cutoff,
+        let store_reply = match self.retention {
+            Some(retention) => retention.reply_storage(&key, first_incomplete, records),
+            None => ReplyStorage::Off,
         };
+        let commit =
+            CommitRecord { key, request, executed_at: now, store_reply, first_incomplete, cutoff };
         fx.request(Either::Left(LogRequest::Append(commit)));
     }
 
