@@ -351,7 +351,7 @@ impl Note {
     /// Returns the text without the details that differ between runs.
     fn summary(&self) -> String {
         match self {
-            Note::NeverFired { fault, .. } => format!("{fault} never fired, so it was not tested"),
+            Note::NeverFired { fault, .. } => format!("{fault} never fired"),
             Note::UnfinishedUpgrade { fault, .. } => {
                 format!("some targets of {fault} never started in its version")
             }
