@@ -4,9 +4,9 @@ use macros::payload;
 
 /// Whether a state change stores its completion record, and whether it needs room for it.
 ///
-/// A replica decides this when it applies an entry of its log, possibly in a later release. The
-/// meaning of a variant must therefore never change. The encoding is one byte, and the first two
-/// values are those of a `bool`, which is what the logs and disks of version 0.1.0 contain.
+/// The leader chooses it when it appends a call to the log. A replica can apply that entry again in
+/// a later release, so the meaning of a variant must never change. The encoding is one byte, and the
+/// first two values are those of a `bool`, which the logs and disks of version 0.1.0 contain.
 #[payload(Copy)]
 #[serde(into = "u8", try_from = "u8")]
 pub enum ReplyStorage {

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use builtin::builtin_registry;
 use consensus::replicated_log::LogIndication;
+use format::{Overrides, Sources, read};
 use kernel::prelude::*;
 use kernel::test_harness::TestHarness;
 use kernel::wire::{decode, encode};
@@ -57,4 +59,20 @@ fn a_log_of_the_first_release_executes_the_same_calls() {
         }
     }
     assert!(rejected_oldest > 100, "{rejected_oldest}");
+}
+
+#[test]
+fn an_upgrade_cannot_change_the_table() {
+    let is_valid = |setting: &str| {
+        let text = format!(
+            r#"Scenario(name: "upgrade", nodes: 4, protocol: ReplicatedService,
+                faults: [Upgrade(node: 0, at: "1s", set: {{"protocol.idempotency": {setting}}})])"#
+        );
+        let mut sources = Sources::new();
+        let file = sources.add("upgrade.ron", text);
+        read(&sources, file, &Overrides::default(), builtin_registry().entries()).scenario.is_some()
+    };
+    assert!(is_valid(r#"Keys(ttl: "1h")"#));
+    assert!(!is_valid("Keys(table: 2)"));
+    assert!(!is_valid("Off"));
 }

@@ -141,8 +141,8 @@ pub struct DeploymentOutcome {
 }
 
 impl Deployment<'_> {
-    /// Returns the owner of the database. It has no settings, so that a node keeps its disk when
-    /// they change, as in an upgrade.
+    /// Returns the owner of the database. Only the settings that its contents depend on must match,
+    /// so that a node keeps its disk when the others change, as in an upgrade.
     fn identity(&self) -> Identity {
         let Scenario { protocol, protocol_name, .. } = self.scenario;
         let mut name = (*protocol_name).to_owned();
@@ -157,6 +157,7 @@ impl Deployment<'_> {
             protocol: name,
             links: self.scenario.links.name(),
             settings: self.scenario.protocol_text.clone(),
+            disk_settings: protocol.entry.info.disk_settings,
         }
     }
 

@@ -1,4 +1,5 @@
-//! A node's database belongs to its cluster, node, links and protocol, but not to their settings.
+//! A node's database belongs to its cluster, node, links and protocol, and to the settings that its
+//! contents depend on.
 
 use std::fs;
 
@@ -51,6 +52,24 @@ fn any_settings_keep_the_log() {
 
     start_fresh(&project, "raft.ron");
     assert_refused(&project, "raft.ron --set links=Logged", "found `FairLoss`, expected `Logged`");
+}
+
+/// With another table, a server would reject other calls of its log than the first time.
+#[test]
+fn service_log_belongs_to_its_table() {
+    let mut rng = ChaCha8Rng::seed_from_u64(1);
+    for release in ["8ed3540d", "0.2.0"].map(extract) {
+        let project = Project(release.path().join("udp-node-service"));
+        project.write("peers.ron", &loopback_peers("demo", 1));
+        let alone = "table.ron --set nodes=1 --set workload=[] --set protocol.idempotency";
+        for table in [1, rng.random_range(3..1024), 1024] {
+            let expected = format!("with `table: 2`, and would be misread with `table: {table}`");
+            assert_refused(&project, &format!("{alone}.table={table}"), &expected);
+        }
+        assert_refused(&project, &format!("{alone}=Off"), "misread with no `table`");
+        let other_ttl = format!("{alone}.ttl=1h --start-time 1h --set stop.at=2h");
+        project.run_node(&other_ttl, "", "applied as effect 2");
+    }
 }
 
 #[test]

@@ -63,6 +63,8 @@ impl ProtocolSpec for ReplicatedServiceSettings {
         source: "Ongaro 2014; RIFL 2015",
         layers: &["Client or Replica", "Raft beside IdentityLink"],
         fault_model: FaultModel::CrashRecovery,
+        // A restarted server applies its log again, and must reject the same calls.
+        disk_settings: &["table"],
         // A paused client cannot end a call at its deadline.
         fault_free_only: &["deadline_respected"],
         // `no_lost_call` holds only while the client keeps retrying.

@@ -46,8 +46,8 @@ pub struct ReplicatedServer<S: Service, Q> {
     leader: Option<NodeId>,
     /// The monotonic time at which this replica became the leader, while it is.
     leader_since: Option<LocalTime>,
-    /// Writes that were appended to the log and are waiting for their commit.
-    pending_writes: BTreeMap<IdempotencyKey, Waiter>,
+    /// Writes that were appended to the log and are waiting for their commit, by client.
+    pending_writes: BTreeMap<NodeId, BTreeMap<IdempotencyKey, Waiter>>,
     /// Reads that are waiting for the log to confirm that they are safe to serve, by read ID.
     pending_reads: BTreeMap<u32, PendingRead<S::Request>>,
     /// ID of the most recent read request to the log.
@@ -64,7 +64,8 @@ struct PendingRead<Q> {
 
 impl<S: Service, Q> ReplicatedServer<S, Q> {
     /// Creates a replica that takes a snapshot and compacts the log every `snapshot_interval`
-    /// entries.
+    /// entries. All replicas of a log need the same limit on completion records, also after a
+    /// restart.
     #[must_use]
     pub fn new(retention: Option<DedupRetention>, snapshot_interval: u64) -> Self {
         ReplicatedServer {
@@ -138,9 +139,10 @@ impl<S: Service, Q: AtLeast<FairLoss>> ReplicatedServer<S, Q> {
         if let Some(result) = self.check_duplicate(&key, &cutoff, fx) {
             return reply(waiter, key, result, fx);
         }
-        // Any pending write can add a record before this one is applied.
-        let records = self.state.client_record_count(key.client) + self.pending_writes.len();
-        if self.pending_writes.insert(key, waiter).is_some() {
+        let pending = self.pending_writes.entry(key.client).or_default();
+        // Each pending write can add a record before this one is applied.
+        let records = self.state.client_record_count(key.client) + pending.len();
+        if pending.insert(key, waiter).is_some() {
             return fx.mark("duplicate_suppressed");
         }
         let store_reply = match self.retention {
@@ -194,7 +196,7 @@ impl<S: Service, Q: AtLeast<FairLoss>> ReplicatedServer<S, Q> {
             return;
         }
         self.leader_since = None;
-        for (key, waiter) in core::mem::take(&mut self.pending_writes) {
+        for (key, waiter) in core::mem::take(&mut self.pending_writes).into_values().flatten() {
             reply(waiter, key, CallResult::Unknown, fx);
         }
         for PendingRead { waiter, key, .. } in
@@ -226,7 +228,7 @@ impl<S: Service, Q: AtLeast<FairLoss>> ReplicatedServer<S, Q> {
                 result
             }
         };
-        if let Some(waiter) = self.pending_writes.remove(&key) {
+        if let Some(waiter) = self.take_waiter(&key) {
             reply(waiter, key, result, fx);
         }
         if index.saturating_sub(self.snapshot_index) >= self.snapshot_interval {
@@ -235,6 +237,16 @@ impl<S: Service, Q: AtLeast<FairLoss>> ReplicatedServer<S, Q> {
             let state = wire::encode(&self.state);
             fx.request(Either::Left(LogRequest::Compact { last_index, state }));
         }
+    }
+
+    fn take_waiter(&mut self, key: &IdempotencyKey) -> Option<Waiter> {
+        let pending = self.pending_writes.get_mut(&key.client)?;
+        let waiter = pending.remove(key);
+        // An empty map would make equal states differ in an exhaustive search.
+        if pending.is_empty() {
+            self.pending_writes.remove(&key.client);
+        }
+        waiter
     }
 
     /// Rejects a call if its client has reached the limit on completion records. This check runs

@@ -366,8 +366,9 @@ impl VersionReader<'_> {
     ) -> Option<String> {
         let initial = &self.versions[0];
         let differs = |name: &&&str| settings.find_all(name) != initial.settings.find_all(name);
-        let setting = initial.protocol.entry.info.fixed_settings.iter().find(differs);
-        let is_same_protocol = protocol.entry.info.name == initial.protocol.entry.info.name;
+        let info = &initial.protocol.entry.info;
+        let setting = info.fixed_settings.iter().chain(info.disk_settings).find(differs);
+        let is_same_protocol = protocol.entry.info.name == info.name;
         match setting {
             Some(name) if is_same_protocol => Some(format!("`{name}`")),
             _ => initial.protocol.incompatibility(protocol).map(str::to_owned),

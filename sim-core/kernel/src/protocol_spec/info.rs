@@ -65,6 +65,9 @@ pub struct ProtocolInfo {
     pub metrics: &'static [Metric],
     /// The names of the settings, at any depth, that an `Upgrade` cannot change.
     pub fixed_settings: &'static [&'static str],
+    /// The names of the numeric settings, at any depth, on which the meaning of a node's disk
+    /// depends. An `Upgrade` cannot change them, and a UDP node refuses a database with other values.
+    pub disk_settings: &'static [&'static str],
     /// The names of the settings that most users need. `explain` describes the others only on
     /// request. Default: all settings.
     pub main_settings: &'static [&'static str],
@@ -109,6 +112,7 @@ impl ProtocolInfo {
             warning_settings: &[],
             metrics: &[],
             fixed_settings: &[],
+            disk_settings: &[],
             main_settings: &[],
             template: Template::DEFAULT,
             shorthand: None,

@@ -54,6 +54,20 @@ pub enum StoreError {
         /// The value in the file.
         found: String,
     },
+    /// The meaning of the file's contents depends on a setting that has changed.
+    #[error(
+        "{}: this storage was written with {found}, and would be misread with {expected}. \
+         Restore the setting",
+        text::path(.path)
+    )]
+    SettingChanged {
+        /// Path of the file.
+        path: PathBuf,
+        /// The caller's setting.
+        expected: String,
+        /// The setting in the file.
+        found: String,
+    },
     /// The file has a format that this build cannot read.
     #[error("{}: {format}", text::path(.path))]
     Format {
@@ -120,6 +134,7 @@ pub(super) enum InternalError {
     Exists,
     InUse,
     OwnerMismatch { attribute: &'static str, expected: String, found: String },
+    SettingChanged { expected: String, found: String },
     Format(UnreadableFormat),
     Undecodable(NodeId),
     Corrupted(String),
@@ -143,6 +158,9 @@ impl InternalError {
             InternalError::InUse => StoreError::InUse { path },
             InternalError::OwnerMismatch { attribute, expected, found } => {
                 StoreError::OwnerMismatch { path, attribute, expected, found }
+            }
+            InternalError::SettingChanged { expected, found } => {
+                StoreError::SettingChanged { path, expected, found }
             }
             InternalError::Format(format) => StoreError::Format { path, format },
             InternalError::Undecodable(node) => StoreError::Undecodable { path, node },

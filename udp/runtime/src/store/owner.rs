@@ -4,6 +4,7 @@ use engine::trace::UnreadableFormat;
 use kernel::id::NodeId;
 use kernel::wire::{decode, encode};
 use redb::{ReadableTable, Table};
+use ron::Value;
 
 use super::error::{InternalError, InternalResult};
 use crate::text;
@@ -30,6 +31,8 @@ pub struct Identity {
     pub links: String,
     /// The protocol with its settings, which identifies the files that state nothing else.
     pub settings: String,
+    /// The names of the settings that must have the same values as when the file was created.
+    pub disk_settings: &'static [&'static str],
 }
 
 impl Identity {
@@ -41,6 +44,7 @@ impl Identity {
             protocol: protocol.to_owned(),
             links: String::new(),
             settings: protocol.to_owned(),
+            disk_settings: &[],
         }
     }
 }
@@ -55,7 +59,7 @@ pub(super) struct Owner {
 impl Owner {
     /// Records this owner.
     pub(super) fn write(&self, meta: &mut Table<'_, &str, &[u8]>) -> InternalResult<()> {
-        let Identity { cluster, protocol, links, settings } = self.identity.clone();
+        let Identity { cluster, protocol, links, settings, .. } = self.identity.clone();
         let record: OwnerRecord = (FORMAT, cluster, settings, self.nodes.clone());
         meta.insert(OWNER, encode(&record).as_slice())?;
         meta.insert(STACK, encode(&(protocol, links)).as_slice())?;
@@ -90,6 +94,13 @@ impl Owner {
             }
             None => compare("protocol", protocol_in(&own.settings), protocol_in(&settings))?,
         }
+        for name in own.disk_settings {
+            let expected = describe_setting(&own.settings, name)?;
+            let found = describe_setting(&settings, name)?;
+            if expected != found {
+                return Err(InternalError::SettingChanged { expected, found });
+            }
+        }
         compare("set of nodes", &list(&self.nodes), &list(&nodes))
     }
 }
@@ -105,6 +116,32 @@ fn protocol_in(settings: &str) -> &str {
         }
         Some((name, _)) if name.chars().all(char::is_alphanumeric) => name,
         _ => settings,
+    }
+}
+
+/// Describes the values of a numeric setting in a protocol's text, as in `` `table: 2` ``.
+fn describe_setting(settings: &str, name: &str) -> InternalResult<String> {
+    let settings = ron::from_str(settings)
+        .map_err(|_| InternalError::corrupted("the protocol's settings are invalid"))?;
+    let values = find_numbers(&settings, name);
+    if values.is_empty() {
+        return Ok(format!("no `{name}`"));
+    }
+    Ok(format!("`{name}: {}`", values.join(", ")))
+}
+
+/// Returns the value of each numeric field with this name, at any depth.
+fn find_numbers(value: &Value, name: &str) -> Vec<String> {
+    let find_in_field = |field: (&Value, &Value)| match field {
+        (Value::String(key), Value::Number(number)) if key == name => {
+            vec![number.into_f64().to_string()]
+        }
+        (_, nested) => find_numbers(nested, name),
+    };
+    match value {
+        Value::Map(fields) => fields.iter().flat_map(find_in_field).collect(),
+        Value::Seq(items) => items.iter().flat_map(|item| find_numbers(item, name)).collect(),
+        _ => Vec::new(),
     }
 }
 
