@@ -6,6 +6,7 @@ use core::hash::{Hash, Hasher};
 use core::ops::Deref;
 
 use super::congestion::CongestionState;
+use super::probes::ProbeQueue;
 use super::silence::Silence;
 use super::slow_period::SlowPeriod;
 
@@ -20,6 +21,8 @@ pub(super) struct Rare<M> {
     /// The latest silence of the receiver, until an ack arrives after its burst.
     pub(super) silence: Option<Silence>,
     pub(super) slow_period: Option<SlowPeriod>,
+    /// The order of the retransmissions while the receiver is silent.
+    pub(super) probes: Option<Box<ProbeQueue>>,
     /// The congestion control state, or `None` if congestion control is disabled.
     pub(super) congestion: Option<Box<CongestionState>>,
 }
@@ -29,8 +32,14 @@ pub(super) struct Rare<M> {
 pub(super) struct LazyRare<M>(Option<Box<Rare<M>>>);
 
 impl<M> LazyRare<M> {
-    const EMPTY: Rare<M> =
-        Rare { backlog: None, backoffs: 0, silence: None, slow_period: None, congestion: None };
+    const EMPTY: Rare<M> = Rare {
+        backlog: None,
+        backoffs: 0,
+        silence: None,
+        slow_period: None,
+        probes: None,
+        congestion: None,
+    };
 
     pub(super) const fn new() -> Self {
         LazyRare(None)
