@@ -8,7 +8,8 @@
 //! updates make contacts too. With full-state exchange, each contact transfers the whole database.
 //! With digests, each contact transfers one digest and only the missing updates, so pull sends n−1
 //! copies of an update. Push sends a few more, because two peers may send the same update in one
-//! round.
+//! round. A digest of more than 4,000 updates is sent in parts, because a fair-loss link drops a
+//! message above 64 KiB.
 //!
 //! An update reaches all processes in about log₂ n + ln n rounds with push, log₂ n + log₂ ln n with
 //! pull, and log₃ n + log₂ ln n with push-pull.
@@ -26,6 +27,7 @@
 //! Limitations: a process keeps every update, because it needs the full database for comparisons.
 //! There are no death certificates, so a deleted update would be resurrected.
 
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use base::MAX_COUNT;
@@ -36,8 +38,12 @@ use macros::payload;
 use multicast::{Multicast, MulticastPort, Probabilistic};
 
 use super::data::Data;
+use super::database::{Database, StoredUpdate};
 use super::fanout::Fanout;
 use super::rounds::{ContactMode, RoundSettings, RoundTimer, Rounds};
+
+/// The most IDs in one message. An ID takes at most 15 bytes, so they stay below 64 KiB.
+const IDS_MAX: usize = 4_000;
 
 /// The data that processes exchange to find differences.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
@@ -75,13 +81,38 @@ pub enum AntiEntropyMessage<P> {
     /// A request for the updates with these IDs.
     #[display("Request{{{}}}", _0.len())]
     Request(Vec<MsgId>),
+    /// A part of a digest that is too long for one message.
+    DigestPart(Box<DigestPart>),
 }
 
-/// An update and the round in which it was received.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct StoredUpdate<P> {
-    data: Data<P>,
-    received_round: u64,
+/// The digest of one range of IDs. It is handled without the other parts, which may be lost.
+#[payload]
+#[display("DigestPart{{{}}}", ids.len())]
+pub struct DigestPart {
+    /// The lowest ID of the range.
+    pub start: MsgId,
+    /// The first ID after the range, or `None` for the last part.
+    pub end: Option<MsgId>,
+    /// The sorted IDs of the sender's updates in the range.
+    pub ids: Vec<MsgId>,
+}
+
+impl DigestPart {
+    const LOWEST_ID: MsgId = MsgId::new(NodeId(0), 0);
+
+    /// Returns a part whose range contains every ID.
+    const fn whole(ids: Vec<MsgId>) -> Self {
+        DigestPart { start: Self::LOWEST_ID, end: None, ids }
+    }
+
+    /// Splits a digest into parts whose ranges contain every ID once.
+    fn split(ids: &[MsgId]) -> impl Iterator<Item = Self> {
+        ids.chunks(IDS_MAX).enumerate().map(|(index, chunk)| DigestPart {
+            start: if index == 0 { Self::LOWEST_ID } else { chunk[0] },
+            end: ids.get((index + 1) * IDS_MAX).copied(),
+            ids: chunk.to_vec(),
+        })
+    }
 }
 
 /// The anti-entropy layer of one process.
@@ -93,8 +124,7 @@ pub struct AntiEntropy<P> {
     ids: MsgIdGenerator,
     /// The first round in which this process initiates no contact, unless a new update arrives.
     active_until: u64,
-    /// All updates, sorted by ID.
-    database: Vec<StoredUpdate<P>>,
+    database: Database<P>,
 }
 
 impl<P> AntiEntropy<P> {
@@ -107,7 +137,7 @@ impl<P> AntiEntropy<P> {
             fanout: Fanout::Fixed(0),
             ids: MsgIdGenerator::new(),
             active_until: 0,
-            database: Vec::new(),
+            database: Database::new(),
         }
     }
 
@@ -121,14 +151,8 @@ impl<P> AntiEntropy<P> {
     /// Adds an update to the initial database. The update is not delivered.
     #[must_use]
     pub fn with_initial_update(mut self, data: Data<P>) -> Self {
-        if let Err(index) = self.find_update(data.id) {
-            self.database.insert(index, StoredUpdate { data, received_round: 0 });
-        }
+        self.database.insert(StoredUpdate { data, received_round: 0 });
         self
-    }
-
-    fn find_update(&self, id: MsgId) -> Result<usize, usize> {
-        self.database.binary_search_by_key(&id, |stored| stored.data.id)
     }
 }
 
@@ -151,9 +175,15 @@ impl<P: Payload> Protocol for AntiEntropy<P> {
             }
             Event::Indication(Arrival { from, msg }) => match msg {
                 AntiEntropyMessage::Data(data) => self.on_update(data, fx),
-                AntiEntropyMessage::Digest(peer_digest) => self.on_digest(from, &peer_digest, fx),
-                AntiEntropyMessage::Request(requested_ids) => {
-                    self.send_updates(from, fx, |id| requested_ids.binary_search(&id).is_ok());
+                AntiEntropyMessage::Digest(ids) => {
+                    self.on_digest(from, &DigestPart::whole(ids), fx)
+                }
+                AntiEntropyMessage::DigestPart(part) => self.on_digest(from, &part, fx),
+                AntiEntropyMessage::Request(mut ids) => {
+                    // A faulty peer could repeat an ID to multiply the replies.
+                    ids.sort();
+                    ids.dedup();
+                    self.send_updates(from, ids.iter().filter_map(|id| self.database.get(*id)), fx);
                 }
             },
             Event::Timer(RoundTimer::Round) => {
@@ -202,13 +232,10 @@ impl<P: Payload> AntiEntropy<P> {
         }
         let Some(peer) = random_neighbor(fx) else { return };
         match exchange {
-            ExchangeMode::Digest => {
-                let ids = self.digest(current_round);
-                fx.send(peer, AntiEntropyMessage::Digest(ids));
-            }
+            ExchangeMode::Digest => self.send_digest(peer, current_round, fx),
             ExchangeMode::State => {
                 if contact.pushes() {
-                    self.send_updates(peer, fx, |_| true);
+                    self.send_updates(peer, self.database.iter(), fx);
                 }
                 if contact.pulls() {
                     fx.send(peer, AntiEntropyMessage::Digest(Vec::new()));
@@ -217,35 +244,46 @@ impl<P: Payload> AntiEntropy<P> {
         }
     }
 
-    /// Returns the IDs of the updates that are visible in `current_round`.
-    fn digest(&self, current_round: u64) -> Vec<MsgId> {
+    /// Sends the IDs of the updates that are visible in `current_round`.
+    fn send_digest(&self, to: NodeId, current_round: u64, fx: &mut impl Effects<Self>) {
         let stored = self.database.iter();
         let stored =
             stored.filter(|stored| self.rounds.is_visible(stored.received_round, current_round));
-        stored.map(|stored| stored.data.id).collect()
+        let ids = Vec::from_iter(stored.map(|stored| stored.data.id));
+        if ids.len() <= IDS_MAX {
+            return fx.send(to, AntiEntropyMessage::Digest(ids));
+        }
+        for part in DigestPart::split(&ids) {
+            fx.send(to, AntiEntropyMessage::DigestPart(Box::new(part)));
+        }
     }
 
-    fn send_updates(
+    /// Sends those of `updates` that are visible.
+    fn send_updates<'a>(
         &self,
         to: NodeId,
+        updates: impl Iterator<Item = &'a StoredUpdate<P>>,
         fx: &mut impl Effects<Self>,
-        should_send: impl Fn(MsgId) -> bool,
     ) {
         let current_round = self.rounds.current_round(fx);
-        for StoredUpdate { data, received_round } in &self.database {
-            if self.rounds.is_visible(*received_round, current_round) && should_send(data.id) {
+        for StoredUpdate { data, received_round } in updates {
+            if self.rounds.is_visible(*received_round, current_round) {
                 fx.send(to, AntiEntropyMessage::Data(data.clone()));
             }
         }
     }
 
-    fn on_digest(&mut self, from: NodeId, peer_digest: &[MsgId], fx: &mut impl Effects<Self>) {
+    fn on_digest(&mut self, from: NodeId, digest: &DigestPart, fx: &mut impl Effects<Self>) {
         let AntiEntropyConfig { contact, exchange, .. } = self.settings;
         if contact.pulls() {
-            self.send_updates(from, fx, |id| peer_digest.binary_search(&id).is_err());
+            let from_start = self.database.iter_from(digest.start);
+            let in_range =
+                from_start.take_while(|it| digest.end.is_none_or(|end| it.data.id < end));
+            let unlisted = in_range.filter(|it| digest.ids.binary_search(&it.data.id).is_err());
+            self.send_updates(from, unlisted, fx);
         }
         if contact.pushes() && exchange == ExchangeMode::Digest {
-            let missing = peer_digest.iter().filter(|id| self.find_update(**id).is_err());
+            let missing = digest.ids.iter().filter(|id| self.database.get(**id).is_none());
             let missing: Vec<MsgId> = missing.copied().collect();
             if !missing.is_empty() {
                 fx.send(from, AntiEntropyMessage::Request(missing));
@@ -254,13 +292,13 @@ impl<P: Payload> AntiEntropy<P> {
     }
 
     fn on_update(&mut self, data: Data<P>, fx: &mut impl Effects<Self>) {
-        let Err(index) = self.find_update(data.id) else {
+        if self.database.get(data.id).is_some() {
             return;
-        };
+        }
         fx.indicate(data.deliver());
         self.fanout.push(fx, &AntiEntropyMessage::Data(data.clone()));
         let received_round = self.rounds.current_round(fx);
-        self.database.insert(index, StoredUpdate { data, received_round });
+        self.database.insert(StoredUpdate { data, received_round });
         self.reset_idle_limit(fx);
     }
 }
@@ -305,10 +343,14 @@ impl ProtocolSpec for AntiEntropySettings {
 mod tests {
     use super::super::rounds::RoundModel;
     use super::*;
+    use alloc::collections::BTreeSet;
     use alloc::vec;
+    use core::iter::repeat_with;
+    use kernel::canonical::nominal_size;
     use kernel::env::ChoiceSource;
     use kernel::random::{DrawKey, Purpose};
     use kernel::test_harness::TestHarness;
+    use rand::{RngExt, SeedableRng};
 
     const SECOND: SimDuration = SimDuration::from_secs(1);
 
@@ -327,10 +369,18 @@ mod tests {
         exchange: ExchangeMode,
         max_idle_rounds: Option<u32>,
     ) -> TestHarness<AntiEntropy<u8>> {
+        setup_with(contact, exchange, max_idle_rounds, [data(2), data(1)].into_iter())
+    }
+
+    fn setup_with(
+        contact: ContactMode,
+        exchange: ExchangeMode,
+        max_idle_rounds: Option<u32>,
+        updates: impl Iterator<Item = Data<u8>>,
+    ) -> TestHarness<AntiEntropy<u8>> {
         let settings = AntiEntropyConfig { contact, exchange, max_idle_rounds };
         let layer = AntiEntropy::new(settings, Rounds::new(SECOND, RoundModel::Snapshot));
-        let mut harness =
-            TestHarness::new(layer.with_initial_update(data(2)).with_initial_update(data(1)));
+        let mut harness = TestHarness::new(updates.fold(layer, AntiEntropy::with_initial_update));
         harness.as_node(NodeId(0), 9).boot().advance(SECOND).effects();
         harness
     }
@@ -375,8 +425,44 @@ mod tests {
         assert_eq!(run_round(&mut harness), [(4, Digest(vec![id(1), id(2)]))]);
         let responses = receive(&mut harness, Digest(vec![id(2), id(3)]));
         assert_eq!(responses, [(5, Data(data(1))), (5, Request(vec![id(3)]))]);
-        let updates = receive(&mut harness, Request(vec![id(2), id(8)]));
-        assert_eq!(updates, [(5, Data(data(2)))], "unknown IDs are ignored");
+        let updates = receive(&mut harness, Request(vec![id(2), id(8), id(2)]));
+        assert_eq!(updates, [(5, Data(data(2)))], "unknown and repeated IDs are ignored");
+    }
+
+    #[test]
+    fn one_contact_reconciles_databases_of_any_size_in_small_messages() {
+        let sizes = [0, 1, IDS_MAX - 1, IDS_MAX, IDS_MAX + 1, 2 * IDS_MAX, 3 * IDS_MAX + 7];
+        for (seed, size) in (0..).zip(sizes) {
+            let mut rng = rand_chacha::ChaCha8Rng::seed_from_u64(seed);
+            let mut random_id = || MsgId {
+                origin: NodeId(rng.random()),
+                incarnation: rng.random(),
+                seq: rng.random(),
+            };
+            let ours = BTreeSet::from_iter(repeat_with(&mut random_id).take(size));
+            let mut theirs = BTreeSet::from_iter(repeat_with(&mut random_id).take(2 * IDS_MAX));
+            theirs.extend(ours.iter().filter(|id| id.seq % 10 == 0));
+            theirs.insert(DigestPart::LOWEST_ID);
+            let [mut initiator, mut peer] = [&ours, &theirs].map(|ids| {
+                let updates = ids.iter().map(|&id| Data { id, payload: 7 });
+                setup_with(ContactMode::PushPull, ExchangeMode::Digest, None, updates)
+            });
+
+            let mut copies = Vec::new();
+            let mut pending = run_round(&mut initiator);
+            for is_to_peer in [true, false, true] {
+                let receiver = if is_to_peer { &mut peer } else { &mut initiator };
+                for (_, msg) in core::mem::take(&mut pending) {
+                    assert!(nominal_size(&msg) < 65_000, "{size} updates: {msg} is too large");
+                    if let AntiEntropyMessage::Data(data) = &msg {
+                        copies.push(data.id);
+                    }
+                    pending.extend(receive(receiver, msg));
+                }
+            }
+            copies.sort();
+            assert!(copies.iter().eq(ours.symmetric_difference(&theirs)), "{size} updates");
+        }
     }
 
     #[test]

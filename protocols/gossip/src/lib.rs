@@ -10,6 +10,7 @@ extern crate alloc;
 
 mod anti_entropy;
 mod data;
+mod database;
 mod eager;
 mod fanout;
 mod lazy;
@@ -21,7 +22,8 @@ mod seen_cache;
 pub mod swim;
 
 pub use anti_entropy::{
-    AntiEntropy, AntiEntropyConfig, AntiEntropyMessage, AntiEntropySettings, ExchangeMode,
+    AntiEntropy, AntiEntropyConfig, AntiEntropyMessage, AntiEntropySettings, DigestPart,
+    ExchangeMode,
 };
 pub use data::Data;
 pub use eager::{EagerGossipMessage, EagerProbabilistic, EagerProbabilisticSettings};
