@@ -2,7 +2,7 @@
 //!
 //! Allocations are not tracked. Instead, the *accounted size* of a state is the number of bytes
 //! that its `Hash` implementation feeds to a hasher. Large clusters are sampled, because all nodes
-//! run the same few programs.
+//! run the same few programs. The estimate misses growth that occurs only outside the sample.
 //!
 //! A long run of bytes, such as a payload, is a *block*. Its address shows whether several values
 //! share it, and affects nothing else.
