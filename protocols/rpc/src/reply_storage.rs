@@ -1,4 +1,4 @@
-//! What a state change does with its reply.
+//! The rules for storing the reply to a state change.
 
 use macros::payload;
 
