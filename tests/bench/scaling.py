@@ -1,18 +1,20 @@
 #!/usr/bin/env python3
-"""Checks that the cost of a run is linear in its length, its concurrency and its number of nodes. Needs Valgrind.
+"""Checks that the cost of a run is linear in its length, its concurrency and its number of nodes. Needs Valgrind and `strip`.
 
 Usage: scaling.py STORMGLASS [PROTOCOL...]
 
 Every protocol runs the scenario from `stormglass new scenario`, which asserts the properties that the protocol guarantees. Its first
 operation is repeated in three ways: spread over a long run, in a burst, and while its node is isolated. The fixed cost of a minimal
-run is subtracted. Valgrind is slow, so it counts only the cases whose CPU time looks superlinear.
+run is subtracted. The cost is the number of instructions, which does not depend on the machine's load.
 """
 
+import os
 import re
-import resource
 import subprocess
 import sys
 import tempfile
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 
@@ -22,7 +24,6 @@ OPERATIONS = 2000
 # The time between two operations in microseconds, and whether their node is isolated meanwhile.
 PATTERNS = {"length": (50_000, False), "burst": (1, False), "outage": (1_000, True)}
 MAX_FACTOR = 2.3
-MIN_SECONDS = 0.1  # Shorter times are mostly noise.
 VERDICTS = (0, 1, 3)  # An outage can exceed the fault model, so a run may fail.
 # Protocols or cases that are known to be superlinear, and the reason.
 SUPERLINEAR = {
@@ -36,6 +37,7 @@ SUPERLINEAR = {
     "RumorMongering, burst": "each message scans the rumors that are hot at the same time",
     "RumorMongering, outage": "each message scans the rumors that are hot at the same time",
     "Saga, outage": "each pending request is retried until the outage ends",
+    "StubbornLink, length": "every message is retransmitted forever",
     "Topics, outage": "each pending request is retried until the outage ends",
 }
 
@@ -75,7 +77,7 @@ def pattern_options(scenario, pattern, operations):
     """Returns the options that repeat the scenario's first operation, or `None` if the protocol has no operations."""
     period_us, is_isolated = PATTERNS[pattern]
     length_us = operations * period_us
-    job = re.search(r"node: (\w+|\[.*?\]), do: (?!Subscribe).*?\)?(?=\)[,\]])", scenario.read_text())
+    job = re.search(r'node: (\w+|".*?"|\[.*?\]), do: (?!Subscribe).*?\)?(?=\)[,\]])', scenario.read_text())
     if not job and pattern != "length":
         return None
     # A message without subscribers would cost nothing.
@@ -83,7 +85,7 @@ def pattern_options(scenario, pattern, operations):
     workload += [f"(at: 1s, every: {period_us}us, count: {operations}, {job[0]})"] if job else []
     options = ["--set", f"workload=[{', '.join(workload)}]", "--set", f"stop.at={length_us + 6_000_000}us"]
     if is_isolated:
-        node = re.search(r"\d+|$", job[1])[0] or 0
+        node = re.search(r'".*"|\d+|$', job[1])[0] or 0
         options += ["--set", f"faults=[Isolate({node}, at: 990ms, for: {length_us + 20_000}us)]", "--set", "stop.when=Never"]
     return options
 
@@ -106,37 +108,31 @@ def cases(stormglass, directory, protocols):
                 yield f"{protocol}, {pattern}", scenario, OPERATIONS, partial(pattern_options, scenario, pattern)
 
 
-def cpu_time(stormglass, arguments, directory):
-    """Returns the CPU time of a command in seconds, or infinity if it takes more than a minute."""
-    before = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
-    try:
-        result = subprocess.run([stormglass, *arguments], cwd=directory, capture_output=True, text=True, timeout=60, check=False)
-    except subprocess.TimeoutExpired:
-        return float("inf")
-    if result.returncode not in VERDICTS:
-        sys.exit(f"error: {arguments} failed\n{result.stderr}")
-    return sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before
+def check_case(stormglass: Path, name: str, scenario: Path, size: int, options: Callable[[int], list[str]]) -> bool:
+    """Prints how the cost of a case grows, and returns whether that is acceptable."""
+    if reason := SUPERLINEAR.get(name) or SUPERLINEAR.get(name.split(",")[0]):
+        print(f"{name:36} skipped: {reason}", flush=True)
+        return True
+    commands = [["run", scenario, "--trace", "off", *options(n)] for n in (5, size, 2 * size)]
+    fixed, small, large = (count_instructions(stormglass, command, VERDICTS) for command in commands)
+    factor = (large - fixed) / (small - fixed)
+    print(f"{name:36} {(small - fixed) / 1e6:6.0f} million instructions, times {factor:.2f} for twice the size", flush=True)
+    return factor <= MAX_FACTOR
 
 
 def main():
     if len(sys.argv) < 2:
         sys.exit(__doc__)
-    stormglass, failed = Path(sys.argv[1]).resolve(), []
-    with tempfile.TemporaryDirectory() as directory:
-        for name, scenario, size, options in cases(stormglass, directory, sys.argv[2:] or list_protocols(stormglass)):
-            if reason := SUPERLINEAR.get(name) or SUPERLINEAR.get(name.split(",")[0]):
-                print(f"{name:36} skipped: {reason}")
-                continue
-            commands = [["run", scenario, "--trace", "off", *options(n)] for n in (5, size, 2 * size, 4 * size)]
-            fixed, small, large = (cpu_time(stormglass, commands[index], directory) for index in (0, 1, 3))
-            if large - fixed < max(MAX_FACTOR**2 * (small - fixed), MIN_SECONDS):
-                print(f"{name:36} {small:6.2f} s, and {large:.2f} s for four times the size", flush=True)
-                continue
-            fixed, small, large = (count_instructions(stormglass, command, VERDICTS) for command in commands[:3])
-            factor = (large - fixed) / (small - fixed)
-            print(f"{name:36} {(small - fixed) / 1e6:6.0f} million instructions, times {factor:.2f} for twice the size", flush=True)
-            if factor > MAX_FACTOR:
-                failed.append(name)
+    with tempfile.TemporaryDirectory() as directory, ThreadPoolExecutor(os.cpu_count()) as pool:
+        # Reading the symbols would take a third of Valgrind's time in a short run.
+        stormglass = Path(directory, "stormglass")
+        subprocess.run(["strip", "-o", stormglass, sys.argv[1]], check=True)
+        selected = cases(stormglass, directory, sys.argv[2:] or list_protocols(stormglass))
+        results = {case[0]: pool.submit(check_case, stormglass, *case) for case in selected}
+        try:
+            failed = [name for name, is_acceptable in results.items() if not is_acceptable.result()]
+        finally:
+            pool.shutdown(cancel_futures=True)
     if failed:
         sys.exit(f"error: doubling the size multiplies the cost by more than {MAX_FACTOR}: {'; '.join(failed)}")
 
