@@ -4,6 +4,7 @@
 
 extern crate alloc;
 
+pub mod batch;
 pub mod linearizability;
 pub mod peer_sampling;
 pub mod property_table;

@@ -4,7 +4,7 @@
 use alloc::vec;
 use alloc::vec::Vec;
 
-use kernel::canonical::digest;
+use base::batch::batch_len;
 use kernel::prelude::*;
 use kernel::wire;
 
@@ -17,9 +17,6 @@ use super::state::{Raft, Role};
 
 /// The size in bytes above which a probe or a snapshot is resent only when it is known to be lost.
 const BULK_BYTES: usize = 1024;
-/// Maximum size in bytes of the entries in one message, unless it has only one. This stays well
-/// below the largest datagram.
-const BATCH_BYTES_MAX: usize = 32 << 10;
 
 /// Leader side.
 impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
@@ -179,12 +176,7 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
             return fx.send(to, install);
         };
         let entries = log.entries_after(prev_log.index, self.settings.max_batch_size);
-        let mut bytes = 0;
-        let fitting = entries.iter().take_while(|entry| {
-            bytes += if entries.len() > 1 { digest(entry).size as usize } else { 0 };
-            bytes <= BATCH_BYTES_MAX
-        });
-        let entries = entries[..fitting.count().max(1).min(entries.len())].to_vec();
+        let entries = entries[..batch_len(entries)].to_vec();
         peer.has_sent_bulk = peer.is_probing && wire::size(&entries) > BULK_BYTES;
         if !peer.is_probing {
             peer.next_index += entries.len() as u64;

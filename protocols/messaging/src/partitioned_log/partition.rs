@@ -4,6 +4,7 @@
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
 
+use base::batch::batch_len;
 use kernel::text::Text;
 use kernel::time::LocalTime;
 use kernel::wire;
@@ -82,16 +83,18 @@ impl Partition {
         records.map(|stored| (stored.offset, &stored.record))
     }
 
-    /// Returns up to `limit` records with consecutive offsets, starting at or after `from`. Also
-    /// returns the offset of the first record.
+    /// Returns up to `limit` records with consecutive offsets, starting at or after `from`, as far
+    /// as they fit in one message. Also returns the offset of the first record.
     #[must_use]
     pub fn fetch(&self, from: u64, limit: u32) -> (u64, Vec<LogRecord>) {
         let records = self.records.range(self.index_of(from)..);
         let first_offset = records.clone().next().map_or(from, |stored| stored.offset);
         let contiguous = records
             .zip(first_offset..first_offset.saturating_add(limit.into()))
-            .take_while(|(stored, offset)| stored.offset == *offset);
-        (first_offset, contiguous.map(|(stored, _)| stored.record.clone()).collect())
+            .take_while(|(stored, offset)| stored.offset == *offset)
+            .map(|(stored, _)| &stored.record);
+        let count = batch_len(contiguous.clone());
+        (first_offset, contiguous.take(count).cloned().collect())
     }
 
     /// Returns the offset below which retention deletes records. Retention deletes all records

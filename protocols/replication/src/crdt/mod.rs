@@ -6,17 +6,22 @@
 //! * Works over fair-loss links, on any connected topology. Provides [`Crdt`].
 //! * Cost: one `Update` per neighbor for each update, which is N−1 in a complete graph. In
 //!   addition, each replica sends one `Gossip` per period. Every message contains the full state.
+//!   A message above 60 KiB is sent as several `Part` messages.
 //! * Fault model: any number of crashes and restarts. A replica persists its state before it sends
 //!   it, so it never reuses a tag. A replica that loses its disk does reuse tags.
 
+mod parts;
 mod port;
 mod port_spec;
 pub mod property;
 mod state;
 
+use kernel::canonical::nominal_size;
 use kernel::prelude::*;
 use macros::payload;
 
+pub use parts::Part;
+use parts::{Reassembly, WHOLE_BYTES_MAX};
 pub use port::{Crdt, CrdtUpdate, ReplicaView};
 pub use state::CrdtState;
 
@@ -29,6 +34,8 @@ pub enum Message {
     /// The current state, which is sent periodically to repair message loss (anti-entropy).
     #[display("Gossip{{{_0}}}")]
     Gossip(CrdtState),
+    /// A part of an `Update` or a `Gossip` that is too large for a fair-loss link.
+    Part(Part),
 }
 
 /// The timer of the next anti-entropy round.
@@ -54,6 +61,7 @@ struct Replica {
     state: CrdtState,
     /// The index of the neighbor that receives the next `Gossip`.
     next_neighbor: u32,
+    reassembly: Reassembly,
 }
 
 impl Protocol for Replica {
@@ -76,13 +84,13 @@ impl Protocol for Replica {
             Event::Request(update) => {
                 self.state.apply(fx.me(), &update);
                 self.commit(fx);
-                fx.send(Group::Neighbors, Message::Update(update, self.state.clone()));
+                self.send_state(Group::Neighbors, Some(update), fx);
             }
-            Event::Indication(Arrival { from, msg }) => self.on_message(from, &msg, fx),
+            Event::Indication(Arrival { from, msg }) => self.on_message(from, msg, fx),
             Event::Timer(GossipTimer) => {
                 let neighbor = fx.neighbor(self.next_neighbor);
                 self.next_neighbor = (self.next_neighbor + 1) % fx.degree();
-                fx.send(neighbor, Message::Gossip(self.state.clone()));
+                self.send_state(Group::One(neighbor), None, fx);
                 fx.arm(GossipTimer, self.settings.period);
             }
         }
@@ -90,26 +98,60 @@ impl Protocol for Replica {
 }
 
 impl Replica {
-    fn on_message(&mut self, from: NodeId, message: &Message, fx: &mut impl Effects<Self>) {
-        let (Message::Update(_, remote) | Message::Gossip(remote)) = message;
-        if !remote.version.is_valid_for(fx.nodes()) {
+    /// Sends the state as the result of `update`, or as gossip.
+    fn send_state(&self, to: Group, update: Option<CrdtUpdate>, fx: &mut impl Effects<Self>) {
+        if nominal_size(&(&update, &self.state)) > WHOLE_BYTES_MAX {
+            for part in parts::split(update.as_ref(), &self.state) {
+                fx.send(to, Message::Part(part));
+            }
+        } else if let Some(update) = update {
+            fx.send(to, Message::Update(update, self.state.clone()));
+        } else {
+            fx.send(to, Message::Gossip(self.state.clone()));
+        }
+    }
+
+    fn on_message(&mut self, from: NodeId, message: Message, fx: &mut impl Effects<Self>) {
+        let (Message::Update(_, state)
+        | Message::Gossip(state)
+        | Message::Part(Part { state, .. })) = &message;
+        if !state.version.is_valid_for(fx.nodes()) {
             return fx.mark("state_rejected");
         }
+        match message {
+            Message::Update(update, state) => self.merge(from, Some(&update), &state, fx),
+            Message::Gossip(state) => self.merge(from, None, &state, fx),
+            Message::Part(Part { update, state, tag_count }) => {
+                if let Some(state) = self.reassembly.insert(from, state, tag_count) {
+                    self.merge(from, update.as_ref(), &state, fx);
+                }
+            }
+        }
+    }
+
+    /// Merges a whole state, which is the result of `update`, or gossip.
+    fn merge(
+        &mut self,
+        from: NodeId,
+        update: Option<&CrdtUpdate>,
+        remote: &CrdtState,
+        fx: &mut impl Effects<Self>,
+    ) {
         let previous = self.state.clone();
         self.state.merge(remote);
-        match (self.settings.bug, message) {
-            (Some(Bug::AddsDeltas), Message::Update(update, _)) => {
+        match (self.settings.bug, update) {
+            (Some(Bug::AddsDeltas), Some(update)) => {
                 self.state.counter.clone_from(&previous.counter);
                 self.state.counter.apply(from, update);
             }
-            (Some(Bug::RemovesByValue), Message::Update(CrdtUpdate::Remove(element), _)) => {
+            (Some(Bug::RemovesByValue), Some(CrdtUpdate::Remove(element))) => {
                 self.state.remove_tags(element);
             }
             _ => (),
         }
         if self.state != previous {
             self.commit(fx);
-            if matches!(message, Message::Gossip(_)) {
+            if update.is_none() {
                 fx.mark("state_repaired");
             }
         }
@@ -154,6 +196,11 @@ impl ProtocolSpec for CrdtSettings {
     type Links = FairLoss;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
-        Replica { settings: self, state: CrdtState::default(), next_neighbor: 0 }
+        Replica {
+            settings: self,
+            state: CrdtState::default(),
+            next_neighbor: 0,
+            reassembly: Reassembly::default(),
+        }
     }
 }

@@ -54,7 +54,7 @@ pub struct CrdtState {
     /// The observed-remove set: each element with the unique tag of its addition, which consists of
     /// a replica and that replica's update number. A tag that `version` covers but that is missing
     /// here has been removed, so the set needs no tombstones.
-    tagged: BTreeSet<(Text, NodeId, u32)>,
+    pub(super) tagged: BTreeSet<(Text, NodeId, u32)>,
 }
 
 impl CrdtState {

@@ -5,6 +5,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec;
 use alloc::vec::Vec;
 
+use base::batch::batch_len;
 use kernel::prelude::*;
 
 use super::{Acks, IsrServer, ServerSettings};
@@ -246,7 +247,7 @@ impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
                 let msg = ReplicationMessage::FetchResponse {
                     epoch: journal.leader_and_isr.epoch,
                     from: follower.end_index,
-                    changes: changes.to_vec(),
+                    changes: changes[..batch_len(changes)].to_vec(),
                 };
                 fx.send(*node, Either::Right(msg));
                 follower.fetch_pending = false;

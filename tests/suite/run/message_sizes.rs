@@ -1,0 +1,78 @@
+//! No built-in protocol outgrows its default links. If each operation fits in a message, then so
+//! does every batch or state that a protocol makes of them.
+
+use builtin::builtin_registry;
+use rand::seq::IndexedRandom;
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+use run::Verdict;
+use run::testing::parse;
+
+use crate::golden::run_unexplained;
+
+const MULTICAST: &[&str] = &["Multicast(TEXT)"];
+const PUBLISH: &[&str] = &["Publish(size: SIZE)"];
+const NO_LOSS: &str = r#""eventually no_lost_message within 60s""#;
+
+/// The protocols on fair-loss links whose operations carry data, with operations and assertions.
+const PROTOCOLS: &[(&str, &[&str], &str)] = &[
+    ("IpMulticast", MULTICAST, r#""always no_creation""#),
+    ("PushGossip", MULTICAST, r#""always no_creation""#),
+    ("RumorMongering", MULTICAST, r#""always no_creation""#),
+    ("AntiEntropy", MULTICAST, r#""always no_creation""#),
+    ("EagerProbabilistic", MULTICAST, r#""always no_creation""#),
+    ("LazyProbabilistic", MULTICAST, r#""always no_creation""#),
+    ("LazyPush", MULTICAST, r#""always no_creation""#),
+    ("Raft", &["Append(TEXT)"], r#""always log_agreement""#),
+    ("LastWriterWins", &["Write(TEXT)"], r#""messages > 0""#),
+    ("Topics", &["Publish(TEXT)"], r#""messages > 0""#),
+    ("Queue", PUBLISH, NO_LOSS),
+    ("PartitionedLog", PUBLISH, NO_LOSS),
+    ("InSyncReplicas", PUBLISH, NO_LOSS),
+    ("QuorumLog", PUBLISH, NO_LOSS),
+    (
+        "Crdt",
+        &["Add(TEXT)", "Add(TEXT)", "Add(TEXT)", "Remove(TEXT)", "Increment(2)"],
+        r#""always add_wins", "always exact_count", "eventually convergence within 3s""#,
+    ),
+];
+
+/// Returns a burst of large operations at the last node, during which another node is isolated.
+fn random_scenario(operations: &[&str], rng: &mut ChaCha8Rng) -> String {
+    let size = rng.random_range(7_000..12_000);
+    let entries = (0..rng.random_range(20..30)).map(|index| {
+        let text = format!("\"{}-{}\"", rng.random_range(0..20), "x".repeat(size));
+        let operation = operations.choose(rng).unwrap().replace("TEXT", &text);
+        let operation = operation.replace("SIZE", &format!("{size}B"));
+        format!("(at: {}us, node: 4, do: {operation}),", 1_000_000 + 50 * index)
+    });
+    let workload = entries.collect::<String>();
+    let isolated = rng.random_range(0..4);
+    format!(
+        "nodes: 5, network: (latency: Uniform(1ms, 5ms)), workload: [{workload}], \
+         faults: [Isolate({isolated}, at: 990ms, for: 300ms)], stop: (at: 6s)"
+    )
+}
+
+fn batches_and_states_fit_in_a_message(seeds: u64) {
+    let mut failures = Vec::new();
+    for (protocol, operations, expect) in PROTOCOLS {
+        for seed in 0..seeds {
+            let fields = random_scenario(operations, &mut ChaCha8Rng::seed_from_u64(seed));
+            let text = format!(
+                r#"(name: "a", seed: {seed}, protocol: {protocol}, {fields}, expect: [{expect}])"#
+            );
+            let run = run_unexplained(&parse(builtin_registry(), &text));
+            let too_large = run.metrics.counters.too_large;
+            if too_large > 0 || run.verdict != Verdict::Pass {
+                failures.push(format!(
+                    "{protocol}, seed {seed}: {too_large} too large, {:?}",
+                    run.verdict
+                ));
+            }
+        }
+    }
+    assert!(failures.is_empty(), "{failures:#?}");
+}
+
+in_both_tiers!(batches_and_states_fit_in_a_message, 2, 20);
