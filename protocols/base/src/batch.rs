@@ -10,8 +10,8 @@ use serde::Serialize;
 /// and for a message that forwards the batch.
 pub const BATCH_BYTES_MAX: u32 = 32 << 10;
 
-/// Returns how many of the first `items` fit in one message. The first item always counts, so that
-/// the sender makes progress.
+/// Returns the length of the longest prefix of `items` that fits in one message. It includes the
+/// first item whatever its size, so that the sender makes progress.
 pub fn batch_len<'a, T: Serialize + 'a>(items: impl IntoIterator<Item = &'a T>) -> usize {
     let mut items = items.into_iter().peekable();
     let Some(first) = items.next() else {

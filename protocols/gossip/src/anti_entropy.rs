@@ -253,7 +253,11 @@ impl<P: Payload> AntiEntropy<P> {
         if ids.len() <= IDS_MAX {
             return fx.send(to, AntiEntropyMessage::Digest(ids));
         }
-        for part in DigestPart::split(&ids) {
+        // In a fixed order, a full queue would drop the same parts in every round.
+        let mut parts = Vec::from_iter(DigestPart::split(&ids));
+        let first = current_round % parts.len() as u64;
+        parts.rotate_left(usize::try_from(first).unwrap_or(0));
+        for part in parts {
             fx.send(to, AntiEntropyMessage::DigestPart(Box::new(part)));
         }
     }
@@ -463,6 +467,14 @@ mod tests {
             copies.sort();
             assert!(copies.iter().eq(ours.symmetric_difference(&theirs)), "{size} updates");
         }
+    }
+
+    #[test]
+    fn each_part_of_a_digest_is_first_in_some_round() {
+        let updates = (0..3 * IDS_MAX).map(|origin| data(origin.try_into().unwrap()));
+        let mut harness = setup_with(ContactMode::Push, ExchangeMode::Digest, None, updates);
+        let first_parts = (0..3).map(|_| run_round(harness.advance(SECOND)).remove(0));
+        assert_eq!(BTreeSet::from_iter(first_parts).len(), 3);
     }
 
     #[test]

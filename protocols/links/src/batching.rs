@@ -11,6 +11,8 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::fmt;
 
+use base::batch::BATCH_BYTES_MAX;
+use kernel::canonical::nominal_size;
 use kernel::prelude::*;
 use kernel::wire;
 use macros::payload;
@@ -31,6 +33,16 @@ pub struct BatchConfig {
     /// Maximum time that the first message waits before the batch is sent.
     #[setting(default = "0s")]
     pub linger: SimDuration,
+}
+
+impl BatchConfig {
+    /// Returns whether a batch has room for messages whose encodings take `bytes`, and which take
+    /// `nominal_bytes` on a link. Small messages take many times their encoded size there, so
+    /// `max_bytes` alone would let a batch outgrow a fair-loss link.
+    #[must_use]
+    pub fn holds(&self, bytes: u64, nominal_bytes: u64) -> bool {
+        bytes <= self.max_bytes && nominal_bytes <= self.max_bytes.max(BATCH_BYTES_MAX.into())
+    }
 }
 
 /// The messages of a batch, in the order in which they were sent.
@@ -61,6 +73,7 @@ pub struct BatchingLink<M> {
 struct PendingBatch<M> {
     messages: Vec<M>,
     bytes: u64,
+    nominal_bytes: u64,
     /// The time at which the batch must be sent, on the monotonic clock.
     deadline: LocalTime,
 }
@@ -106,8 +119,10 @@ impl<M: Payload> BatchingLink<M> {
     fn enqueue(&mut self, to: NodeId, msg: M, fx: &mut impl Effects<Self>) {
         let BatchConfig { max_messages, linger, .. } = self.config;
         let bytes = wire::size(&msg) as u64;
-        let pending_bytes = self.pending.get(&to).map_or(0, |pending| pending.bytes);
-        if pending_bytes > 0 && pending_bytes.saturating_add(bytes) > self.config.max_bytes {
+        let nominal_bytes = u64::from(nominal_size(&msg));
+        if let Some(pending) = self.pending.get(&to)
+            && !self.config.holds(pending.bytes + bytes, pending.nominal_bytes + nominal_bytes)
+        {
             self.flush(to, fx);
         }
         if self.pending.is_empty() {
@@ -117,10 +132,12 @@ impl<M: Payload> BatchingLink<M> {
         let pending = self.pending.entry(to).or_insert(PendingBatch {
             messages: Vec::new(),
             bytes: 0,
+            nominal_bytes: 0,
             deadline,
         });
         pending.messages.push(msg);
         pending.bytes += bytes;
+        pending.nominal_bytes += nominal_bytes;
         if pending.messages.len() >= max_messages as usize || pending.bytes >= self.config.max_bytes
         {
             self.flush(to, fx);
@@ -175,6 +192,22 @@ mod tests {
             _ => None,
         };
         effects.into_iter().filter_map(to_batch).collect()
+    }
+
+    /// A small `u64` has an encoding of one byte, and takes eight on a link.
+    #[test]
+    fn small_messages_do_not_outgrow_a_fair_loss_link() {
+        let config = BatchConfig { max_messages: u32::MAX, max_bytes: 16 << 10, linger: LINGER };
+        let mut harness = TestHarness::new(BatchingLink::<u64>::new(config));
+        harness.boot();
+        for _ in 0..20_000 {
+            harness.request(Transmit { to: Group::One(NodeId(1)), msg: 7 });
+        }
+        let lengths = harness.effects().into_iter().filter_map(|effect| match effect {
+            Effect::Request(Transmit { msg, .. }) => Some(msg.0.len()),
+            _ => None,
+        });
+        assert_eq!(Vec::from_iter(lengths), [4_096; 4]);
     }
 
     #[test]

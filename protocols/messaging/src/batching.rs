@@ -4,6 +4,7 @@
 
 use alloc::vec::Vec;
 
+use kernel::canonical::nominal_size;
 use kernel::prelude::*;
 use kernel::wire;
 
@@ -158,6 +159,7 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
             return 1;
         };
         let mut bytes = 0;
+        let mut nominal_bytes = 0;
         let fits = |(id, request): &&(MessageId, MessagingRequest)| match request {
             // A confirm identifies a batch only by its first message. Messages recovered after a
             // crash are therefore sent individually. If they were batched, a late confirm for a
@@ -165,7 +167,8 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
             _ if id.producer.incarnation != self.incarnation => false,
             MessagingRequest::Publish(publish) | MessagingRequest::Change(publish) => {
                 bytes += wire::size(publish) as u64;
-                bytes <= batching.max_bytes
+                nominal_bytes += u64::from(nominal_size(&(id, publish)));
+                batching.holds(bytes, nominal_bytes)
             }
             MessagingRequest::Replay(_) => false,
         };

@@ -33,12 +33,12 @@ const PROTOCOLS: &[(&str, &[&str], &str)] = &[
     (
         "Crdt",
         &["Add(TEXT)", "Add(TEXT)", "Add(TEXT)", "Remove(TEXT)", "Increment(2)"],
-        r#""always add_wins", "always exact_count", "eventually convergence within 3s""#,
+        r#""always add_wins", "always exact_count", "eventually convergence within 5s""#,
     ),
 ];
 
 /// Returns a burst of large operations at the last node, during which another node is isolated.
-fn random_scenario(operations: &[&str], rng: &mut ChaCha8Rng) -> String {
+fn random_scenario(operations: &[&str], has_queues: bool, rng: &mut ChaCha8Rng) -> String {
     let size = rng.random_range(7_000..12_000);
     let entries = (0..rng.random_range(20..30)).map(|index| {
         let text = format!("\"{}-{}\"", rng.random_range(0..20), "x".repeat(size));
@@ -47,10 +47,12 @@ fn random_scenario(operations: &[&str], rng: &mut ChaCha8Rng) -> String {
         format!("(at: {}us, node: 4, do: {operation}),", 1_000_000 + 50 * index)
     });
     let workload = entries.collect::<String>();
+    // A channel with a rate has a queue, which a burst of large messages overflows.
+    let bandwidth = if has_queues { "bandwidth: \"100Mbit/s\"" } else { "" };
     let isolated = rng.random_range(0..4);
     format!(
-        "nodes: 5, network: (latency: Uniform(1ms, 5ms)), workload: [{workload}], \
-         faults: [Isolate({isolated}, at: 990ms, for: 300ms)], stop: (at: 6s)"
+        "nodes: 5, network: (latency: Uniform(1ms, 5ms), {bandwidth}), workload: [{workload}], \
+         faults: [Isolate({isolated}, at: 990ms, for: 300ms)], stop: (at: 20s)"
     )
 }
 
@@ -58,7 +60,8 @@ fn batches_and_states_fit_in_a_message(seeds: u64) {
     let mut failures = Vec::new();
     for (protocol, operations, expect) in PROTOCOLS {
         for seed in 0..seeds {
-            let fields = random_scenario(operations, &mut ChaCha8Rng::seed_from_u64(seed));
+            let fields =
+                random_scenario(operations, seed % 2 == 1, &mut ChaCha8Rng::seed_from_u64(seed));
             let text = format!(
                 r#"(name: "a", seed: {seed}, protocol: {protocol}, {fields}, expect: [{expect}])"#
             );
@@ -73,6 +76,19 @@ fn batches_and_states_fit_in_a_message(seeds: u64) {
         }
     }
     assert!(failures.is_empty(), "{failures:#?}");
+}
+
+#[test]
+fn a_batch_of_many_small_messages_fits_in_a_message() {
+    for protocol in ["Queue", "PartitionedLog"] {
+        let text = format!(
+            r#"(name: "a", nodes: 5, protocol: {protocol}(batching: (linger: 50ms)), stop: (at: 1100ms),
+            workload: [(at: 1s, every: 1us, count: 3500, node: 4, do: Publish)])"#
+        );
+        let counters = run_unexplained(&parse(builtin_registry(), &text)).metrics.counters;
+        assert!(counters.kinds.iter().any(|(kind, _)| kind == "Batch"), "{protocol}");
+        assert_eq!(counters.too_large, 0, "{protocol}");
+    }
 }
 
 in_both_tiers!(batches_and_states_fit_in_a_message, 2, 20);

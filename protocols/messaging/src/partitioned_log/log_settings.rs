@@ -72,7 +72,7 @@ pub(super) struct LogSettings {
     /// with `commit: WithResult`, atomically with the offset.
     #[setting(name = "counts", default = false, vary = [true])]
     count_by_key: bool,
-    /// Maximum number of records per fetch. A fetch of several records also has at most 32 KiB.
+    /// Maximum number of records per fetch. Several records are also limited to 32 KiB in total.
     #[setting(name = "batch", default = 10, range = 1..=MAX_COUNT, vary = [1, 2])]
     max_poll_records: u32,
     /// Session timeout, after which a silent consumer loses its partitions; heartbeats are sent

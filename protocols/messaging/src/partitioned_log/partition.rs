@@ -83,8 +83,8 @@ impl Partition {
         records.map(|stored| (stored.offset, &stored.record))
     }
 
-    /// Returns up to `limit` records with consecutive offsets, starting at or after `from`, as far
-    /// as they fit in one message. Also returns the offset of the first record.
+    /// Returns up to `limit` records with consecutive offsets, starting at or after `from`, and the
+    /// offset of the first one. [`batch_len`] limits their size.
     #[must_use]
     pub fn fetch(&self, from: u64, limit: u32) -> (u64, Vec<LogRecord>) {
         let records = self.records.range(self.index_of(from)..);

@@ -5,8 +5,8 @@
 //!
 //! * Works over fair-loss links, on any connected topology. Provides [`Crdt`].
 //! * Cost: one `Update` per neighbor for each update, which is N−1 in a complete graph. In
-//!   addition, each replica sends one `Gossip` per period. Every message contains the full state.
-//!   A message above 60 KiB is sent as several `Part` messages.
+//!   addition, each replica sends one `Gossip` per period. Both contain the full state. Above 60 KiB,
+//!   several `Part` messages take the place of each.
 //! * Fault model: any number of crashes and restarts. A replica persists its state before it sends
 //!   it, so it never reuses a tag. A replica that loses its disk does reuse tags.
 
@@ -25,7 +25,7 @@ use parts::{Reassembly, WHOLE_BYTES_MAX};
 pub use port::{Crdt, CrdtUpdate, ReplicaView};
 pub use state::CrdtState;
 
-/// A message that carries the state of its sender.
+/// A message that carries the state of its sender, or a part of it.
 #[payload]
 pub enum Message {
     /// The state after a local update. Only traces and the deliberate bugs use the update itself.
@@ -34,8 +34,17 @@ pub enum Message {
     /// The current state, which is sent periodically to repair message loss (anti-entropy).
     #[display("Gossip{{{_0}}}")]
     Gossip(CrdtState),
-    /// A part of an `Update` or a `Gossip` that is too large for a fair-loss link.
+    /// A part of a state that is too large for an `Update` or a `Gossip`.
     Part(Part),
+}
+
+impl Message {
+    const fn state(&self) -> &CrdtState {
+        match self {
+            Message::Update(_, state) | Message::Gossip(state) => state,
+            Message::Part(part) => &part.state,
+        }
+    }
 }
 
 /// The timer of the next anti-entropy round.
@@ -61,6 +70,9 @@ struct Replica {
     state: CrdtState,
     /// The index of the neighbor that receives the next `Gossip`.
     next_neighbor: u32,
+    /// The index of the part that is sent first. It advances once all neighbors have had gossip,
+    /// because a full queue would otherwise always drop the same parts.
+    first_part: usize,
     reassembly: Reassembly,
 }
 
@@ -84,13 +96,13 @@ impl Protocol for Replica {
             Event::Request(update) => {
                 self.state.apply(fx.me(), &update);
                 self.commit(fx);
-                self.send_state(Group::Neighbors, Some(update), fx);
+                self.send(Group::Neighbors, Message::Update(update, self.state.clone()), fx);
             }
-            Event::Indication(Arrival { from, msg }) => self.on_message(from, msg, fx),
+            Event::Indication(Arrival { from, msg }) => self.on_message(from, &msg, fx),
             Event::Timer(GossipTimer) => {
                 let neighbor = fx.neighbor(self.next_neighbor);
                 self.next_neighbor = (self.next_neighbor + 1) % fx.degree();
-                self.send_state(Group::One(neighbor), None, fx);
+                self.send(Group::One(neighbor), Message::Gossip(self.state.clone()), fx);
                 fx.arm(GossipTimer, self.settings.period);
             }
         }
@@ -98,60 +110,61 @@ impl Protocol for Replica {
 }
 
 impl Replica {
-    /// Sends the state as the result of `update`, or as gossip.
-    fn send_state(&self, to: Group, update: Option<CrdtUpdate>, fx: &mut impl Effects<Self>) {
-        if nominal_size(&(&update, &self.state)) > WHOLE_BYTES_MAX {
-            for part in parts::split(update.as_ref(), &self.state) {
-                fx.send(to, Message::Part(part));
-            }
-        } else if let Some(update) = update {
-            fx.send(to, Message::Update(update, self.state.clone()));
-        } else {
-            fx.send(to, Message::Gossip(self.state.clone()));
+    /// Sends a message, or the parts of its state if it is too large.
+    fn send(&mut self, to: Group, message: Message, fx: &mut impl Effects<Self>) {
+        if nominal_size(&message) <= WHOLE_BYTES_MAX {
+            return fx.send(to, message);
+        }
+        let mut parts = parts::split(message.state());
+        let first = self.first_part % parts.len();
+        parts.rotate_left(first);
+        for part in parts {
+            fx.send(to, Message::Part(part));
+        }
+        if matches!(message, Message::Gossip(_)) && self.next_neighbor == 0 {
+            self.first_part = first + 1;
         }
     }
 
-    fn on_message(&mut self, from: NodeId, message: Message, fx: &mut impl Effects<Self>) {
-        let (Message::Update(_, state)
-        | Message::Gossip(state)
-        | Message::Part(Part { state, .. })) = &message;
-        if !state.version.is_valid_for(fx.nodes()) {
+    fn on_message(&mut self, from: NodeId, message: &Message, fx: &mut impl Effects<Self>) {
+        if !message.state().version.is_valid_for(fx.nodes()) {
             return fx.mark("state_rejected");
         }
         match message {
-            Message::Update(update, state) => self.merge(from, Some(&update), &state, fx),
-            Message::Gossip(state) => self.merge(from, None, &state, fx),
-            Message::Part(Part { update, state, tag_count }) => {
-                if let Some(state) = self.reassembly.insert(from, state, tag_count) {
-                    self.merge(from, update.as_ref(), &state, fx);
+            Message::Update(_, remote) | Message::Gossip(remote) => {
+                self.merge(from, remote, message, fx)
+            }
+            Message::Part(part) => {
+                if let Some(remote) = self.reassembly.insert(from, part) {
+                    self.merge(from, &remote, message, fx);
                 }
             }
         }
     }
 
-    /// Merges a whole state, which is the result of `update`, or gossip.
+    /// Merges the whole state `remote`, which `message` has carried or completed.
     fn merge(
         &mut self,
         from: NodeId,
-        update: Option<&CrdtUpdate>,
         remote: &CrdtState,
+        message: &Message,
         fx: &mut impl Effects<Self>,
     ) {
         let previous = self.state.clone();
         self.state.merge(remote);
-        match (self.settings.bug, update) {
-            (Some(Bug::AddsDeltas), Some(update)) => {
+        match (self.settings.bug, message) {
+            (Some(Bug::AddsDeltas), Message::Update(update, _)) => {
                 self.state.counter.clone_from(&previous.counter);
                 self.state.counter.apply(from, update);
             }
-            (Some(Bug::RemovesByValue), Some(CrdtUpdate::Remove(element))) => {
+            (Some(Bug::RemovesByValue), Message::Update(CrdtUpdate::Remove(element), _)) => {
                 self.state.remove_tags(element);
             }
             _ => (),
         }
         if self.state != previous {
             self.commit(fx);
-            if update.is_none() {
+            if matches!(message, Message::Gossip(_)) {
                 fx.mark("state_repaired");
             }
         }
@@ -200,6 +213,7 @@ impl ProtocolSpec for CrdtSettings {
             settings: self,
             state: CrdtState::default(),
             next_neighbor: 0,
+            first_part: 0,
             reassembly: Reassembly::default(),
         }
     }

@@ -1,7 +1,8 @@
 //! The transfer of a state that is too large for one message.
 //!
 //! A version vector implies that every missing tag was removed, so a replica merges a state only
-//! when it has all of its parts. Lost parts arrive with later gossip of the same state.
+//! when it has all of its parts. Later gossip supplies the lost parts. A newer state replaces an
+//! incomplete one, so a replica behind a lossy link can lag until the updates pause.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -11,39 +12,34 @@ use base::batch::batch_len;
 use kernel::prelude::*;
 use macros::payload;
 
-use super::{CrdtState, CrdtUpdate};
+use super::CrdtState;
 
-/// The size of the largest message that is sent whole. A fair-loss link carries 64 KiB with headers.
+/// The size of the largest message that is sent whole. A fair-loss link carries at most 64 KiB,
+/// including headers.
 pub(super) const WHOLE_BYTES_MAX: u32 = 60 << 10;
 
-/// A part of an `Update` or a `Gossip`.
+/// A part of a state.
 #[payload]
 #[display("Part{{{} of {tag_count} tags, version {}}}", state.tagged.len(), state.version)]
 pub struct Part {
-    /// The update, or `None` for gossip.
-    pub(super) update: Option<CrdtUpdate>,
     /// The state, with only some of its tags.
     pub(super) state: CrdtState,
     /// The number of tags of the whole state.
-    pub(super) tag_count: u64,
+    tag_count: u64,
 }
 
 /// Distributes the tags of a state over parts. There is at least one part.
-pub(super) fn split(update: Option<&CrdtUpdate>, state: &CrdtState) -> Vec<Part> {
+pub(super) fn split(state: &CrdtState) -> Vec<Part> {
     let mut parts = Vec::new();
     let mut tags = state.tagged.iter();
     while parts.is_empty() || tags.len() > 0 {
         let count = batch_len(tags.clone());
-        let tagged = tags.by_ref().take(count).cloned().collect();
-        parts.push(Part {
-            update: update.cloned(),
-            state: CrdtState {
-                version: state.version.clone(),
-                counter: state.counter.clone(),
-                tagged,
-            },
-            tag_count: state.tagged.len() as u64,
-        });
+        let part = CrdtState {
+            version: state.version.clone(),
+            counter: state.counter.clone(),
+            tagged: tags.by_ref().take(count).cloned().collect(),
+        };
+        parts.push(Part { state: part, tag_count: state.tagged.len() as u64 });
     }
     parts
 }
@@ -53,20 +49,15 @@ pub(super) fn split(update: Option<&CrdtUpdate>, state: &CrdtState) -> Vec<Part>
 pub(super) struct Reassembly(BTreeMap<NodeId, CrdtState>);
 
 impl Reassembly {
-    /// Stores a part of a state with `tag_count` tags. Returns the state once it is complete.
-    pub(super) fn insert(
-        &mut self,
-        from: NodeId,
-        state: CrdtState,
-        tag_count: u64,
-    ) -> Option<CrdtState> {
+    /// Stores a part. Returns the whole state if this part completes it.
+    pub(super) fn insert(&mut self, from: NodeId, part: &Part) -> Option<CrdtState> {
         let stored = self.0.entry(from).or_default();
-        match state.version.compare(&stored.version) {
+        match part.state.version.compare(&stored.version) {
             Some(Ordering::Less) => return None,
-            Some(Ordering::Equal) => stored.tagged.extend(state.tagged),
-            Some(Ordering::Greater) | None => *stored = state,
+            Some(Ordering::Equal) => stored.tagged.extend(part.state.tagged.iter().cloned()),
+            Some(Ordering::Greater) | None => stored.clone_from(&part.state),
         }
-        if (stored.tagged.len() as u64) < tag_count {
+        if (stored.tagged.len() as u64) < part.tag_count {
             return None;
         }
         self.0.remove(&from)
