@@ -44,7 +44,8 @@ class Experiment:
 
 EXPERIMENTS = [
     Experiment("Slow start, 60 kB", 200, 60_000, mbit=100),
-    Experiment("Slow start, 300 kB", 200, 300_000, mbit=100),
+    # The fourth round just fills the queue, so the host's timing decides whether Linux needs up to two more round trips.
+    Experiment("Slow start, 300 kB", 200, 300_000, mbit=100, repeats=9),
     Experiment("Bottleneck, 5 MB", 2, 5_000_000),
     Experiment("Bottleneck, 5 MB", 40, 5_000_000),
     Experiment("0.5% loss, 8 MB", 20, 8_000_000, mbit=100, loss=0.005, repeats=3),
