@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
-"""Runs commands at two sizes, and fails if ten times the size takes over 15 times the CPU time or memory.
+"""Runs commands at two sizes, and fails if ten times the size takes over 15 times the instructions or memory. Needs Valgrind.
 
 Usage: growth.py STORMGLASS [CASE...]
+
+The CPU time is only printed. Its ratio also depends on whether each size fits in the host's caches.
 """
 
 import os
@@ -12,14 +14,16 @@ import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
+from commands import count_instructions
+
 MAX_FACTOR = 15
-ROUNDS = 3
+VERDICTS = (0, 1)
 MULTICAST = 'node: 0, do: Multicast("m")'
 
 
 def scenario(*fields: str) -> list[str]:
     Path("case.ron").write_text('(name: "case",\n' + ",\n".join(fields) + ")")
-    return ["case.ron"]
+    return [os.path.abspath("case.ron")]
 
 
 def assertions(scale: int) -> list[str]:
@@ -72,7 +76,7 @@ def history(scale: int) -> list[str]:
             if outcome == "info":
                 processes[client] += len(processes)
     Path("case.edn").write_text("\n".join(lines))
-    return ["check-history", "case.edn", "--model", "register"]
+    return ["check-history", os.path.abspath("case.edn"), "--model", "register"]
 
 
 def view(scale: int) -> list[str]:
@@ -84,15 +88,17 @@ Case = Callable[[int], list[str]]
 CASES: list[Case] = [assertions, partitions, sweep, calls, search, shrinking, history, view]
 
 
-def measure(stormglass: Path, case: Case, scale: int) -> tuple[float, float]:
-    """Returns the CPU seconds and the peak MiB of a case."""
+def measure(stormglass: Path, case: Case, scale: int) -> tuple[int, float, float]:
+    """Returns the instructions, the CPU seconds and the peak MiB of a case."""
     with tempfile.TemporaryDirectory() as directory:
         os.chdir(directory)
-        process = subprocess.Popen([str(stormglass), *case(scale)], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        arguments = case(scale)
+        instructions = count_instructions(stormglass, arguments, VERDICTS)
+        process = subprocess.Popen([str(stormglass), *arguments], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         _, status, usage = os.wait4(process.pid, 0)
-    if os.waitstatus_to_exitcode(status) not in (0, 1):
+    if os.waitstatus_to_exitcode(status) not in VERDICTS:
         sys.exit(f"error: `{case.__name__}` ended with the status {os.waitstatus_to_exitcode(status)}")
-    return usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1024
+    return instructions, usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1024
 
 
 def main() -> None:
@@ -101,10 +107,10 @@ def main() -> None:
     stormglass = Path(sys.argv[1]).resolve()
     steep = []
     for case in [it for it in CASES if it.__name__ in sys.argv[2:] or not sys.argv[2:]]:
-        small, large = (min(measure(stormglass, case, scale) for _ in range(ROUNDS)) for scale in (1, 10))
-        time, memory = (after / before for before, after in zip(small, large))
-        print(f"{case.__name__:11} {large[0]:5.2f} s ({time:4.1f} times) {large[1]:4.0f} MiB ({memory:4.1f} times)")
-        if max(time, memory) > MAX_FACTOR:
+        small, large = (measure(stormglass, case, scale) for scale in (1, 10))
+        instructions, time, memory = (after / before for before, after in zip(small, large))
+        print(f"{case.__name__:11} {instructions:4.1f} times the instructions, {large[1]:5.2f} s ({time:4.1f} times), {large[2]:4.0f} MiB ({memory:4.1f} times)")
+        if max(instructions, memory) > MAX_FACTOR:
             steep.append(case.__name__)
     if steep:
         sys.exit(f"error: more than {MAX_FACTOR} times the cost: {', '.join(steep)}")
