@@ -23,7 +23,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 ENDPOINTS = str(Path(__file__).with_suffix(".js"))
-TOLERANCE, SEEDS, MSS, QUEUE_BYTES = 0.25, 10, 1460, 65_536
+TOLERANCE, SEEDS, MSS = 0.25, 10, 1460
 TUNSETIFF, IFF_TUN_NO_PI = 0x400454CA, 0x1001
 
 
@@ -36,6 +36,7 @@ class Experiment:
     download: int
     upload: int = 0
     mbit: int = 10
+    queue_bytes: int = 65_536
     loss: float = 0
     http: int = 1
     ping_at_ms: int = 0
@@ -44,8 +45,8 @@ class Experiment:
 
 EXPERIMENTS = [
     Experiment("Slow start, 60 kB", 200, 60_000, mbit=100),
-    # The fourth round just fills the queue, so the host's timing decides whether Linux needs up to two more round trips.
-    Experiment("Slow start, 300 kB", 200, 300_000, mbit=100, repeats=9),
+    # The fourth round queues 60 kB. With the default queue, the relay's jitter would decide whether Linux loses packets.
+    Experiment("Slow start, 300 kB", 200, 300_000, mbit=100, queue_bytes=262_144),
     Experiment("Bottleneck, 5 MB", 2, 5_000_000),
     Experiment("Bottleneck, 5 MB", 40, 5_000_000),
     Experiment("0.5% loss, 8 MB", 20, 8_000_000, mbit=100, loss=0.005, repeats=3),
@@ -76,7 +77,7 @@ def measure(it, devices, repeat):
         wait = max(0, in_flight[0][0] - time.monotonic()) if in_flight else 0.01
         for device in select.select(devices, [], [], wait)[0]:
             side, packet, now = devices.index(device), os.read(device, 2048), time.monotonic()
-            if (busy_until[side] - now) * rate < QUEUE_BYTES and rng.random() >= it.loss:
+            if (busy_until[side] - now) * rate < it.queue_bytes and rng.random() >= it.loss:
                 busy_until[side] = max(now, busy_until[side]) + len(packet) / rate
                 heapq.heappush(in_flight, (busy_until[side] + it.rtt_ms / 2000, devices[1 - side], packet))
         while in_flight and in_flight[0][0] <= time.monotonic():
@@ -89,7 +90,7 @@ def predict(it, seed):
     mode = "Multiplexed" if it.http == 2 else "OneAtATime"
     ping = f'(at: "{it.ping_at_ms + 13 * seed}ms", do: Call("web.ping"))' if it.ping_at_ms else ""
     scenario = f"""Scenario(name: "transfer", seed: {seed}, trace: Off, expect: ["min(call_latency) > 0s"],
-        network: (latency: Fixed("{it.rtt_ms * 500}us"), bandwidth: "{it.mbit}Mbit/s", queue: "{QUEUE_BYTES}B", loss: {it.loss}),
+        network: (latency: Fixed("{it.rtt_ms * 500}us"), bandwidth: "{it.mbit}Mbit/s", queue: "{it.queue_bytes}B", loss: {it.loss}),
         services: {{
             "client": (calls: {{"web": [Timeout("1min"), Pool(size: 1, mode: {mode})]}}),
             "web": (on: {{"get": [Body("{it.download}B")], "ping": []}}),
